@@ -20,6 +20,7 @@ pub mod merge;
 pub mod moves;
 mod passed;
 pub mod quote;
+mod recovery;
 pub mod task;
 mod tools;
 #[cfg(test)]
@@ -71,9 +72,18 @@ impl Induced {
     }
 }
 
-/// Lessons from one run: pitfalls of a failure, a strategy of a success, at most [`MAX_LESSONS_A_RUN`].
+/// Lessons from one run: its recoveries and user corrections, then at most [`MAX_LESSONS_A_RUN`] from its label.
 #[must_use]
 pub fn from_run(run: &Run, given: Given<'_>) -> Induced {
+    let (unlabelled, mut out) = (recovery::lessons(run, given), from_label(run, given));
+    if !unlabelled.is_empty() {
+        out.no_lesson.clear();
+    }
+    out.lessons.splice(0..0, unlabelled);
+    out
+}
+
+fn from_label(run: &Run, given: Given<'_>) -> Induced {
     let mut out = Induced::default();
     if let Some(reason) = unfit(run) {
         out.refuse(run, reason);

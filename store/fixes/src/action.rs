@@ -1,0 +1,157 @@
+//! Parses a step's action and classifies tools and commands.
+
+use serde_json::{Map, Value};
+
+use crate::shell::{self, Command};
+use crate::text::{among, subwords};
+
+/// What a tool or command does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ToolKind {
+    /// Reads, computes or takes notes, and changes nothing.
+    Read,
+    /// Looks for files, text or pages.
+    Search,
+    /// Changes a file.
+    Edit,
+    /// Runs a program.
+    Execute,
+    /// Waits or polls for output.
+    Wait,
+    /// Anything else. For a tool call, assume that it changes something.
+    Other,
+}
+
+impl ToolKind {
+    /// Classifies a tool by the first known verb in its name: `get_order`, `WebSearch`, `mcp__github__get_issue`.
+    pub fn of_tool(name: &str) -> Self {
+        const READ: &str = "get list read view show look lookup check calculate compute think thinking plan query \
+            fetch open browse count describe verify inspect log ask track estimate quote compare preview ls cat status \
+            retrieve screenshot snapshot";
+        const CHANGE: &str = "create update delete remove add set send cancel book modify exchange return transfer \
+            post put submit request start stop move merge close change";
+        let name = name.rsplit("__").next().unwrap_or(name);
+        let words: Vec<String> = subwords(name.rsplit(['.', ':', '/']).next().unwrap_or(name)).collect();
+        let has = |list: &str| words.iter().any(|word| among(word, list));
+        if has("stdin") || has("output") && has("bash task shell command") {
+            return Self::Wait;
+        }
+        if has("todo todos") && has("write read") || words == ["update", "plan"] {
+            return Self::Read;
+        }
+        if has("replace") || has("file") && has("create update delete") {
+            return Self::Edit;
+        }
+        let verbs = [
+            (READ, Self::Read),
+            ("search find grep glob", Self::Search),
+            ("edit editor write patch", Self::Edit),
+            ("bash shell exec execute run terminal powershell", Self::Execute),
+            ("wait sleep poll await", Self::Wait),
+            (CHANGE, Self::Other),
+        ];
+        let kind = |word: &String| verbs.iter().find(|(list, _)| among(word, list)).map(|(_, kind)| *kind);
+        words.iter().find_map(kind).unwrap_or(Self::Other)
+    }
+
+    /// Classifies a step's action. Of several shell commands, the one with the strongest effect decides.
+    pub fn of_action(action: &str) -> Self {
+        Action::parse(action).kind()
+    }
+
+    pub(crate) fn of_command(command: &Command) -> Self {
+        const READ: &str = "cat nl head tail sed less more awk wc echo printf pwd whoami id stat file diff cmp od xxd \
+            which whereis type command printenv uname date du df ps lsof ss netstat sort uniq cut tr jq true false test \
+            [ [[ { } fi done for while set man locale exit readlink realpath open goto scroll_up scroll_down submit";
+        const QUERIES: &str = "status log diff show blame grep list ls ls-files freeze info view ps logs version help \
+            rev-parse describe inspect search";
+        let program = command.program();
+        let has_flag = |list: &str| command.argv().any(|word| among(word, list));
+        let in_place = among(program, "sed perl") && command.argv().any(|w| regex!(r"^-[0pnEr]*i|^--in-p").is_match(w));
+        if in_place
+            || among(program, "patch apply_patch tee edit create insert")
+            || program == "git" && command.operands().next() == Some("apply")
+            || program == "str_replace_editor" && !has_flag("view")
+            || among(program, READ) && command.output.is_some()
+        {
+            Self::Edit
+        } else if among(program, "grep egrep rg ag find fd ls tree locate find_file search_dir search_file") {
+            Self::Search
+        } else if among(program, "sleep wait") {
+            Self::Wait
+        } else if among(program, READ)
+            || program.is_empty()
+            || has_flag("--version -version --help -h -V --list")
+            || command.operands().next().is_some_and(|verb| among(verb, QUERIES))
+            || command.argv().take(4).skip_while(|word| *word != "-m").nth(2).is_some_and(|verb| among(verb, QUERIES))
+        {
+            Self::Read
+        } else {
+            Self::Execute
+        }
+    }
+}
+
+/// A structured tool call.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Call {
+    pub name: String,
+    pub arguments: Map<String, Value>,
+}
+
+impl Call {
+    /// The first of these space-separated arguments that is a string.
+    pub fn text(&self, keys: &str) -> Option<&str> {
+        keys.split(' ').find_map(|key| self.arguments.get(key)?.as_str())
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Action {
+    Shell(Vec<Command>),
+    Call(Call),
+    /// Words for the user, or nothing.
+    Message,
+}
+
+impl Action {
+    pub fn parse(action: &str) -> Self {
+        let action = action.trim();
+        if action.is_empty() || action.starts_with("respond:") {
+            return Self::Message;
+        }
+        let call = regex!(r"^[A-Za-z_][\w.:/-]*").find(action).and_then(|name| {
+            Some(Call { name: name.as_str().to_owned(), arguments: serde_json::from_str(&action[name.end()..]).ok()? })
+        });
+        let Some(call) = call else {
+            // A line editor's command is followed by source code, not by more commands.
+            let editor = regex!(r"^edit [0-9]+:[0-9]+").find(action);
+            return Self::Shell(shell::parse(editor.map_or(action, |command| command.as_str())));
+        };
+        match call.text("command cmd").filter(|_| ToolKind::of_tool(&call.name) == ToolKind::Execute) {
+            Some(script) => Self::Shell(shell::parse(script)),
+            None => Self::Call(call),
+        }
+    }
+
+    pub fn commands(&self) -> &[Command] {
+        match self {
+            Self::Shell(commands) => commands,
+            Self::Call(_) | Self::Message => &[],
+        }
+    }
+
+    pub fn kind(&self) -> ToolKind {
+        match self {
+            Self::Call(call) if call.text("command") == Some("view") => ToolKind::Read,
+            Self::Call(call) => ToolKind::of_tool(&call.name),
+            Self::Message => ToolKind::Other,
+            Self::Shell(commands) => {
+                let kinds: Vec<_> = commands.iter().filter(|c| c.program() != "cd").map(ToolKind::of_command).collect();
+                let by_effect = [ToolKind::Edit, ToolKind::Execute, ToolKind::Search, ToolKind::Read, ToolKind::Wait];
+                by_effect.into_iter().find(|kind| kinds.contains(kind)).unwrap_or(ToolKind::Other)
+            }
+        }
+    }
+}

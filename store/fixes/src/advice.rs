@@ -1,0 +1,144 @@
+//! Writes a fix as advice, and recognises an action that follows such advice.
+
+use crate::action::{Action, ToolKind};
+use crate::edit::{Change, edits};
+use crate::fix::{Episode, Instruction};
+use crate::tags::{FIX_PREFIX, hashed};
+use crate::text::{among, basename, clip, identifiers, is_scratch, mentions, replace_word};
+
+/// An error and the fix that got past it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Recovery {
+    /// The error and the fix in one line.
+    pub title: String,
+    /// What failed, with the error line verbatim.
+    pub condition: String,
+    /// The error without one task's paths and ids.
+    pub error: String,
+    /// "If X fails with E, do F."
+    pub advice: String,
+    /// One of the tags that [`crate::lookup_tags`] gives for this error.
+    pub error_tag: String,
+    /// Equal for two occurrences of one fix.
+    pub fix_tag: String,
+    /// The index of the failed step.
+    pub failed_step: usize,
+    /// The index of the step that got past the error.
+    pub fixed_step: usize,
+}
+
+impl Recovery {
+    pub(crate) fn new(episode: &Episode<'_>, fix: &[Instruction]) -> Self {
+        let signature = episode.error;
+        let clauses = fix.iter().map(|part| part.text.as_str()).collect::<Vec<_>>().join(" and ");
+        let diff: Vec<&str> = fix.iter().flat_map(|part| &part.diff).map(String::as_str).collect();
+        let steps = if diff.is_empty() { format!("{clauses}.") } else { format!("{clauses}:\n{}", diff.join("\n")) };
+        let subject_of_error = signature.parameters().next();
+        let is_general =
+            fix.iter().all(|part| part.generalises) && subject_of_error.is_some_and(|name| !mentions(&steps, name));
+        let error_tag = signature.template_tag().filter(|_| is_general).unwrap_or_else(|| signature.tag());
+        let error = signature.display(|name| is_general && Some(name) == subject_of_error);
+        let subject = subject(episode);
+        let summary = match ["+ ", "- "].map(|mark| diff.iter().find_map(|line| line.strip_prefix(mark))) {
+            [Some(line), _] if fix.len() == 1 => format!("use `{}`", clip(line.trim(), 70)),
+            [None, Some(line)] if fix.len() == 1 => format!("remove `{}`", clip(line.trim(), 70)),
+            _ => clauses,
+        };
+        let general = |text: String| without_scratch_names(episode, text);
+        Self {
+            title: general(format!("On `{}`, {summary}", clip(&error, 80))),
+            condition: format!("When {subject} fails with: {}", signature.line()),
+            advice: general(format!("If {subject} fails with `{}`, {steps}", clip(&error, 140))),
+            error,
+            error_tag,
+            fix_tag: hashed(FIX_PREFIX, &general(fix.iter().flat_map(|part| [&part.key, "\n"]).collect())),
+            failed_step: episode.failed.at,
+            fixed_step: episode.retry.at,
+        }
+    }
+}
+
+/// What failed: the tool, or the program with its subcommand.
+fn subject(episode: &Episode<'_>) -> String {
+    let command = match (&episode.trace.steps[episode.failed.at].action, episode.failed.command) {
+        (Action::Call(call), _) => return format!("`{}`", call.name),
+        (_, Some(command)) => command,
+        (_, None) => return "a command".to_owned(),
+    };
+    let argv: Vec<&str> = command.argv().map(basename).take(3).collect();
+    let is_interpreter = regex!(r"^(python[0-9.]*|node|ruby|perl|bash|sh|php)$").is_match(command.program());
+    let is_own = episode.trace.script(command, episode.failed.at).is_some();
+    let length = match argv[..] {
+        [_, "-m", _] if is_interpreter => 3,
+        [program, ..] if is_interpreter && is_own => return format!("a {program} script"),
+        [_, "run", name] if !name.contains('.') && !name.starts_with('-') => 3,
+        [_, script, ..] if is_interpreter && !script.starts_with('-') && !is_scratch(script) => 2,
+        [program, verb, ..] if !program.contains('.') && regex!(r"^[a-z][a-z-]*$").is_match(verb) => 2,
+        _ => 1,
+    };
+    format!("`{}`", argv[..length.min(argv.len())].join(" ").replace('`', "'"))
+}
+
+/// Replaces the names of throwaway files and packages by placeholders.
+fn without_scratch_names(episode: &Episode<'_>, mut text: String) -> String {
+    let Episode { trace, failed, retry, .. } = episode;
+    for path in [failed, retry].into_iter().filter_map(|attempt| trace.script_path(attempt.command?, attempt.at)) {
+        text = replace_word(&replace_word(&text, path, "<script>"), basename(path), "<script>");
+        let stem = basename(path).split('.').next().filter(|stem| is_scratch(stem));
+        text = replace_word(&text, stem.unwrap_or_default(), "<script>");
+    }
+    let script = failed.command.and_then(|command| trace.script(command, failed.at)).unwrap_or_default();
+    let quoted = regex!(r#"['"](\w+)['"]"#).captures_iter(&script).filter_map(|name| name.get(1));
+    quoted
+        .map(|name| name.as_str())
+        .filter(|name| is_scratch(name))
+        .fold(text, |t, name| replace_word(&t, name, "<name>"))
+}
+
+/// Whether `action` does what the `advice` of a [`Recovery`] says. Of a fix in several parts, one part is enough.
+///
+/// In other text, code in backticks is taken to be the fix.
+pub fn applies_fix(advice: &str, action: &str) -> bool {
+    let fix = regex!(r"^If .*? fails with `[^`]*`, ").replace(advice, "");
+    let parsed = Action::parse(action);
+    let written = edits(&parsed).into_iter().filter_map(|edit| match edit.change {
+        Change::Write(new) | Change::Replace { new, .. } => Some(new),
+        Change::Opaque => None,
+    });
+    let inline = parsed.commands().iter().filter_map(|command| command.inline_script().map(str::to_owned));
+    let written = written.chain(inline).collect::<Vec<_>>().join("\n");
+    let mut added = fix.lines().filter_map(|line| line.strip_prefix("+ ")).filter(|line| line.len() > 5);
+    if added.next().is_some_and(|line| follows(&written, line)) {
+        return true;
+    }
+    let done = match &parsed {
+        Action::Message => return false,
+        Action::Call(_) => action.to_owned(),
+        Action::Shell(commands) => {
+            // Looking a fix up is not applying it.
+            let acts = commands.iter().filter(|command| {
+                ToolKind::of_command(command) == ToolKind::Execute || fix.contains(&format!("`{}", command.program()))
+            });
+            acts.map(|command| command.text.as_str()).collect::<Vec<_>>().join(" && ") + " " + &written
+        }
+    };
+    let code = regex!(r"(instead of |without |leave out |such as |with )?`([^`]+)`");
+    let (mut wanted, mut unwanted) = (Vec::new(), Vec::new());
+    for span in code.captures_iter(fix.lines().next().unwrap_or_default()) {
+        match span.get(1).map(|lead| lead.as_str()) {
+            None => wanted.extend(span[2].rsplit(" && ").next().map(|last| follows(&done, last))),
+            Some("without " | "leave out ") => unwanted.push(follows(&done, &span[2])),
+            Some(_) => {}
+        }
+    }
+    wanted.contains(&true) && !unwanted.contains(&true)
+}
+
+/// Whether the words of `code` occur in `text` in order. Placeholders stand for anything.
+fn follows(text: &str, code: &str) -> bool {
+    let code = regex!(r"<\w+>|\[[A-Za-z:_ -]*(?i:redacted)[^\]]*\]").replace_all(code, " ");
+    let mut words = identifiers(&code).filter(|word| !among(word, "sudo q y p")).peekable();
+    let mut available = identifiers(text);
+    words.peek().is_some() && words.all(|word| available.any(|other| other == word))
+}

@@ -1,0 +1,121 @@
+//! Finds the lines of tool output that state an error.
+
+use crate::text::head;
+
+/// Characters of a line that are read. Longer lines are minified code or data.
+const MAX_LINE_CHARS: usize = 500;
+/// Lines that are returned.
+const MAX_LINES: usize = 32;
+
+/// How clearly a line states an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Confidence {
+    /// The last line, which has no sign of an error.
+    LastLine,
+    /// It has an error word or a source location, as prose and search results do too.
+    Possible,
+    /// A diagnostic of a compiler, a shell or another tool.
+    Diagnostic,
+    /// An exception with its type.
+    Exception,
+}
+
+/// Candidate error lines, best first.
+///
+/// The last exception is the one that ended the program. The first diagnostic is the cause of those that follow.
+pub(crate) fn error_lines(output: &str) -> Vec<(Confidence, String)> {
+    let plain = regex!(
+        r"\x1b\[[0-9;]*[A-Za-z]|<returncode>-?[0-9]+</returncode>|(?s:<warning>.*?</warning>)",
+        r"|</?(output\w*|tool_use_error|error|stderr|stdout)>",
+    )
+    .replace_all(output, "");
+    let lines: Vec<&str> =
+        plain.split(['\n', '\r']).map(|line| head(line, MAX_LINE_CHARS)).filter(|l| !l.trim().is_empty()).collect();
+    let (mut found, mut last, mut in_traceback) = (Vec::new(), None, false);
+    for (at, raw) in lines.iter().enumerate() {
+        let line = without_log_prefix(raw);
+        if line.starts_with("File \"") {
+            in_traceback = true;
+        }
+        if line.starts_with("File \"") || in_traceback && raw.starts_with("    ") && !is_exception(line) {
+            continue;
+        }
+        let ends_traceback = std::mem::take(&mut in_traceback) && regex!(r"^[\w.]*[A-Z]\w+(: |:?$)").is_match(line);
+        if ends_traceback || is_exception(line) {
+            found.push((Confidence::Exception, at));
+        } else if !is_noise(line) {
+            found.extend(confidence(line).map(|confidence| (confidence, at)));
+            last = Some(at);
+        }
+    }
+    found.extend(last.map(|at| (Confidence::LastLine, at)));
+    found.sort_by_key(|&(confidence, at)| {
+        (std::cmp::Reverse(confidence), if confidence == Confidence::Exception { lines.len() - at } else { at })
+    });
+    found.into_iter().take(MAX_LINES).map(|(confidence, at)| (confidence, with_details(&lines[at..]))).collect()
+}
+
+/// The first line, joined with the following ones while it ends in a colon.
+fn with_details(lines: &[&str]) -> String {
+    let mut joined = String::new();
+    for line in lines.iter().take(3) {
+        joined = format!("{joined} {}", without_log_prefix(line));
+        if !joined.ends_with(':') || joined.split(' ').count() > 10 {
+            break;
+        }
+    }
+    joined.trim().to_owned()
+}
+
+/// Strips timestamps and the margins that test runners and shell tools add.
+fn without_log_prefix(line: &str) -> &str {
+    let line = line.trim();
+    let prefix = regex!(r"^(E\s{2,}|(Output|Stdout|Stderr): |\[?[0-9]{4}[-/][0-9/T :.,+Z-]{12,}\]?\s*)").find(line);
+    &line[prefix.map_or(0, |prefix| prefix.end())..]
+}
+
+fn is_exception(line: &str) -> bool {
+    regex!(
+        r#"^(Caused by: |Uncaught |Unhandled exception\. |Exception in thread "[^"]*" )?"#,
+        r"(([\w$]+\.)*[A-Z]\w*(Error|Exception)( \[\w+\])?(: |:?$)|([a-z_]\w*\.){2,}[A-Z]\w+: )",
+        r"|^\S+:[0-9]+:in .*\([\w:]+Error\)$|^thread '.*panicked at ",
+    )
+    .is_match(line)
+}
+
+/// Summaries, warnings, stack frames and source excerpts, which accompany many different errors.
+fn is_noise(line: &str) -> bool {
+    regex!(
+        r"(?i)^(exit code|exit status|process exited|command (failed|exited) with|process group|signal:|wall time)",
+        r"|^(traceback \(|during handling|the above exception|at \S|throw |raise |note:|hint:|help:|usage:|= |--> )",
+        r"|(^|: |\[|npm )\w*warn(ing)?\b|: note: |: in function |^[0-9]*\s*\||^[^\p{L}]*$|^error: \(none\)",
+        r"|could not compile|aborting due to|ld returned|linker command failed|linking with .* failed",
+        r"|\*\*\* \[.*\] error|compilation (terminated|aborted|error|failure)|build fail(ed|ure)|^node\.js v",
+        r"|^npm (err!|error)( code | errno | syscall | path | a complete log|$)|subprocess-exited-with-error",
+        r"|^(error|fail): \S+ \([\w.]+\)|^failed \(|^[=_!-]{3,} |^(found )?[0-9]+ errors?\b|\b(0|no) (errors?|fail)",
+        r"|^for more information|^\((open file|current directory):|^bash-\$|^\[(the command|command finished|current w)",
+    )
+    .is_match(line)
+}
+
+fn confidence(line: &str) -> Option<Confidence> {
+    let diagnostic = regex!(
+        r"(?i)(^|^\S+( -|:) |^\S+ \S+: |^php )(fatal |parse |syntax )?(error|fatal|panic|exception)",
+        r"( ?\[[\w-]+\]| [a-z]+[0-9]+| [0-9]+( \(\w+\))?| response from \w+| from server[^:]*)?:(\s|$)",
+        r#"|^(npm (err!|error) |\[(error|fatal)\] |e: |err_\w+ |\{\s*"error\w*"\s*:\s*("[^"]|\{)|\S+: \*\*\* )"#,
+        r"|^\S+:( .*)? (command not found|no such file or directory|permission denied|no module named",
+        r"|undefined reference|connection refused|address already in use|operation not permitted",
+        r"|(invalid|illegal|unrecognized|unknown) (option|flag)|bad substitution|bad interpreter|syntax error)",
+        r"|^\S+: .*: not found$|^can't locate \S+|is not recognized as (an internal|the name)",
+    );
+    let possible = regex!(
+        r"(?i)^\S+\.\w+:[0-9]+(:[0-9]+)?: |\b(errors?|fail(s|ed|ure)?|cannot|can't|could not|couldn't|unable to|denied",
+        r"|refused|rejected|invalid|missing|unknown|undefined|unsupported|unrecognized|no such|must|requires?|required",
+        r"|not (found|set|allowed|installed|defined|supported)|does not exist|forbidden|unauthorized|timed out)\b",
+    );
+    if diagnostic.is_match(line) {
+        Some(Confidence::Diagnostic)
+    } else {
+        possible.is_match(line).then_some(Confidence::Possible)
+    }
+}

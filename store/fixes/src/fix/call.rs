@@ -1,0 +1,139 @@
+//! Fixes of structured tool calls: other arguments, another tool, or another call first.
+
+use serde_json::{Map, Value};
+
+use super::{Episode, Instruction};
+use crate::action::{Action, Call, ToolKind};
+use crate::outcome::{Outcome, is_transient};
+use crate::text::{is_typo, mentions, stems};
+
+/// More changes than this make a different request.
+const MAX_CHANGES: usize = 3;
+
+pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Instruction> {
+    if failed.name != retry.name {
+        let text = format!("call `{}` instead", retry.name);
+        return (!is_typo(&failed.name, &retry.name)).then(|| Instruction::new(text)).into_iter().collect();
+    }
+    let mut changes = Vec::new();
+    compare(&failed.arguments, &retry.arguments, episode.output(), &mut changes);
+    if changes.is_empty() {
+        return prerequisite(episode, failed).or_else(|| super::setup::fix(episode, false)).into_iter().collect();
+    }
+    // Where the error names some of the changed arguments, the others are incidental.
+    let is_named = |change: &ArgumentChange| !stems(&change.name).is_disjoint(&stems(episode.error.line()));
+    if changes.iter().any(|change| is_named(change) && change.advice.is_some()) {
+        changes.retain(is_named);
+    }
+    let advice: Option<Vec<String>> = changes.into_iter().map(|change| change.advice).collect();
+    let mut advice = advice.unwrap_or_default();
+    advice.dedup();
+    if advice.len() > MAX_CHANGES { Vec::new() } else { advice.into_iter().map(Instruction::new).collect() }
+}
+
+struct ArgumentChange {
+    name: String,
+    /// `None` if the change is only another value, which says nothing about other tasks.
+    advice: Option<String>,
+}
+
+fn compare(old: &Map<String, Value>, new: &Map<String, Value>, error: &str, changes: &mut Vec<ArgumentChange>) {
+    let mut removed: Vec<(&String, &Value)> = old.iter().filter(|(key, _)| !new.contains_key(*key)).collect();
+    for (key, value) in new {
+        let advice = match (old.get(key), value) {
+            (Some(before), _) if before == value => continue,
+            (Some(Value::Object(before)), Value::Object(after)) => {
+                compare(before, after, error, changes);
+                continue;
+            }
+            (Some(before), _) => changed_value(key, before, value, error),
+            (None, _) => match removed.iter().position(|(_, before)| *before == value).map(|at| removed.remove(at).0) {
+                Some(before) => (!is_typo(before, key)).then(|| format!("pass `{key}` instead of `{before}`")),
+                None if is_option(key, value) => Some(format!("pass `\"{key}\": {value}`")),
+                None => Some(format!("also pass `{key}`")),
+            },
+        };
+        changes.push(ArgumentChange { name: key.clone(), advice });
+    }
+    let leave_out = |key: &String| ArgumentChange { name: key.clone(), advice: Some(format!("leave out `{key}`")) };
+    changes.extend(removed.into_iter().map(|(key, _)| leave_out(key)));
+}
+
+fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<String> {
+    if type_name(old) != type_name(new) {
+        return Some(format!("pass `{key}` as {}, not as {}", type_name(new), type_name(old)));
+    }
+    match (old, new) {
+        (Value::Number(before), Value::Number(after)) => {
+            let is_setting = regex!(r"(?i)limit|size|timeout|max|per_?page|depth|version|port").is_match(key);
+            let is_rounded = before.is_f64() && !after.is_f64() && regex!("(?i)integer|whole").is_match(error);
+            let setting = is_setting.then(|| format!("pass `\"{key}\": {after}` instead of {before}"));
+            setting.or_else(|| is_rounded.then(|| format!("pass `{key}` as an integer")))
+        }
+        (Value::String(before), Value::String(after)) => {
+            if after.starts_with('/') && !before.starts_with('/') && after.ends_with(before.trim_start_matches('.')) {
+                Some(format!("pass `{key}` as an absolute path"))
+            } else if is_option(key, new) {
+                let is_other_subject = regex!("(?i)not found|not exist").is_match(error) && !mentions(error, after);
+                let is_slip = is_typo(before, after) && !before.eq_ignore_ascii_case(after);
+                (!is_other_subject && !is_slip).then(|| format!("pass `\"{key}\": {new}` instead of {old}"))
+            } else {
+                let form = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "N");
+                let digits = regex!("[0-9]+").find_iter(before).map(|run| run.as_str()).max_by_key(|run| run.len());
+                let is_same_value = digits.is_some_and(|digits| after.contains(digits)) || mentions(error, "format");
+                let is_formatted = after.len() <= 32 && after.chars().filter(|c| c.is_alphabetic()).count() <= 4;
+                let outline = |text: &str| regex!(r"[0-9]+").replace_all(text, "0").into_owned();
+                let differs = outline(before) != outline(after) || mentions(error, "format");
+                (is_same_value && is_formatted && differs && form(before) != form(after) && form(after) != *after)
+                    .then(|| format!("write `{key}` in the form {} (N is a digit)", form(after)))
+            }
+        }
+        _ => is_option(key, new).then(|| format!("pass `\"{key}\": {new}`")),
+    }
+}
+
+fn type_name(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "a boolean",
+        Value::Number(_) => "a number",
+        Value::String(_) => "a string",
+        Value::Array(_) => "an array",
+        Value::Object(_) => "an object",
+    }
+}
+
+/// Whether a value is a switch or one of a few choices, as opposed to one task's data.
+fn is_option(key: &str, value: &Value) -> bool {
+    let is_data =
+        regex!(r"(?i)(^|_)ids?$|(?-i:Ids?$)|name|user|path|query|pattern|text|str|content|title|token|key|pass");
+    let is_choice =
+        |text: &str| text.len() <= 24 && regex!(r"^[A-Za-z]+([ _/-][A-Za-z]+){0,2}(-?[0-9])?$").is_match(text);
+    value.is_boolean() || !is_data.is_match(key) && value.as_str().is_some_and(is_choice)
+}
+
+/// The calls that made the unchanged retry work.
+fn prerequisite(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
+    let error = &stems(episode.error.line()) - &stems(&failed.name);
+    let (mut named, mut others) = (Vec::new(), Vec::new());
+    for step in episode.steps().iter().filter(|step| step.outcome == Outcome::Succeeded && step.edits.is_empty()) {
+        let Action::Call(call) = &step.action else { continue };
+        let changes_state = matches!(step.action.kind(), ToolKind::Other | ToolKind::Execute | ToolKind::Edit);
+        let asks_for_order = regex!(r"(?i)\b(first|before)\b").is_match(episode.error.line());
+        if !stems(&call.name).is_disjoint(&error) && (changes_state || asks_for_order) {
+            named.push(describe(call, failed));
+        } else if call.name != failed.name && changes_state && !is_transient(episode.error) {
+            others.push(describe(call, failed));
+        }
+    }
+    let mut calls = if named.is_empty() { others } else { named };
+    calls.dedup();
+    (1..=2).contains(&calls.len()).then(|| Instruction::new(format!("first call {}", calls.join(", then "))))
+}
+
+fn describe(call: &Call, failed: &Call) -> String {
+    let is_own = |value: &Value| !failed.arguments.values().any(|subject| subject == value);
+    let options = call.arguments.iter().filter(|(key, value)| is_option(key, value) && is_own(value));
+    let options: Vec<String> = options.take(2).map(|(key, value)| format!("`\"{key}\": {value}`")).collect();
+    format!("`{}`{}{}", call.name, if options.is_empty() { "" } else { " with " }, options.join(", "))
+}

@@ -1,0 +1,106 @@
+//! Fixes that change the command line.
+
+use super::{Episode, Instruction};
+use crate::action::ToolKind;
+use crate::goal::runs_tests;
+use crate::outcome::is_usage_error;
+use crate::shell::{Command, is_assignment, unquote};
+use crate::text::{among, basename, has_extension, is_typo, mentions};
+
+/// Real programs whose names are one letter apart.
+const NEAR_NAMES: &str = "npm pnpm npx pip pipx cc gcc g++ make gmake cmake sed gsed awk gawk mvn gradle sh zsh rg ag";
+/// Longest changed part of a command that is still advice.
+const MAX_CHANGE_BYTES: usize = 160;
+
+/// How the retry's command differs. `None` if the difference explains the success but teaches nothing: a typo, a
+/// wrong path, or leaving out the part that failed.
+pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
+    let (failed, retry) = (episode.failed.command?, episode.retry.command?);
+    let (old, new) = (words(episode, failed), words(episode, retry));
+    let last = words(episode, episode.last.command?);
+    let variables: Vec<&str> = environment(retry).filter(|word| !environment(failed).any(|old| old == *word)).collect();
+    let mut fix = Vec::new();
+    if !variables.is_empty() {
+        fix.push(super::setup::set_variables(&variables));
+    }
+    if old == new {
+        return Some(fix);
+    }
+    let removed: Vec<&str> = old.iter().copied().filter(|word| !new.contains(word)).collect();
+    let added: Vec<&str> = new.iter().copied().filter(|word| !old.contains(word)).collect();
+    let error = episode.error.line();
+    let is_blamed = |word: &&str| mentions(error, basename(unquote(word)));
+    let is_misspelt = |word: &&str| {
+        is_usage_error(episode.error) && !among(word, NEAR_NAMES) && added.iter().any(|new| is_typo(word, new))
+    };
+    let same_program = old.first() == new.first();
+    let is_wrong_path = |word: &&str| is_target(word) && is_blamed(word) && !old.contains(&"-m");
+    let only_looks = ToolKind::of_command(failed) != ToolKind::Execute;
+    if removed.iter().any(is_misspelt)
+        || same_program && removed.iter().any(is_wrong_path)
+        || same_program && only_looks && !removed.iter().any(|word| word.starts_with('-') && is_blamed(word))
+        || added.iter().any(|word| !last.contains(word) && !is_target(word))
+    {
+        return None;
+    }
+    let text = if removed.is_empty() && same_program && !added.is_empty() {
+        // Selecting fewer tests avoids an error without fixing it.
+        let selects = regex!(r"^(-k|-t|--(ignore|deselect|exclude|skip|grep).*|[^-].*)$").is_match(added[0]);
+        if runs_tests(failed) && selects {
+            return None;
+        }
+        format!("add `{}` to the command", changed_part(&new, &old).join(" "))
+    } else if added.is_empty() && same_program && !removed.is_empty() {
+        removed.first().filter(|word| word.starts_with('-'))?;
+        format!("use `{}` without `{}`", without_targets(&new, &old), removed.join(" "))
+    } else {
+        let (new, old) = (without_targets(&new, &old), without_targets(&old, &new));
+        (new != old).then(|| format!("use `{new}` instead of `{old}`"))?
+    };
+    fix.push(Instruction::new(Some(text).filter(|text| text.len() <= MAX_CHANGE_BYTES)?));
+    Some(fix)
+}
+
+fn environment(command: &Command) -> impl Iterator<Item = &str> {
+    command.words.iter().map(String::as_str).filter(|word| *word != "env").take_while(|word| is_assignment(word))
+}
+
+/// The words that affect what a command does, with a placeholder for the agent's own script.
+fn words<'c>(episode: &Episode<'_>, command: &'c Command) -> Vec<&'c str> {
+    let script = command.inline_script().or_else(|| episode.trace.script_path(command, episode.last.at));
+    let is_prefix = |word: &&str| is_assignment(word) || regex!(r"^(env|time|timeout|[0-9]+[sm]?)$").is_match(word);
+    let is_verbosity =
+        |word: &str| regex!(r"^(-[xvsq]+|-v[0-9]|--(verbos|quiet|silent|tb=|no-header).*)$").is_match(word);
+    let words = command.words.iter().map(String::as_str).skip_while(is_prefix);
+    let words = words.filter(|word| !is_verbosity(word) || mentions(episode.error.line(), word));
+    words.map(|word| if Some(unquote(word)) == script { "<script>" } else { word }).collect()
+}
+
+/// A file, a test name or quoted text: what a command works on in one particular task.
+fn is_target(word: &str) -> bool {
+    let is_dotted_name = regex!(r"^[A-Za-z_]\w*(\.[A-Za-z_]\w*)+$|::").is_match(word);
+    let is_path = word.contains('/') && !word.contains(['=', '@']) || has_extension(word);
+    !word.starts_with('-') && (is_path || is_dotted_name || word.contains(' ') || word == "<script>")
+}
+
+/// `words` without the start and the end that it shares with `other`.
+fn changed_part<'w>(words: &'w [&'w str], other: &[&str]) -> &'w [&'w str] {
+    let start = words.iter().zip(other).take_while(|(a, b)| a == b).count();
+    let end = words[start..].iter().rev().zip(other[start..].iter().rev()).take_while(|(a, b)| a == b).count();
+    &words[start..words.len() - end]
+}
+
+/// The command with an ellipsis for its targets, and without those at its end.
+fn without_targets(words: &[&str], other: &[&str]) -> String {
+    let mut shown: Vec<&str> = Vec::new();
+    for (at, word) in words.iter().enumerate() {
+        let previous = at.checked_sub(1).map_or("", |before| words[before]);
+        let is_program = at == 0 || regex!(r"(^|/)(python[0-9.]*|node|bash|sh|ruby|perl|sudo|-m)$").is_match(previous);
+        let is_new_value = previous.starts_with('-') && !other.contains(word);
+        let is_shared_input = at + 1 == words.len() && other.last() == Some(word) && at > 0 && other.len() > 1;
+        let hide = is_target(word) && (is_shared_input || word.contains(' ') || !is_program && !is_new_value);
+        shown.push(if hide { "…" } else { word });
+    }
+    shown.dedup();
+    shown.join(" ").trim_end_matches(" …").to_owned()
+}

@@ -1,0 +1,74 @@
+//! Line diffs of source code that ignore comments, indentation and printing.
+
+use similar::{Algorithm, DiffTag, capture_diff_slices};
+
+/// Lines of one file that are compared.
+const MAX_LINES: usize = 600;
+
+/// Adjacent changed lines. A blank line or a comment starts a new hunk.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Hunk {
+    /// The line above, in the new text.
+    pub context: Option<String>,
+    pub removed: Vec<String>,
+    pub added: Vec<String>,
+    /// Comments and messages beside the added lines, which often say what those are for.
+    pub remarks: String,
+}
+
+impl Hunk {
+    pub fn lines(&self) -> impl Iterator<Item = &str> {
+        self.removed.iter().chain(&self.added).map(|line| line.trim())
+    }
+}
+
+struct Line<'a> {
+    code: &'a str,
+    remarks: String,
+    starts_paragraph: bool,
+}
+
+fn code_lines(text: &str) -> Vec<Line<'_>> {
+    let (mut lines, mut remarks, mut starts_paragraph) = (Vec::new(), String::new(), false);
+    for line in text.lines().take(MAX_LINES) {
+        if regex!(r#"^\s*($|#( |$)|//|/\*|\* |""".*"""$|(print|console\.log)\(f?["'].*\);?$)"#).is_match(line) {
+            remarks.extend([line, " "]);
+            starts_paragraph = true;
+            continue;
+        }
+        let (code, comment) = line.split_once(" # ").unwrap_or((line, ""));
+        let remarks = std::mem::take(&mut remarks) + comment;
+        lines.push(Line { code: code.trim_end(), remarks, starts_paragraph: std::mem::take(&mut starts_paragraph) });
+    }
+    lines
+}
+
+pub(super) fn hunks(old: &str, new: &str) -> Vec<Hunk> {
+    let (old, new) = (code_lines(old), code_lines(new));
+    let keys = |lines: &[Line<'_>]| lines.iter().map(|line| line.code.trim().replace('"', "'")).collect::<Vec<_>>();
+    let mut hunks = Vec::new();
+    for operation in capture_diff_slices(Algorithm::Patience, &keys(&old), &keys(&new)) {
+        let (tag, removed, added) = operation.as_tag_tuple();
+        if tag == DiffTag::Equal {
+            continue;
+        }
+        let mut at = added.start;
+        let mut removed = old[removed].chunk_by(|_, next| !next.starts_paragraph);
+        let mut added = new[added].chunk_by(|_, next| !next.starts_paragraph);
+        loop {
+            let (removed, added) = (removed.next().unwrap_or_default(), added.next().unwrap_or_default());
+            if removed.is_empty() && added.is_empty() {
+                break;
+            }
+            let code = |lines: &[Line<'_>]| lines.iter().map(|line| line.code.to_owned()).collect();
+            hunks.push(Hunk {
+                context: at.checked_sub(1).and_then(|above| new.get(above)).map(|line| line.code.to_owned()),
+                removed: code(removed),
+                added: code(added),
+                remarks: added.iter().map(|line| line.remarks.as_str()).collect(),
+            });
+            at += added.len();
+        }
+    }
+    hunks
+}

@@ -1,0 +1,230 @@
+//! Fixes that edit a file: which edits can teach something, and which lines of them matter.
+
+use std::collections::BTreeSet;
+
+use super::diff::{Hunk, hunks};
+use super::{Episode, Instruction};
+use crate::edit::{Change, is_config};
+use crate::outcome::{Outcome, is_syntax_error, is_unresolved};
+use crate::text::{among, basename, clip, identifiers, is_typo, mentions, stems};
+
+/// Added lines of one hunk that are shown.
+const MAX_ADDED: usize = 6;
+/// Removed lines of one hunk that are shown.
+const MAX_REMOVED: usize = 3;
+/// The score that a hunk needs when there are others to choose from.
+const MIN_SCORE: usize = 3;
+
+pub(super) struct FileChanges {
+    pub any: bool,
+    /// Whether source files of the project changed, as opposed to configuration and the agent's own scripts.
+    pub touches_source: bool,
+    pub fix: Option<FileFix>,
+}
+
+pub(super) struct FileFix {
+    pub instruction: Instruction,
+    /// Whether the edit is needed even where a command explains the success too.
+    pub is_certain: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Place {
+    /// A file that the agent wrote itself.
+    Script,
+    /// A configuration file, with its name.
+    Config(String),
+    Source,
+}
+
+pub(super) fn changes(episode: &Episode<'_>) -> FileChanges {
+    let (mut changed, touches_source) = changed_hunks(episode);
+    let any = touches_source || !changed.is_empty();
+    let total = changed.len();
+    changed.retain(|(place, hunk)| can_teach(episode, place, hunk, touches_source));
+    FileChanges {
+        any,
+        touches_source,
+        fix: moved_import(episode, &changed).or_else(|| select(episode, &changed, total)),
+    }
+}
+
+/// All changes between the failure and the retry, and whether the project's source is among them.
+fn changed_hunks(episode: &Episode<'_>) -> (Vec<(Place, Hunk)>, bool) {
+    let Episode { trace, failed, retry, .. } = episode;
+    let (mut found, mut touches_source) = (Vec::new(), false);
+    let mut add = |place: &Place, hunks: Vec<Hunk>| found.extend(hunks.into_iter().map(|hunk| (place.clone(), hunk)));
+    let mut compared: Vec<&str> = Vec::new();
+    if let [Some(old), Some(new)] = [failed, retry].map(|attempt| trace.script(attempt.command?, attempt.at)) {
+        add(&Place::Script, hunks(&old, &new));
+        compared.extend(retry.command.and_then(|command| trace.script_path(command, retry.at)));
+    }
+    for (at, step) in (failed.at + 1..).zip(episode.steps()) {
+        let others = step.action.commands().iter().filter(|command| Some(*command) != retry.command);
+        touches_source |= others.into_iter().any(|command| {
+            let reverts = regex!(r"^git (checkout|restore|stash|reset|revert)").is_match(&command.text);
+            let rewrites = |script: String| regex!(r"\.write(lines|_text|File\w*)?\(").is_match(&script);
+            reverts && failed.command.is_some_and(|failed| failed.program() != "git")
+                || step.outcome == Outcome::Succeeded && trace.script(command, at).is_some_and(rewrites)
+        });
+        for edit in &step.edits {
+            if compared.iter().any(|path| edit.is_of(path)) {
+                continue;
+            }
+            let place = match &edit.path {
+                path if is_config(path) => Place::Config(basename(path).to_owned()),
+                path if trace.created(path, at) => Place::Script,
+                _ => Place::Source,
+            };
+            touches_source |= place == Place::Source;
+            match (trace.content(&edit.path, failed.at), &edit.change) {
+                (Some(old), _) => {
+                    add(&place, hunks(&old, &trace.content(&edit.path, retry.at).unwrap_or_default()));
+                    compared.push(&edit.path);
+                }
+                (None, Change::Replace { old, new }) => add(&place, hunks(old, new)),
+                (None, Change::Write(new)) if place != Place::Script => add(&place, hunks("", new)),
+                (None, _) => {}
+            }
+        }
+    }
+    (found, touches_source)
+}
+
+fn is_import(line: &str) -> bool {
+    regex!(r"^\s*(import |from \S+ import |use |using |#include|require\b|.*= require\()").is_match(line)
+}
+
+/// Whether a hunk could be a fix that holds beyond this task.
+fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: bool) -> bool {
+    let error = episode.error;
+    let (old, new) = (hunk.removed.join("\n"), hunk.added.join("\n"));
+    let is_misspelt = |word: &str| {
+        mentions(error.line(), word)
+            && !mentions(&new, word)
+            && identifiers(&new).any(|right| !mentions(&old, right) && is_typo(word, right))
+    };
+    let hides_error = regex!(r"(?m)^\s*(\} )?(except|catch|rescue)\b|noqa|ts-ignore|\bskip").is_match(&new);
+    if is_syntax_error(error) || identifiers(&old).any(is_misspelt) || hides_error {
+        return false;
+    }
+    let is_task = error.occurs_in(episode.trace.task);
+    match place {
+        Place::Config(_) => !touches_source || !stems(&(old + &new)).is_disjoint(&stems(error.line())),
+        Place::Script => {
+            let is_logic_error = regex!(
+                r"^(Type|Key|Index|Attribute|Value|ZeroDivision|UnboundLocal|Recursion|Range)Error|NullPointer|panick?",
+                r"|^\S+:[0-9]+|^error\[|error TS",
+            );
+            !is_task && !touches_source && (is_unresolved(error) || !is_logic_error.is_match(error.line()))
+        }
+        Place::Source => {
+            let replaces_name = error.names().any(|name| mentions(&old, name))
+                && regex!(r"(?i)module|deprecated|removed|renamed|no longer").is_match(error.line());
+            let is_small = hunk.removed.len() <= 2 && (1..=2).contains(&hunk.added.len());
+            let imports = hunk.added.iter().any(|line| is_import(line)) && hunk.lines().all(is_import);
+            is_unresolved(error) && is_small && (imports || replaces_name && !is_task)
+        }
+    }
+}
+
+/// Whether the failed step's output quotes this line of code, as a traceback does.
+fn is_blamed(episode: &Episode<'_>, line: &str) -> bool {
+    line.len() > 8 && episode.output().contains(line)
+}
+
+/// The fix for an import that failed because it ran before the code that it depends on.
+fn moved_import(episode: &Episode<'_>, changed: &[(Place, Hunk)]) -> Option<FileFix> {
+    changed.first()?;
+    let [old, new] = [episode.failed, episode.last].map(|attempt| episode.trace.script(attempt.command?, attempt.at));
+    let (old, new) = (old?, new?);
+    let import = old.lines().find(|line| is_import(line) && is_blamed(episode, line.trim()))?.trim();
+    let (was_above, is_above) = (old.split_once(import)?.0, new.split_once(import)?.0);
+    let statements = regex!(r"(?m)^ {0,4}([a-z_]\w*\.[\w.]+)\((\))?").captures_iter(is_above);
+    let calls: Vec<String> = statements
+        .filter(|call| !was_above.contains(&call[1]) && old.contains(&call[1]))
+        .map(|call| format!("`{}({})`", &call[1], if call.get(2).is_some() { "" } else { "…" }))
+        .collect();
+    let key = calls.join(" and ");
+    let text = format!("run {key} before imports such as `{}`", clip(import, 80));
+    let instruction = Instruction { text, diff: Vec::new(), key, generalises: true };
+    (1..=3).contains(&calls.len()).then_some(FileFix { instruction, is_certain: true })
+}
+
+/// How strongly the error, its traceback and the agent's reasoning point at a hunk.
+fn score(episode: &Episode<'_>, hunk: &Hunk, reasoning: &str) -> usize {
+    let (old, new) = (hunk.removed.join("\n"), hunk.added.join("\n"));
+    let (before, after): (BTreeSet<&str>, BTreeSet<&str>) = (identifiers(&old).collect(), identifiers(&new).collect());
+    let changed: Vec<&str> = before.symmetric_difference(&after).copied().collect();
+    let wording = stems(&episode.error.display(|_| true));
+    let shared = |text: &str| stems(text).intersection(&wording).count().min(2);
+    let is_named = episode.error.names().any(|name| mentions(&old, name) != mentions(&new, name));
+    let is_discussed = |word: &&&str| word.len() > 5 && !before.contains(**word) && mentions(reasoning, word);
+    2 * shared(&changed.join(" "))
+        + 2 * shared(&hunk.remarks).min(1)
+        + 3 * usize::from(is_named)
+        + 3 * usize::from(!new.is_empty() && hunk.removed.iter().any(|line| is_blamed(episode, line.trim())))
+        + changed.iter().filter(is_discussed).count().min(3)
+}
+
+/// The one or two hunks that fixed the error. `total` counts all hunks, including those that were ruled out.
+fn select(episode: &Episode<'_>, changed: &[(Place, Hunk)], total: usize) -> Option<FileFix> {
+    let reasoning: String = episode.steps().iter().flat_map(|step| [step.raw.think, "\n"]).collect();
+    let is_moved = |line: &String| changed.iter().any(|(_, h)| h.removed.iter().any(|old| old.trim() == line.trim()));
+    let is_news = |hunk: &Hunk| match hunk.added.is_empty() {
+        true => episode.error.names().any(|name| hunk.lines().any(|line| mentions(line, name) && !is_import(line))),
+        false => !hunk.added.iter().all(is_moved),
+    };
+    // An import mostly serves another hunk, unless a missing name is the error.
+    let is_helper = |hunk: &Hunk| total > 1 && hunk.lines().all(is_import) && !is_unresolved(episode.error);
+    let candidates = changed.iter().filter(|(_, hunk)| is_news(hunk) && !is_helper(hunk));
+    let mut scored: Vec<_> = candidates.map(|(place, hunk)| (score(episode, hunk, &reasoning), place, hunk)).collect();
+    scored.sort_by_key(|(score, _, hunk)| (std::cmp::Reverse(*score), hunk.added.len()));
+    let &(best, place, top) = scored.first()?;
+    let is_alone = scored.len() == 1 && total == changed.len() && total <= 3;
+    let final_script = episode.last.command.and_then(|command| episode.trace.script(command, episode.last.at));
+    let was_undone = episode.last.at != episode.retry.at
+        && final_script.is_some_and(|script| !top.added.iter().all(|line| script.contains(line.trim())));
+    if best < MIN_SCORE && !is_alone || was_undone || top.added.len() > 2 * MAX_ADDED {
+        return None;
+    }
+    let key = fingerprint(top);
+    let second = scored.iter().find(|(score, other_place, hunk)| {
+        let is_close = *score >= MIN_SCORE && score * 3 >= best * 2;
+        is_close && *other_place == place && fingerprint(hunk) != key && hunk.added.len() <= MAX_ADDED
+    });
+    let is_chosen = |hunk: &&Hunk| std::ptr::eq(*hunk, top) || second.is_some_and(|(.., h)| std::ptr::eq(*hunk, *h));
+    let shown: Vec<Vec<String>> = changed.iter().map(|(_, hunk)| hunk).filter(is_chosen).map(render).collect();
+    let text = match place {
+        Place::Config(name) => format!("change {name} like this"),
+        Place::Script | Place::Source => "change the code like this".to_owned(),
+    };
+    let generalises = *place == Place::Script && !is_unresolved(episode.error);
+    let instruction = Instruction { text, diff: shown.join(&"  …".to_owned()), key, generalises };
+    Some(FileFix { instruction, is_certain: best >= 2 * MIN_SCORE || matches!(place, Place::Config(_)) })
+}
+
+/// The functions that a hunk starts to call, else its text. Variable names differ between two uses of one fix.
+fn fingerprint(hunk: &Hunk) -> String {
+    let (old, new) = (hunk.removed.join(" "), hunk.added.join(" "));
+    let calls = regex!(r#"\b[a-z_]\w*\((['"][\w-]+)?"#).find_iter(&new).map(|call| call.as_str());
+    let calls: BTreeSet<&str> = calls.filter(|call| !old.contains(call) && !among(call, "print( str( len(")).collect();
+    if calls.is_empty() {
+        let text = if new.is_empty() { format!("-{old}") } else { new };
+        return text.replace('"', "'").split_whitespace().collect();
+    }
+    calls.into_iter().collect::<String>().replace('"', "'")
+}
+
+fn render(hunk: &Hunk) -> Vec<String> {
+    let indent = |line: &String| line.len() - line.trim_start_matches([' ', '\t']).len();
+    let margin = hunk.removed.iter().chain(&hunk.added).map(indent).min().unwrap_or(0);
+    // The line above helps only where it opens the list or section that is changed.
+    let context = hunk.context.iter().filter(|line| regex!(r"[\[({]$|^\[.*\]$").is_match(line));
+    let mut lines: Vec<String> = context.map(|line| format!("  {}", clip(line.trim(), 120))).collect();
+    for (mark, side, most) in [('-', &hunk.removed, MAX_REMOVED), ('+', &hunk.added, MAX_ADDED)] {
+        lines.extend(side.iter().take(most).map(|line| format!("{mark} {}", clip(&line[margin..], 160))));
+        lines.extend((side.len() > most).then(|| format!("{mark} …")));
+    }
+    lines
+}

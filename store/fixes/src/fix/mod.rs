@@ -1,0 +1,83 @@
+//! Reduces what changed between a failure and a later attempt to the smallest fix.
+
+mod call;
+mod command;
+mod diff;
+mod file;
+mod setup;
+
+use crate::action::Action;
+use crate::outcome::is_usage_error;
+use crate::shell::Command;
+use crate::signature::ErrorSignature;
+use crate::trace::{ParsedStep, Trace};
+
+/// One try at a goal.
+#[derive(Clone, Copy)]
+pub(crate) struct Attempt<'a> {
+    /// The step's index.
+    pub at: usize,
+    /// The command within the step. `None` for a tool call.
+    pub command: Option<&'a Command>,
+}
+
+/// A failure and the attempts that got past it.
+pub(crate) struct Episode<'a> {
+    pub trace: &'a Trace<'a>,
+    pub error: &'a ErrorSignature,
+    pub failed: Attempt<'a>,
+    /// The attempt whose changes are examined.
+    pub retry: Attempt<'a>,
+    /// The last attempt. A change that was undone by then is no fix.
+    pub last: Attempt<'a>,
+}
+
+impl Episode<'_> {
+    /// The failed step's whole output.
+    fn output(&self) -> &str {
+        self.trace.steps[self.failed.at].raw.observation
+    }
+
+    /// The steps after the failure, up to and including the retry.
+    fn steps(&self) -> &[ParsedStep<'_>] {
+        &self.trace.steps[self.failed.at + 1..=self.retry.at]
+    }
+}
+
+/// One change that is part of a fix.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Instruction {
+    /// An imperative clause, with code in backticks.
+    pub text: String,
+    /// Diff lines that follow the clause.
+    pub diff: Vec<String>,
+    /// The normal form, equal for two occurrences of one fix.
+    pub key: String,
+    /// Whether it can hold for the same message with other names in it. Installing one package cannot.
+    pub generalises: bool,
+}
+
+impl Instruction {
+    fn new(text: String) -> Self {
+        Self { key: text.clone(), text, diff: Vec::new(), generalises: false }
+    }
+}
+
+/// The fix that the episode shows. Empty if nothing changed, or if the change would not help on another task.
+pub(crate) fn find(episode: &Episode<'_>) -> Vec<Instruction> {
+    let action = |attempt: Attempt<'_>| &episode.trace.steps[attempt.at].action;
+    if let (Action::Call(failed), Action::Call(retry)) = (action(episode.failed), action(episode.retry)) {
+        return call::fix(episode, failed, retry);
+    }
+    let Some(changed_command) = command::fix(episode) else { return Vec::new() };
+    let files = file::changes(episode);
+    let is_only_change = changed_command.is_empty() && !files.any;
+    let mut fix: Vec<Instruction> = setup::fix(episode, is_only_change).into_iter().chain(changed_command).collect();
+    // After a change to the project's source, that change is the likelier reason for the success.
+    if files.touches_source && !is_usage_error(episode.error) {
+        fix.clear();
+    }
+    let is_explained = !fix.is_empty();
+    fix.extend(files.fix.filter(|edit| !is_explained || edit.is_certain).map(|edit| edit.instruction));
+    fix
+}

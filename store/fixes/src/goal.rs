@@ -1,0 +1,119 @@
+//! Decides whether a later action is another attempt at what a failed action tried.
+
+use std::collections::BTreeSet;
+
+use crate::action::{Action, Call, ToolKind};
+use crate::shell::Command;
+use crate::text::{among, basename, has_extension, mentions};
+
+/// Programs that prepare or clean up around the command that matters.
+const HOUSEKEEPING: &str = "cd export source . mkdir touch rm cp mv chmod chown ln unset pushd popd kill";
+/// Words that launch the program named after them.
+const LAUNCHERS: &str = "python node bash sh ruby perl npx bunx uv uvx poetry pipenv bundle exec run";
+
+/// Whether `later` tries again what `failed` tried, perhaps in another way.
+pub fn same_goal(failed: &str, later: &str) -> bool {
+    match (Action::parse(failed), Action::parse(later)) {
+        (Action::Call(failed), Action::Call(later)) => same_call(&failed, &later, ""),
+        (Action::Shell(failed), Action::Shell(later)) => {
+            failed_command(&failed, "").is_some_and(|goal| later.iter().any(|later| same_command(goal, later, "")))
+        }
+        _ => false,
+    }
+}
+
+/// The command of a script that produced the error: the one that the error names, else the last that runs a program.
+pub(crate) fn failed_command<'c>(commands: &'c [Command], error: &str) -> Option<&'c Command> {
+    let named = commands.iter().find(|c| !c.program().is_empty() && mentions(error, &format!("{}:", c.program())));
+    named.or_else(|| commands.iter().rfind(|command| runs_program(command))).or(commands.last())
+}
+
+fn runs_program(command: &Command) -> bool {
+    ToolKind::of_command(command) == ToolKind::Execute && !among(command.program(), HOUSEKEEPING)
+}
+
+/// The program and its operands, without launchers, options, directories and version suffixes.
+fn essence(command: &Command) -> Vec<&str> {
+    let mut words: Vec<&str> = command.argv().filter(|word| !word.starts_with(['-', '+'])).map(basename).collect();
+    if let Some(program) = words.first_mut() {
+        *program = program.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    }
+    words.retain(|word| !among(word, LAUNCHERS));
+    words
+}
+
+pub(crate) fn runs_tests(command: &Command) -> bool {
+    let is_runner = |word: &&str| regex!(r"^(\w*tests?|jest|mocha|rspec|tox|phpunit)(\.\w+|:\w+)?$").is_match(word);
+    runs_program(command) && !installs(command) && essence(command).iter().take(2).any(is_runner)
+}
+
+pub(crate) fn installs(command: &Command) -> bool {
+    command.operands().take(3).any(|word| among(word, "install i add get ci"))
+}
+
+/// Whether `later` has the goal of `failed`. It may drop an operand only if `error` complains about that operand.
+pub(crate) fn same_command(failed: &Command, later: &Command, error: &str) -> bool {
+    if failed.argv().eq(later.argv()) && failed.heredoc == later.heredoc {
+        return true;
+    }
+    if ToolKind::of_command(failed) != ToolKind::of_command(later) || runs_program(failed) != runs_program(later) {
+        return false;
+    }
+    match (failed.inline_script(), later.inline_script()) {
+        (Some(old), Some(new)) => return similar_scripts(old, new),
+        (None, None) => {}
+        _ => return false,
+    }
+    let (old, new) = (essence(failed), essence(later));
+    let (Some((program, operands)), Some(new_program)) = (old.split_first(), new.first()) else { return false };
+    if installs(failed) != installs(later) {
+        return false;
+    }
+    let is_kept = |word: &&str| new.contains(word);
+    if program == new_program {
+        let is_option_value = |word: &str| {
+            let argv: Vec<&str> = failed.argv().collect();
+            argv.windows(2).any(|pair| pair[1] == word && pair[0].starts_with("--") && mentions(error, &pair[0][2..]))
+        };
+        let dropped: Vec<&&str> = operands.iter().filter(|word| !is_kept(word)).collect();
+        let is_blamed = |word: &&&str| mentions(error, word) || is_option_value(word);
+        let is_rejected = regex!(r"(?i)unknown|unrecognized|no such|no module|not found|missing|invalid|no rule|use ");
+        // "git push" is not retried by "git pull", nor "make" by "make deps".
+        return match operands.first() {
+            Some(verb) if !is_kept(verb) => is_rejected.is_match(error) && dropped.iter().all(is_blamed),
+            Some(_) => dropped.iter().all(is_blamed),
+            None => runs_tests(failed) || !later.argv().nth(1).is_some_and(|w| regex!("^[a-z][a-z-]*$").is_match(w)),
+        };
+    }
+    let is_unavailable = error.is_empty() || mentions(error, program) || mentions(error, new_program);
+    let same_operands = !operands.is_empty() && operands.iter().all(is_kept);
+    let wraps = old.iter().all(is_kept) && (!has_extension(program) || runs_tests(later));
+    let same_subcommand = operands.first().is_some_and(|verb| !verb.contains('.') && new.get(1) == Some(verb));
+    let both_test = runs_tests(failed) && runs_tests(later);
+    let is_sibling = ["cc gcc g++ c++ clang clang++", "npm pnpm yarn bun"]
+        .iter()
+        .any(|family| among(program, family) && among(new_program, family));
+    wraps
+        || same_operands && (is_unavailable || same_subcommand || both_test || is_sibling)
+        || is_unavailable && both_test
+}
+
+/// Whether most lines of `old` are still in `new`. One-liners are compared by words.
+pub(crate) fn similar_scripts(old: &str, new: &str) -> bool {
+    let separators: &[char] = if old.trim().lines().count() > 2 { &['\n'] } else { &['\n', ' ', ';', '(', ')', ','] };
+    let parts = |text: &str| -> BTreeSet<String> {
+        text.split(separators).map(str::trim).filter(|p| p.len() > 1 && !p.starts_with('#')).map(Into::into).collect()
+    };
+    let (old, new) = (parts(old), parts(new));
+    old.intersection(&new).count() * 5 >= old.len() * 3
+}
+
+/// Whether `later` calls the same tool, or the replacement that `error` names, on the same subject.
+pub(crate) fn same_call(failed: &Call, later: &Call, error: &str) -> bool {
+    let shares_value = failed.arguments.values().any(|value| later.arguments.values().any(|other| other == value));
+    if failed.name == later.name {
+        return shares_value || failed.arguments.len() <= 1;
+    }
+    let is_replaced = regex!(r"(?i)instead|deprecated|unknown tool|no such tool|no longer").is_match(error);
+    is_replaced && shares_value && (mentions(error, &later.name) || failed.arguments == later.arguments)
+}

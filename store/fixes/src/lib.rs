@@ -1,0 +1,51 @@
+//! Error signatures, and the fixes that an agent's steps show to work.
+//!
+//! An action fails, the agent changes something, and the same goal gets past the error. That sequence is its own
+//! evidence, so [`recoveries`] needs no outcome label and no model. The crate is deterministic and does no I/O.
+//!
+//! ```
+//! use folklore_fixes::{Step, lookup_tags, recoveries};
+//!
+//! let steps = [
+//!     Step::new("", "cc area.c", "<returncode>1</returncode>\narea.c:(.text+0x1d): undefined reference to `sqrt'"),
+//!     Step::new("", "cc area.c -lm", ""),
+//! ];
+//! let recovery = &recoveries("Build the program", &steps)[0];
+//! assert!(recovery.advice.ends_with("add `-lm` to the command."));
+//! assert!(lookup_tags("plot.c:(.text+0x9a): undefined reference to `sqrt'").contains(&recovery.error_tag));
+//! ```
+
+/// A regular expression that is compiled on first use. Word boundaries are ASCII, which keeps the fast engine in use.
+macro_rules! regex {
+    ($($part:literal),+ $(,)?) => {{
+        static REGEX: std::sync::LazyLock<regex::Regex> = std::sync::LazyLock::new(|| {
+            let pattern = concat!($($part),+).replace(r"\b", r"(?-u:\b)").replace(r"\w", "[0-9A-Za-z_]");
+            regex::Regex::new(&pattern).expect("a literal pattern is valid")
+        });
+        &*REGEX
+    }};
+}
+
+mod action;
+mod advice;
+mod correction;
+mod edit;
+mod error_line;
+mod fix;
+mod goal;
+mod outcome;
+mod recovery;
+mod shell;
+mod signature;
+pub mod tags;
+mod text;
+mod trace;
+
+pub use action::ToolKind;
+pub use advice::{Recovery, applies_fix};
+pub use correction::corrections;
+pub use goal::same_goal;
+pub use outcome::failure;
+pub use recovery::recoveries;
+pub use signature::{ErrorSignature, lookup_tags};
+pub use trace::Step;

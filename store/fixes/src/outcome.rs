@@ -1,0 +1,116 @@
+//! Decides whether a step failed, and what kind of error it met.
+
+use crate::action::{Action, ToolKind};
+use crate::error_line::Confidence;
+use crate::signature::ErrorSignature;
+use crate::text::head;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Succeeded,
+    Failed(ErrorSignature),
+    /// It failed without a message, was refused or interrupted, or is still running. This proves nothing.
+    Unknown,
+}
+
+/// The error that a step failed with. An error that is merely printed by a file viewer or a search is no failure.
+pub fn failure(action: &str, observation: &str) -> Option<ErrorSignature> {
+    match Outcome::of(&Action::parse(action), observation) {
+        Outcome::Failed(error) => Some(error),
+        Outcome::Succeeded | Outcome::Unknown => None,
+    }
+}
+
+impl Outcome {
+    pub fn of(action: &Action, observation: &str) -> Self {
+        let start = head(observation.trim_start(), 300);
+        if *action == Action::Message || did_not_finish(start) {
+            return Self::Unknown;
+        }
+        let only_looks = matches!(action, Action::Shell(commands)
+            if commands.iter().all(|c| c.program() == "cd" || ToolKind::of_command(c) != ToolKind::Execute));
+        if has_failure_status(start) {
+            let at_least = if only_looks { Confidence::Diagnostic } else { Confidence::LastLine };
+            return ErrorSignature::best(observation, at_least).into_iter().next().map_or(Self::Unknown, Self::Failed);
+        }
+        // A pipe hides the exit code, and some agents do not record it.
+        let error = match action {
+            Action::Call(_) if starts_with_error(start) => {
+                ErrorSignature::best(observation, Confidence::LastLine).into_iter().next()
+            }
+            Action::Call(_) if action.kind() != ToolKind::Execute => None,
+            _ if only_looks => regex!(r"^\S*sh: .*").find(start).and_then(|line| ErrorSignature::of(line.as_str())),
+            _ if tests_passed(observation) => None,
+            _ => ErrorSignature::of(observation),
+        };
+        error.map_or(Self::Succeeded, Self::Failed)
+    }
+}
+
+fn has_failure_status(start: &str) -> bool {
+    regex!(r"(?i)^(<returncode>|(error: )?exit ?code:? )-?[1-9]|^<tool_use_error>").is_match(start)
+}
+
+fn starts_with_error(start: &str) -> bool {
+    regex!(
+        r#"(?i)^(\w*(error|exception)\b|failed\b|traceback \(|http [45][0-9]{2}|\{\s*"error\w*"\s*:\s*("[^"]|\{|true)"#,
+        r#"|\{\s*"(ok|success)"\s*:\s*false|\{\s*"status"\s*:\s*"(error|fail))"#,
+    )
+    .is_match(start)
+}
+
+fn did_not_finish(start: &str) -> bool {
+    regex!(
+        r"(?i)user (doesn't want|rejected|denied|cancell?ed)|(interrupted|rejected|aborted|cancell?ed) by (the )?user",
+        r"|requires? approval|requested permissions|permission to use|(was not|none was) (run|executed)",
+        r"|^\[still running\]",
+        r"|running in (the )?background|process running with|command.* timed out|sibling tool call|cancelled: parallel",
+    )
+    .is_match(start)
+}
+
+/// Passing tests often log the errors that they provoke.
+fn tests_passed(output: &str) -> bool {
+    regex!(r"(?m)^OK\b|test result: ok|\b[0-9]+ pass(ed|ing)").is_match(output)
+        && !regex!(r"FAIL|\b[1-9][0-9]* (fail|error)").is_match(output)
+}
+
+/// A check ran and found a wrong result. Whatever makes it pass is the task's own work.
+pub(crate) fn is_failed_check(error: &ErrorSignature) -> bool {
+    regex!(
+        r"(?i)assert|^(--- )?(?-i:FAIL)|\btests?\b.* failed|[0-9] fail(ed|ing)|expect\(|^expected.*\bgot\b|reproduced"
+    )
+    .is_match(error.line())
+}
+
+/// The source code does not parse.
+pub(crate) fn is_syntax_error(error: &ErrorSignature) -> bool {
+    regex!(r"(?i)syntax ?error|IndentationError|TabError|parse error|unterminated|unexpected (token|eof|end)")
+        .is_match(error.line())
+        && !is_unresolved(error)
+}
+
+/// A name, import or API is unavailable. This is a fact about a library or the environment, not about the task.
+pub(crate) fn is_unresolved(error: &ErrorSignature) -> bool {
+    regex!(
+        r"(?i)import|\bmodule|undefined (name|reference|symbol)|undefined: |not defined|undeclared|not declared",
+        r"|implicit declaration|unknown type name|in this scope|current scope|cannot find (symbol|name|package)",
+        r"|deprecated|(was|been) (removed|renamed)|no longer|is not a member of|uninitialized constant",
+    )
+    .is_match(error.line())
+}
+
+/// The command could not start as it was written.
+pub(crate) fn is_usage_error(error: &ErrorSignature) -> bool {
+    regex!(
+        r"(?i)not found|no such|no module named|unknown|unrecognized|unexpected argument|invalid (option|choice)",
+        r"|is not a \w+ command|missing script|no rule to make|(not|n't) (find|open|exist|match)|permission denied",
+    )
+    .is_match(error.line())
+}
+
+/// The error may go away by itself.
+pub(crate) fn is_transient(error: &ErrorSignature) -> bool {
+    regex!(r"(?i)timed? ?out|temporar|try again later|rate.?limit|too many requests|reset|unavailable|\b50[0234]\b")
+        .is_match(error.line())
+}

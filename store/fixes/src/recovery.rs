@@ -1,0 +1,119 @@
+//! Finds the failures of a run that the agent recovered from.
+
+use crate::action::Action;
+use crate::advice::Recovery;
+use crate::fix::{self, Attempt, Episode};
+use crate::goal::{failed_command, same_call, same_command, similar_scripts};
+use crate::outcome::{Outcome, is_failed_check, is_syntax_error, is_usage_error};
+use crate::shell::Command;
+use crate::signature::ErrorSignature;
+use crate::text::stems;
+use crate::trace::{Step, Trace};
+
+/// Steps after a failure in which a retry is looked for. Later, too much else has changed.
+const MAX_DISTANCE: usize = 24;
+/// Retries of one failure that are followed.
+const MAX_RETRIES: usize = 5;
+
+/// The errors that the steps get past, each with its smallest fix, in order and without repeats.
+///
+/// A typo, a bare retry and a check that fails until the `task` itself is done give nothing.
+pub fn recoveries(task: &str, steps: &[Step<'_>]) -> Vec<Recovery> {
+    let trace = Trace::new(task, steps);
+    let mut found: Vec<Recovery> = Vec::new();
+    for recovery in (0..steps.len()).filter_map(|at| recovery(&trace, at)) {
+        if !found.iter().any(|other| (&other.error_tag, &other.fix_tag) == (&recovery.error_tag, &recovery.fix_tag)) {
+            found.push(recovery);
+        }
+    }
+    found
+}
+
+fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
+    let step = &trace.steps[at];
+    let Outcome::Failed(error) = &step.outcome else { return None };
+    if is_failed_check(error) || !error.is_specific() {
+        return None;
+    }
+    let failed = Attempt { at, command: failed_command(step.action.commands(), error.line()) };
+    if failed.command.and_then(|command| trace.script(command, at)).is_some_and(|script| prints(&script, error)) {
+        return None;
+    }
+    let retries = retries(trace, failed, error)?;
+    let last = *retries.last()?;
+    retries.iter().find_map(|&retry| {
+        let episode = Episode { trace, error, failed, retry, last };
+        let fix = fix::find(&episode);
+        // Without a success, the next error may have come before the old one had its turn.
+        let is_proven = reached_goal(trace, last) || {
+            let Outcome::Failed(next) = &trace.steps[last.at].outcome else { return None };
+            let fix = stems(&fix.iter().map(|part| part.key.as_str()).collect::<Vec<_>>().join(" "));
+            let addressed = &(&fix & &stems(error.line())) - &stems(next.line());
+            let is_new_command = failed.command.map(|c| &c.words) != last.command.map(|c| &c.words);
+            !(addressed.is_empty() || is_syntax_error(next) || is_new_command && is_usage_error(next))
+        };
+        (is_proven && !fix.is_empty()).then(|| Recovery::new(&episode, &fix))
+    })
+}
+
+/// Whether the message comes from the agent's own script, so that no other agent will meet it.
+fn prints(script: &str, error: &ErrorSignature) -> bool {
+    let is_literal = |part: &str| {
+        let start = crate::text::head(part, 24);
+        start.contains(' ') && ['"', '\''].iter().any(|quote| script.contains(&format!("{quote}{start}")))
+    };
+    error.line().split(": ").take(2).any(is_literal)
+}
+
+/// Whether an attempt ran to its end, or as far as the bug that the task is about.
+fn reached_goal(trace: &Trace<'_>, attempt: Attempt<'_>) -> bool {
+    match &trace.steps[attempt.at].outcome {
+        Outcome::Succeeded => true,
+        Outcome::Failed(error) => attempt.command.is_some() && (is_failed_check(error) || error.occurs_in(trace.task)),
+        Outcome::Unknown => false,
+    }
+}
+
+/// The later attempts at the same goal, up to the first that reaches it. `None` if the error comes back: its last
+/// occurrence is nearer to the fix.
+fn retries<'t>(trace: &'t Trace<'_>, failed: Attempt<'t>, error: &ErrorSignature) -> Option<Vec<Attempt<'t>>> {
+    let mut found = Vec::new();
+    for (at, step) in trace.steps.iter().enumerate().skip(failed.at + 1).take(MAX_DISTANCE) {
+        let Some(attempt) = attempt(trace, failed, error, at).filter(|_| step.outcome != Outcome::Unknown) else {
+            continue;
+        };
+        // A script that catches the exception prints the message without its type.
+        let message = error.line().split_once("Error: ").map_or(error.line(), |(_, message)| message);
+        let is_same_kind = matches!(&step.outcome, Outcome::Failed(next) if next.tags().last() == error.tags().last());
+        if is_same_kind && (!step.edits.is_empty() || trace.steps[at - 1].edits.len() == 1)
+            || matches!(&step.outcome, Outcome::Failed(next) if next == error)
+            || error.occurs_in(step.raw.observation)
+            || message.contains(' ') && step.raw.observation.contains(message)
+        {
+            return None;
+        }
+        found.push(attempt);
+        if reached_goal(trace, attempt) || found.len() == MAX_RETRIES {
+            break;
+        }
+    }
+    Some(found)
+}
+
+/// Step `at` as another attempt at the goal of `failed`.
+fn attempt<'t>(trace: &'t Trace<'_>, failed: Attempt<'t>, error: &ErrorSignature, at: usize) -> Option<Attempt<'t>> {
+    let action = &trace.steps[at].action;
+    if let (Action::Call(old), Action::Call(new)) = (&trace.steps[failed.at].action, action) {
+        return same_call(old, new, error.line()).then_some(Attempt { at, command: None });
+    }
+    let goal = failed.command?;
+    let runs_copy = |command: &Command| {
+        command.program() == goal.program()
+            && (trace.script(goal, failed.at))
+                .is_some_and(|old| trace.script(command, at).is_some_and(|new| similar_scripts(&old, &new)))
+    };
+    let command = action.commands().iter().rfind(|c| same_command(goal, c, error.line()) || runs_copy(c))?;
+    let hides_failure = regex!(r"\|\|\s*(true|:|echo)|2>\s*/dev/null");
+    let rest = trace.steps[at].raw.action.rsplit_once(command.words.last()?).and_then(|(_, rest)| rest.lines().next());
+    (!rest.is_some_and(|rest| hides_failure.is_match(rest))).then_some(Attempt { at, command: Some(command) })
+}

@@ -1,0 +1,119 @@
+//! Splits shell text into commands. It is lenient: agents write invalid shell too, and nothing here is executed.
+
+use crate::text::{among, basename};
+
+/// Commands that are read of one action.
+const MAX_COMMANDS: usize = 64;
+
+/// A pipeline, described by its first stage.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Command {
+    /// The whole pipeline as written, without a here-document's body.
+    pub text: String,
+    /// The words of the first stage as written, without redirections.
+    pub words: Vec<String>,
+    /// The file that standard output goes to.
+    pub output: Option<String>,
+    /// Whether it is appended to.
+    pub appends: bool,
+    pub heredoc: Option<String>,
+}
+
+impl Command {
+    /// The program and its arguments, unquoted, after variable assignments and wrappers such as `sudo`.
+    pub fn argv(&self) -> impl Iterator<Item = &str> {
+        let is_prefix = |word: &&String| {
+            is_assignment(word)
+                || among(word, "sudo env time timeout nohup exec if then else do !")
+                || regex!(r"^[0-9]+[smh]?$|^-").is_match(word)
+        };
+        self.words.iter().skip_while(is_prefix).map(|word| unquote(word))
+    }
+
+    pub fn program(&self) -> &str {
+        self.argv().next().map_or("", basename)
+    }
+
+    /// The arguments that are not options.
+    pub fn operands(&self) -> impl Iterator<Item = &str> {
+        self.argv().skip(1).filter(|word| !word.starts_with('-'))
+    }
+
+    /// Source code that is given to an interpreter on the command line or on standard input.
+    pub fn inline_script(&self) -> Option<&str> {
+        let is_interpreter = regex!(r"^(python|node|ruby|perl|php|deno|bun|Rscript|lua)").is_match(self.program());
+        let argument = self.argv().skip_while(|word| !among(word, "-c -e --eval")).nth(1);
+        self.heredoc.as_deref().or(argument.filter(|_| is_interpreter))
+    }
+
+    /// The text without the redirections and filters that only shorten the output.
+    pub fn display(&self) -> String {
+        regex!(r"\s*(2>&1|[12&]?>\s*/dev/null|\|\s*(head|tail|grep)\b[^|]*$)|\\\n").replace_all(&self.text, "").into()
+    }
+}
+
+pub(crate) fn is_assignment(word: &str) -> bool {
+    regex!(r"^[A-Za-z_]\w*=").is_match(word)
+}
+
+pub(crate) fn unquote(word: &str) -> &str {
+    ['\'', '"'].iter().find_map(|quote| word.strip_prefix(*quote)?.strip_suffix(*quote)).unwrap_or(word)
+}
+
+/// The commands of a script, in order.
+pub(crate) fn parse(script: &str) -> Vec<Command> {
+    let token = regex!(
+        r"(?s)^(?:[ \t]|\\\n)*(#[^\n]*|&&|\|\||[0-9]?>&[0-9-]|[0-9&]?>>?|<<<|<<-?|[<|;&()\n]",
+        r#"|(?:\$\([^)]*\)|\\.|'[^']*'|"(?:[^"\\]|\\.)*"|[^\s<>|;&()])+|.)"#,
+    );
+    let (mut commands, mut current) = (Vec::new(), Command::default());
+    // Here-documents whose bodies begin on the next line: the command's index and the delimiter.
+    let mut heredocs: Vec<(usize, &str)> = Vec::new();
+    let (mut rest, mut piped, mut redirection) = (script, false, None);
+    while let Some(found) = token.find(rest).filter(|_| commands.len() < MAX_COMMANDS) {
+        let word = found.as_str().trim_start_matches([' ', '\t']);
+        let word = word.strip_prefix("\\\n").map_or(word, str::trim_start);
+        rest = &rest[found.end()..];
+        if matches!(word, "&&" | "||" | ";" | "&" | "(" | ")" | "\n") {
+            current.text.push_str(if word == "&" { " &" } else { "" });
+            finish(&mut current, &mut commands);
+            (piped, redirection) = (false, None);
+            for (index, delimiter) in heredocs.extract_if(.., |_| word == "\n") {
+                let body = take_heredoc(&mut rest, delimiter);
+                commands.get_mut(index).into_iter().for_each(|command| command.heredoc = Some(body.to_owned()));
+            }
+            continue;
+        }
+        if word.starts_with('#') {
+            continue;
+        }
+        current.text.push_str(found.as_str());
+        match redirection.take() {
+            Some("<<" | "<<-") => heredocs.push((commands.len(), unquote(word).trim_start_matches('\\'))),
+            Some(arrow @ (">" | ">>")) if !word.starts_with("/dev/") => {
+                (current.output, current.appends) = (Some(unquote(word).to_owned()), arrow == ">>");
+            }
+            Some(_) => {}
+            None if word == "|" => piped = true,
+            None if regex!(r"^([0-9&]?>>?|<+-?)$").is_match(word) => redirection = Some(word),
+            None if piped || regex!(r"^[0-9]?>&").is_match(word) || word.trim().is_empty() => {}
+            None => current.words.push(word.to_owned()),
+        }
+    }
+    finish(&mut current, &mut commands);
+    commands
+}
+
+fn finish(current: &mut Command, commands: &mut Vec<Command>) {
+    let command = std::mem::take(current);
+    if !command.words.is_empty() {
+        commands.push(Command { text: command.text.trim().to_owned(), ..command });
+    }
+}
+
+fn take_heredoc<'a>(rest: &mut &'a str, delimiter: &str) -> &'a str {
+    let length = rest.split_inclusive('\n').take_while(|line| line.trim() != delimiter).map(str::len).sum();
+    let (body, tail) = rest.split_at(length);
+    *rest = tail.split_once('\n').map_or("", |(_, tail)| tail);
+    body
+}

@@ -1,0 +1,236 @@
+//! Normalised error lines.
+//!
+//! The hashes of these normal forms are stored in lessons. A change here makes stored lessons unreachable by error.
+
+use crate::error_line::{Confidence, error_lines};
+use crate::tags::{ERROR_PREFIX, hashed};
+use crate::text::{among, basename, has_extension};
+
+/// Words of a message that identify it. What follows is usually a list of values.
+const MAX_WORDS: usize = 20;
+/// Fixed words that a message needs to be recognisable without its unquoted names.
+const MIN_TEMPLATE_WORDS: usize = 4;
+/// Fixed words that it needs to be recognisable without its quoted names, which are the point of a short message.
+const MIN_QUOTED_TEMPLATE_WORDS: usize = 11;
+/// Errors that are taken from one output.
+const MAX_SIGNATURES: usize = 4;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// Part of the message's wording.
+    Fixed,
+    /// An identifier that was filled into the message.
+    Name,
+    /// The same, in quotes.
+    Quoted,
+    /// The name of a file that is missing.
+    File,
+    /// A path, number, address or id, which differs between occurrences of one error.
+    Volatile,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Token {
+    text: String,
+    role: Role,
+    span: std::ops::Range<usize>,
+}
+
+/// An error line without its paths, line numbers, addresses and ids. Two occurrences of one error are equal.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ErrorSignature {
+    line: String,
+    message: String,
+    tokens: Vec<Token>,
+}
+
+impl PartialEq for ErrorSignature {
+    fn eq(&self, other: &Self) -> bool {
+        self.key() == other.key()
+    }
+}
+
+impl Eq for ErrorSignature {}
+
+/// The `error:` tags under which lessons about this output may be stored, best first.
+///
+/// Unlike [`ErrorSignature::of`], this also covers errors in unusual wording.
+pub fn lookup_tags(output: &str) -> Vec<String> {
+    ErrorSignature::best(output, Confidence::LastLine).iter().flat_map(ErrorSignature::tags).collect()
+}
+
+impl ErrorSignature {
+    /// The main error of raw tool output. `None` if no line clearly states an error.
+    pub fn of(output: &str) -> Option<Self> {
+        Self::all(output).into_iter().next()
+    }
+
+    /// The first few distinct errors of raw tool output, the main one first.
+    pub fn all(output: &str) -> Vec<Self> {
+        Self::best(output, Confidence::Diagnostic)
+    }
+
+    pub(crate) fn best(output: &str, at_least: Confidence) -> Vec<Self> {
+        let lines = error_lines(output);
+        let floor = lines.first().map_or(at_least, |(best, _)| (*best).min(Confidence::Diagnostic).max(at_least));
+        let mut found = Vec::new();
+        for (_, line) in lines.into_iter().filter(|(confidence, _)| *confidence >= floor) {
+            let signature = Self::from_line(line);
+            if found.len() < MAX_SIGNATURES && !signature.key().is_empty() && !found.contains(&signature) {
+                found.push(signature);
+            }
+        }
+        found
+    }
+
+    fn from_line(line: String) -> Self {
+        let message = message(&line);
+        Self { tokens: tokens(&message), message, line }
+    }
+
+    /// The line as the tool printed it.
+    pub fn line(&self) -> &str {
+        &self.line
+    }
+
+    /// The lesson tag of exactly this error.
+    pub fn tag(&self) -> String {
+        hashed(ERROR_PREFIX, &self.key())
+    }
+
+    /// [`Self::tag`], then the tag that the same message with other names in it shares, if it has names.
+    pub fn tags(&self) -> Vec<String> {
+        std::iter::once(self.tag()).chain(self.template_tag()).collect()
+    }
+
+    /// Whether a line of `text` contains this error.
+    pub fn occurs_in(&self, text: &str) -> bool {
+        let key = format!(" {} ", self.key());
+        let fixed = self.tokens.iter().filter(|token| token.role == Role::Fixed).take(MAX_WORDS / 2);
+        let anchor = fixed.map(|token| token.text.to_lowercase()).max_by_key(String::len).unwrap_or_default();
+        let contains = |line: &str| format!(" {} ", words(&tokens(&message(line)), usize::MAX)).contains(&key);
+        text.lines().any(|line| line.to_lowercase().contains(&anchor) && contains(line))
+    }
+
+    fn key(&self) -> String {
+        words(&self.tokens, MAX_WORDS)
+    }
+
+    /// Whether the line says more than that something failed.
+    pub(crate) fn is_specific(&self) -> bool {
+        const VAGUE: &str = "error errors failed failure fail fatal exception an occurred command the with exit code \
+            status exited unknown something went wrong aborted done killed";
+        let key = self.key();
+        let telling: Vec<&str> = key.split(' ').filter(|word| !among(word, VAGUE)).collect();
+        telling.len() >= 2 || telling.iter().any(|word| word.len() >= 12 && !word.ends_with("error"))
+    }
+
+    /// The identifiers and file names in the message.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        let names = self.tokens.iter().filter(|token| matches!(token.role, Role::Name | Role::Quoted | Role::File));
+        names.map(|token| token.text.as_str())
+    }
+
+    /// The names that the template leaves out.
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = &str> {
+        self.tokens.iter().filter(|token| self.is_parameter(token)).map(|token| token.text.as_str())
+    }
+
+    fn is_parameter(&self, token: &Token) -> bool {
+        let fixed = self.tokens.iter().filter(|token| token.role == Role::Fixed).count();
+        match token.role {
+            Role::Name => fixed >= MIN_TEMPLATE_WORDS,
+            Role::Quoted => fixed >= MIN_QUOTED_TEMPLATE_WORDS,
+            Role::Fixed | Role::File | Role::Volatile => false,
+        }
+    }
+
+    /// The tag of the message without its parameters.
+    pub(crate) fn template_tag(&self) -> Option<String> {
+        self.parameters().next()?;
+        let fixed: Vec<Token> = self.tokens.iter().filter(|token| !self.is_parameter(token)).cloned().collect();
+        Some(hashed(ERROR_PREFIX, &format!("template {}", words(&fixed, MAX_WORDS))))
+    }
+
+    /// The message for use in advice, with an ellipsis for each volatile part and each name that `hide` selects.
+    pub(crate) fn display(&self, hide: impl Fn(&str) -> bool) -> String {
+        let mut shown = self.message.clone();
+        for token in self.tokens.iter().rev() {
+            let hidden = token.role == Role::Volatile || self.is_parameter(token) && hide(&token.text);
+            shown.replace_range(token.span.clone(), if hidden { "…" } else { &token.text });
+        }
+        shown.replace('`', "'")
+    }
+}
+
+/// The stable words, in lower case. Clients differ in whether they put "Error:" in front of a message.
+fn words(tokens: &[Token], limit: usize) -> String {
+    let stable = tokens.iter().filter(|token| token.role != Role::Volatile).map(|token| token.text.to_lowercase());
+    stable.skip_while(|word| word == "error").take(limit).collect::<Vec<_>>().join(" ")
+}
+
+/// The line without its source location, the reporting shell, the exception's package and any suggestions.
+fn message(line: &str) -> String {
+    let line = regex!(
+        r"^(Error: )?(\S*/)?(-?(ba|z|da|k)?sh|\(eval\)|make(\[[0-9]+\])?|\S+\.sh)(: -c|: eval)?: ?(line )?[0-9]+: ",
+        r"|^(Error: )?(\S*/)?(-?(ba|z|da|k)?sh|python[0-9.]*|ld): ",
+        r#"|^(Caused by: |Uncaught |Exception in thread "[^"]*" |thread '.*panicked at )"#,
+    )
+    .replace(line, "");
+    let line = regex!(
+        r"\S+\.[A-Za-z]\w{0,3}(:[0-9]+(:[0-9]+)?(:in \S+)?(:| -)|:\(\S+\):|:\[[0-9,]+\]|\([0-9,]+\):) ",
+        r"| at \S+ line [0-9]+| in \S+ on line [0-9]+|[.;,]? \(?[Dd]id you mean.*| \(@INC.*| \((/|~)[^ )]*\)",
+    )
+    .replace_all(&line, "");
+    let line = regex!(r"(^|[ `])(?:[a-z_]\w*\.)+([A-Z]\w+(: |$))").replace(&line, "$1$2");
+    // Each shell has its own wording.
+    regex!(r"^(?:command not found: (\S+)|(\S+): not found)$").replace(&line, "$1$2: command not found").into_owned()
+}
+
+fn tokens(message: &str) -> Vec<Token> {
+    let about_missing_file =
+        regex!(r"(?i)no such file|not found|(not|n't) (find|locate|exist|resolve|open|load)|missing|provides package")
+            .is_match(message);
+    let mut tokens: Vec<Token> = Vec::new();
+    for found in regex!(r#"\w+://[^\s'"`)]+|[A-Za-z]:\\[^\s'"`]+|[\p{L}\p{N}_./\\~@#$+-]+"#).find_iter(message) {
+        let mut text = found.as_str().trim_end_matches('.');
+        let span = found.start()..found.start() + text.len();
+        if !text.contains(char::is_alphanumeric) {
+            continue;
+        }
+        let (before, after) = (&message[..span.start], &message[span.end..]);
+        let previous = tokens.last().map(|token| token.text.to_lowercase()).unwrap_or_default();
+        let role = if text.contains(['/', '\\']) {
+            let is_package = !text.starts_with(['/', '.', '~', '\\']) && !text.contains(':');
+            text = if is_package && !has_extension(text) { text } else { basename(text) };
+            let is_subject = about_missing_file && previous != "from" && !after.starts_with('/');
+            let is_named = is_package || has_extension(text) && !text.starts_with(".tmp");
+            if is_subject && is_named && !is_volatile(text, "") { Role::File } else { Role::Volatile }
+        } else if is_volatile(text, &previous) {
+            Role::Volatile
+        } else if before.ends_with(['\'', '"', '`', '‘', '“']) && after.starts_with(['\'', '"', '`', '’', '”'])
+        {
+            Role::Quoted
+        } else if about_missing_file && has_extension(text) || after.starts_with(": command not found") {
+            Role::File
+        } else if !tokens.is_empty() && regex!(r"_|\w\.\w|[a-z][A-Z]").is_match(text) && !after.starts_with([':', ']'])
+            || before.ends_with(": ") && after.is_empty()
+        {
+            Role::Name
+        } else {
+            Role::Fixed
+        };
+        tokens.push(Token { text: text.to_owned(), role, span });
+    }
+    tokens
+}
+
+/// Numbers, hashes, addresses and ids, but not error codes or names such as `sqlite3`.
+fn is_volatile(word: &str, previous: &str) -> bool {
+    let digits = word.bytes().filter(u8::is_ascii_digit).count();
+    let is_code = regex!(r"^([45][0-9]{2}|[A-Z]{1,3}[0-9]{3,4})$").is_match(word)
+        && (previous.is_empty() || previous.ends_with("error") || among(previous, "http status code returned"));
+    let is_id = regex!(r"^[#$v-]?[0-9]|^[0-9a-f]{7,}$|^[A-Z0-9]{5,}$|[-_][0-9]+$").is_match(word);
+    !is_code && (digits >= 3 || digits > 0 && is_id && !word.eq_ignore_ascii_case("utf-8")) || word.find('@') > Some(0)
+}

@@ -1,0 +1,92 @@
+//! A run's steps, parsed, and what they show of the files that the agent wrote.
+
+use crate::action::Action;
+use crate::edit::{Change, Edit, edits};
+use crate::outcome::Outcome;
+use crate::shell::Command;
+use crate::text::basename;
+
+/// One step of a run.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct Step<'a> {
+    /// The agent's reasoning. May be empty.
+    pub think: &'a str,
+    /// A shell command, `tool {json}`, or `respond: words`.
+    pub action: &'a str,
+    /// The result. After `respond:` it is the user's next turn.
+    pub observation: &'a str,
+}
+
+impl<'a> Step<'a> {
+    /// A step from its three texts.
+    pub fn new(think: &'a str, action: &'a str, observation: &'a str) -> Self {
+        Self { think, action, observation }
+    }
+}
+
+pub(crate) struct ParsedStep<'a> {
+    pub raw: Step<'a>,
+    pub action: Action,
+    pub outcome: Outcome,
+    /// The file changes that took effect.
+    pub edits: Vec<Edit>,
+}
+
+pub(crate) struct Trace<'a> {
+    pub task: &'a str,
+    pub steps: Vec<ParsedStep<'a>>,
+}
+
+impl<'a> Trace<'a> {
+    pub fn new(task: &'a str, steps: &[Step<'a>]) -> Self {
+        let parse = |raw: &Step<'a>| {
+            let action = Action::parse(raw.action);
+            let outcome = Outcome::of(&action, raw.observation);
+            // In "write a script, then run it", the failure belongs to the second command.
+            let took_effect = outcome == Outcome::Succeeded || action.commands().len() > 1;
+            let edits = if took_effect { edits(&action) } else { Vec::new() };
+            ParsedStep { raw: *raw, action, outcome, edits }
+        };
+        Self { task, steps: steps.iter().map(parse).collect() }
+    }
+
+    /// The edits up to and including step `at`.
+    pub fn edits_until(&self, at: usize) -> impl Iterator<Item = &Edit> {
+        self.steps[..=at].iter().flat_map(|step| &step.edits)
+    }
+
+    /// The content of a file after step `at`, if the agent wrote it. Insertions without an anchor go to the end.
+    pub fn content(&self, path: &str, at: usize) -> Option<String> {
+        let mut content: Option<String> = None;
+        for edit in self.edits_until(at).filter(|edit| edit.is_of(path)) {
+            match (&edit.change, &mut content) {
+                (Change::Write(text), _) => content = Some(text.clone()),
+                (Change::Replace { old, new }, Some(text)) if !old.is_empty() && text.contains(old) => {
+                    *text = text.replacen(old, new, 1);
+                }
+                (Change::Replace { new, .. }, Some(text)) => text.extend(["\n", new]),
+                (Change::Replace { .. } | Change::Opaque, _) => {}
+            }
+        }
+        content
+    }
+
+    /// Whether the agent created the file by step `at`: it wrote all of it, and had not met the file before.
+    pub fn created(&self, path: &str, at: usize) -> bool {
+        let writes = |edit: &Edit| edit.is_of(path) && matches!(edit.change, Change::Write(_));
+        let Some(first) = self.steps[..=at].iter().position(|step| step.edits.iter().any(writes)) else { return false };
+        let name = if path.starts_with('/') { basename(path) } else { path };
+        !self.steps[..first].iter().any(|step| step.edits.is_empty() && step.raw.action.contains(name))
+    }
+
+    /// The file of the agent's own that a command of step `at` runs.
+    pub fn script_path<'c>(&self, command: &'c Command, at: usize) -> Option<&'c str> {
+        command.argv().take(6).find(|word| word.contains('.') && self.created(word, at))
+    }
+
+    /// The source of the agent's own script that a command of step `at` runs, inline or from a file.
+    pub fn script(&self, command: &Command, at: usize) -> Option<String> {
+        command.inline_script().map(str::to_owned).or_else(|| self.content(self.script_path(command, at)?, at))
+    }
+}
