@@ -2,7 +2,7 @@
 //! `> ` before the tool's, and the model's answers between them as they are.
 //!
 //! A session is a run; nothing in it says whether it succeeded. What the tool printed after an answer (edits applied,
-//! commits, lint and test output) and what the user said next are the observation of that answer.
+//! commits, lint and test output) is a step without an action.
 
 use super::chat::Chat;
 use super::parts::{Gather, Parts};
@@ -124,7 +124,7 @@ impl History {
             piece => format!("session {started} piece {piece}"),
         };
         let (task, steps) = chat.finish();
-        if !steps.iter().any(|step| step.action.starts_with("respond:")) {
+        if !steps.iter().any(|step| step.action.starts_with("respond: ")) {
             parts.refuse(
                 name,
                 if task.is_empty() { "nothing was asked in it" } else { "the model answered nothing in it" },
@@ -158,7 +158,7 @@ mod tests {
         let last = run.steps.last().unwrap();
         assert_eq!(last.action, "respond: Sorry.");
         assert!(
-            run.steps.iter().any(|step| step.observation == "Applied edit to a.py\nno, the other"),
+            run.steps.iter().any(|step| step.action == "respond:" && step.observation == "no, the other"),
             "{:?}",
             run.steps
         );

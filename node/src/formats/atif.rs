@@ -56,7 +56,7 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         }
         for result in step.pointer("/observation/results").and_then(Value::as_array).into_iter().flatten() {
             let call = result.get("source_call_id").and_then(Value::as_str).unwrap_or_default();
-            chat.result(call, "", &result.get("content").map(words).unwrap_or_default());
+            chat.result(call, "", &result["content"], result["is_error"] == true);
         }
     }
     let (task, steps) = chat.finish();

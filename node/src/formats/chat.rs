@@ -6,7 +6,7 @@
 //! turn that calls a tool are the thought of that call; without a call they are a message to the user. What the user says
 //! first is the task.
 
-use super::arguments::{arguments, call_text};
+use super::steps::{Status, ToolOutput, action, polled_process};
 use super::words::{join, words};
 use folklore_store::run::Step;
 use serde_json::{Map, Value};
@@ -14,19 +14,15 @@ use std::collections::{BTreeMap, HashSet};
 
 /// Calls that wait for their results. More are open at once only in a broken file.
 const MAX_OPEN_CALLS: usize = 256;
-/// Tools whose argument is a shell command: the command itself is the action, as everywhere in the project.
-const SHELLS: [&str; 11] = [
-    "bash",
-    "shell",
-    "sh",
-    "local_shell",
-    "local_shell_call",
-    "exec_command",
-    "shell_command",
-    "execute_bash",
-    "terminal",
-    "run_command",
-    "container.exec",
+/// Openings of tool output that agents without function calling receive in the user's role.
+const TOOL_OUTPUT_OPENINGS: [&str; 7] = [
+    "Observation:",
+    "OBSERVATION:",
+    "API output:",
+    "<returncode>",
+    "<tool_response>",
+    "exitcode:",
+    "New Terminal Output:",
 ];
 
 /// A call whose result has not come.
@@ -42,6 +38,10 @@ pub(super) struct Chat {
     task: String,
     steps: Vec<Step>,
     open: Vec<Open>,
+    /// The latest status of each call, by step. Marked in `finish`, because a later poll may change it.
+    statuses: BTreeMap<usize, Status>,
+    /// The step that receives a background process's output, by process id.
+    processes: BTreeMap<String, usize>,
     /// Reasoning that waits for the move it led to.
     thought: String,
     /// Words that are a thought if a call follows, else a message.
@@ -61,20 +61,30 @@ impl Chat {
         &self.task
     }
 
-    /// Words of the user, or of whoever gives the task.
+    /// Adds a user turn. The first one is the task.
     pub(super) fn user(&mut self, text: &str) {
         let text = text.trim();
         if text.is_empty() {
             return;
         }
         self.flush();
-        match self.steps.last_mut() {
-            None => join(&mut self.task, text),
-            Some(step) if step.action.starts_with("respond:") || step.action.is_empty() => {
-                join(&mut step.observation, text);
-            }
-            Some(_) => self.steps.push(Step { observation: text.to_owned(), ..Step::default() }),
+        if !self.steps.is_empty() && is_tool_output(text) {
+            return self.observe(text);
         }
+        if self.steps.is_empty() || self.task.is_empty() {
+            join(&mut self.task, text);
+        }
+        match self.steps.last_mut() {
+            None => {}
+            Some(step) if step.action.starts_with("respond:") => join(&mut step.observation, text),
+            Some(_) => self.steps.push(Step { action: "respond:".into(), observation: text.into(), ..Step::default() }),
+        }
+    }
+
+    /// Adds a prompt that no person typed, such as a subagent's. It can be the task but never a user turn.
+    pub(super) fn delegated(&mut self, text: &str) {
+        self.flush();
+        if self.steps.is_empty() { self.user(text) } else { self.observe(text) }
     }
 
     /// Reasoning that is not shown to the user.
@@ -105,13 +115,16 @@ impl Chat {
         if self.is_told_again(id, name, &done) {
             return;
         }
-        let mut think = std::mem::take(&mut self.thought);
-        join(&mut think, &std::mem::take(&mut self.said));
-        self.open.push(Open { id: id.to_owned(), name: name.to_owned(), step: self.steps.len() });
+        let polled = polled_process(name, given).and_then(|process| self.processes.get(&process).copied());
+        self.open.push(Open { id: id.to_owned(), name: name.to_owned(), step: polled.unwrap_or(self.steps.len()) });
         if self.open.len() > MAX_OPEN_CALLS {
             self.open.remove(0);
         }
-        self.steps.push(Step { think, action: done, observation: String::new() });
+        if polled.is_none() {
+            let mut think = std::mem::take(&mut self.thought);
+            join(&mut think, &std::mem::take(&mut self.said));
+            self.steps.push(Step { think, action: done, observation: String::new() });
+        }
     }
 
     /// Notes a call, and says whether it was told before: in the same words, or in an account that lost the arguments.
@@ -126,14 +139,19 @@ impl Chat {
         is_known && (!is_new || lost_arguments())
     }
 
-    /// What a call gave: by the call's id, else by the tool's name, else the oldest that waits.
-    pub(super) fn result(&mut self, id: &str, name: &str, text: &str) {
+    /// Adds a result to its call, found by id, else by tool name, else the oldest open one.
+    pub(super) fn result(&mut self, id: &str, name: &str, result: &Value, is_error: bool) {
+        let ToolOutput { text, status } = ToolOutput::parse(result, is_error);
         match self.close(id, name) {
             Some(at) => {
-                if let Some(step) = self.steps.get_mut(at) {
-                    join(&mut step.observation, text);
+                join(&mut self.steps[at].observation, &text);
+                if let Status::Running(process) = &status {
+                    self.processes.insert(process.clone(), at);
                 }
+                self.statuses.insert(at, status);
             }
+            // Left over from an earlier session.
+            None if self.is_empty() => {}
             None => {
                 self.flush();
                 self.steps.push(Step { observation: text.trim().to_owned(), ..Step::default() });
@@ -141,12 +159,22 @@ impl Chat {
         }
     }
 
-    /// What came back after the last words or call, from whatever is not the user.
+    /// Records that a call was refused and never ran.
+    pub(super) fn refused(&mut self, id: &str) {
+        if let Some(at) = self.close(id, "").filter(|at| !self.statuses.contains_key(at)) {
+            mark_not_run(&mut self.steps[at]);
+        }
+    }
+
+    /// Adds text that is neither a user turn nor the result of a call.
     pub(super) fn observe(&mut self, text: &str) {
+        if text.is_empty() {
+            return;
+        }
         self.flush();
         match self.steps.last_mut() {
-            Some(step) => join(&mut step.observation, text),
-            None => self.steps.push(Step { observation: text.to_owned(), ..Step::default() }),
+            Some(step) if step.action.is_empty() => join(&mut step.observation, text),
+            _ => self.steps.push(Step { observation: text.to_owned(), ..Step::default() }),
         }
     }
 
@@ -230,7 +258,8 @@ impl Chat {
                 let error = fields.get("error").and_then(|error| error.get("message")).map(words).unwrap_or_default();
                 let mut got = if error.is_empty() { String::new() } else { format!("Error: {error}") };
                 join(&mut got, &words(content));
-                self.result(id, name, &got);
+                let failed = !error.is_empty() || text("status") == "error" || message["is_error"] == true;
+                self.result(id, name, &Value::String(got), failed);
                 true
             }
             _ => false,
@@ -277,10 +306,7 @@ impl Chat {
         match text("type") {
             "tool_result" | "tool_call_response" | "function_call_output" | "custom_tool_call_output" => {
                 let got = ["content", "output", "response", "result"].iter().find_map(|name| part.get(*name));
-                let got = got.map(words).unwrap_or_default();
-                let failed = part.get("is_error") == Some(&Value::Bool(true));
-                let mark = if failed && !got.to_ascii_lowercase().contains("error") { "Error: " } else { "" };
-                self.result(id, text("name"), &format!("{mark}{got}"));
+                self.result(id, text("name"), got.unwrap_or(&Value::Null), part["is_error"] == true);
             }
             "thinking" => self.think(text("thinking")),
             "reasoning" => {
@@ -330,6 +356,9 @@ impl Chat {
     /// The task and the steps.
     pub(super) fn finish(mut self) -> (String, Vec<Step>) {
         self.flush();
+        for (at, status) in self.statuses {
+            self.steps[at].observation = status.mark(&self.steps[at].observation);
+        }
         (self.task, self.steps)
     }
 }
@@ -342,25 +371,16 @@ fn is_call(part: &Value) -> bool {
             && ["arguments", "args"].iter().any(|name| part.get(*name).is_some()))
 }
 
-/// A call as an action: a shell command as itself, every other call as `name {arguments}`.
-pub(super) fn action(name: &str, given: &Value) -> String {
-    let given = match arguments(given) {
-        Value::Object(map) => map,
-        Value::Null => Map::new(),
-        other => Map::from_iter([("input".to_owned(), other)]),
-    };
-    let is_shell = SHELLS.iter().any(|shell| name.eq_ignore_ascii_case(shell));
-    let command = ["command", "cmd", "script", "code"].iter().find_map(|field| given.get(*field));
-    match command {
-        Some(Value::String(command)) if is_shell && !command.trim().is_empty() => command.trim().to_owned(),
-        // `["bash", "-lc", "make test"]`: the last is what was run.
-        Some(Value::Array(words)) if is_shell => match words.as_slice() {
-            [_, flag, Value::String(script)] if flag.as_str().is_some_and(|flag| flag.starts_with('-')) => {
-                script.trim().to_owned()
-            }
-            words => words.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" "),
-        },
-        _ => call_text(if name.is_empty() { "unnamed_tool" } else { name }, &Value::Object(given)),
+/// Whether a message in the user's role is tool output.
+pub(super) fn is_tool_output(text: &str) -> bool {
+    TOOL_OUTPUT_OPENINGS.iter().any(|start| text.starts_with(start))
+}
+
+/// Moves an action that never ran into the step's thought, so that no lesson credits it.
+pub(super) fn mark_not_run(step: &mut Step) {
+    let action = std::mem::take(&mut step.action);
+    if !action.is_empty() {
+        join(&mut step.think, &format!("Not run: {action}"));
     }
 }
 
@@ -455,7 +475,7 @@ mod tests {
             json!({"role": "tool", "tool_call_id": "a", "content": "1", "error": {"message": "late"}}),
             json!({"role": "tool", "tool_call_id": "z", "content": "stray"}),
         ]);
-        assert_eq!(got[0][2], "Error: late\n1");
+        assert_eq!(got[0][2], "<returncode>1</returncode>\nError: late\n1");
         assert_eq!((got[1][2].as_str(), got[2][2].as_str()), ("2", "stray"));
     }
 }

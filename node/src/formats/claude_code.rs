@@ -4,7 +4,9 @@
 //! what the tool notes for itself) carry no step and are passed over. Nothing in a session says whether it succeeded.
 
 use super::parts::{Gather, Parts};
-use super::session::Sessions;
+use super::session::{SIDECHAIN, Session, Sessions, coding_run};
+use super::steps::{element, user_text};
+use super::words::words;
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::Run;
 use serde_json::Value;
@@ -18,6 +20,17 @@ pub(super) const FORMAT: Format = Format {
     detect: Detect::Fields(detect),
     read: Read::Together(|_| Box::new(Lines(Sessions::new(finish)))),
 };
+
+/// Openings of the result of a call that never ran.
+const REFUSALS: [&str; 7] = [
+    "The user doesn't want to",
+    "[Request interrupted by user",
+    "Permission to use ",
+    "Permission for this ",
+    "Claude requested permissions to",
+    "<tool_use_error>Sibling tool call errored",
+    "<tool_use_error>Cancelled",
+];
 
 fn detect(names: &BTreeSet<&str>) -> bool {
     names.contains("type")
@@ -38,7 +51,7 @@ impl Gather for Lines {
             _ => return Ok(()),
         }
         let message = line.get("message").filter(|message| message.is_object()).ok_or("it has no message")?;
-        if is("isMeta") || is("isApiErrorMessage") || is_command(message) {
+        if is("isMeta") || is("isApiErrorMessage") || is("isCompactSummary") || is("isVisibleInTranscriptOnly") {
             return Ok(());
         }
         let id = match text("sessionId") {
@@ -46,12 +59,19 @@ impl Gather for Lines {
             id => id,
         };
         let key = match is("isSidechain") {
-            true => format!("session {id} sidechain {}", text("agentId")),
+            true => format!("session {id}{SIDECHAIN} {}", text("agentId")),
             false => format!("session {id}"),
         };
         let session = self.0.of(key.trim_end(), bytes.len(), parts);
         if let Some(model) = message.get("model").and_then(Value::as_str).filter(|model| *model != "<synthetic>") {
             session.agent = model.to_owned();
+        }
+        if message["role"] == "user" {
+            let content = &message["content"];
+            for block in content.as_array().map_or(std::slice::from_ref(content), Vec::as_slice) {
+                read_user_block(session, block, is("isSidechain"));
+            }
+            return Ok(());
         }
         match session.chat.message(message) {
             true => Ok(()),
@@ -67,17 +87,30 @@ impl Gather for Lines {
     }
 }
 
-/// What the user typed to the tool itself, and what the tool answered.
-fn is_command(message: &Value) -> bool {
-    let content = message.get("content").and_then(Value::as_str).unwrap_or_default().trim_start();
-    ["<command-name>", "<command-message>", "<local-command-stdout>", "<local-command-stderr>"]
-        .iter()
-        .any(|tag| content.starts_with(tag))
+/// Reads one block of a message in the user's role: a tool result, the client's own text, or typed words.
+fn read_user_block(session: &mut Session, block: &Value, is_subagent: bool) {
+    let text = words(block);
+    if block["type"] == "tool_result" {
+        // A reason given with a refusal is not read as a user turn: any tool could return the same text.
+        if block["is_error"] == true && REFUSALS.iter().any(|start| text.starts_with(start)) {
+            session.chat.refused(block["tool_use_id"].as_str().unwrap_or_default());
+        } else {
+            session.chat.message(block);
+        }
+    } else if is_subagent {
+        session.chat.delegated(&user_text(&text));
+    } else if let Some(command) = element(&text, "command-name").filter(|_| text.trim_start().starts_with('<')) {
+        if session.chat.is_empty() {
+            session.default_task = format!("{command} {}", element(&text, "command-args").unwrap_or_default());
+        }
+    } else {
+        session.chat.user(&user_text(&text));
+    }
 }
 
-fn finish(_key: &str, agent: String, task: String, steps: Vec<folklore_store::run::Step>) -> Run {
+fn finish(key: &str, agent: String, task: String, steps: Vec<folklore_store::run::Step>) -> Run {
     let agent = if agent.is_empty() { "Claude Code".to_owned() } else { agent };
-    Run { task_key: Run::key_from_task(&task), task, domain: "coding".into(), agent, steps, ..Run::default() }
+    coding_run(key, agent, task, steps)
 }
 
 #[cfg(test)]
@@ -124,7 +157,7 @@ mod tests {
         let step = &runs[0].steps[0];
         assert_eq!(
             (step.think.as_str(), step.action.as_str(), step.observation.as_str()),
-            ("I run it.", "make", "Error: no rule")
+            ("I run it.", "make", "<returncode>1</returncode>\nno rule")
         );
         assert_eq!(runs[1].task, "look around");
         assert!(matches!(&parts.0[1], (name, Part::Refused(why)) if name == "session b" && why.contains("nothing")));

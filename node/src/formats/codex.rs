@@ -5,8 +5,9 @@
 //! `turn_context` names the model; `event_msg` lines repeat for a screen what the items say. Nothing says how it ended.
 
 use super::parts::{Gather, Parts};
-use super::session::Sessions;
-use super::words::{unwrapped, words};
+use super::session::{SIDECHAIN, Sessions, coding_run};
+use super::steps::user_text;
+use super::words::words;
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{Run, Step};
 use serde_json::{Value, json};
@@ -21,9 +22,18 @@ pub(super) const FORMAT: Format = Format {
     read: Read::Together(|_| Box::new(Rollout::default())),
 };
 
-/// What the tool puts in front of the user's words.
-const PREAMBLES: [&str; 5] =
-    ["<environment_context>", "<user_instructions>", "<permissions", "# AGENTS.md", "<INSTRUCTIONS>"];
+/// Openings of the result of a call that never ran.
+const REFUSALS: [&str; 3] = ["exec command rejected by user", "patch rejected", "aborted by user"];
+
+/// Openings of failures that Codex reports without an exit code.
+const FAILURES: [&str; 6] = [
+    "apply_patch verification failed",
+    "failed to parse function arguments",
+    "failed in sandbox",
+    "exec_command failed",
+    "execution error",
+    "unsupported call",
+];
 
 struct Rollout {
     sessions: Sessions,
@@ -54,7 +64,8 @@ impl Gather for Rollout {
             return Err("it is not an object".into());
         }
         if kind == "session_meta" || (kind.is_empty() && payload.get("instructions").is_some()) {
-            self.key = format!("session {}", text("id"));
+            let suffix = if payload.pointer("/source/subagent").is_some() { SIDECHAIN } else { "" };
+            self.key = format!("session {}{suffix}", text("id"));
             return Ok(());
         }
         let session = self.sessions.of(&self.key, bytes.len(), parts);
@@ -67,17 +78,17 @@ impl Gather for Rollout {
         }
         match text("type") {
             "message" if text("role") == "user" => {
-                let said = words(payload.get("content").unwrap_or(&Value::Null));
-                if !PREAMBLES.iter().any(|start| said.trim_start().starts_with(start)) {
-                    session.chat.user(&said);
-                }
+                let typed = user_text(&words(&payload["content"]));
+                if self.key.ends_with(SIDECHAIN) { session.chat.delegated(&typed) } else { session.chat.user(&typed) }
             }
             "function_call_output" | "custom_tool_call_output" | "local_shell_call_output" => {
-                let got = unwrapped(payload.get("output").unwrap_or(&Value::Null));
-                let code = got.pointer("/metadata/exit_code").and_then(Value::as_i64).unwrap_or_default();
-                let got = words(&got);
-                let got = if code == 0 { got } else { format!("<returncode>{code}</returncode>\n{got}") };
-                session.chat.result(text("call_id"), "", &got);
+                let starts_with = |openings: &[&str]| openings.iter().any(|start| text("output").starts_with(start));
+                if starts_with(&REFUSALS) {
+                    session.chat.refused(text("call_id"));
+                } else {
+                    let failed = starts_with(&FAILURES) || payload["output"]["success"] == false;
+                    session.chat.result(text("call_id"), "", &payload["output"], failed);
+                }
             }
             "local_shell_call" => {
                 let command = payload.pointer("/action/command").cloned().unwrap_or_default();
@@ -99,9 +110,9 @@ impl Gather for Rollout {
     }
 }
 
-fn finish(_key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
+fn finish(key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
     let agent = if agent.is_empty() { "Codex".to_owned() } else { agent };
-    Run { task_key: Run::key_from_task(&task), task, domain: "coding".into(), agent, steps, ..Run::default() }
+    coding_run(key, agent, task, steps)
 }
 
 #[cfg(test)]
@@ -119,6 +130,25 @@ mod tests {
             Some((_, Part::Run(run))) => *run,
             _ => panic!("no run"),
         }
+    }
+
+    #[test]
+    fn polled_output_and_its_exit_code_join_the_command() {
+        let call = |id, name, input| json!({"type": "function_call", "call_id": id, "name": name, "arguments": input});
+        let output = |id, text| json!({"type": "function_call_output", "call_id": id, "output": text});
+        let run = read(&[
+            call("a", "exec_command", json!({"cmd": "make"})),
+            output("a", "Process running with session ID 7\nOutput:\ncc main.c"),
+            call("b", "exec_command", json!({"cmd": "make serve"})),
+            output("b", "Process running with session ID 8\nOutput:\n"),
+            call("c", "write_stdin", json!({"session_id": 7, "chars": ""})),
+            output("c", "Process exited with code 2\nOutput:\nno rule"),
+            call("d", "exec_command", json!({"cmd": "make clean"})),
+            output("d", "exec command rejected by user"),
+        ]);
+        let steps: Vec<_> = run.steps.iter().map(|step| [step.action.as_str(), &step.observation]).collect();
+        let failed = "<returncode>2</returncode>\ncc main.c\nno rule";
+        assert_eq!(steps, [["make", failed], ["make serve", "[still running]\n"], ["", ""]]);
     }
 
     #[test]

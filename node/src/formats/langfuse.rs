@@ -8,6 +8,7 @@
 
 use super::chat::Chat;
 use super::outcomes::from_reward;
+use super::steps::Status;
 use super::words::{unwrapped, words};
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
@@ -156,6 +157,7 @@ fn in_order(observations: &[Observation]) -> (String, Vec<Step>) {
             let mut result = words(&unwrapped(&one.output));
             if one.level.as_deref() == Some("ERROR") {
                 result = format!("Error: {}\n{result}", one.status.as_deref().unwrap_or("no message"));
+                result = Status::Exited(1).mark(&result);
             }
             let given = Some(&given).filter(|given| given.is_object());
             chat.ran("", tool, given, &result);

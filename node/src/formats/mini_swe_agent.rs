@@ -1,15 +1,18 @@
 //! mini-swe-agent trajectories (`*.traj.json`, `trajectory_format: "mini-swe-agent-1"`).
 //!
 //! One document a run: `{info{exit_status, submission, config}, messages[{role, content}], instance_id}`. The
-//! assistant's text is a thought and one fenced block with the command; the user's text that follows is what the
+//! assistant's text is a thought and a fenced command (version 1) or tool calls (version 2); the next message is what the
 //! command printed, with its return code. `exit_status: "Submitted"` says that the agent handed something in and
 //! nothing about whether it was right, so a run without a row in a label table stays unknown.
 
+use super::chat::mark_not_run;
+use super::steps::{self, Status};
+use super::words::join;
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{Run, RunOutcome, Step};
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const FORMAT: Format = Format {
     name: "mini-swe-agent",
@@ -40,10 +43,34 @@ struct Info {
 
 #[derive(Deserialize)]
 struct Message {
+    /// Empty in items of the Responses API.
+    #[serde(default)]
     role: String,
     /// A text, null, or a list of `{type, text}` parts.
     #[serde(default)]
     content: Value,
+    #[serde(default)]
+    tool_calls: Value,
+    #[serde(default, alias = "call_id")]
+    tool_call_id: Option<String>,
+    /// Responses API: the items of a response, or the result of a call.
+    #[serde(default)]
+    output: Value,
+}
+
+impl Message {
+    fn is_assistant(&self) -> bool {
+        self.role == "assistant" || (self.output.is_array() && self.tool_call_id.is_none())
+    }
+
+    /// The id and action of each tool call.
+    fn calls(&self) -> impl Iterator<Item = (&str, String)> {
+        [&self.tool_calls, &self.output].into_iter().filter_map(Value::as_array).flatten().filter_map(|call| {
+            let function = call.get("function").unwrap_or(call);
+            let id = call["call_id"].as_str().or(call["id"].as_str()).unwrap_or_default();
+            Some((id, steps::action(function["name"].as_str()?, &function["arguments"])))
+        })
+    }
 }
 
 fn detect(names: &BTreeSet<&str>) -> bool {
@@ -53,31 +80,11 @@ fn detect(names: &BTreeSet<&str>) -> bool {
 fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
     let trajectory: Trajectory = decode(bytes)?;
     let info = trajectory.info.unwrap_or_default();
-    let mut messages = trajectory.messages.into_iter().map(|m| (m.role, text(&m.content))).peekable();
-    let mut task = String::new();
-    while let Some((role, words)) = messages.next_if(|(role, _)| role != "assistant") {
-        if role == "user" && task.is_empty() {
-            task = issue(&words).to_owned();
-        }
-    }
-    let mut steps: Vec<Step> = Vec::new();
-    for (role, words) in messages {
-        match role.as_str() {
-            "assistant" => {
-                let (think, action) = thought_and_command(&words);
-                steps.push(Step { think, action, observation: String::new() });
-            }
-            // What came back; several messages in a row are one observation.
-            _ => {
-                if let Some(step) = steps.last_mut() {
-                    if !step.observation.is_empty() {
-                        step.observation.push('\n');
-                    }
-                    step.observation.push_str(observation(&words));
-                }
-            }
-        }
-    }
+    let messages = trajectory.messages;
+    let (prompts, turns) = messages.split_at(messages.iter().position(Message::is_assistant).unwrap_or(messages.len()));
+    let mut tasks = prompts.iter().filter(|m| m.role == "user").map(|m| issue(&text(&m.content)).to_owned());
+    let task = tasks.find(|task| !task.is_empty()).unwrap_or_default();
+    let mut steps = read_steps(turns);
     if task.is_empty() && steps.is_empty() {
         return Err("it has no messages".into());
     }
@@ -114,6 +121,45 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         tags,
         ..Run::default()
     })
+}
+
+fn read_steps(messages: &[Message]) -> Vec<Step> {
+    let mut steps: Vec<Step> = Vec::new();
+    let mut step_of_call = BTreeMap::new();
+    // For each step that got a reply: whether the first reply has a return code.
+    let mut has_code = BTreeMap::new();
+    for message in messages {
+        let words = text(if message.content.is_null() { &message.output } else { &message.content });
+        if message.is_assistant() {
+            let first = steps.len();
+            for (id, action) in message.calls() {
+                let think = if steps.len() == first { strip_label(&words) } else { String::new() };
+                step_of_call.insert(id, steps.len());
+                steps.push(Step { think, action, observation: String::new() });
+            }
+            if steps.len() == first {
+                let (think, action) = thought_and_command(&words);
+                steps.push(Step { think, action, observation: String::new() });
+            }
+        } else if let Some(last) = steps.len().checked_sub(1) {
+            let at = message.tool_call_id.as_deref().and_then(|id| step_of_call.remove(id)).unwrap_or(last);
+            has_code.entry(at).or_insert_with(|| words.contains("returncode"));
+            join(&mut steps[at].observation, &observation(&words));
+        }
+    }
+    // If the template reports return codes, a reply without one is the harness's own. The last is the submission.
+    if has_code.values().any(|has| *has) {
+        has_code.remove(&(steps.len() - 1));
+        for (at, _) in has_code.into_iter().filter(|(_, has)| !has) {
+            let step = &mut steps[at];
+            if step.observation.contains("timed out") {
+                step.observation = Status::Exited(1).mark(&step.observation);
+            } else {
+                mark_not_run(step);
+            }
+        }
+    }
+    steps
 }
 
 /// A message's words, whatever shape they have; null is no words.
@@ -167,11 +213,13 @@ fn strip_label(thought: &str) -> String {
 }
 
 /// What a command printed. The return code stays in front when it is not zero; the tags around the output go.
-fn observation(words: &str) -> &str {
+fn observation(words: &str) -> String {
     let words = words.trim();
     match between(words, "<returncode>0</returncode>\n<output>", "</output>") {
-        Some(output) if words.ends_with("</output>") => output.trim_matches('\n'),
-        _ => words,
+        Some(output) if words.ends_with("</output>") => output.trim_matches('\n').to_owned(),
+        _ if words.starts_with('{') => steps::observation(&words.into(), false),
+        _ if words.starts_with("<exception>") => Status::Exited(1).mark(words),
+        _ => words.to_owned(),
     }
 }
 

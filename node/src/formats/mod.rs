@@ -37,6 +37,7 @@ mod session;
 mod skillrl;
 mod spans;
 mod split;
+pub(crate) mod steps;
 mod swe_agent;
 mod tau_bench;
 mod walk;

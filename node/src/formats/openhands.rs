@@ -7,7 +7,9 @@
 //! nothing.
 
 use super::arguments::call_text;
+use super::chat::mark_not_run;
 use super::parts::{Gather, Parts};
+use super::steps::Status;
 use super::words::{id, join, words};
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{MAX_STEPS, Run, RunOutcome, RunStatus, Step};
@@ -189,6 +191,8 @@ impl Events {
         let source = event.get("source").and_then(Value::as_str).unwrap_or_default();
         let is_first = self.steps.is_empty() && self.task.is_empty();
         let done = match action {
+            // The evaluation harness answers in the user's role to keep the agent going.
+            "message" if !is_first && arg("content").starts_with("Please continue working on the task") => return,
             "message" if source == "user" || (source.is_empty() && is_first) => return self.user(&arg("content")),
             "system" | "change_agent_state" | "recall" | "null" | "condensation" | "pause" | "resume" => return,
             "message" => format!("respond: {}", arg("content")),
@@ -219,25 +223,27 @@ impl Events {
         match self.steps.last_mut() {
             None => join(&mut self.task, words.trim()),
             Some(step) if step.action.starts_with("respond:") => join(&mut step.observation, words.trim()),
-            Some(_) => self.push(&Value::Null, Step { observation: words.trim().to_owned(), ..Step::default() }),
+            Some(_) => self.push(
+                &Value::Null,
+                Step { action: "respond:".into(), observation: words.trim().to_owned(), ..Step::default() },
+            ),
         }
     }
 
     fn observation(&mut self, event: &Value) {
         let kind = event.get("observation").and_then(Value::as_str).unwrap_or_default();
-        if matches!(kind, "null" | "agent_state_changed" | "recall" | "user_rejected") {
+        if matches!(kind, "null" | "agent_state_changed" | "recall") {
             return;
         }
-        let mut seen = event.get("content").map(words).unwrap_or_default();
+        let seen = event.get("content").map(words).unwrap_or_default();
         let code = event.pointer("/extras/metadata/exit_code").or_else(|| event.pointer("/extras/exit_code"));
         let code = code.or_else(|| event.get("exit_code")).and_then(Value::as_i64).filter(|&code| code > 0);
-        if let Some(code) = code {
-            seen = format!("<returncode>{code}</returncode>\n{seen}");
-        }
+        let seen = Status::Exited(code.unwrap_or(i64::from(kind == "error"))).mark(&seen);
         let cause = event.get("cause").and_then(Value::as_i64);
         let at = cause.and_then(|cause| self.ids.iter().rposition(|id| *id == Some(cause)));
         let at = at.or_else(|| self.steps.len().checked_sub(1));
-        match at.and_then(|at| self.steps.get_mut(at)) {
+        match at.and_then(|at| self.steps.get_mut(at)).filter(|step| !step.action.starts_with("respond:")) {
+            Some(step) if kind == "user_rejected" => mark_not_run(step),
             Some(step) => join(&mut step.observation, seen.trim()),
             None => self.push(&Value::Null, Step { observation: seen.trim().to_owned(), ..Step::default() }),
         }

@@ -10,12 +10,17 @@ const MAX_OPEN_BYTES: usize = 32 * 1024 * 1024;
 /// Sessions that are open at once. A file holds one, with the subagents it called.
 const MAX_OPEN_SESSIONS: usize = 256;
 
+/// Marks the key of a subagent's session.
+pub(super) const SIDECHAIN: &str = " sidechain";
+
 /// A session under way.
 #[derive(Default)]
 pub(super) struct Session {
     pub chat: Chat,
     /// The model or agent, once a line has said it.
     pub agent: String,
+    /// The task if the user types none: the slash command that started the work.
+    pub default_task: String,
     key: String,
     /// Bytes of the lines so far.
     held: usize,
@@ -25,6 +30,13 @@ pub(super) struct Session {
 
 /// Makes a run of a session's key, agent, task and steps.
 type Finish = fn(&str, String, String, Vec<Step>) -> Run;
+
+/// Builds the run of a coding client's session. Sessions without a task do not share a task key.
+pub(super) fn coding_run(key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
+    let task_key = Run::key_from_task(if task.is_empty() { key } else { &task });
+    let tags = key.contains(SIDECHAIN).then(|| "subagent".to_owned()).into_iter().collect();
+    Run { task_key, task, domain: "coding".into(), agent, steps, tags, ..Run::default() }
+}
 
 /// All sessions of one file that are open.
 pub(super) struct Sessions {
@@ -93,6 +105,7 @@ impl Sessions {
             return;
         }
         let (task, steps) = session.chat.finish();
+        let task = if task.is_empty() { session.default_task } else { task };
         if steps.is_empty() {
             parts.refuse(name, "nothing was done in it");
         } else {

@@ -7,6 +7,7 @@
 //! solved, so such a run has no label.
 
 use super::chat::Chat;
+use super::steps::Status;
 use super::words::{unwrapped, words};
 use folklore_store::run::{Run, RunOutcome};
 use serde_json::{Map, Value, json};
@@ -93,7 +94,7 @@ fn read(span: &Span, chat: &mut Chat, told: &mut BTreeSet<String>) {
         let result = get(&["gen_ai.tool.call.result", "gen_ai.tool.result", "gen_ai.tool.output", "gen_ai.output"]);
         let result = result.map(|result| words(&unwrapped(result))).unwrap_or_default();
         let result = match &span.error {
-            Some(error) => format!("Error: {error}\n{result}"),
+            Some(error) => Status::Exited(1).mark(&format!("Error: {error}\n{result}")),
             None => result,
         };
         let name = if tool.is_empty() { span.name.trim_start_matches("execute_tool").trim() } else { &tool };

@@ -8,6 +8,7 @@
 //! Arguments come as JSON text, as objects, or as Python literals, depending on the agent that ran.
 
 use super::arguments::{arguments, call_text};
+use super::chat::is_tool_output;
 use super::outcomes::from_reward;
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
@@ -178,11 +179,16 @@ fn steps(messages: &[Message]) -> Vec<Step> {
                     steps.push(Step { think, action, ..Step::default() });
                 }
             }
-            _ => match open.pop_front().and_then(|at| steps.get_mut(at)) {
-                Some(step) => step.observation = text,
-                // Nothing was asked: the user opens the conversation, or says more.
-                None => steps.push(Step { observation: text, ..Step::default() }),
-            },
+            role => {
+                let is_user = role == "user" && !is_tool_output(&text);
+                match open.pop_front().and_then(|at| steps.get_mut(at)) {
+                    Some(step) if is_user || !step.action.starts_with("respond:") => step.observation = text,
+                    _ => {
+                        let action = if is_user && !steps.is_empty() { "respond:" } else { "" };
+                        steps.push(Step { action: action.into(), observation: text, ..Step::default() });
+                    }
+                }
+            }
         }
     }
     steps

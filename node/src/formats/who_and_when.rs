@@ -6,6 +6,7 @@
 //! question on has no action. `mistake_step` counts entries from 0; the outcome's reason names the step of the run that the
 //! entry became, counted from 1. The right answer is kept as one that was not given.
 
+use super::steps::Status;
 use super::words::{id, join, words};
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
@@ -68,10 +69,14 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         let text = words(&entry.content);
         // The other half of the collection has the agent's name as its role.
         let name = entry.name.as_deref().unwrap_or(&entry.role);
-        if is_terminal(name)
-            && let Some(step) = steps.last_mut()
-        {
-            join(&mut step.observation, text.trim());
+        if is_terminal(name) {
+            let code =
+                text.trim().strip_prefix("exitcode:").and_then(|rest| rest.split_whitespace().next()?.parse().ok());
+            let output = Status::Exited(code.unwrap_or(0)).mark(text.trim());
+            match steps.last_mut().filter(|step| !step.action.starts_with("respond:")) {
+                Some(step) => join(&mut step.observation, &output),
+                None => steps.push(Step { observation: output, ..Step::default() }),
+            }
         } else if at == 0 && (text.contains(question) || text.starts_with("You are given:") || name == "human") {
             steps.push(Step { observation: text, ..Step::default() });
         } else {
