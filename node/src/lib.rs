@@ -2,6 +2,7 @@
 
 pub mod api;
 pub mod cli;
+mod compact;
 pub mod daemon;
 pub mod demo;
 pub mod embedding;

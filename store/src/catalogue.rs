@@ -7,12 +7,14 @@
 //! not care.
 
 mod judge;
+mod keys;
 mod recall;
 mod said;
 mod same;
 mod second;
 mod shelf;
 pub(crate) mod stored;
+mod tags;
 
 use std::{
     collections::{BTreeSet, HashSet},

@@ -17,6 +17,7 @@ use crate::{
         Answer, ApiError, DEFAULT_K, EmptyReason, Hit, HitExplanation, MAX_K, Nearest, RecallExplanation,
         RecallRequest, RecallResponse, Scope,
     },
+    compact,
     http::MAX_BODY_BYTES,
 };
 
@@ -41,9 +42,12 @@ pub(super) struct RecallArgs {
     /// lists and evaluations [default: all that are close enough]
     #[arg(long, value_name = "X", value_parser = score)]
     min_score: Option<f32>,
-    /// How to print hits: for people, for an agent's prompt, or as JSON
+    /// Output format: text for people, prompt or the shorter compact for an agent's prompt, or json
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
+    /// Maximum size of a compact block, in characters
+    #[arg(long, value_name = "CHARS", default_value_t = compact::DEFAULT_BUDGET, value_parser = budget)]
+    budget: usize,
     /// Name or id of the bank to look in [default: all]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
@@ -96,6 +100,7 @@ enum Format {
     Text,
     Prompt,
     Json,
+    Compact,
 }
 
 /// A lesson kind, with the words in the help.
@@ -105,6 +110,11 @@ pub(super) fn kinds() -> impl TypedValueParser<Value = LessonKind> {
 
 fn k(text: &str) -> Result<usize, String> {
     text.parse().ok().filter(|k| (1..=MAX_K).contains(k)).ok_or_else(|| format!("a number from 1 to {MAX_K} is wanted"))
+}
+
+fn budget(text: &str) -> Result<usize, String> {
+    let min = compact::MIN_BUDGET;
+    text.parse().ok().filter(|budget| *budget >= min).ok_or_else(|| format!("expected a number of at least {min}"))
 }
 
 fn score(text: &str) -> Result<f32, String> {
@@ -155,7 +165,7 @@ pub(super) fn with_diversity_joined(args: Vec<OsString>) -> Vec<OsString> {
 }
 
 pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
-    let format = args.format;
+    let (format, budget) = (args.format, args.budget);
     let attempts = matches!(args.diverse, Some(Diverse::Attempts(_)));
     if format == Format::Json {
         context.out.set_json(true);
@@ -168,7 +178,7 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
     if wants_peers && !context.out.is_json() && client::typed::<RecallResponse>(&answer)?.peers.asked.is_empty() {
         context.out.note("folklore: no peer was asked: none is connected ('folklore peers' tells why)");
     }
-    if context.out.is_json() || format != Format::Prompt {
+    if context.out.is_json() || format == Format::Text {
         context.show(&answer, text)?;
         return Ok(0);
     }
@@ -177,11 +187,29 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         // Nothing for the prompt; why, for whoever watches.
         context.out.note(&format!("folklore: {}", nothing(&response)));
     } else {
-        let block = |hits| prompt(hits, response.note.as_deref());
-        let blocks = if attempts { response.hits.chunks(1).map(block).collect() } else { vec![block(&response.hits)] };
+        let mut blocks = Vec::new();
+        for hits in response.hits.chunks(if attempts { 1 } else { response.hits.len() }) {
+            blocks.extend(match format {
+                Format::Compact => compact_block(hits, budget, context),
+                _ => Some(prompt(hits, response.note.as_deref())),
+            });
+        }
+        if let Some(note) = response.note.as_ref().filter(|_| format == Format::Compact) {
+            context.out.note(&format!("folklore: {note}"));
+        }
         context.out.text(&blocks.join("\n\n"));
     }
     Ok(0)
+}
+
+/// Renders a compact block, and reports on stderr how many hits did not fit.
+fn compact_block(hits: &[Hit], budget: usize, context: &mut Context) -> Option<String> {
+    let block = compact::render(hits.iter().map(|hit| (hit.lesson.id.as_str(), &hit.lesson.fields)), budget)?;
+    let omitted = len(hits) - len(&block.shown);
+    if omitted > 0 {
+        context.out.note(&format!("folklore: {} omitted: raise --budget", count(omitted, "lesson")));
+    }
+    Some(block.text)
 }
 
 fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {

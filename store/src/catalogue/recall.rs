@@ -416,7 +416,7 @@ impl Recalled {
 }
 
 /// The keys that lessons of these tasks have: under the task itself, and under the general terms that learning puts it in.
-fn excluded_tasks(tasks: &[String]) -> BTreeSet<u64> {
+pub(super) fn excluded_tasks(tasks: &[String]) -> BTreeSet<u64> {
     let general = |task: &String| learn::task::general(&Run { task: task.clone(), ..Run::default() });
     tasks.iter().flat_map(|task| [task_key(task), task_key(&general(task))]).collect()
 }

@@ -237,8 +237,7 @@ impl Inner {
 
     /// State and standing in the bank that takes it best, of those in scope.
     pub fn best_view(&self, store: &Store, entry: &Entry, only: Option<u16>) -> Option<(State, Standing)> {
-        let views = entry.views().filter(|view| only.is_none_or(|only| only == view.shelf));
-        let view = views.max_by(|a, b| a.weight.total_cmp(&b.weight))?;
+        let view = entry.best_view(only)?;
         Some((view.state, self.said(store, view.shelf, &entry.id).standing?))
     }
 }

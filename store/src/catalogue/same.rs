@@ -2,15 +2,65 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 
-use super::{Catalogue, Wish};
+use super::{Catalogue, Wish, keys::Key};
 use crate::learn::merge::{Gist, adds_nothing};
 
 /// Lessons that are read and compared word for word: those that share most of its rare words.
 const CANDIDATES: usize = 8;
 
+/// Whether two lessons are equal apart from repeated spaces, blank lines, and each field's initial capital and final
+/// full stop. Any other edit may change the meaning (`-d` and `-D`, `==` and `!=`, indentation).
+pub(super) fn equivalent(a: &LessonDraft, b: &LessonDraft) -> bool {
+    fn texts(lesson: &LessonDraft) -> impl Iterator<Item = String> {
+        let LessonDraft { title, applies_when, not_when, content, task, .. } = lesson;
+        [content, title, applies_when, not_when, task].into_iter().map(|text| normal_form(text))
+    }
+    (a.kind, &a.domain, &a.tags) == (b.kind, &b.domain, &b.tags) && texts(a).eq(texts(b))
+}
+
+fn normal_form(text: &str) -> String {
+    // The dot of `git add .` is not a full stop, and spaces inside a string literal are significant.
+    let text = text.strip_suffix('.').filter(|rest| rest.ends_with(char::is_alphanumeric)).unwrap_or(text);
+    let collapse = |line: &str| {
+        if line.starts_with(char::is_whitespace) || line.contains(['"', '\'', '`']) {
+            return line.to_owned();
+        }
+        line.split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+    };
+    let lines: Vec<String> = text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(collapse).collect();
+    let mut text = lines.join("\n");
+    let starts_with_word = text.chars().skip(1).take_while(|c| !c.is_whitespace()).all(char::is_lowercase);
+    if let Some(initial) = text.get_mut(..1).filter(|_| starts_with_word) {
+        initial.make_ascii_lowercase();
+    }
+    text
+}
+
 impl Catalogue {
+    /// A recallable lesson of `bank` that equals `lesson` after trivial normalisation; `lesson` itself if it is there.
+    pub fn equal_to(&self, bank: &BankId, lesson: &Lesson) -> Option<Lesson> {
+        let candidates: Vec<LessonId> = {
+            let inner = self.read();
+            let eligible = inner.open(&Wish { bank: Some(*bank), ..Wish::default() }, &BTreeSet::new());
+            if inner.slot(&lesson.id()).is_some_and(|slot| eligible.contains(slot)) {
+                return Some(lesson.clone());
+            }
+            let mut slots: Vec<u32> = inner
+                .keys
+                .slots(Key::topic(lesson))
+                .filter(|slot| eligible.contains(*slot))
+                .take(CANDIDATES + 1)
+                .collect();
+            if slots.len() > CANDIDATES {
+                slots = inner.ranker.nearest_by_rare_words(&lesson.content, CANDIDATES, Some(&eligible));
+            }
+            slots.into_iter().filter_map(|slot| Some(inner.entries.get(slot as usize)?.id)).collect()
+        };
+        candidates.iter().filter_map(|id| self.read_lesson(id)).find(|stored| equivalent(stored, lesson))
+    }
+
     /// A lesson of the bank that can be taught in place of `lesson`, since it says the same in nearly the same words: the nearest
     /// one, or `lesson` itself if the bank has it. Lessons that are withdrawn or kept back are left out. So is a lesson that says
     /// more than `lesson` does, unless this node vouches for that one: whoever teaches a lesson signs all its words.

@@ -8,7 +8,7 @@ use std::{
 
 use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, LessonKind, Record, RecordId, State, Tally};
 
-use super::{Wish, said::Kept, second::Others, secret_in, stored::StoredClaims, task_key};
+use super::{Wish, keys::KeyIndex, said::Kept, second::Others, secret_in, stored::StoredClaims, task_key};
 use crate::{
     bank::{BankInfo, Store},
     index::SlotSet,
@@ -20,6 +20,7 @@ pub(super) struct Inner {
     /// By slot of the ranker. A slot is never given out again.
     pub entries: Vec<Entry>,
     pub by_id: Ids,
+    pub keys: KeyIndex,
     pub shelves: Vec<Shelf>,
     shelf_of: BTreeMap<BankId, u16>,
     /// Slots that some bank shows.
@@ -59,6 +60,12 @@ pub(super) struct Entry {
 impl Entry {
     pub fn views(&self) -> impl Iterator<Item = &View> {
         self.view.iter().chain(&self.more_views)
+    }
+
+    /// The view with the highest weight, in the bank `only` or in any.
+    pub fn best_view(&self, only: Option<u16>) -> Option<&View> {
+        let views = self.views().filter(|view| only.is_none_or(|only| only == view.shelf));
+        views.max_by(|a, b| a.weight.total_cmp(&b.weight))
     }
 
     pub(super) fn set_view(&mut self, shelf: u16, view: Option<View>) {
@@ -214,6 +221,7 @@ impl Inner {
             ranker,
             entries: Vec::new(),
             by_id: Ids::default(),
+            keys: KeyIndex::default(),
             shelves: Vec::new(),
             shelf_of: BTreeMap::new(),
             shown: SlotSet::default(),
@@ -396,6 +404,7 @@ impl Inner {
             tracing::warn!(%error, lesson = %lesson.id(), "a lesson is indexed by its words only");
         }
         self.by_id.insert(lesson.id(), slot);
+        self.keys.insert(slot, lesson);
         let secret = secret_in(lesson).map_or(0, |rule| self.rule_number(rule));
         if secret == 0 {
             self.others.add(slot);

@@ -10,6 +10,7 @@
 //! 3  starts   u32 a slot, and the end: where its claims begin
 //! 4  claims   50 bytes each, ascending in a slot: bank u16 · author's first 8 bytes u64 · seq u64 · record id 32
 //! 5  words    the sections of the lexical index
+//! 13 keys     12 bytes each, ascending: hash of a tag or topic u64 · slot u32
 //! ```
 //! Banks, domains and rules are numbered by the lists in `about`.
 //!
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     judge::rules_in_force,
+    keys::KeyIndex,
     shelf::{ClaimKey, Entry, Ids, Inner, View, place},
 };
 use crate::{
@@ -42,6 +44,7 @@ const BY_ID: usize = 2;
 const STARTS: usize = 3;
 const CLAIMS: usize = 4;
 const WORDS: usize = 5;
+const KEYS: usize = WORDS + LexicalIndex::SECTIONS;
 const ENTRY_BYTES: usize = 60;
 const CLAIM_BYTES: usize = 50;
 /// More than `about` takes: domains, and records that speak of lessons whose text is not here.
@@ -128,7 +131,9 @@ pub(super) struct Read {
 impl Read {
     /// Reads the file at `path`; `None` if there is none, or if it is of no use to this node.
     pub fn open(path: &Path, me: &AuthorId) -> io::Result<Option<Self>> {
-        Ok(Sections::open(path, MAGIC)?.and_then(|file| Self::of(Arc::new(file), me)))
+        // Earlier releases wrote no key index, so their file is rebuilt.
+        let file = Sections::open(path, MAGIC)?.filter(|file| file.ranges().len() > KEYS);
+        Ok(file.and_then(|file| Self::of(Arc::new(file), me)))
     }
 
     fn of(file: Arc<Sections>, me: &AuthorId) -> Option<Self> {
@@ -203,6 +208,7 @@ impl Inner {
         let rulings = rulings?;
 
         self.ranker.set_words(words);
+        self.keys = KeyIndex::open(file.clone(), KEYS);
         self.stored = StoredClaims(Some(file.clone()));
         about.domains.iter().for_each(|domain| {
             self.domain_number(domain);
@@ -340,6 +346,7 @@ impl Inner {
         writer.write(&claims)?;
         drop(claims);
         self.ranker.words().write(&mut writer, &slots)?;
+        self.keys.write(&mut writer, |slot| new_of.get(slot as usize).copied().filter(|new| *new != u32::MAX))?;
         Ok(writer)
     }
 

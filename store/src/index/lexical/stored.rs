@@ -168,6 +168,9 @@ fn random_key() -> [u8; 32] {
 }
 
 impl LexicalIndex {
+    /// The number of sections that [`LexicalIndex::write`] writes.
+    pub(crate) const SECTIONS: usize = SLOTS + 1;
+
     /// Opens what [`LexicalIndex::write`] wrote, its sections beginning at `first`. Documents have the slots from 0 on. `None` if
     /// the sections do not fit one another.
     pub(crate) fn open(file: Arc<Sections>, first: usize) -> Option<Self> {

@@ -1,0 +1,87 @@
+//! Exact-match index from a lesson's tags and topic to its slot.
+//!
+//! Postings are `(key, slot)` pairs. Those in the catalogue file are binary-searched in place, so opening reads no
+//! lesson; newer ones are kept in memory. Postings of forgotten lessons remain until the file is written again, so
+//! callers must check the slot.
+
+use std::{collections::BTreeSet, io, sync::Arc};
+
+use folklore_protocol::LessonDraft;
+
+use crate::sections::{Sections, Writer};
+
+/// Key (u64) and slot (u32), little-endian.
+const POSTING_BYTES: usize = 12;
+
+/// A 64-bit hash of an indexed property. Stored in the catalogue file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key(u64);
+
+impl Key {
+    pub fn tag(tag: &str) -> Self {
+        Self::hash(&["tag", tag])
+    }
+
+    /// Title and task, ignoring case, white space and a final full stop. Versions of one lesson share this key.
+    pub fn topic(lesson: &LessonDraft) -> Self {
+        let fold = |text: &str| text.trim_end_matches('.').split_whitespace().collect::<Vec<_>>().join(" ");
+        Self::hash(&["topic", &fold(&lesson.title).to_lowercase(), &fold(&lesson.task).to_lowercase()])
+    }
+
+    fn hash(parts: &[&str]) -> Self {
+        let hash = blake3::hash(parts.join("\0").as_bytes());
+        Self(u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default()))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct KeyIndex {
+    /// The catalogue file and the number of its section of sorted postings.
+    stored: Option<(Arc<Sections>, usize)>,
+    recent: BTreeSet<(Key, u32)>,
+}
+
+impl KeyIndex {
+    pub fn open(file: Arc<Sections>, section: usize) -> Self {
+        Self { stored: Some((file, section)), recent: BTreeSet::new() }
+    }
+
+    pub fn insert(&mut self, slot: u32, lesson: &LessonDraft) {
+        let keys = lesson.tags.iter().map(|tag| Key::tag(tag)).chain([Key::topic(lesson)]);
+        self.recent.extend(keys.map(|key| (key, slot)));
+    }
+
+    /// The slots indexed under `key`, ascending.
+    pub fn slots(&self, key: Key) -> impl Iterator<Item = u32> {
+        let stored = self.stored();
+        let first = stored.partition_point(|posting| decode(posting).0 < key);
+        let stored = stored.iter().skip(first).map(decode).take_while(move |(other, _)| *other == key);
+        stored.chain(self.recent.range((key, 0)..=(key, u32::MAX)).copied()).map(|(_, slot)| slot)
+    }
+
+    pub fn contains(&self, key: Key, slot: u32) -> bool {
+        self.recent.contains(&(key, slot)) || self.stored().binary_search_by_key(&(key, slot), decode).is_ok()
+    }
+
+    /// Writes all postings as the next section. `renumber` gives a slot's number in the new file, or `None` to drop it.
+    pub fn write(&self, writer: &mut Writer, renumber: impl Fn(u32) -> Option<u32>) -> io::Result<()> {
+        let all = self.stored().iter().map(decode).chain(self.recent.iter().copied());
+        let mut postings: Vec<(Key, u32)> = all.filter_map(|(key, slot)| Some((key, renumber(slot)?))).collect();
+        // The stable sort merges the two sorted runs in linear time.
+        postings.sort();
+        writer.section()?;
+        postings.into_iter().try_for_each(|(key, slot)| {
+            writer.write(&key.0.to_le_bytes())?;
+            writer.write(&slot.to_le_bytes())
+        })
+    }
+
+    fn stored(&self) -> &[[u8; POSTING_BYTES]] {
+        self.stored.as_ref().map_or(&[], |(file, section)| file.get(*section).as_chunks().0)
+    }
+}
+
+fn decode(posting: &[u8; POSTING_BYTES]) -> (Key, u32) {
+    let [key @ .., a, b, c, d] = *posting;
+    (Key(u64::from_le_bytes(key)), u32::from_le_bytes([a, b, c, d]))
+}
