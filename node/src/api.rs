@@ -16,6 +16,7 @@ mod lessons;
 mod network;
 mod recall;
 mod runs;
+mod supersede;
 mod time;
 
 pub use import::*;
@@ -24,6 +25,7 @@ pub use lessons::*;
 pub use network::*;
 pub use recall::*;
 pub use runs::*;
+pub use supersede::{SupersedeEffect, SupersedeRequest, SupersedeResponse, SupersededLesson};
 pub use time::{ParseTimeError, TimeMs};
 
 /// Shortest prefix of an id that stands for the whole, characters. The first 7 characters of all lesson ids are the same
@@ -150,6 +152,14 @@ pub trait MemoryApi: Clone + Send + Sync + 'static {
     fn teach(&self, request: TeachRequest) -> impl Future<Output = Answer<TeachResponse>> + Send;
     /// Ranks lessons for a task.
     fn recall(&self, request: RecallRequest) -> impl Future<Output = Answer<RecallResponse>> + Send;
+    /// Like [`recall`](Self::recall), with the bank and date of each hit if the implementation knows them.
+    fn recall_detailed(&self, request: RecallRequest) -> impl Future<Output = Answer<DetailedRecall>> + Send {
+        async move { self.recall(request).await.map(DetailedRecall::from) }
+    }
+    /// Like [`teach`](Self::teach), then retires the lesson that the new one replaces.
+    fn teach_superseding(&self, request: SupersedeRequest) -> impl Future<Output = Answer<SupersedeResponse>> + Send {
+        supersede::teach(self, request)
+    }
     /// Begins a run.
     fn begin(&self, request: BeginRequest) -> impl Future<Output = Answer<BeginResponse>> + Send;
     /// Records a step of a run, or that one is started.

@@ -10,6 +10,7 @@
 //! Every line of lesson text starts with `| `, so a lesson can neither close the block nor forge an id line. The
 //! framing has no angle brackets because some clients escape them.
 
+use folklore_fixes::tags::FIX_PREFIX;
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
@@ -69,7 +70,7 @@ pub(crate) fn render<'a>(
 fn advice(lesson: &LessonDraft, context: bool) -> String {
     let mut text = lesson.content.clone();
     // The content of a recovery lesson already names its error.
-    if context && !lesson.tags.iter().any(|tag| tag.starts_with("fix:")) {
+    if context && !lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX)) {
         for (label, field) in [("When: ", &lesson.applies_when), ("", &lesson.title)] {
             if !text.contains(field.trim_end_matches(['.', '…'])) {
                 text = format!("{label}{field}\n{text}");

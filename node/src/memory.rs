@@ -330,9 +330,13 @@ impl MemoryApi for Memory {
     }
 
     async fn recall(&self, request: api::RecallRequest) -> Answer<api::RecallResponse> {
+        self.recall_detailed(request).await.map(Into::into)
+    }
+
+    async fn recall_detailed(&self, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
         let network = request.scope == api::Scope::Network;
         let began = Instant::now();
-        let answer = self.recall_now(request).await;
+        let answer = self.recall_detailed_now(request).await;
         if answer.is_ok() {
             self.0.metrics.recalled(network, began.elapsed());
         }

@@ -6,15 +6,19 @@
 //! whose text would be redacted here is kept in the set but not shown: it came from a node with older rules, or from one that does
 //! not care.
 
+mod error_match;
 mod judge;
 mod keys;
+mod query;
 mod recall;
 mod said;
 mod same;
+mod search;
 mod second;
 mod shelf;
 pub(crate) mod stored;
 mod tags;
+mod versions;
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -33,11 +37,14 @@ use crate::{
     bank::{BankInfo, Store},
     embed::{BuiltinEmbedder, EmbedError, EmbedderIdentity},
     error::ReadError,
+    learn,
     recall::{EmptyReason, Keys, QueryReading, Ranker, Scored, erase_elsewhere, gate::Gate},
     redact::{Classes, fires},
+    run::Run,
     sections::Writer,
 };
 
+pub use query::Query;
 pub use second::{Embedding, Unembedded};
 use shelf::{Entry, Inner, View};
 use stored::Read;
@@ -645,6 +652,12 @@ fn task_key(task: &str) -> u64 {
     let plain = task.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
     let hash = blake3::hash(plain.as_bytes());
     u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+}
+
+/// The task keys of lessons learned from `tasks`: each task verbatim, and in the general form that extraction gives it.
+fn excluded_tasks(tasks: &[String]) -> BTreeSet<u64> {
+    let general = |task: &String| learn::task::general(&Run { task: task.clone(), ..Run::default() });
+    tasks.iter().flat_map(|task| [task_key(task), task_key(&general(task))]).collect()
 }
 
 /// Whether a lesson in this state is shown nowhere.

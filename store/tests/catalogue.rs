@@ -275,9 +275,9 @@ fn a_whole_task_of_an_agent_excludes_what_was_learned_under_its_general_terms() 
 }
 
 #[test]
-fn two_wordings_of_one_lesson_are_one_hit_and_a_pitfall_never_hides_a_strategy() {
+fn two_spacings_of_one_lesson_are_one_hit_and_a_pitfall_never_hides_a_strategy() {
     let bench = Bench::new();
-    let other = lesson(&refund().title, &refund().task, &refund().content.replace("failed;", "failed:"));
+    let other = lesson(&refund().title, &refund().task, &refund().content.replace("failed;", "failed; "));
     bench.teach(&refund());
     bench.teach(&other);
     let mut draft = refund().fields().clone();
@@ -322,7 +322,7 @@ fn one_author_has_a_few_places_where_others_have_some_and_the_rest_where_they_ha
 fn a_peers_copy_of_a_lesson_held_here_folds_into_it_and_is_explained() {
     let bench = Bench::new();
     bench.teach(&refund());
-    let copy = lesson(&refund().title, &refund().task, &refund().content.replace("failed;", "failed:"));
+    let copy = lesson(&refund().title, &refund().task, &refund().content.replace("failed;", "failed; "));
     let offered = Offered { lesson: copy.clone(), author: key(3).author(), peer: key(4).author() };
     let wish = Wish { k: 3, explain: true, ..Wish::default() };
     let hits = bench.catalogue.recall(ASK_REFUND, &wish, std::slice::from_ref(&offered)).unwrap().hits;

@@ -4,7 +4,10 @@ use folklore_protocol::lesson::LessonKind;
 pub use folklore_store::recall::EmptyReason;
 use serde::{Deserialize, Serialize};
 
-use super::{DEFAULT_K, EmbedderInfo, LessonView, Standing};
+use super::{DEFAULT_K, EmbedderInfo, LessonView, Standing, TimeMs};
+
+/// Maximum size of a recall query in bytes, large enough for raw tool output.
+pub const MAX_RECALL_QUERY_BYTES: usize = 2 * 1024 * 1024;
 
 /// How far a recall looks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +24,7 @@ pub enum Scope {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecallRequest {
-    /// The task, in any words.
+    /// The task in any words, or the raw output of a failed command; at most [`MAX_RECALL_QUERY_BYTES`].
     pub task: String,
     /// Most hits wanted, 1 to [`MAX_K`](super::MAX_K).
     #[serde(default = "default_k")]
@@ -117,7 +120,7 @@ pub struct Hit {
     pub authors: Vec<String>,
     /// `local`, or the id of the peer it came from.
     pub source: String,
-    /// Ids of lessons that say almost the same and are shown as this one, best first.
+    /// Ids of lessons that equal this one after trivial normalisation, best first.
     #[serde(default)]
     pub also: Vec<String>,
     /// How it was scored, where the request asked.
@@ -219,4 +222,60 @@ pub struct RecallResponse {
     /// What was made of the query, where the request asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explain: Option<RecallExplanation>,
+}
+
+/// A [`Hit`] with its origin. In JSON, all fields are on one level.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DetailedHit {
+    /// The lesson and its scores.
+    #[serde(flatten)]
+    pub hit: Hit,
+    /// Id of the bank that the lesson was found in.
+    pub bank: Option<String>,
+    /// Name of that bank.
+    pub bank_name: Option<String>,
+    /// When the lesson was taught, by its author's clock. Never used for ordering.
+    pub taught_at: Option<TimeMs>,
+    /// Whether the lesson carries the signature of an error in the query.
+    #[serde(default)]
+    pub error_match: bool,
+}
+
+impl From<Hit> for DetailedHit {
+    fn from(hit: Hit) -> Self {
+        Self { hit, bank: None, bank_name: None, taught_at: None, error_match: false }
+    }
+}
+
+/// A [`RecallResponse`] with detailed hits. Its JSON can also be read as a `RecallResponse`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DetailedRecall {
+    /// The hits, best first.
+    pub hits: Vec<DetailedHit>,
+    /// See [`RecallResponse::reason`].
+    pub reason: Option<EmptyReason>,
+    /// See [`RecallResponse::embedder`].
+    pub embedder: Option<EmbedderInfo>,
+    /// See [`RecallResponse::peers`].
+    pub peers: AskedPeers,
+    /// See [`RecallResponse::note`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+    /// See [`RecallResponse::explain`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explain: Option<RecallExplanation>,
+}
+
+impl From<RecallResponse> for DetailedRecall {
+    fn from(RecallResponse { hits, reason, embedder, peers, note, explain }: RecallResponse) -> Self {
+        Self { hits: hits.into_iter().map(DetailedHit::from).collect(), reason, embedder, peers, note, explain }
+    }
+}
+
+impl From<DetailedRecall> for RecallResponse {
+    fn from(DetailedRecall { hits, reason, embedder, peers, note, explain }: DetailedRecall) -> Self {
+        Self { hits: hits.into_iter().map(|detailed| detailed.hit).collect(), reason, embedder, peers, note, explain }
+    }
 }

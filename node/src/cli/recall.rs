@@ -1,6 +1,6 @@
 //! `folklore recall`: what is known about a task.
 
-use std::{ffi::OsString, time::Duration};
+use std::{ffi::OsString, io::Read, time::Duration};
 
 use clap::{
     Args, ValueEnum,
@@ -9,16 +9,15 @@ use clap::{
 use folklore_protocol::lesson::LessonKind;
 
 use super::{
-    Context, client, read_input,
+    Context, client,
     words::{count, fields, indent, len, standing},
 };
 use crate::{
     api::{
-        Answer, ApiError, DEFAULT_K, EmptyReason, Hit, HitExplanation, MAX_K, Nearest, RecallExplanation,
-        RecallRequest, RecallResponse, Scope,
+        Answer, ApiError, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason, Hit, HitExplanation, MAX_K,
+        MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, RecallResponse, Scope,
     },
     compact,
-    http::MAX_BODY_BYTES,
 };
 
 /// Longest block for a prompt, unless a single lesson takes more. Hits that do not fit are left out whole, and counted.
@@ -29,7 +28,7 @@ const DIVERSE: &str = "0.3";
 
 #[derive(Debug, Args)]
 pub(super) struct RecallArgs {
-    /// What is to be done, in any words; '-' reads it from stdin
+    /// A task in any words, or the output of a failed command; '-' reads it from stdin
     #[arg(required = true, value_name = "TASK")]
     task: Vec<String>,
     /// Most lessons wanted
@@ -182,11 +181,12 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         context.show(&answer, text)?;
         return Ok(0);
     }
-    let response: RecallResponse = client::typed(&answer)?;
+    let response: DetailedRecall = client::typed(&answer)?;
     if response.hits.is_empty() {
         // Nothing for the prompt; why, for whoever watches.
         context.out.note(&format!("folklore: {}", nothing(&response)));
     } else {
+        let response = RecallResponse::from(response);
         let mut blocks = Vec::new();
         for hits in response.hits.chunks(if attempts { 1 } else { response.hits.len() }) {
             blocks.extend(match format {
@@ -212,10 +212,19 @@ fn compact_block(hits: &[Hit], budget: usize, context: &mut Context) -> Option<S
     Some(block.text)
 }
 
+/// Reads the query from stdin. Tool output need not be valid UTF-8.
+fn read_query(input: &mut dyn Read) -> Answer<String> {
+    let (mut bytes, limit) = (Vec::new(), MAX_RECALL_QUERY_BYTES);
+    let read = input.take(limit as u64 + 1).read_to_end(&mut bytes);
+    if read.map_err(|error| ApiError::failed(format!("cannot read the task from stdin: {error}")))? > limit {
+        return Err(ApiError::bad_request(format!("the task is longer than {limit} bytes, the limit: shorten it")));
+    }
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
 fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {
     let words = args.task.join(" ");
-    // Half of what the door takes: in JSON some characters are two.
-    let task = if words == "-" { read_input(&mut *context.input, MAX_BODY_BYTES / 2, "the task")? } else { words };
+    let task = if words == "-" { read_query(&mut *context.input)? } else { words };
     if task.trim().is_empty() {
         return Err(ApiError::bad_request("the task is empty: say what is to be done"));
     }
@@ -246,7 +255,7 @@ fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {
     })
 }
 
-fn nothing(response: &RecallResponse) -> String {
+fn nothing(response: &DetailedRecall) -> String {
     let why = match response.reason {
         Some(EmptyReason::BankEmpty) => "nothing was learned here yet",
         Some(EmptyReason::BelowThreshold) => "no lesson is close enough to the task",
@@ -261,10 +270,10 @@ fn nothing(response: &RecallResponse) -> String {
 
 /// Hits under each other.
 pub(super) fn hits(hits: &[Hit]) -> String {
-    hits.iter().enumerate().map(|(at, hit)| hit_text(at + 1, hit)).collect::<Vec<_>>().join("\n\n")
+    hits.iter().enumerate().map(|(at, hit)| hit_text(at + 1, &hit.clone().into())).collect::<Vec<_>>().join("\n\n")
 }
 
-fn text(response: &RecallResponse) -> String {
+fn text(response: &DetailedRecall) -> String {
     let mut parts: Vec<String> = response.hits.iter().enumerate().map(|(at, hit)| hit_text(at + 1, hit)).collect();
     if parts.is_empty() {
         parts.push(nothing(response));
@@ -285,7 +294,9 @@ fn text(response: &RecallResponse) -> String {
     parts.join("\n\n")
 }
 
-fn hit_text(number: usize, hit: &Hit) -> String {
+fn hit_text(number: usize, detailed: &DetailedHit) -> String {
+    let hit = &detailed.hit;
+    let time = detailed.taught_at.map(|time| time.to_string()).unwrap_or_default();
     let lesson = &hit.lesson.fields;
     let from = if hit.source == "local" { "this node" } else { &hit.source };
     let about = fields(&[
@@ -293,6 +304,9 @@ fn hit_text(number: usize, hit: &Hit) -> String {
         ("state", &standing(&hit.standing)),
         ("said by", &hit.authors.join("\n")),
         ("from", from),
+        ("bank", detailed.bank_name.as_deref().unwrap_or_default()),
+        ("date", time.split_once('T').map_or("", |(date, _)| date)),
+        ("matched by", if detailed.error_match { "error signature" } else { "" }),
         ("task", &lesson.task),
         ("domain", &lesson.domain),
         ("applies when", &lesson.applies_when),
@@ -432,8 +446,9 @@ mod tests {
         }
     }
 
-    fn response(hits: Vec<Hit>) -> RecallResponse {
+    fn response(hits: Vec<Hit>) -> DetailedRecall {
         RecallResponse { hits, reason: None, embedder: None, peers: AskedPeers::default(), note: None, explain: None }
+            .into()
     }
 
     #[test]

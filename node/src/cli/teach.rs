@@ -8,7 +8,7 @@ use super::{
     words::{len, removed, replaced},
 };
 use crate::{
-    api::{Answer, ApiError, LessonState, TeachResponse},
+    api::{Answer, ApiError, LessonState, SupersedeEffect, SupersedeResponse},
     http::MAX_TEACH_BYTES,
     json,
 };
@@ -20,30 +20,34 @@ pub(super) struct TeachArgs {
     /// Name or id of the bank that gets the lesson
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
+    /// Id or id prefix of a lesson that this one replaces. It is withdrawn if this node may do so, and otherwise rated
+    /// as having hurt. Without --bank, the new lesson goes to its bank
+    #[arg(long, value_name = "ID")]
+    supersedes: Option<String>,
 }
 
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let text = read_input(&mut *context.input, MAX_TEACH_BYTES, "the lesson")?;
-    let answer = client.post("teach", &request(&text, args.bank)?).await?;
+    let answer = client.post("teach", &request(&text, args)?).await?;
     context.show(&answer, shown)?;
     Ok(0)
 }
 
 /// The request. Its fields are the daemon's to check: it may be newer and know more of them.
-fn request(text: &str, bank: Option<String>) -> Answer<Map<String, Value>> {
+fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     let wrong = |why: String| ApiError::bad_request(format!("stdin holds no lesson as a JSON object: {why}"));
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
     }
     let mut lesson: Map<String, Value> = json::read(text.as_bytes()).map_err(|error| wrong(error.to_string()))?;
-    if let Some(bank) = bank {
-        lesson.insert("bank".into(), Value::String(bank));
+    for (field, flag) in [("bank", args.bank), ("supersedes", args.supersedes)] {
+        lesson.extend(flag.map(|value| (field.to_owned(), Value::String(value))));
     }
     Ok(lesson)
 }
 
-fn shown(response: &TeachResponse) -> String {
+fn shown(SupersedeResponse { taught: response, superseded }: &SupersedeResponse) -> String {
     let mut text = match (&response.merged_into, response.new) {
         (Some(other), _) => format!("{} says almost the same as {other}: added to that one", response.id),
         (None, true) => format!("learned {}", response.id),
@@ -60,6 +64,14 @@ fn shown(response: &TeachResponse) -> String {
     };
     if let Some(line) = hidden {
         text.push_str(&format!("\n  {line}"));
+    }
+    if let Some(old) = superseded {
+        let effect = match old.effect {
+            SupersedeEffect::Withdrawn => "is withdrawn",
+            SupersedeEffect::RatedHurt => "is rated 'hurt': only its authors, the owner or a curator can withdraw it",
+            SupersedeEffect::Unchanged => "is unchanged: the new lesson is the same, or cannot be recalled",
+        };
+        text.push_str(&format!("\n  the old lesson {} {effect}", old.id));
     }
     for line in replaced(&response.replaced, len(&response.replaced)) {
         text.push_str(&format!("\n{line}"));

@@ -58,7 +58,7 @@ async fn read(body: Body, limit: usize) -> Result<Vec<u8>, Refusal> {
         total = total.saturating_add(chunk.len());
         if total <= limit {
             kept.extend_from_slice(&chunk);
-        } else if total > MAX_DRAINED_BYTES {
+        } else if total - limit > MAX_DRAINED_BYTES {
             break;
         }
     }

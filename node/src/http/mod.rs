@@ -37,8 +37,9 @@ pub use token::Token;
 use crate::api::{
     Answer, ApiError, AttemptsRequest, BankCreateRequest, BankInviteRequest, BankJoinRequest, BeginRequest,
     BlockRequest, DoctorRequest, DropRunRequest, EndRequest, ForgetRequest, InduceAnswerRequest, InduceRequest,
-    JobRequest, ListRequest, MAX_INDUCED_ANSWER_BYTES, MemoryApi, RateRequest, RecallRequest, RefineRequest,
-    ResumeRequest, RunsRequest, ShowRequest, StepRequest, SyncRequest, TeachRequest, WithdrawRequest,
+    JobRequest, ListRequest, MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES, MemoryApi, RateRequest, RecallRequest,
+    RefineRequest, ResumeRequest, RunsRequest, ShowRequest, StepRequest, SupersedeRequest, SyncRequest,
+    WithdrawRequest,
 };
 use body::{read_json, reply, reply_error, with_type};
 
@@ -46,6 +47,8 @@ use body::{read_json, reply, reply_error, with_type};
 pub const MAX_TEACH_BYTES: usize = 64 * 1024;
 /// Longest body of `step`: a step at its limit ([`MAX_STEP_BYTES`]), each character escaped in JSON.
 pub const MAX_STEP_BODY_BYTES: usize = 6 * MAX_STEP_BYTES + 4 * 1024;
+/// Longest body of `recall`: a query at its limit, doubled by JSON escapes.
+const MAX_RECALL_BODY_BYTES: usize = 2 * MAX_RECALL_QUERY_BYTES;
 /// Longest body of any other request; an `import` may name some thousand files.
 pub const MAX_BODY_BYTES: usize = 256 * 1024;
 /// Longest body that brings a model's answer: each character of it may be escaped in JSON.
@@ -152,8 +155,14 @@ fn router<M: MemoryApi>(door: Door<M>) -> Router {
         .route("/v1/status", query(|m: M| async move { m.status().await }))
         .route("/v1/peers", query(|m: M| async move { m.peers().await }))
         .route("/v1/banks", query(|m: M| async move { m.bank_list().await }))
-        .route("/v1/teach", verb(MAX_TEACH_BYTES, |m: M, q: TeachRequest| async move { m.teach(q).await }))
-        .route("/v1/recall", verb(MAX_BODY_BYTES, |m: M, q: RecallRequest| async move { m.recall(q).await }))
+        .route(
+            "/v1/teach",
+            verb(MAX_TEACH_BYTES, |m: M, q: SupersedeRequest| async move { m.teach_superseding(q).await }),
+        )
+        .route(
+            "/v1/recall",
+            verb(MAX_RECALL_BODY_BYTES, |m: M, q: RecallRequest| async move { m.recall_detailed(q).await }),
+        )
         .route("/v1/begin", verb(MAX_BODY_BYTES, |m: M, q: BeginRequest| async move { m.begin(q).await }))
         .route("/v1/step", verb(MAX_STEP_BODY_BYTES, |m: M, q: StepRequest| async move { m.step(q).await }))
         .route("/v1/end", verb(MAX_BODY_BYTES, |m: M, q: EndRequest| async move { m.end(q).await }))

@@ -114,10 +114,10 @@ async fn bodies_have_limits_and_the_answer_says_so() {
     let door = open().await;
     for (path, size, status) in [
         ("/v1/teach", MAX_TEACH_BYTES + 1, 413),
-        ("/v1/recall", MAX_BODY_BYTES + 1, 413),
+        ("/v1/recall", super::MAX_RECALL_BODY_BYTES + 1, 413),
         ("/v1/import", MAX_BODY_BYTES + 1, 413),
         ("/v1/import", 3 * 1024 * 1024, 413),
-        ("/v1/recall", MAX_BODY_BYTES, 400),
+        ("/v1/recall", super::MAX_RECALL_BODY_BYTES, 400),
     ] {
         let (got, code, message) = error_of(door.post(path, "x".repeat(size)).send().await.unwrap()).await;
         assert_eq!((got, code.as_str()), (status, "bad-request"), "{path} {size}");

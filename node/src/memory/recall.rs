@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{
-    Answer as PeerAnswer, AuthorId, BankId, Claim, Lesson, LessonId, LessonKind, UnverifiedRecord,
+    Answer as PeerAnswer, AuthorId, BankId, Claim, Lesson, LessonId, LessonKind, Record, UnverifiedRecord,
     canonical::{Lines, normalise},
     message::{MAX_ASKED_HITS, MAX_NEAR_BYTES, MAX_QUERY_BYTES},
 };
-use folklore_store::catalogue::{Explained, Offered, Recalled, Wish};
+use folklore_store::catalogue::{Explained, Offered, Query, Recalled, Wish};
 use folklore_store::embed::EmbedError;
 use folklore_store::recall::TASK_KINDS;
 use folklore_store::redact::{Classes, redact};
@@ -40,6 +40,17 @@ pub(super) fn outgoing(task: &str, limit: usize) -> String {
     folklore_protocol::canonical::shorten(&redact(&task, Classes::ALL).text, limit)
 }
 
+/// The redacted query for peers. A task that exceeds the message limit keeps its error line.
+fn peer_query(query: &Query) -> String {
+    match query.error_line().filter(|_| query.text().len() > MAX_QUERY_BYTES) {
+        Some(line) => {
+            let line = outgoing(line, MAX_QUERY_BYTES / 4);
+            format!("{}\n{line}", outgoing(query.text(), MAX_QUERY_BYTES - line.len() - 1))
+        }
+        None => outgoing(query.text(), MAX_QUERY_BYTES),
+    }
+}
+
 /// What a task that somebody names may be stored as: its words, and its words without what redaction takes out, of either class or
 /// of credentials alone.
 pub(super) fn stored_forms(task: &str) -> BTreeSet<String> {
@@ -59,7 +70,11 @@ pub(super) fn asked_peers(answered: &BTreeSet<AuthorId>, silent: &BTreeSet<Autho
 }
 
 impl Memory {
-    pub(super) async fn recall_now(&self, mut request: api::RecallRequest) -> Answer<api::RecallResponse> {
+    pub(super) async fn recall_now(&self, request: api::RecallRequest) -> Answer<api::RecallResponse> {
+        self.recall_detailed_now(request).await.map(Into::into)
+    }
+
+    pub(super) async fn recall_detailed_now(&self, mut request: api::RecallRequest) -> Answer<api::DetailedRecall> {
         if let Some(attempts) = request.attempts {
             // One lesson an attempt, and none twice: that is what makes several attempts worth more than one.
             request.k = attempts;
@@ -77,12 +92,17 @@ impl Memory {
         if request.exclude_tasks.len() > api::MAX_EXCLUDED_TASKS {
             return Err(ApiError::bad_request(format!("at most {} tasks are excluded", api::MAX_EXCLUDED_TASKS)));
         }
-        let task = normalise(&request.task, Lines::Many);
-        if task.is_empty() {
+        if request.task.len() > api::MAX_RECALL_QUERY_BYTES {
+            let limit = api::MAX_RECALL_QUERY_BYTES;
+            return Err(ApiError::bad_request(format!("the task is longer than {limit} bytes, the limit: shorten it")));
+        }
+        let task = request.task;
+        let query = self.blocking(move |_| Ok(Query::new(&task))).await?;
+        if query.text().is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
         if self.0.engine.shows_work() {
-            self.0.engine.working_on(outgoing(&task, MAX_NEAR_BYTES)).await.map_err(stopping)?;
+            self.0.engine.working_on(outgoing(query.text(), MAX_NEAR_BYTES)).await.map_err(stopping)?;
         }
         let bank = request.bank.as_deref().map(|name| self.bank(Some(name))).transpose()?.map(|b| b.id);
         let explain = request.explain;
@@ -104,12 +124,13 @@ impl Memory {
             explain,
         };
         let mut peers = api::AskedPeers::default();
-        let mut offered = Vec::new();
+        let mut remote = Vec::new();
         if request.scope == api::Scope::Network {
             let within_ms = request.deadline_ms.unwrap_or(DEFAULT_DEADLINE_MS).min(MAX_DEADLINE_MS);
             let hits = (request.k * ASK_FACTOR * wishes.len()).min(MAX_ASKED_HITS as usize) as u32;
-            (offered, peers) = self.ask_peers(&task, bank, hits, within_ms).await?;
+            (remote, peers) = self.ask_peers(&query, bank, hits, within_ms).await?;
         }
+        let (offered, records): (Vec<Offered>, Vec<Record>) = remote.into_iter().unzip();
         let recall = move |m: &Self| {
             let of_kinds = |kinds: &Option<&[LessonKind]>| {
                 let kinds = kinds.map_or_else(|| wish.kinds.clone(), <[LessonKind]>::to_vec);
@@ -117,7 +138,7 @@ impl Memory {
             };
             let wishes: Vec<Wish> = wishes.iter().map(of_kinds).collect();
             let mut answer: Option<Recalled> = None;
-            for mut recalled in m.0.catalogue.recall_each(&task, &wishes, &offered) {
+            for mut recalled in m.0.catalogue.recall_query(&query, &wishes, &offered, &records) {
                 if let Some(before) = answer.take().filter(|before| !before.hits.is_empty()) {
                     recalled.hits.splice(0..0, before.hits);
                     recalled.reason = None;
@@ -128,10 +149,21 @@ impl Memory {
             if let Some(lease) = &lease {
                 m.note_given(lease, &recalled)?;
             }
-            Ok(recalled)
+            let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
+            let mut response = api::DetailedRecall::from(m.to_response(recalled, peers, explain));
+            let banks = m.0.catalogue.banks();
+            for (hit, id) in response.hits.iter_mut().zip(ids) {
+                hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
+                let from_peer = || records.iter().find(|record| record.claim().lesson_id() == Some(id)).cloned();
+                if let Some(record) = m.0.catalogue.teaching(&id, bank.as_ref()).or_else(from_peer) {
+                    hit.bank = Some(record.bank().to_string());
+                    hit.bank_name = banks.iter().find(|bank| bank.id == record.bank()).map(|bank| bank.name.clone());
+                    hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
+                }
+            }
+            Ok(response)
         };
-        let recalled = self.blocking(recall).await?;
-        let mut response = self.to_response(recalled, peers, explain);
+        let mut response = self.blocking(recall).await?;
         let short = request.attempts.filter(|attempts| (1..*attempts).contains(&response.hits.len()));
         if let (Some(attempts), None) = (short, &response.note) {
             let found = response.hits.len();
@@ -150,12 +182,12 @@ impl Memory {
     /// Asks the peers that share each bank, and verifies what comes back.
     async fn ask_peers(
         &self,
-        task: &str,
+        query: &Query,
         only: Option<BankId>,
         hits: u32,
         within_ms: u64,
-    ) -> Answer<(Vec<Offered>, api::AskedPeers)> {
-        let query = outgoing(task, MAX_QUERY_BYTES);
+    ) -> Answer<(Vec<(Offered, Record)>, api::AskedPeers)> {
+        let query = peer_query(query);
         let banks = self.blocking(|m| Ok(m.0.store.banks())).await?;
         let banks = banks.into_iter().map(|b| b.id).filter(|id| only.is_none_or(|o| o == *id));
         let mut asked = Vec::new();
@@ -259,7 +291,7 @@ fn to_explanation(explained: &Explained) -> api::HitExplanation {
 impl Memory {
     /// Keeps what is a teaching of the lesson that came with it, in the bank asked, by a good signature of an author who may
     /// write there: the same as for a record that is to be stored. No peer gives more than it was asked for.
-    fn verify(&self, answers: Vec<(BankId, PeerAnswer)>, hits: usize) -> Vec<Offered> {
+    fn verify(&self, answers: Vec<(BankId, PeerAnswer)>, hits: usize) -> Vec<(Offered, Record)> {
         let mut out = Vec::new();
         let owners: BTreeMap<BankId, AuthorId> = self.0.store.banks().into_iter().map(|b| (b.id, b.owner)).collect();
         for (bank, answer) in answers {
@@ -284,7 +316,7 @@ impl Memory {
                     _ => None,
                 };
                 match lesson.filter(|l| Some(l.id()) == taught) {
-                    Some(lesson) => out.push(Offered { lesson, author: record.author(), peer: answer.peer }),
+                    Some(lesson) => out.push((Offered { lesson, author, peer: answer.peer }, record)),
                     None => {
                         tracing::warn!(peer = %answer.peer, "an answer holds a lesson that its record does not teach")
                     }

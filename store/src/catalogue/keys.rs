@@ -6,6 +6,7 @@
 
 use std::{collections::BTreeSet, io, sync::Arc};
 
+use folklore_fixes::tags::{ERROR_PREFIX, RECOVERY};
 use folklore_protocol::LessonDraft;
 
 use crate::sections::{Sections, Writer};
@@ -28,10 +29,20 @@ impl Key {
         Self::hash(&["topic", &fold(&lesson.title).to_lowercase(), &fold(&lesson.task).to_lowercase()])
     }
 
+    /// The key of all [recovery lessons](is_recovery).
+    pub fn recovery() -> Self {
+        Self::hash(&["recovery"])
+    }
+
     fn hash(parts: &[&str]) -> Self {
         let hash = blake3::hash(parts.join("\0").as_bytes());
         Self(u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default()))
     }
+}
+
+/// Whether a lesson is the fix for one specific error. The word "recovery" alone may be a user's own tag.
+pub(super) fn is_recovery(lesson: &LessonDraft) -> bool {
+    lesson.tags.iter().any(|tag| tag == RECOVERY) && lesson.tags.iter().any(|tag| tag.starts_with(ERROR_PREFIX))
 }
 
 #[derive(Debug, Default)]
@@ -48,7 +59,7 @@ impl KeyIndex {
 
     pub fn insert(&mut self, slot: u32, lesson: &LessonDraft) {
         let keys = lesson.tags.iter().map(|tag| Key::tag(tag)).chain([Key::topic(lesson)]);
-        self.recent.extend(keys.map(|key| (key, slot)));
+        self.recent.extend(keys.chain(is_recovery(lesson).then(Key::recovery)).map(|key| (key, slot)));
     }
 
     /// The slots indexed under `key`, ascending.

@@ -1,422 +1,255 @@
-//! Recall: the lessons nearest to a task, of the banks here and of what peers offered.
+//! Recall over the local banks and the lessons that peers returned.
+//!
+//! Error signature matches come first, then similar lessons. If the query is tool output, a similar lesson must also
+//! [quote or describe](super::error_match) the error. Finally, [later versions](super::versions) move ahead.
 
-use std::{
-    borrow::Cow,
-    cell::RefCell,
-    collections::{BTreeMap, BTreeSet},
-    rc::Rc,
-};
+use std::collections::BTreeSet;
 
-use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, LessonKind, Record, Standing, State};
+use folklore_fixes::ErrorSignature;
+use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record};
 
 use super::{
-    Catalogue, Explained, Hit, Offered, Recalled, Wish,
+    Catalogue, Explained, Hit, Offered, Query, Recalled, Wish,
+    error_match::ErrorMatcher,
+    excluded_tasks,
+    keys::Key,
+    search::{Search, externals},
     second::prepare,
-    secret_in,
-    shelf::{Entry, Inner},
-    task_key,
+    versions::{is_taught_directly, latest_first},
 };
 use crate::{
     embed::Embedder,
     error::ReadError,
-    index::{SlotSet, lexical::Corpus},
-    learn::{self, merge::Gist},
-    recall::{
-        EmptyReason, External, Keys, Prepared, RankOptions, Ranked, Scored, Source, TASK_KINDS, beside, is_gated,
-    },
-    run::Run,
+    recall::{EmptyReason, Keys, Prepared, Ranked, Scored, TASK_KINDS, is_gated},
 };
 
-/// An unproven lesson from a peer counts like an unproven one held here.
-const OFFERED_WEIGHT: f32 = 0.95;
-/// Most lessons of one author in an answer where others have some, so that no one author fills it.
-const MAX_HITS_PER_AUTHOR_SET: usize = 8;
-/// Where authors may be cut, so many times the hits wanted are ranked, so that others take the places.
-const RANKED_PER_HIT: usize = 2;
+/// The minimum number of similar lessons that are checked against an error line.
+const ERROR_CANDIDATES: usize = 16;
 
-/// What is asked, and the lessons of peers that compete in the answer.
-struct Call<'a> {
-    catalogue: &'a Catalogue,
-    query: &'a str,
-    wish: &'a Wish,
-    offered: &'a [&'a Offered],
-    /// The text of each lesson offered.
-    texts: &'a [String],
-    /// The number of the only bank that may answer; `None` for all.
-    only: Option<u16>,
-    /// The tasks whose lessons are left out, by key.
-    excluded: BTreeSet<u64>,
-    /// Vectors of another space, if that answers.
-    prepared: Option<&'a Prepared>,
+/// The lessons that peers returned and that are not stored here.
+#[derive(Default)]
+struct RemoteLessons<'a> {
+    offers: Vec<&'a Offered>,
+    texts: Vec<String>,
+    records: &'a [Record],
 }
 
 impl Catalogue {
-    /// The lessons nearest to a task, of this node's banks and of what peers offered, scored by one measure.
-    pub fn recall(&self, query: &str, wish: &Wish, given: &[Offered]) -> Result<Recalled, ReadError> {
-        Ok(self.recall_each(query, std::slice::from_ref(wish), given).pop().unwrap_or_default())
+    /// The best lessons for a task or for error output, among the local banks and `offered`.
+    pub fn recall(&self, query: &str, options: &Wish, offered: &[Offered]) -> Result<Recalled, ReadError> {
+        Ok(self.recall_each(query, std::slice::from_ref(options), offered).pop().unwrap_or_default())
     }
 
-    /// As [`Catalogue::recall`], once for each wish. A service that makes the vectors is asked once for all of them.
-    pub fn recall_each(&self, query: &str, wishes: &[Wish], given: &[Offered]) -> Vec<Recalled> {
-        let offered = &*self.choose_offered(given);
-        let texts: &[String] = &offered.iter().map(|o| o.lesson.text()).collect::<Vec<_>>();
-        let other = self.answering();
-        let asked = other.as_deref().map(|embedder| {
-            let keys: Vec<(&str, &str)> =
-                offered.iter().zip(texts).map(|(o, text)| (o.lesson.task.as_str(), text.as_str())).collect();
-            prepare(embedder, query, &keys)
+    /// Like [`Catalogue::recall`], with one result per set of options. An external embedder is called only once.
+    pub fn recall_each(&self, query: &str, options: &[Wish], offered: &[Offered]) -> Vec<Recalled> {
+        self.recall_query(&Query::new(query), options, offered, &[])
+    }
+
+    /// The local lessons for the error in a tool's `output`; empty if it has none. Never calls an external embedder.
+    pub fn recall_error(&self, output: &str, options: &Wish) -> Vec<Hit> {
+        let query = Query::from_output(output);
+        let mut hits = self.answer(&query, options, &RemoteLessons::default(), None).hits;
+        hits.retain(|hit| query.output_error().is_some() || query.matches_signature(&hit.lesson));
+        hits
+    }
+
+    /// Like [`Catalogue::recall_each`] for an analysed query. `records` are the verified `Taught` records of the
+    /// offered lessons, which determine the order of versions.
+    pub fn recall_query(
+        &self,
+        query: &Query,
+        options: &[Wish],
+        offered: &[Offered],
+        records: &[Record],
+    ) -> Vec<Recalled> {
+        let remote = self.remote_lessons(offered, records);
+        let external = self.answering();
+        let prepared = external.as_deref().map(|embedder| {
+            let pairs = remote.offers.iter().zip(&remote.texts);
+            let keys: Vec<_> = pairs.map(|(offer, text)| (offer.lesson.task.as_str(), text.as_str())).collect();
+            prepare(embedder, query.text(), &keys)
         });
-        let (prepared, fallback) = match asked.transpose() {
+        let (prepared, fallback) = match prepared.transpose() {
             Ok(prepared) => (prepared, None),
             Err(error) => (None, Some(error)),
         };
-        let answer = |wish: &Wish| {
-            let call = self.call(query, wish, (offered, texts), prepared.as_ref());
-            let mut recalled = Recalled { fallback: fallback.clone(), ..self.answer(&call) };
-            if recalled.fallback.is_some() && recalled.reason == Some(EmptyReason::BelowThreshold) {
-                // The one that was to answer might have found something.
+        let answer = |options: &Wish| {
+            let mut recalled = self.answer(query, options, &remote, prepared.as_ref());
+            recalled.fallback.clone_from(&fallback);
+            if fallback.is_some() && recalled.reason == Some(EmptyReason::BelowThreshold) {
+                // The configured embedder might have found a lesson.
                 recalled.reason = Some(EmptyReason::EmbedderUnavailable);
             }
-            if wish.explain {
-                self.explain(&mut recalled, &call, other.as_deref());
+            if options.explain {
+                self.explain(&mut recalled, query, &remote, external.as_deref().filter(|_| prepared.is_some()));
             }
             recalled
         };
-        wishes.iter().map(answer).collect()
+        options.iter().map(answer).collect()
     }
 
-    fn call<'a>(
-        &'a self,
-        query: &'a str,
-        wish: &'a Wish,
-        (offered, texts): (&'a [&'a Offered], &'a [String]),
-        prepared: Option<&'a Prepared>,
-    ) -> Call<'a> {
-        // A bank that is not here has no number and no lessons.
-        let only = wish.bank.as_ref().map(|bank| self.read().number(bank).unwrap_or(u16::MAX));
-        Call {
-            catalogue: self,
-            query,
-            wish,
-            offered,
-            texts,
-            only,
-            excluded: excluded_tasks(&wish.exclude_tasks),
-            prepared,
-        }
-    }
-
-    /// Ranks and reads, once nothing is to be shown that today's redaction rules hide.
-    fn answer(&self, call: &Call<'_>) -> Recalled {
-        let (inner, ranked) = loop {
-            let inner = self.read();
-            let ranked = call.rank_by_kind(&inner);
-            let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
-            let mut to_hide = self.to_hide(&inner, chosen);
-            if to_hide.is_empty() {
-                break (inner, ranked);
-            }
-            // What would take their places may have to be hidden too: all of it is judged now, and not one more in each round.
-            let rivals = inner.unjudged_of(ranked.pool.into_iter());
-            drop(inner);
-            to_hide.extend(self.breaking(&rivals));
-            self.take_in_judged(&to_hide);
-        };
-        let hits = self.build_hits(&inner, call, &ranked);
-        let nearest = ranked.nearest.filter(|_| call.wish.explain).and_then(|scored| {
-            let (lesson, ..) = self.found(&inner, scored.source, call.offered, call.only)?;
-            Some((lesson, Explained { scored, keys: Keys::default() }))
-        });
-        let reason = if !hits.is_empty() {
-            None
-        } else if call.has_nothing_in_scope(&inner) {
-            Some(EmptyReason::BankEmpty)
-        } else {
-            ranked.reason.or(Some(EmptyReason::BelowThreshold))
-        };
-        let (embedder_error, query) = (ranked.embedder_error, ranked.query);
-        Recalled { hits, reason, embedder_error, fallback: None, query, nearest }
-    }
-
-    /// The lessons offered that compete, each once. What is held here is judged by what is known here; a peer's copy of it adds
-    /// nothing.
-    fn choose_offered<'o>(&self, offered: &'o [Offered]) -> Vec<&'o Offered> {
-        let (inner, mut seen) = (self.read(), BTreeSet::new());
-        let is_new = |o: &&Offered| {
-            let id = o.lesson.id();
-            inner.slot(&id).is_none() && !inner.is_withdrawn(&self.store, &id) && !self.store.is_forgotten(&id)
-        };
-        offered.iter().filter(is_new).filter(|o| seen.insert(o.lesson.id())).collect()
-    }
-
-    /// Reads the lessons that were ranked, until there are as many as were wished for. Of strangers each has a few at most.
-    fn build_hits(&self, inner: &Inner, call: &Call<'_>, ranked: &Ranked) -> Vec<Hit> {
-        let k = call.wish.k.max(1);
-        let mut by_authors: BTreeMap<Vec<AuthorId>, usize> = BTreeMap::new();
-        let (mut hits, mut over) = (Vec::new(), Vec::new());
-        for (at, scored) in ranked.hits.iter().enumerate() {
-            if hits.len() == k {
-                break;
-            }
-            let Some((lesson, state, standing, peer)) = self.found(inner, scored.source, call.offered, call.only)
-            else {
-                continue;
-            };
-            let count = by_authors.entry(standing.authors.clone()).or_default();
-            *count += 1;
-            let only_strangers = standing.authors.binary_search(&self.me).is_err() && state == State::Unproven;
-            let is_over = only_strangers && *count > MAX_HITS_PER_AUTHOR_SET;
-            let folded = ranked.folded.get(at).into_iter().flatten();
-            let also = folded.filter_map(|source| call.id_of(inner, *source)).collect();
-            let (score, dense, lexical) = (scored.score, scored.dense, scored.lexical);
-            let explained = call.wish.explain.then_some(Explained { scored: *scored, keys: Keys::default() });
-            let hit = Hit { lesson, score, dense, lexical, state, standing, peer, also, explained };
-            if is_over { over.push((at, hit)) } else { hits.push((at, hit)) }
-        }
-        // Places that nobody else's take are free for all.
-        over.truncate(k - hits.len());
-        hits.extend(over);
-        hits.sort_by_key(|(at, _)| *at);
-        hits.into_iter().map(|(_, hit)| hit).collect()
-    }
-
-    /// Adds how near each key is of the lessons that are explained. Takes the lock by itself: the embedder may be slow.
-    fn explain(&self, recalled: &mut Recalled, call: &Call<'_>, other: Option<&dyn Embedder>) {
-        let lessons = recalled.explained_keys();
-        let keys: Vec<(&str, &str)> = lessons.iter().map(|(task, text)| (task.as_str(), text.as_str())).collect();
-        // Explained without cosines rather than not at all, should the embedder be gone by now.
-        let other = other.filter(|_| call.prepared.is_some());
-        let vectors = other.map(|embedder| prepare(embedder, call.query, &keys).unwrap_or_default());
-        let externals = call.externals(|_| true);
-        let keys = self.read().ranker.keys(call.query, &keys, &externals, vectors.as_ref());
-        recalled.add_keys(keys);
-    }
-
-    /// A ranked lesson with how it stands, and the peer that offered it.
-    fn found(
-        &self,
-        inner: &Inner,
-        source: Source,
-        offered: &[&Offered],
-        only: Option<u16>,
-    ) -> Option<(Lesson, State, Standing, Option<AuthorId>)> {
-        match source {
-            Source::External(at) => {
-                let o = offered.get(at)?;
-                let standing = Standing {
-                    authors: vec![o.author],
-                    taught_by: 1,
-                    helped: 0,
-                    hurt: 0,
-                    disputed: 0,
-                    endorsed: 0,
-                    endorsed_by_curator: false,
-                    withdrawn: false,
-                    evidence: Vec::new(),
-                };
-                Some((o.lesson.clone(), State::Unproven, standing, Some(o.peer)))
-            }
-            Source::Slot(slot) => {
-                let entry = inner.entries.get(slot as usize)?;
-                let (state, standing) = inner.best_view(&self.store, entry, only)?;
-                Some((self.read_lesson(&entry.id)?, state, standing, None))
-            }
-        }
-    }
-
-    /// Records of one bank that teach the lessons nearest to a query, with the lessons: what a peer is answered with.
+    /// Answers a peer's query: the best lessons of `bank`, each with a record that teaches it.
     ///
-    /// Who asks does not say whether for a whole task or for a step of one, so procedures and the rest take turns.
+    /// The request does not say whether it is for a task or a step, so task lessons and procedures alternate.
     pub fn search(&self, bank: &BankId, query: &str, hits: usize) -> Result<Vec<(Record, Lesson)>, ReadError> {
-        // Once for both: a service may take seconds. What strangers ask costs this node nothing.
-        let is_private = self.banks().iter().any(|held| held.id == *bank && !held.is_public());
-        let other = self.answering().filter(|_| is_private);
-        let prepared = other.and_then(|embedder| prepare(&*embedder, query, &[]).ok());
+        let query = Query::new(query);
+        // Members of a public bank must not cause calls to a paid embedding service.
+        let is_private = self.banks().iter().any(|info| info.id == *bank && !info.is_public());
+        let external = self.answering().filter(|_| is_private);
+        let prepared = external.and_then(|embedder| prepare(&*embedder, query.text(), &[]).ok());
         let of = |kinds: &[LessonKind]| {
-            let wish = Wish { k: hits, bank: Some(*bank), kinds: kinds.to_vec(), ..Wish::default() };
-            self.answer(&self.call(query, &wish, (&[], &[]), prepared.as_ref())).hits.into_iter()
+            let options = Wish { k: hits, bank: Some(*bank), kinds: kinds.to_vec(), ..Wish::default() };
+            self.answer(&query, &options, &RemoteLessons::default(), prepared.as_ref()).hits.into_iter()
         };
         let (mut lessons, mut procedures) = (of(TASK_KINDS), of(&[LessonKind::Procedure]));
-        let turns = std::iter::from_fn(|| {
+        let pairs = std::iter::from_fn(|| {
             let pair = [lessons.next(), procedures.next()];
             pair.iter().any(Option::is_some).then_some(pair)
         });
-        let mut out = Vec::new();
-        for hit in turns.flatten().flatten().take(hits) {
-            let teaching = {
-                let inner = self.read();
-                inner.number(bank).and_then(|number| inner.said(&self.store, number, &hit.lesson.id()).teaching)
+        let with_record = |hit: Hit| Some((self.teaching(&hit.lesson.id(), Some(bank))?, hit.lesson));
+        Ok(pairs.flatten().flatten().take(hits).filter_map(with_record).collect())
+    }
+
+    /// A live `Taught` record of a stored lesson, from `bank` or else from the bank that gives it the highest weight.
+    pub fn teaching(&self, id: &LessonId, bank: Option<&BankId>) -> Option<Record> {
+        let inner = self.read();
+        let number = match bank {
+            Some(bank) => inner.number(bank)?,
+            None => inner.entry(id)?.best_view(None)?.shelf,
+        };
+        self.store.record(&inner.said(&self.store, number, id).teaching?).unwrap_or_else(|error| {
+            tracing::error!(%error, lesson = %id, "cannot read the record that teaches a lesson");
+            None
+        })
+    }
+
+    /// Drops duplicates and lessons that are stored, withdrawn or forgotten here: local state overrides a peer's copy.
+    fn remote_lessons<'a>(&self, offered: &'a [Offered], records: &'a [Record]) -> RemoteLessons<'a> {
+        let (inner, mut seen) = (self.read(), BTreeSet::new());
+        let is_new = |offer: &&Offered| {
+            let id = offer.lesson.id();
+            inner.slot(&id).is_none() && !inner.is_withdrawn(&self.store, &id) && !self.store.is_forgotten(&id)
+        };
+        let offers: Vec<_> = offered.iter().filter(is_new).filter(|offer| seen.insert(offer.lesson.id())).collect();
+        RemoteLessons { texts: offers.iter().map(|offer| offer.lesson.text()).collect(), offers, records }
+    }
+
+    /// Searches, and searches again if the current redaction rules quarantine a lesson in the result.
+    fn answer(
+        &self,
+        query: &Query,
+        options: &Wish,
+        remote: &RemoteLessons<'_>,
+        prepared: Option<&Prepared>,
+    ) -> Recalled {
+        let required_error = query.output_error().filter(|_| is_gated(options.min_score));
+        // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
+        let widened = required_error.map(|_| Wish {
+            k: options.k.max(ERROR_CANDIDATES),
+            min_score: Some(0.0),
+            ..options.clone()
+        });
+        loop {
+            let inner = self.read();
+            let search = Search {
+                catalogue: self,
+                inner: &inner,
+                query,
+                options,
+                remote: &remote.offers,
+                remote_texts: &remote.texts,
+                remote_records: remote.records,
+                // An unknown bank gets a number that no lesson has.
+                only: options.bank.as_ref().map(|bank| inner.number(bank).unwrap_or(u16::MAX)),
+                excluded_tasks: excluded_tasks(&options.exclude_tasks),
+                prepared,
             };
-            match teaching.map_or(Ok(None), |id| self.store.record(&id)) {
-                Ok(record) => out.extend(record.map(|record| (record, hit.lesson))),
-                Err(error) => tracing::error!(%error, "a record that teaches a lesson could not be read"),
+            let ranked = search.rank(widened.as_ref().unwrap_or(options));
+            let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
+            let mut to_hide = self.to_hide(&inner, chosen);
+            if to_hide.is_empty() {
+                return assemble(&search, ranked, required_error);
             }
-        }
-        Ok(out)
-    }
-}
-
-impl Call<'_> {
-    fn id_of(&self, inner: &Inner, source: Source) -> Option<LessonId> {
-        match source {
-            Source::Slot(slot) => inner.entries.get(slot as usize).map(|entry| entry.id),
-            Source::External(at) => self.offered.get(at).map(|o| o.lesson.id()),
+            // Rescan the whole candidate pool now, instead of one replacement per iteration.
+            let pool = inner.unjudged_of(ranked.pool.into_iter());
+            drop(inner);
+            to_hide.extend(self.breaking(&pool));
+            self.take_in_judged(&to_hide);
         }
     }
 
-    fn kind_of(&self, inner: &Inner, source: Source) -> Option<LessonKind> {
-        match source {
-            Source::Slot(slot) => inner.entries.get(slot as usize).map(|entry| entry.kind),
-            Source::External(at) => self.offered.get(at).map(|o| o.lesson.kind),
-        }
-    }
-
-    /// The lessons offered, as the ranker takes them. Those that are not shown take no place.
-    fn externals(&self, is_shown: impl Fn(&Lesson) -> bool) -> Vec<External<'_>> {
-        let pairs = self.offered.iter().zip(self.texts);
-        let weight = |lesson: &Lesson| if is_shown(lesson) { OFFERED_WEIGHT } else { 0.0 };
-        pairs.map(|(o, text)| External { task: &o.lesson.task, text, weight: weight(&o.lesson) }).collect()
-    }
-
-    /// How many lessons are ranked: more than are wished for where some may be left out again.
-    fn most(&self) -> usize {
-        let k = self.wish.k.max(1);
-        if k > MAX_HITS_PER_AUTHOR_SET { k.saturating_mul(RANKED_PER_HIT) } else { k }
-    }
-
-    /// Whether no lesson that is not withdrawn is in scope. It looks through all of them where all are withdrawn, so only an empty
-    /// answer asks.
-    fn has_nothing_in_scope(&self, inner: &Inner) -> bool {
-        let is_live =
-            |e: &Entry| e.views().any(|v| self.only.is_none_or(|only| only == v.shelf) && v.state != State::Withdrawn);
-        self.offered.is_empty() && !inner.entries.iter().any(is_live)
-    }
-
-    /// Ranks what the wish asks for. Procedures answer the subquestion that a run is on, and there may be thousands of them: they
-    /// do not compete with what was learned about whole tasks for the same places and against the same bars.
-    fn rank_by_kind(&self, inner: &Inner) -> Ranked {
-        let wish = self.wish;
-        let offers_any = self.offered.iter().any(|o| o.lesson.kind == LessonKind::Procedure);
-        if !inner.has(LessonKind::Procedure) && !offers_any {
-            return self.rank(inner, wish, Corpus::All, true);
-        }
-        let (tasks, steps) = (inner.of_kinds(TASK_KINDS), inner.of_kinds(&[LessonKind::Procedure]));
-        // Counted are the fewer.
-        let (of_tasks, of_steps) = if tasks.len() < steps.len() {
-            (Corpus::Only(&tasks), Corpus::Without(&tasks))
-        } else {
-            (Corpus::Without(&steps), Corpus::Only(&steps))
-        };
-        if wish.kinds.is_empty() {
-            let of = |kinds: &[LessonKind], corpus| {
-                self.rank(inner, &Wish { kinds: kinds.to_vec(), ..wish.clone() }, corpus, false)
-            };
-            let (lessons, procedures) = (of(TASK_KINDS, of_tasks), of(&[LessonKind::Procedure], of_steps));
-            let both = beside(lessons, procedures, self.most(), is_gated(wish.min_score));
-            // Each side left the other out, which is no filter that the caller set.
-            let whole = |_| self.rank(inner, wish, Corpus::All, true).reason.unwrap_or(EmptyReason::BelowThreshold);
-            Ranked { reason: both.reason.map(whole), ..both }
-        } else if wish.kinds.iter().all(|kind| TASK_KINDS.contains(kind)) {
-            self.rank(inner, wish, of_tasks, true)
-        } else if wish.kinds.iter().all(|kind| *kind == LessonKind::Procedure) {
-            self.rank(inner, wish, of_steps, true)
-        } else {
-            self.rank(inner, wish, Corpus::All, true)
-        }
-    }
-
-    /// Ranks the lessons that `wish` lets through, whose words weigh what they do in `corpus`. `blames_filter`: as
-    /// [`RankOptions::blames_filter`].
-    fn rank(&self, inner: &Inner, wish: &Wish, corpus: Corpus<'_>, blames_filter: bool) -> Ranked {
-        let fits = |lesson: &Lesson| {
-            (wish.kinds.is_empty() || wish.kinds.contains(&lesson.kind))
-                && wish.domain.as_deref().is_none_or(|d| d == lesson.domain.as_str())
-                && (self.excluded.is_empty() || !self.excluded.contains(&task_key(&lesson.task)))
-                && !wish.exclude.contains(&lesson.id())
-        };
-        // What may not be shown must not take a place among the candidates either.
-        let open: Cow<'_, SlotSet> = inner.open(wish, &self.excluded);
-        let weight = |slot: u32| {
-            let Some(entry) = inner.entries.get(slot as usize).filter(|_| open.contains(slot)) else { return 0.0 };
-            let views = entry.views().filter(|view| self.only.is_none_or(|only| only == view.shelf));
-            views.map(|view| view.weight).fold(0.0, f32::max)
-        };
-        // One that is held may have come in meanwhile.
-        let is_shown =
-            |lesson: &Lesson| fits(lesson) && secret_in(lesson).is_none() && inner.slot(&lesson.id()).is_none();
-        // A pitfall may have the words of a strategy and say the opposite.
-        let may_fold = |a: Source, b: Source| self.kind_of(inner, a) == self.kind_of(inner, b);
-        let gists = Gists { call: self, inner, read: RefCell::default() };
-        let says_same = |a: Source, b: Source| gists.same(a, b);
-        let options = RankOptions {
-            k: self.most(),
-            min_score: wish.min_score,
-            // Where everything is open there is nothing to look up.
-            filter: (open.len() < inner.ranker.len()).then_some(&*open),
-            corpus,
-            weight: Some(&weight),
-            tie: Some(&|source| self.id_of(inner, source).map_or([0; 32], |id| id.0)),
-            diversity: wish.diversity,
-            may_fold: Some(&may_fold),
-            says_same: Some(&says_same),
-            prepared: self.prepared,
-            blames_filter,
-        };
-        inner.ranker.rank_with(self.query, &options, &self.externals(is_shown))
-    }
-}
-
-/// What lessons say, of those that are compared word for word.
-struct Gists<'a> {
-    call: &'a Call<'a>,
-    inner: &'a Inner,
-    read: RefCell<BTreeMap<Source, Option<Rc<Gist>>>>,
-}
-
-impl Gists<'_> {
-    /// Whether two lessons say the same: by the rule by which one of them would not be taught beside the other.
-    fn same(&self, a: Source, b: Source) -> bool {
-        self.of(a).zip(self.of(b)).is_some_and(|(a, b)| a.same(&b))
-    }
-
-    fn of(&self, source: Source) -> Option<Rc<Gist>> {
-        if let Some(gist) = self.read.borrow().get(&source) {
-            return gist.clone();
-        }
-        let gist = match source {
-            Source::External(at) => self.call.offered.get(at).map(|offered| Gist::of(offered.lesson.fields())),
-            Source::Slot(slot) => {
-                let entry = self.inner.entries.get(slot as usize);
-                let lesson = entry.and_then(|entry| self.call.catalogue.read_lesson(&entry.id));
-                lesson.map(|lesson| Gist::of(lesson.fields()))
-            }
-        };
-        let gist = gist.map(Rc::new);
-        self.read.borrow_mut().insert(source, gist.clone());
-        gist
-    }
-}
-
-impl Recalled {
-    /// Task and text of each lesson that is explained, hits first.
-    fn explained_keys(&self) -> Vec<(String, String)> {
-        let explained = self.hits.iter().filter(|hit| hit.explained.is_some()).map(|hit| &hit.lesson);
-        let all = explained.chain(self.nearest.iter().map(|(lesson, _)| lesson));
-        all.map(|lesson| (lesson.task.clone(), lesson.text())).collect()
-    }
-
-    /// How near each key of what is explained is, in the order of [`Recalled::explained_keys`].
-    fn add_keys(&mut self, keys: Vec<Keys>) {
-        let hits = self.hits.iter_mut().filter_map(|hit| hit.explained.as_mut());
-        let nearest = self.nearest.iter_mut().map(|(_, explained)| explained);
-        for (explained, keys) in hits.chain(nearest).zip(keys) {
+    /// Adds per-field scores to the explained lessons. The external embedder is called with no lock held.
+    fn explain(
+        &self,
+        recalled: &mut Recalled,
+        query: &Query,
+        remote: &RemoteLessons<'_>,
+        external: Option<&dyn Embedder>,
+    ) {
+        let hits = recalled.hits.iter_mut().filter_map(|hit| Some((&hit.lesson, hit.explained.as_mut()?)));
+        let nearest = recalled.nearest.iter_mut().map(|(lesson, explained)| (&*lesson, explained));
+        let (lessons, explanations): (Vec<&Lesson>, Vec<&mut Explained>) = hits.chain(nearest).unzip();
+        let texts: Vec<String> = lessons.iter().map(|lesson| lesson.text()).collect();
+        let keys: Vec<_> = lessons.iter().zip(&texts).map(|(l, text)| (l.task.as_str(), text.as_str())).collect();
+        // If the embedder fails now, explain without cosines.
+        let vectors = external.map(|embedder| prepare(embedder, query.text(), &keys).unwrap_or_default());
+        let externals = externals(&remote.offers, &remote.texts, |_| true);
+        let scores = self.read().ranker.keys(query.text(), &keys, &externals, vectors.as_ref());
+        for (explained, keys) in explanations.into_iter().zip(scores) {
             explained.keys = keys;
         }
     }
 }
 
-/// The keys that lessons of these tasks have: under the task itself, and under the general terms that learning puts it in.
-pub(super) fn excluded_tasks(tasks: &[String]) -> BTreeSet<u64> {
-    let general = |task: &String| learn::task::general(&Run { task: task.clone(), ..Run::default() });
-    tasks.iter().flat_map(|task| [task_key(task), task_key(&general(task))]).collect()
+/// Combines signature matches with the similarity ranking.
+fn assemble(search: &Search<'_>, ranked: Ranked, required_error: Option<&ErrorSignature>) -> Recalled {
+    let (main, others) = search.query.tags();
+    let [main, others] = [main, others].map(|tags| tags.iter().flat_map(|tag| search.signature_hits(tag)));
+    // Lazy, so that no similar lesson is read if signature matches fill the result.
+    let similar = std::iter::once_with(|| match required_error {
+        Some(error) => hits_about(search, &ranked, error),
+        None => search.take_best(search.read_hits(&ranked).map(|(hit, _)| hit)),
+    });
+    let mut seen = BTreeSet::new();
+    let all = main.chain(similar.flatten()).chain(others);
+    let mut hits = search.take_best(all.filter(|hit| seen.insert(hit.lesson.id())));
+    let ids: BTreeSet<LessonId> = hits.iter().map(|hit| hit.lesson.id()).collect();
+    hits.iter_mut().for_each(|hit| hit.also.retain(|id| !ids.contains(id)));
+    let mut hits = latest_first(search, hits, ranked.query.best_bm25);
+    hits.truncate(search.options.k.max(1));
+
+    let nearest = ranked.nearest.or(ranked.hits.first().copied()).filter(|_| search.options.explain && hits.is_empty());
+    let nearest =
+        nearest.and_then(|scored| Some((search.lesson(scored.source)?, Explained { scored, keys: Keys::default() })));
+    let reason = hits.is_empty().then(|| empty_reason(search, ranked.reason.filter(|_| required_error.is_none())));
+    Recalled { hits, reason, embedder_error: ranked.embedder_error, fallback: None, query: ranked.query, nearest }
+}
+
+/// The ranked lessons that quote `error`, then those that describe it.
+fn hits_about(search: &Search<'_>, ranked: &Ranked, error: &ErrorSignature) -> Vec<Hit> {
+    let matcher = ErrorMatcher::new(error);
+    let (mut quoting, mut describing) = (Vec::new(), Vec::new());
+    let reaches_minimum = |hit: &Hit| search.options.min_score.is_none_or(|min| hit.score >= min);
+    for (hit, scored) in search.read_hits(ranked).filter(|(hit, _)| reaches_minimum(hit)) {
+        let extracted = hit.standing.evidence.iter().any(|e| e.attempts > 0 && !is_taught_directly(e));
+        if matcher.is_quoted_in(&hit.lesson) {
+            quoting.push(hit);
+        } else if scored.relevant && matcher.is_described_by(&hit.lesson, extracted) {
+            describing.push(hit);
+        }
+    }
+    quoting.append(&mut describing);
+    quoting
+}
+
+fn empty_reason(search: &Search<'_>, from_ranking: Option<EmptyReason>) -> EmptyReason {
+    let inner = search.inner;
+    let is_known = |tag: &String| inner.keys.slots(Key::tag(tag)).any(|slot| inner.shown.contains(slot));
+    if search.has_nothing_in_scope() {
+        EmptyReason::BankEmpty
+    } else if search.query.tags().0.iter().any(is_known) {
+        EmptyReason::Filtered
+    } else {
+        from_ranking.unwrap_or(EmptyReason::BelowThreshold)
+    }
 }

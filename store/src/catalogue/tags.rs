@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use folklore_protocol::{LessonId, Standing, State};
 
-use super::{Catalogue, Listed, Wish, keys::Key, recall::excluded_tasks, shelf::Inner};
+use super::{Catalogue, Listed, Wish, excluded_tasks, keys::Key, shelf::Inner};
 
 /// Candidates read from disk beyond the number requested. They are preselected by their in-memory record count, which
 /// only approximates their support.
@@ -25,6 +25,10 @@ impl Catalogue {
     }
 
     pub(super) fn tagged_in(&self, inner: &Inner, tags: &[&str], options: &Wish) -> Vec<Listed> {
+        let slots = slots_with(inner, tags);
+        if slots.is_empty() {
+            return Vec::new();
+        }
         let eligible = inner.open(options, &excluded_tasks(&options.exclude_tasks));
         let only = options.bank.as_ref().and_then(|bank| inner.number(bank));
         let candidate = |slot: u32| {
@@ -34,7 +38,7 @@ impl Catalogue {
             let last_seq = claims.iter().map(|(_, seq, _)| *seq).max();
             Some(((view.state != State::Disputed, claims.len(), last_seq, entry.id), slot, entry))
         };
-        let mut candidates: Vec<_> = slots_with(inner, tags).into_iter().filter_map(candidate).collect();
+        let mut candidates: Vec<_> = slots.into_iter().filter_map(candidate).collect();
         candidates.sort_unstable_by_key(|(estimate, ..)| Reverse(*estimate));
 
         let k = options.k.max(1);

@@ -418,8 +418,8 @@ fn opposite_advice_and_another_number_are_shown_beside_each_other_and_a_copy_is_
         said("Broker restart", always),
         said("Broker restart", &always.replace("Always", "Never")),
         said("Broker restart", &always.replace("30", "300")),
-        // The same in other places.
-        said("Restarting the broker", always),
+        said("broker restart", always.trim_end_matches('.')),
+        said("No broker restart", always),
     ];
     for lesson in &all {
         receive(&store, &catalogue, taught(2, lesson));
@@ -427,7 +427,7 @@ fn opposite_advice_and_another_number_are_shown_beside_each_other_and_a_copy_is_
     let recalled = catalogue.recall("treat the message broker", &Wish { k: 8, ..Wish::default() }, &[]).unwrap();
     let shown = |hit: &super::Hit| [vec![hit.lesson.id()], hit.also.clone()].concat();
     let groups: Vec<Vec<LessonId>> = recalled.hits.iter().map(shown).collect();
-    assert_eq!(groups.len(), 3, "{groups:?}");
+    assert_eq!(groups.len(), 4, "{groups:?}");
     let copies = groups.iter().find(|group| group.contains(&all[0].id())).unwrap();
     assert!(copies.len() == 2 && copies.contains(&all[3].id()), "{groups:?}");
 }

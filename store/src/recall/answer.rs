@@ -1,7 +1,7 @@
 //! What the ranker is asked, and what it answers.
 
-use super::EmptyReason;
 use super::gate::Reading;
+use super::{EmptyReason, LEXICAL_SHARE};
 use crate::embed::{EmbedError, EmbedderIdentity};
 use crate::index::SlotSet;
 use crate::index::lexical::Corpus;
@@ -74,6 +74,14 @@ impl Source {
 }
 
 impl Scored {
+    /// The scores with BM25 divided by `best_bm25`, which makes hits of separate rankings comparable.
+    pub(crate) fn rescaled(&self, best_bm25: f32, embedded: bool) -> Self {
+        let lexical = if best_bm25 > 0.0 { (self.bm25 / best_bm25).min(1.0) } else { 0.0 };
+        let share = if embedded { LEXICAL_SHARE } else { 1.0 };
+        let fused = self.fused + share * (lexical - self.lexical);
+        Self { lexical, fused, score: fused * self.weight, ..*self }
+    }
+
     /// The slot, for a lesson in the index.
     #[must_use]
     pub fn slot(&self) -> Option<u32> {

@@ -10,7 +10,7 @@
 
 use folklore_protocol::LessonKind;
 
-use super::{EmptyReason, LEXICAL_SHARE, Ranked, Scored};
+use super::{EmptyReason, Ranked, Scored};
 
 /// What was learned about whole tasks.
 pub const TASK_KINDS: &[LessonKind] = &[LessonKind::Strategy, LessonKind::Pitfall, LessonKind::Contrast];
@@ -22,14 +22,9 @@ const PROCEDURE_RISE: f32 = 0.25;
 /// Both in one answer of at most `k`, best first. `has_gate`: the gate decided, and was not [open](super::is_gated).
 #[must_use]
 pub fn beside(lessons: Ranked, procedures: Ranked, k: usize, has_gate: bool) -> Ranked {
-    let (ours, theirs) = (lessons.query.best_bm25, procedures.query.best_bm25);
-    let best = ours.max(theirs);
+    let best = lessons.query.best_bm25.max(procedures.query.best_bm25);
     // Each side's BM25 was divided by its own best; scores of two sides compare when it is one best.
-    let score = |scored: &Scored, own: f32| {
-        let lexical = |best: f32| if best > 0.0 { scored.bm25 / best } else { 0.0 };
-        let share = if procedures.query.embedded { LEXICAL_SHARE } else { 1.0 };
-        scored.score - scored.weight * share * (lexical(own) - lexical(best))
-    };
+    let score = |scored: &Scored| scored.rescaled(best, procedures.query.embedded).score;
     let clears = |scored: &Scored| !has_gate || scored.gate.reached >= scored.gate.bar + PROCEDURE_RISE;
     let mut rivals: Vec<(Scored, Vec<_>)> =
         procedures.hits.iter().copied().zip(procedures.folded.iter().cloned()).filter(|(hit, _)| clears(hit)).collect();
@@ -39,7 +34,7 @@ pub fn beside(lessons: Ranked, procedures: Ranked, k: usize, has_gate: bool) -> 
     waiting.reverse();
     while hits.len() < k {
         let next = match (waiting.last(), rivals.last()) {
-            (Some((lesson, _)), Some((rival, _))) if score(rival, theirs) > score(lesson, ours) => rivals.pop(),
+            (Some((lesson, _)), Some((rival, _))) if score(rival) > score(lesson) => rivals.pop(),
             (Some(_), _) => waiting.pop(),
             (None, _) => rivals.pop(),
         };

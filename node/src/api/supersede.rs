@@ -1,0 +1,107 @@
+//! `teach` with `supersedes`: stores a correction and retires the lesson that it replaces.
+
+use folklore_protocol::Verdict;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::{
+    Answer, ApiError, ErrorCode, LessonState, MemoryApi, RateRequest, ShowRequest, TeachRequest, TeachResponse,
+    WithdrawRequest,
+};
+
+/// The body of `teach`: a [`TeachRequest`] and the lesson that it replaces, if any.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Map<String, Value>")]
+#[non_exhaustive]
+pub struct SupersedeRequest {
+    /// The new lesson. If it replaces a lesson and names no bank, it goes to that lesson's bank.
+    #[serde(flatten)]
+    pub lesson: TeachRequest,
+    /// Id or id prefix of the lesson to replace.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub supersedes: Option<String>,
+}
+
+impl SupersedeRequest {
+    /// A request to teach `lesson` in place of the lesson `supersedes`.
+    pub fn new(lesson: TeachRequest, supersedes: impl Into<String>) -> Self {
+        Self { lesson, supersedes: Some(supersedes.into()) }
+    }
+}
+
+// Deserialising through `flatten` would disable the unknown-field check of `TeachRequest`.
+impl TryFrom<Map<String, Value>> for SupersedeRequest {
+    type Error = serde_json::Error;
+
+    fn try_from(mut fields: Map<String, Value>) -> Result<Self, Self::Error> {
+        let supersedes = serde_json::from_value(fields.remove("supersedes").unwrap_or_default())?;
+        Ok(Self { lesson: serde_json::from_value(fields.into())?, supersedes })
+    }
+}
+
+/// The response of `teach`: a [`TeachResponse`] and the effect on the replaced lesson.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SupersedeResponse {
+    /// The result of teaching the new lesson.
+    #[serde(flatten)]
+    pub taught: TeachResponse,
+    /// Present if the request named a lesson to replace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub superseded: Option<SupersededLesson>,
+}
+
+/// The lesson that a `teach` request replaced.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SupersededLesson {
+    /// The full lesson id.
+    pub id: String,
+    /// What was done to the lesson.
+    pub effect: SupersedeEffect,
+}
+
+/// What superseding did to the old lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum SupersedeEffect {
+    /// It is no longer recalled from its bank.
+    Withdrawn,
+    /// Another author teaches it and this node may not overrule them, so it was rated `hurt` and ranks lower.
+    RatedHurt,
+    /// Nothing, because the new lesson is the same one or cannot be recalled.
+    Unchanged,
+}
+
+/// The correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
+pub(super) async fn teach(memory: &impl MemoryApi, request: SupersedeRequest) -> Answer<SupersedeResponse> {
+    let SupersedeRequest { mut lesson, supersedes } = request;
+    let Some(prefix) = supersedes else {
+        return Ok(SupersedeResponse { taught: memory.teach(lesson).await?, superseded: None });
+    };
+    let old = memory.show(ShowRequest { limit: 0, ..ShowRequest::new(prefix) }).await?;
+    lesson.bank.get_or_insert(old.bank);
+    let taught = memory.teach(lesson).await?;
+    let (id, new_id) = (old.lesson.id, taught.merged_into.as_ref().unwrap_or(&taught.id));
+    let effect = if id == *new_id || matches!(taught.state, Some(LessonState::Withdrawn | LessonState::Quarantined)) {
+        SupersedeEffect::Unchanged
+    } else {
+        retire(memory, &id, new_id).await.map_err(|error| {
+            ApiError::new(error.code, format!("lesson {new_id} was stored, but {id} was not superseded: {error}"))
+        })?
+    };
+    Ok(SupersedeResponse { taught, superseded: Some(SupersededLesson { id, effect }) })
+}
+
+async fn retire(memory: &impl MemoryApi, id: &str, successor: &str) -> Answer<SupersedeEffect> {
+    let reason = Some(format!("superseded by {successor}"));
+    match memory.withdraw(WithdrawRequest { id: id.into(), reason }).await {
+        Ok(response) if response.standing.state == LessonState::Withdrawn => Ok(SupersedeEffect::Withdrawn),
+        Err(error) if error.code != ErrorCode::Refused => Err(error),
+        _ => {
+            memory.rate(RateRequest { id: id.into(), verdict: Verdict::Hurt, run: None }).await?;
+            Ok(SupersedeEffect::RatedHurt)
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Query analysis: finds the errors in a query and tells raw tool output from a task written in prose.
+
+use folklore_fixes::{ErrorSignature, lookup_tags};
+use folklore_protocol::{
+    LessonDraft,
+    canonical::{Lines, normalise, shorten},
+};
+
+use crate::redact::{Classes, redact};
+
+/// Similarity search uses at most this much of a query. Errors are searched for in all of it.
+const MAX_SIMILARITY_BYTES: usize = 256 * 1024;
+
+/// First words of a request or a question.
+const REQUEST_WORDS: &[&str] = &[
+    "add",
+    "debug",
+    "explain",
+    "fix",
+    "handle",
+    "how",
+    "implement",
+    "investigate",
+    "refactor",
+    "resolve",
+    "what",
+    "why",
+];
+/// First words of an error message that reads like a sentence.
+const FAILURE_WORDS: &[&str] = &["can't", "cannot", "could", "couldn't", "error", "invalid", "no", "unable", "unknown"];
+/// Words that are common in sentences and rare in log lines.
+const LINKING_WORDS: &[&str] = &["a", "an", "the", "this", "when", "after", "but", "should", "we", "our", "fails"];
+const FIRST_PERSON: &[&str] = &["I", "I'm", "I've", "I'd", "my", "My"];
+
+/// An analysed recall query.
+#[derive(Debug, Clone)]
+pub struct Query {
+    text: String,
+    /// The main error, if a line clearly states one.
+    error: Option<ErrorSignature>,
+    /// The `error:` tags to look up, best first. Errors in unusual wording have tags too.
+    tags: Vec<String>,
+    is_output: bool,
+}
+
+impl Query {
+    /// Analyses a task, raw tool output, or a task that includes tool output.
+    pub fn new(raw: &str) -> Self {
+        Self::analyse(raw, |errors| {
+            let text = raw.trim_start_matches(['\n', '\r']).trim_end();
+            (!errors.is_empty() || text.contains('\n') || text.contains(": ")) && !is_prose(text, errors)
+        })
+    }
+
+    /// Treats `raw` as tool output, whatever it looks like.
+    pub(super) fn from_output(raw: &str) -> Self {
+        Self::analyse(raw, |_| true)
+    }
+
+    fn analyse(raw: &str, is_output: impl FnOnce(&[ErrorSignature]) -> bool) -> Self {
+        // Lessons are extracted from redacted runs, so their signatures are those of redacted output.
+        let redacted = redact(raw, Classes::ALL).text;
+        let errors = ErrorSignature::all(&redacted);
+        let is_output = is_output(&errors);
+        let tags = if errors.is_empty() {
+            lookup_tags(&redacted)
+        } else {
+            errors.iter().flat_map(ErrorSignature::tags).collect()
+        };
+        let error = errors.into_iter().next();
+        let text = error.as_ref().filter(|_| is_output).map_or(raw, ErrorSignature::line);
+        Self { text: shorten(&normalise(text, Lines::Many), MAX_SIMILARITY_BYTES), error, tags, is_output }
+    }
+
+    /// The text that is searched by similarity: the task, or the main error line of tool output.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// The main error line of the query, redacted.
+    pub fn error_line(&self) -> Option<&str> {
+        self.error.as_ref().map(ErrorSignature::line)
+    }
+
+    /// Whether `lesson` is tagged with the signature of an error in the query.
+    pub fn matches_signature(&self, lesson: &LessonDraft) -> bool {
+        self.tags.iter().any(|tag| lesson.tags.contains(tag))
+    }
+
+    /// The main error, if the query is tool output.
+    pub(super) fn output_error(&self) -> Option<&ErrorSignature> {
+        self.error.as_ref().filter(|_| self.is_output)
+    }
+
+    /// Whether the query contains an error, or looks like output that may contain an unrecognised one.
+    pub(super) fn may_contain_error(&self) -> bool {
+        self.error.is_some() || self.is_output
+    }
+
+    /// The tags of the main error, and those of the other errors.
+    pub(super) fn tags(&self) -> (&[String], &[String]) {
+        let main = self.error.as_ref().and_then(|error| self.tags.split_at_checked(error.tags().len()));
+        main.unwrap_or((&self.tags, &[]))
+    }
+}
+
+/// Whether a person wrote text around the errors. Tools print sentences too (hints, progress), so a sentence counts
+/// only if it opens the text, is in the first person, or is part of a majority of sentences before the first error.
+fn is_prose(text: &str, errors: &[ErrorSignature]) -> bool {
+    let has_error = |line: &str| errors.iter().any(|error| line.contains(error.line()));
+    let is_personal = |line: &str| {
+        line.split_whitespace().any(|word| FIRST_PERSON.contains(&word)) && is_sentence(line, 4) && !has_error(line)
+    };
+    let before_error = text.lines().take_while(|line| !has_error(line));
+    let introduction: usize = before_error.filter(|line| is_sentence(line, 8)).map(str::len).sum();
+    text.lines().next().is_some_and(opens_a_task)
+        || text.lines().any(|line| line.starts_with("```") || is_personal(line))
+        || 2 * introduction > text.len()
+}
+
+fn opens_a_task(line: &str) -> bool {
+    // An error may follow on the same line, after a colon.
+    let lead = line.split(": ").next().unwrap_or(line).to_lowercase();
+    let Some((first, _)) = lead.split_once(' ') else { return false };
+    let is_progress = first.ends_with("ing") || first.ends_with("ed") || line.ends_with("...");
+    let is_linked = lead.split_whitespace().any(|word| LINKING_WORDS.contains(&word));
+    REQUEST_WORDS.contains(&first)
+        || FIRST_PERSON.iter().any(|word| word.eq_ignore_ascii_case(first))
+        || (is_sentence(&lead, 4) && is_linked && !is_progress && !FAILURE_WORDS.contains(&first))
+}
+
+/// Whether `line` is unindented, has no `label:` prefix, and consists mostly of at least `min_words` ordinary words.
+fn is_sentence(line: &str, min_words: usize) -> bool {
+    let is_plain = |word: &&str| {
+        let word = word.trim_end_matches([',', '.', ':', ';', '?', '!']);
+        word.starts_with(char::is_alphabetic) && word.chars().all(|c| c.is_alphabetic() || matches!(c, '\'' | '-'))
+    };
+    let words = || line.split_whitespace();
+    if !line.starts_with(char::is_alphabetic) || words().next().is_some_and(|first| first.ends_with(':')) {
+        return false;
+    }
+    let plain = words().filter(is_plain).count();
+    plain >= min_words && 3 * plain >= 2 * words().count()
+}

@@ -1,0 +1,264 @@
+//! One search under the catalogue's read lock: filters lessons, ranks them and reads the hits.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind, Record, Standing, State};
+
+use super::{
+    Catalogue, Explained, Hit, Listed, Offered, Query, Wish,
+    keys::{Key, is_recovery},
+    same::equivalent,
+    secret_in,
+    shelf::{Entry, Inner},
+    tags::support,
+    task_key,
+};
+use crate::{
+    index::{SlotSet, lexical::Corpus},
+    recall::{
+        EmptyReason, External, Keys, Prepared, RankOptions, Ranked, Scored, Source, TASK_KINDS, beside, is_gated,
+    },
+};
+
+/// The weight of a lesson returned by a peer: that of an unproven stored lesson.
+const REMOTE_WEIGHT: f32 = 0.95;
+/// Unproven lessons by one set of other authors get at most this many hits while other candidates remain.
+const MAX_HITS_PER_AUTHOR_SET: usize = 8;
+/// Over-fetch factor for the case that the per-author cap drops hits.
+const RANKED_PER_HIT: usize = 2;
+
+pub(super) struct Search<'a> {
+    pub catalogue: &'a Catalogue,
+    pub inner: &'a Inner,
+    pub query: &'a Query,
+    pub options: &'a Wish,
+    /// Lessons returned by peers; [`Source::External`] indexes this list.
+    pub remote: &'a [&'a Offered],
+    /// The indexed text of each remote lesson.
+    pub remote_texts: &'a [String],
+    /// The verified `Taught` records of the remote lessons, in any order.
+    pub remote_records: &'a [Record],
+    /// The number of the only bank to search; `None` for all.
+    pub only: Option<u16>,
+    pub excluded_tasks: BTreeSet<u64>,
+    /// The vectors of an external embedder, if one is in use.
+    pub prepared: Option<&'a Prepared>,
+}
+
+impl Search<'_> {
+    /// Ranks by similarity. Procedures can far outnumber task lessons, so each group has its own term statistics and
+    /// threshold.
+    pub fn rank(&self, options: &Wish) -> Ranked {
+        let inner = self.inner;
+        let has_remote_procedure = self.remote.iter().any(|offer| offer.lesson.kind == LessonKind::Procedure);
+        if !inner.has(LessonKind::Procedure) && !has_remote_procedure {
+            return self.rank_in(options, Corpus::All, true);
+        }
+        let (tasks, steps) = (inner.of_kinds(TASK_KINDS), inner.of_kinds(&[LessonKind::Procedure]));
+        // Term statistics are counted over the smaller group.
+        let (of_tasks, of_steps) = if tasks.len() < steps.len() {
+            (Corpus::Only(&tasks), Corpus::Without(&tasks))
+        } else {
+            (Corpus::Without(&steps), Corpus::Only(&steps))
+        };
+        if options.kinds.is_empty() {
+            let of = |kinds: &[LessonKind], corpus| {
+                self.rank_in(&Wish { kinds: kinds.to_vec(), ..options.clone() }, corpus, false)
+            };
+            let (lessons, procedures) = (of(TASK_KINDS, of_tasks), of(&[LessonKind::Procedure], of_steps));
+            let both = beside(lessons, procedures, rank_limit(options), is_gated(options.min_score));
+            // The split by kind is not the caller's filter, so it must not be reported as `Filtered`.
+            let whole = |_| self.rank_in(options, Corpus::All, true).reason.unwrap_or(EmptyReason::BelowThreshold);
+            Ranked { reason: both.reason.map(whole), ..both }
+        } else if options.kinds.iter().all(|kind| TASK_KINDS.contains(kind)) {
+            self.rank_in(options, of_tasks, true)
+        } else if options.kinds.iter().all(|kind| *kind == LessonKind::Procedure) {
+            self.rank_in(options, of_steps, true)
+        } else {
+            self.rank_in(options, Corpus::All, true)
+        }
+    }
+
+    fn rank_in(&self, options: &Wish, corpus: Corpus<'_>, blames_filter: bool) -> Ranked {
+        let inner = self.inner;
+        // If the query names an error, recovery lessons are found by signature only.
+        let skip_recoveries = self.query.may_contain_error() && is_gated(self.options.min_score);
+        let mut eligible = inner.open(options, &self.excluded_tasks);
+        let is_filtered = eligible.len() < inner.ranker.len();
+        for slot in inner.keys.slots(Key::recovery()).take_while(|_| skip_recoveries) {
+            eligible.to_mut().remove(slot);
+        }
+        let admits = |lesson: &Lesson| !(skip_recoveries && is_recovery(lesson)) && self.admits_remote(lesson, options);
+        let are_equivalent = |a, b| self.lesson(a).zip(self.lesson(b)).is_some_and(|(a, b)| equivalent(&a, &b));
+        let rank_options = RankOptions {
+            k: rank_limit(options),
+            min_score: options.min_score,
+            filter: (eligible.len() < inner.ranker.len()).then_some(&*eligible),
+            corpus,
+            weight: Some(&|slot| if eligible.contains(slot) { self.weight(slot) } else { 0.0 }),
+            tie: Some(&|source| self.id(source).map_or([0; 32], |id| id.0)),
+            diversity: options.diversity,
+            may_fold: Some(&|a, b| self.kind_and_task(a) == self.kind_and_task(b)),
+            says_same: Some(&are_equivalent),
+            prepared: self.prepared,
+            blames_filter: blames_filter && (is_filtered || !skip_recoveries),
+        };
+        inner.ranker.rank_with(self.query.text(), &rank_options, &externals(self.remote, self.remote_texts, admits))
+    }
+
+    /// Scores one lesson on the scale of a ranking whose best BM25 was `best_bm25`.
+    pub fn score(&self, source: Source, best_bm25: f32) -> Option<Scored> {
+        let filter: SlotSet = source.slot().into_iter().collect();
+        let options = RankOptions {
+            min_score: Some(0.0),
+            filter: Some(&filter),
+            weight: Some(&|slot| self.weight(slot)),
+            prepared: self.prepared,
+            blames_filter: false,
+            ..RankOptions::default()
+        };
+        let externals = externals(self.remote, self.remote_texts, |lesson| Some(lesson.id()) == self.id(source));
+        let ranked = self.inner.ranker.rank_with(self.query.text(), &options, &externals);
+        ranked.hits.first().map(|scored| scored.rescaled(best_bm25, ranked.query.embedded))
+    }
+
+    /// The lessons with an `error:` tag, best supported first. Each scores 1 times its weight.
+    pub fn signature_hits(&self, tag: &str) -> Vec<Hit> {
+        let stored = self.catalogue.tagged_in(self.inner, &[tag], self.options).into_iter().map(|listed| {
+            let weight = self.inner.slot(&listed.lesson.id()).map_or(0.0, |slot| self.weight(slot));
+            new_hit(listed, weight, None)
+        });
+        let remote = self.remote.iter().filter(|offer| offer.lesson.tags.iter().any(|other| other == tag));
+        let remote = remote.filter(|offer| self.admits_remote(&offer.lesson, self.options));
+        let mut hits: Vec<Hit> = stored.chain(remote.map(|offer| remote_hit(offer))).collect();
+        hits.retain(|hit| self.options.min_score.is_none_or(|min| hit.score >= min));
+        hits.sort_by_key(|hit| Reverse(support(hit.state, &hit.standing)));
+        hits
+    }
+
+    /// Reads the ranked lessons lazily, best first, each with its scores.
+    pub fn read_hits<'r>(&'r self, ranked: &'r Ranked) -> impl Iterator<Item = (Hit, &'r Scored)> {
+        ranked.hits.iter().zip(&ranked.folded).filter_map(|(scored, folded)| {
+            let also = folded.iter().filter_map(|source| self.id(*source)).collect();
+            Some((Hit { also, ..self.hit(scored)? }, scored))
+        })
+    }
+
+    /// Takes the first `k` hits, applying [`MAX_HITS_PER_AUTHOR_SET`].
+    pub fn take_best(&self, candidates: impl Iterator<Item = Hit>) -> Vec<Hit> {
+        let k = self.options.k.max(1);
+        let mut counts: BTreeMap<Vec<AuthorId>, usize> = BTreeMap::new();
+        let (mut hits, mut overflow) = (Vec::new(), Vec::new());
+        for (rank, hit) in candidates.enumerate() {
+            let count = counts.entry(hit.standing.authors.clone()).or_default();
+            *count += 1;
+            let is_capped = hit.state == State::Unproven && !hit.standing.authors.contains(&self.catalogue.me);
+            let list = if is_capped && *count > MAX_HITS_PER_AUTHOR_SET { &mut overflow } else { &mut hits };
+            list.push((rank, hit));
+            if hits.len() == k {
+                break;
+            }
+        }
+        overflow.truncate(k - hits.len());
+        hits.extend(overflow);
+        hits.sort_by_key(|(rank, _)| *rank);
+        hits.into_iter().map(|(_, hit)| hit).collect()
+    }
+
+    pub fn hit(&self, scored: &Scored) -> Option<Hit> {
+        let hit = match scored.source {
+            Source::External(at) => remote_hit(self.remote.get(at)?),
+            Source::Slot(slot) => {
+                let (state, standing) = self.inner.best_view(&self.catalogue.store, self.entry(slot)?, self.only)?;
+                new_hit(Listed { lesson: self.lesson(scored.source)?, state, standing }, scored.score, None)
+            }
+        };
+        let explained = self.options.explain.then_some(Explained { scored: *scored, keys: Keys::default() });
+        Some(Hit { score: scored.score, dense: scored.dense, lexical: scored.lexical, explained, ..hit })
+    }
+
+    /// Whether a remote lesson passes the filters, has no secret, and has not been stored since the peer returned it.
+    pub fn admits_remote(&self, lesson: &Lesson, options: &Wish) -> bool {
+        (options.kinds.is_empty() || options.kinds.contains(&lesson.kind))
+            && options.domain.as_ref().is_none_or(|domain| *domain == lesson.domain)
+            && (self.excluded_tasks.is_empty() || !self.excluded_tasks.contains(&task_key(&lesson.task)))
+            && !options.exclude.contains(&lesson.id())
+            && secret_in(lesson).is_none()
+            && self.inner.slot(&lesson.id()).is_none()
+    }
+
+    /// Whether the searched banks have no live lesson. May scan all entries, so call it only for an empty result.
+    pub fn has_nothing_in_scope(&self) -> bool {
+        let is_live =
+            |e: &Entry| e.views().any(|v| self.only.is_none_or(|only| only == v.shelf) && v.state != State::Withdrawn);
+        self.remote.is_empty() && !self.inner.entries.iter().any(is_live)
+    }
+
+    pub fn lesson(&self, source: Source) -> Option<Lesson> {
+        match source {
+            Source::Slot(slot) => self.catalogue.read_lesson(&self.entry(slot)?.id),
+            Source::External(at) => self.remote.get(at).map(|offer| offer.lesson.clone()),
+        }
+    }
+
+    fn entry(&self, slot: u32) -> Option<&Entry> {
+        self.inner.entries.get(slot as usize)
+    }
+
+    fn weight(&self, slot: u32) -> f32 {
+        self.entry(slot).and_then(|entry| entry.best_view(self.only)).map_or(0.0, |view| view.weight)
+    }
+
+    fn id(&self, source: Source) -> Option<LessonId> {
+        match source {
+            Source::Slot(slot) => self.entry(slot).map(|entry| entry.id),
+            Source::External(at) => self.remote.get(at).map(|offer| offer.lesson.id()),
+        }
+    }
+
+    fn kind_and_task(&self, source: Source) -> Option<(LessonKind, u64)> {
+        match source {
+            Source::Slot(slot) => self.entry(slot).map(|entry| (entry.kind, entry.task)),
+            Source::External(at) => self.remote.get(at).map(|offer| (offer.lesson.kind, task_key(&offer.lesson.task))),
+        }
+    }
+}
+
+/// Remote lessons as ranker input. Lessons that are not admitted keep their position but get weight 0.
+pub(super) fn externals<'a>(
+    remote: &[&'a Offered],
+    texts: &'a [String],
+    admits: impl Fn(&Lesson) -> bool,
+) -> Vec<External<'a>> {
+    let weight = |lesson: &Lesson| if admits(lesson) { REMOTE_WEIGHT } else { 0.0 };
+    let pairs = remote.iter().zip(texts);
+    pairs.map(|(offer, text)| External { task: &offer.lesson.task, text, weight: weight(&offer.lesson) }).collect()
+}
+
+fn rank_limit(options: &Wish) -> usize {
+    let k = options.k.max(1);
+    if k > MAX_HITS_PER_AUTHOR_SET { k.saturating_mul(RANKED_PER_HIT) } else { k }
+}
+
+fn new_hit(Listed { lesson, state, standing }: Listed, score: f32, peer: Option<AuthorId>) -> Hit {
+    Hit { lesson, score, dense: None, lexical: 0.0, state, standing, peer, also: Vec::new(), explained: None }
+}
+
+/// A peer returns one `Taught` record and no ratings, so its lesson counts as unproven.
+fn remote_hit(offer: &Offered) -> Hit {
+    let standing = Standing {
+        authors: vec![offer.author],
+        taught_by: 1,
+        helped: 0,
+        hurt: 0,
+        disputed: 0,
+        endorsed: 0,
+        endorsed_by_curator: false,
+        withdrawn: false,
+        evidence: Vec::new(),
+    };
+    new_hit(Listed { lesson: offer.lesson.clone(), state: State::Unproven, standing }, REMOTE_WEIGHT, Some(offer.peer))
+}

@@ -1,0 +1,156 @@
+//! Puts an author's later version of a lesson before the earlier one.
+//!
+//! Versions share a title and a task. Their order is the author's sequence number within a bank, never a clock.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use folklore_protocol::{AuthorId, BankId, Claim, Evidence, Lesson, LessonId, State};
+
+use super::{
+    Catalogue, Hit,
+    keys::{Key, is_recovery},
+    search::Search,
+    shelf::{Inner, author_prefix},
+};
+use crate::{bank::Store, recall::Source};
+
+/// The most recent lessons of one topic that are examined, besides those that are hits already.
+const MAX_VERSIONS: usize = 16;
+/// Bounds the disk reads for a lesson with very many authors.
+const MAX_AUTHORS: usize = 8;
+
+/// Whether the evidence is that of the `teach` command.
+pub(super) fn is_taught_directly(evidence: &Evidence) -> bool {
+    evidence.induced_by == "person"
+}
+
+struct Version {
+    id: LessonId,
+    source: Source,
+    state: State,
+    taught_directly: bool,
+    /// The sequence number of each live `Taught` claim.
+    seqs: BTreeMap<(BankId, AuthorId), u64>,
+}
+
+impl Version {
+    fn stored(inner: &Inner, store: &Store, slot: u32, only: Option<u16>) -> Option<Self> {
+        let entry = inner.entries.get(slot as usize)?;
+        let state = entry.best_view(only)?.state;
+        let (mut seqs, mut taught_directly) = (BTreeMap::new(), false);
+        for view in entry.views().filter(|view| view.weight > 0.0 && only.is_none_or(|only| only == view.shelf)) {
+            let standing = inner.said(store, view.shelf, &entry.id).standing?;
+            taught_directly |= standing.evidence.iter().any(is_taught_directly);
+            let claims = inner.claims_of(view.shelf, &entry.id);
+            for author in standing.authors.iter().take(MAX_AUTHORS) {
+                let newest_first = claims.iter().rev().filter(|(prefix, ..)| *prefix == author_prefix(author));
+                let mut records = newest_first.filter_map(|(.., id)| store.record(id).ok().flatten());
+                let teaching = records.find(|r| r.author() == *author && matches!(r.claim(), Claim::Taught { .. }));
+                seqs.extend(teaching.map(|record| ((record.bank(), *author), record.seq())));
+            }
+        }
+        Some(Self { id: entry.id, source: Source::Slot(slot), state, taught_directly, seqs })
+    }
+
+    fn remote(search: &Search<'_>, position: usize, id: LessonId) -> Self {
+        let records = || search.remote_records.iter().filter(|record| record.claim().lesson_id() == Some(id));
+        let taught_directly =
+            records().any(|r| matches!(r.claim(), Claim::Taught { evidence, .. } if is_taught_directly(evidence)));
+        let seqs = records().map(|record| ((record.bank(), record.author()), record.seq())).collect();
+        Self { id, source: Source::External(position), state: State::Unproven, taught_directly, seqs }
+    }
+
+    /// The sequence number at which this version replaced `earlier`, if it did. A disputed version replaces nothing,
+    /// and co-signing a trusted lesson does not entitle an unknown author to replace it.
+    fn replaces(&self, earlier: &Self) -> Option<u64> {
+        let later = earlier.seqs.iter().filter_map(|(author, seq)| self.seqs.get(author).filter(|later| *later > seq));
+        let later: Vec<u64> = later.copied().collect();
+        let unanimous = later.len() == earlier.seqs.len() && self.state != State::Disputed;
+        later.into_iter().max().filter(|_| unanimous || self.state <= earlier.state)
+    }
+}
+
+impl Catalogue {
+    /// Whether this node taught another live lesson with the same title and task in `bank` after `lesson`. If so,
+    /// teaching `lesson` again needs a new record to make it the latest version.
+    pub fn has_later_version(&self, bank: &BankId, lesson: &Lesson) -> bool {
+        let inner = self.read();
+        let Some(number) = inner.number(bank) else { return false };
+        let own_seq = |slot| Version::stored(&inner, &self.store, slot, Some(number))?.seqs.remove(&(*bank, self.me));
+        let Some(seq) = inner.slot(&lesson.id()).and_then(own_seq) else { return false };
+        let recent = most_recent(&inner, inner.keys.slots(Key::topic(lesson)).collect(), Some(number));
+        recent.into_iter().filter_map(own_seq).any(|other| other > seq)
+    }
+}
+
+/// Reorders `hits` so that later versions precede earlier ones. Adds a hit's latest version if ranking missed it: a
+/// correction need not share the query's words.
+pub(super) fn latest_first(search: &Search<'_>, hits: Vec<Hit>, best_bm25: f32) -> Vec<Hit> {
+    let mut by_topic: BTreeMap<Key, Vec<Version>> = BTreeMap::new();
+    let mut emitted: BTreeSet<LessonId> = hits.iter().flat_map(|hit| &hit.also).copied().collect();
+    let mut ordered = Vec::new();
+    for hit in &hits {
+        let topic = Key::topic(&hit.lesson);
+        let versions = &*by_topic.entry(topic).or_insert_with(|| versions_of(search, topic, &hits));
+        let current = versions.iter().find(|version| version.id == hit.lesson.id());
+        // Different fixes for one error are alternatives, ordered by support, unless a person wrote the later one.
+        let candidates = versions.iter().filter(|version| version.taught_directly || !is_recovery(&hit.lesson));
+        let mut later: Vec<_> = candidates.filter_map(|version| Some((version.replaces(current?)?, version))).collect();
+        later.sort_by_key(|(seq, version)| Reverse((*seq, version.id)));
+        for (age, (_, version)) in later.into_iter().enumerate() {
+            if emitted.contains(&version.id) {
+                continue;
+            }
+            let ranked = hits.iter().find(|hit| hit.lesson.id() == version.id).cloned();
+            let found = ranked.or_else(|| (age == 0).then(|| unranked_hit(search, version, best_bm25)).flatten());
+            ordered.extend(found.filter(|_| emitted.insert(version.id)));
+        }
+        if emitted.insert(hit.lesson.id()) {
+            ordered.push(hit.clone());
+        }
+    }
+    ordered
+}
+
+/// The hit for a version that ranking did not return. Unless it was taught directly, it must be relevant by itself.
+fn unranked_hit(search: &Search<'_>, version: &Version, best_bm25: f32) -> Option<Hit> {
+    let scored = search.score(version.source, best_bm25)?;
+    let hit = search.hit(&scored)?;
+    let is_relevant = scored.relevant && search.query.output_error().is_none();
+    let reaches_minimum = search.options.min_score.is_none_or(|min| hit.score >= min);
+    (reaches_minimum && (version.taught_directly || is_relevant)).then_some(hit)
+}
+
+/// The eligible lessons of a topic; empty if there is only one.
+fn versions_of(search: &Search<'_>, topic: Key, hits: &[Hit]) -> Vec<Version> {
+    let (inner, catalogue) = (search.inner, search.catalogue);
+    let mut slots: Vec<u32> = inner.keys.slots(topic).collect();
+    let remote = search.remote.iter().enumerate().filter(|(_, offer)| Key::topic(&offer.lesson) == topic);
+    let remote = remote.filter(|(_, offer)| search.admits_remote(&offer.lesson, search.options));
+    let mut versions: Vec<Version> = remote.map(|(at, offer)| Version::remote(search, at, offer.lesson.id())).collect();
+    if slots.len() + versions.len() < 2 {
+        return Vec::new();
+    }
+    let eligible = inner.open(search.options, &search.excluded_tasks);
+    slots.retain(|slot| eligible.contains(*slot));
+    let ranked = hits.iter().filter_map(|hit| inner.slot(&hit.lesson.id()));
+    let mut examined: BTreeSet<u32> = ranked.filter(|slot| inner.keys.contains(topic, *slot)).collect();
+    examined.extend(most_recent(inner, slots, search.only));
+    let clean = examined.into_iter().filter(|slot| catalogue.broken_by(inner, *slot).is_none());
+    versions.extend(clean.filter_map(|slot| Version::stored(inner, &catalogue.store, slot, search.only)));
+    versions
+}
+
+/// The [`MAX_VERSIONS`] slots with the highest sequence numbers, found without reading from disk.
+fn most_recent(inner: &Inner, mut slots: Vec<u32>, only: Option<u16>) -> Vec<u32> {
+    let last_seq = |slot: u32| {
+        let entry = inner.entries.get(slot as usize)?;
+        inner.claims_of(entry.best_view(only)?.shelf, &entry.id).into_iter().map(|(_, seq, _)| seq).max()
+    };
+    slots.sort_by_cached_key(|slot| Reverse(last_seq(*slot)));
+    slots.truncate(MAX_VERSIONS);
+    slots
+}
