@@ -145,8 +145,9 @@ struct Daemon {
 impl Daemon {
     /// Starts everything; when this returns the daemon answers.
     async fn start(home: Home, lock: HomeLock, options: UpOptions) -> Result<Self, DaemonError> {
-        let key = home.keypair()?;
+        // The settings come first: in a newer layout the other files may have another format.
         let own = home.bank()?;
+        let key = home.keypair()?;
         let options = home.network_settings()?.under(options, home.dir());
         let second = second_embedder(&home, &options)?;
         // Before anything is read or taken in.

@@ -10,6 +10,7 @@
 //! induction.json the model that draws lessons, written by a person; may be absent
 //! swarm.key      the pre-shared key of a private network, written by a person, mode 0600; may be absent
 //! daemon.json    where the running daemon answers, and the token, mode 0600
+//! daemon.log     the output of a daemon started in the background
 //! door.token     the token alone, for programs that read it from a file (Prometheus), mode 0600
 //! store/         the bank on disk
 //! ```
@@ -49,6 +50,8 @@ use crate::{
 pub const DEFAULT_BANK: &str = "home";
 /// Most banks that a home joins. Each ticket may be a few kilobytes, and `home.json` is read whole.
 pub const MAX_TICKETS: usize = 64;
+/// The version of the home's layout that this build reads and writes.
+const LAYOUT: u32 = 1;
 /// Longest file of the home that is read whole, bytes: all pending tickets at their limit fit.
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
 /// `init` holds the lock for a few milliseconds; a daemon holds it until it ends.
@@ -57,7 +60,7 @@ const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
 const IDENTITY: &str = "identity.key";
 const SETTINGS: &str = "home.json";
-const LOCK: &str = "lock";
+pub(crate) const LOCK: &str = "lock";
 const DAEMON: &str = "daemon.json";
 const TOKEN: &str = "door.token";
 const NETWORK: &str = "network.json";
@@ -77,7 +80,7 @@ pub enum HomeError {
     /// Neither `--data` nor the environment says where.
     #[error("no place for a home is known: name one with --data DIR")]
     NoPlace,
-    /// The file system said no.
+    /// A file system error, or [`io::ErrorKind::Unsupported`] for a home written by a newer version.
     #[error("{}: {source}{}", .path.display(), remedy(.source))]
     Io {
         /// What was touched.
@@ -121,6 +124,11 @@ pub enum HomeError {
     #[error("{MAX_TICKETS} banks are joined already, and a home keeps no more")]
     TooManyTickets,
 }
+
+/// Carried by [`HomeError::Io`], because a new variant would break exhaustive matches in other crates.
+#[derive(Debug, thiserror::Error)]
+#[error("a newer version wrote this home (layout {0}, this build reads layout {LAYOUT}): upgrade folklore to open it")]
+struct UpgradeRequired(u32);
 
 impl HomeError {
     fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
@@ -260,7 +268,7 @@ impl Home {
             .and_then(|()| getrandom::fill(&mut salt))
             .map_err(|error| HomeError::Io { path: dir.join(IDENTITY), source: io::Error::other(error) })?;
         let salt = data_encoding::HEXLOWER.encode(&salt);
-        home.write_settings(&Settings { version: 1, bank, salt, served: false, tickets: Vec::new() })?;
+        home.write_settings(&Settings { version: LAYOUT, bank, salt, served: false, tickets: Vec::new() })?;
         // Last, since this file is what makes the directory a home.
         home.write(IDENTITY, format!("{}\n", data_encoding::HEXLOWER.encode(&seed)).as_bytes())?;
         Ok((home, true))
@@ -514,8 +522,12 @@ impl Home {
         let bytes = self.read(SETTINGS)?.ok_or_else(|| damaged("it is gone".into()))?;
         // The layout first: another one may have other fields.
         let Layout { version } = self.parse(SETTINGS, &bytes, "put it back from a copy")?;
-        if version != 1 {
-            return Err(damaged(format!("layout {version}, this build reads layout 1")));
+        if version > LAYOUT {
+            let source = io::Error::new(io::ErrorKind::Unsupported, UpgradeRequired(version));
+            return Err(HomeError::Io { path: self.dir.clone(), source });
+        }
+        if version != LAYOUT {
+            return Err(damaged(format!("layout {version}, this build reads layout {LAYOUT}")));
         }
         self.parse(SETTINGS, &bytes, "put it back from a copy")
     }

@@ -5,6 +5,7 @@ pub mod cli;
 mod compact;
 pub mod daemon;
 pub mod demo;
+mod detach;
 pub mod embedding;
 pub mod engine;
 pub mod formats;

@@ -56,6 +56,12 @@ impl Door {
         Events { lines: BufReader::new(reply.body) }
     }
 
+    /// Sends a request to any path, and returns the status and the body as text.
+    pub fn request(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
+        let reply = self.send_to(method, path, body)?;
+        Ok((reply.status, io::read_to_string(reply.body)?))
+    }
+
     /// Sends raw bytes and returns all that comes back; for requests that are no requests.
     pub fn raw(&self, bytes: &[u8]) -> io::Result<Vec<u8>> {
         let mut stream = self.connect()?;
@@ -73,9 +79,13 @@ impl Door {
     }
 
     fn send(&self, method: &str, verb: &str, body: &str) -> io::Result<Reply> {
+        self.send_to(method, &format!("/v1/{verb}"), body)
+    }
+
+    fn send_to(&self, method: &str, path: &str, body: &str) -> io::Result<Reply> {
         let mut stream = self.connect()?;
         let head = format!(
-            "{method} /v1/{verb} HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\nContent-Type: application/json\r\n\
+            "{method} {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\nContent-Type: application/json\r\n\
              Content-Length: {}\r\nConnection: close\r\n\r\n",
             self.address,
             self.token,

@@ -337,6 +337,15 @@ impl Node {
     }
 }
 
+impl Drop for Node {
+    /// Stops a daemon that was started in the background, which is no child of the test.
+    fn drop(&mut self) {
+        if self.daemon.is_none() && self.data.join("daemon.log").exists() {
+            let _ = crate::folklore(["down", "--data"]).arg(&self.data).output();
+        }
+    }
+}
+
 /// Makes `guest` a member of `host`'s own bank and waits until each has compared it with the other. Both must be up.
 #[track_caller]
 pub fn join(host: &Node, guest: &Node) -> String {

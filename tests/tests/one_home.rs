@@ -65,7 +65,7 @@ fn without_a_daemon_a_verb_says_how_to_start_one() {
 #[test]
 fn a_home_that_was_never_made_says_how_to_make_one() {
     let node = Node::unmade("nowhere");
-    for verb in [&["status"][..], &["list"], &["up"]] {
+    for verb in [&["status"][..], &["list"]] {
         let ran = node.run(verb.iter().copied());
         assert!(ran.code != Some(0), "{verb:?} succeeded");
         let line = ran.one_line();

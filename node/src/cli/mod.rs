@@ -4,11 +4,13 @@
 //! one JSON object; everything else goes to stderr. An error is one line and one of the exit codes of [`ErrorCode`].
 
 mod attempts;
+mod background;
 mod bank;
 mod begin;
 mod client;
 mod demo;
 mod doctor;
+mod down;
 mod end;
 mod eval;
 mod forget;
@@ -94,8 +96,10 @@ struct Global {
 enum Command {
     /// Make a home for a node
     Init(init::InitArgs),
-    /// Run the daemon, until SIGINT or SIGTERM
+    /// Run the daemon, creating its home if there is none
     Up(up::UpArgs),
+    /// Stop the daemon
+    Down,
     /// Show what the node is, holds and is connected to
     Status,
     /// Begin a run: what an agent does is kept from step to step
@@ -226,6 +230,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
 fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Answer<u8> {
     match command {
         Command::Up(args) => up::run(args, launch, context),
+        Command::Down => wait(down::run(context)),
         Command::Formats => formats::run(context),
         Command::Eval(args) => eval::run(args, context),
         Command::Demo => wait(demo::run(context)),

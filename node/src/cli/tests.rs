@@ -295,8 +295,6 @@ fn a_ticket_is_checked_before_a_home_is_made_and_kept_for_the_daemon() {
 #[test]
 fn up_says_in_one_line_that_it_is_ready_and_who_has_the_home_already() {
     let dir = tempfile::tempdir().unwrap();
-    let (code, _, err) = command(dir.path(), &["up"], "");
-    assert!(code == 3 && err.contains("folklore init"), "{err}");
     command(dir.path(), &["init"], "");
     let launch = async |home: Home, _lock, options: UpOptions, _stop, ready: tokio::sync::oneshot::Sender<UpReady>| {
         let node = home.node()?.to_string();

@@ -1,6 +1,6 @@
-//! `folklore up`: run the daemon in the foreground.
+//! `folklore up`: run the daemon in the foreground, or start it in the background.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::{ffi::OsString, io, net::SocketAddr, path::PathBuf};
 
 use clap::{Args, ValueEnum};
 use tokio::{
@@ -9,11 +9,12 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::Context;
+use super::{Context, background, wait};
 use crate::{
     api::{Answer, ApiError, UpReady},
+    detach,
     embedding::EmbedderOptions,
-    home::{Home, HomeLock},
+    home::{DEFAULT_BANK, Home, HomeLock},
     induction::InductionOptions,
     network::Address,
     service::{ChatProvider, Provider},
@@ -22,6 +23,12 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(super) struct UpArgs {
+    /// Run in the background, logging to daemon.log in the home, and return once the daemon answers
+    #[arg(long)]
+    detach: bool,
+    /// Marks the process that `detach::spawn` starts
+    #[arg(long, hide = true, conflicts_with = "detach")]
+    background: bool,
     /// Where to listen for peers, as host:port or a multiaddress; repeatable [default: a free port on loopback]
     #[arg(long, value_name = "ADDR", value_parser = address)]
     listen: Vec<String>,
@@ -169,8 +176,17 @@ impl<F> Launch for F where
 {
 }
 
-pub(super) fn run(args: UpArgs, launch: impl Launch, context: &mut Context) -> Answer<u8> {
-    let home = Home::open(&context.data()?)?;
+pub(super) fn run(mut args: UpArgs, launch: impl Launch, context: &mut Context) -> Answer<u8> {
+    if args.detach {
+        return wait(start_detached(args, context));
+    }
+    if args.background {
+        enter_background(&mut args).map_err(|error| ApiError::failed(format!("cannot detach: {error}")))?;
+    }
+    let (home, created) = Home::create(&context.data()?, DEFAULT_BANK)?;
+    if created {
+        context.out.note(&format!("created a home in {}", home.dir().display()));
+    }
     let lock = home.lock()?;
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -178,6 +194,42 @@ pub(super) fn run(args: UpArgs, launch: impl Launch, context: &mut Context) -> A
         .map_err(|error| ApiError::failed(format!("cannot start: {error}")))?
         .block_on(serve(home, lock, args.into(), launch, context))?;
     Ok(0)
+}
+
+async fn start_detached(args: UpArgs, context: &mut Context) -> Answer<u8> {
+    let flags = daemon_flags(std::env::args_os().skip(1));
+    let (ready, started) = background::ensure_running(&context.data()?, &flags).await?;
+    if !started && UpOptions::from(args) != UpOptions::default() {
+        return Err(ApiError::failed(format!(
+            "a daemon is already running (pid {}): stop it with 'folklore down' to apply these options",
+            ready.pid
+        )));
+    }
+    context.show_own(&ready, text)?;
+    Ok(0)
+}
+
+/// The arguments of a valid `up --detach` command line, without the subcommand, `--detach` and `--data`.
+fn daemon_flags(mut args: impl Iterator<Item = OsString>) -> Vec<OsString> {
+    let mut flags = Vec::new();
+    let mut after_subcommand = false;
+    while let Some(arg) = args.next() {
+        match arg.as_encoded_bytes() {
+            b"up" if !after_subcommand => after_subcommand = true,
+            b"--data" => drop(args.next()),
+            bytes if bytes == b"--detach" || bytes.starts_with(b"--data=") => {}
+            _ => flags.push(arg),
+        }
+    }
+    flags
+}
+
+fn enter_background(args: &mut UpArgs) -> io::Result<()> {
+    // The working directory is about to change.
+    for path in args.psk.iter_mut().chain(&mut args.induce_key_file) {
+        *path = std::path::absolute(&*path)?;
+    }
+    detach::leave_session()
 }
 
 async fn serve(
