@@ -16,6 +16,7 @@ mod lessons;
 mod network;
 mod recall;
 mod runs;
+mod store_errors;
 mod supersede;
 mod time;
 

@@ -1,6 +1,7 @@
 //! The Folklore node: the daemon and the `folklore` command.
 
 pub mod api;
+mod archive;
 pub mod cli;
 mod compact;
 pub mod daemon;
@@ -13,10 +14,12 @@ pub mod home;
 mod hour;
 pub mod http;
 pub mod induction;
+mod ingest;
 mod json;
 pub mod memory;
 pub mod metrics;
 pub mod network;
+mod sanitize;
 pub mod service;
 pub mod settings;
 pub mod ticket;

@@ -4,11 +4,9 @@
 
 mod attempts;
 mod doctor;
-mod dry_run;
 mod elsewhere;
 mod import;
 mod induce;
-mod merge;
 mod named;
 mod network;
 mod recall;
@@ -17,9 +15,8 @@ mod runs;
 mod secrets;
 mod shown;
 mod teach;
-mod verdicts;
 
-pub(crate) use import::{clean_run, lesson_of, strike_run, task_in_bank};
+pub(crate) use import::ImportOptions;
 pub use recovery::Opening;
 
 use std::{
@@ -44,6 +41,7 @@ use crate::{
     engine::{self, EngineHandle, Snapshot},
     home::{Home, HomeLock},
     induction::Induction,
+    ingest::Ingest,
     metrics::Metrics,
     network::NetworkHandle,
 };
@@ -79,6 +77,7 @@ struct Inner {
     /// How far the check of everything has come that is under way.
     verifying: Mutex<Option<api::Verifying>>,
     shown: shown::Shown,
+    ingest: Ingest,
 }
 
 /// What the service is put together from.
@@ -115,7 +114,16 @@ impl Memory {
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
         let verifying = Mutex::default();
+        let ingest = Ingest::new(
+            key.clone(),
+            store.clone(),
+            catalogue.clone(),
+            engine.clone(),
+            metrics.clone(),
+            induction.clone(),
+        );
         Self(Arc::new(Inner {
+            ingest,
             home,
             lock,
             key,
@@ -145,6 +153,21 @@ impl Memory {
         tracing::warn!("something still works on the bank although everything was told to stop");
     }
 
+    pub(crate) fn ingest(&self) -> &Ingest {
+        &self.0.ingest
+    }
+
+    /// Like [`MemoryApi::import`], with options for every run.
+    pub(crate) async fn import_with(
+        &self,
+        request: api::ImportRequest,
+        options: ImportOptions,
+        events: mpsc::Sender<api::ImportEvent>,
+    ) -> Answer<api::ImportResponse> {
+        let importer = import::Importer { ingest: self.0.ingest.clone(), induction: self.0.induction.clone() };
+        self.blocking(move |m| importer.import(m.bank(request.bank.as_deref())?.id, &request, &options, &events)).await
+    }
+
     /// Runs what touches the disk on a blocking thread.
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce(&Self) -> Answer<T> + Send + 'static) -> Answer<T> {
         let memory = self.clone();
@@ -166,7 +189,7 @@ impl Memory {
     }
 
     /// The bank called so, or whose id begins so; without a name the default one.
-    fn bank(&self, name: Option<&str>) -> Answer<StoreBank> {
+    pub(crate) fn bank(&self, name: Option<&str>) -> Answer<StoreBank> {
         let banks = self.0.store.banks();
         let Some(name) = name else {
             let default = self.default_bank();
@@ -468,22 +491,18 @@ impl MemoryApi for Memory {
         request: api::ImportRequest,
         events: mpsc::Sender<api::ImportEvent>,
     ) -> Answer<api::ImportResponse> {
-        self.blocking(move |m| m.import_now(request, &events)).await
+        self.import_with(request, ImportOptions::default(), events).await
     }
 }
 
-fn stopping(_: engine::Stopped) -> ApiError {
-    ApiError::unavailable("the daemon is stopping: start it again with 'folklore up'")
+fn stopping(error: engine::Stopped) -> ApiError {
+    error.into()
 }
 
 fn read_failed(error: ReadError) -> ApiError {
-    ApiError::failed(error.to_string())
+    error.into()
 }
 
 fn write_failed(error: WriteError) -> ApiError {
-    match error {
-        WriteError::UnknownBank(_) => ApiError::not_found(error.to_string()),
-        WriteError::TooLarge { .. } | WriteError::Claim { .. } => ApiError::bad_request(error.to_string()),
-        _ => ApiError::failed(error.to_string()),
-    }
+    error.into()
 }

@@ -16,6 +16,7 @@ mod raw;
 pub mod recall;
 pub mod recover;
 pub mod redact;
+pub mod replica;
 pub mod run;
 pub mod runs;
 mod sections;

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use super::{DemoError, Step};
 use crate::{
     formats::{self, Item, Outcomes, ReadOptions},
-    memory,
+    sanitize::Redactions,
 };
 
 macro_rules! examples {
@@ -92,7 +92,7 @@ pub(super) fn expected_lessons(dir: &Path) -> Step<BTreeMap<String, BTreeSet<Str
         }
         let read = formats::read_path(&found.path, &options, &mut |item| {
             if let Item::Run(mut run) = item {
-                memory::clean_run(&mut run);
+                Redactions::default().sanitize_run(&mut run, folklore_store::run::MAX_STEP_TEXT_BYTES);
                 tasks.entry(run.task_key.clone()).or_default().push(*run);
             }
             ControlFlow::Continue(())
@@ -104,7 +104,7 @@ pub(super) fn expected_lessons(dir: &Path) -> Step<BTreeMap<String, BTreeSet<Str
         let mut drafts = learn::separately(&runs, learn::NONE_GIVEN).lessons;
         runs.sort_by_key(Run::digest);
         drafts.extend(learn::contrast(&runs.iter().collect::<Vec<_>>(), learn::NONE_GIVEN).lessons);
-        let lessons = drafts.iter().filter_map(|draft| memory::lesson_of(draft).ok());
+        let lessons = drafts.iter().filter_map(|draft| Redactions::default().lesson(draft.fields.clone()).ok());
         expected.insert(task, lessons.map(|lesson| lesson.id().to_string()).collect());
     }
     Ok(expected)

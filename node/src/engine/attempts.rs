@@ -24,7 +24,7 @@ use folklore_store::{
 };
 
 use super::{Engine, runs::may};
-use crate::memory::{strike_run, task_in_bank};
+use crate::{archive::task_in_bank, sanitize::redact_run};
 
 /// Tasks of a bank that are known by their words: a run of each has to be read for that, once. The others have to be asked for by
 /// their keys.
@@ -309,9 +309,8 @@ fn outgoing(store: &Store, bank: &BankId, digest: &RunDigest) -> Option<Arc<[u8]
     }
     // The names of files are nobody's business.
     run.source.clear();
-    let fired = strike_run(&mut run).report();
-    if let Some(first) = fired.first() {
-        tracing::warn!(rule = first.rule, "a run is not given to a peer: rules that are new since it was stored fire");
+    if let Some(rule) = redact_run(&mut run) {
+        tracing::warn!(rule, "a run is not given to a peer: rules that are new since it was stored fire");
         return None;
     }
     let bytes = canonical::encode(&run);

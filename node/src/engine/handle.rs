@@ -10,6 +10,7 @@ use folklore_store::error::WriteError;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Answers, Clock, Snapshot, TaskAnswers, TaskNames};
+use crate::api::ApiError;
 
 /// What the engine is asked for.
 pub(super) enum Command {
@@ -42,6 +43,12 @@ pub(super) enum Command {
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the daemon is stopping")]
 pub struct Stopped;
+
+impl From<Stopped> for ApiError {
+    fn from(error: Stopped) -> Self {
+        Self::unavailable(format!("{error}: start it again with 'folklore up'"))
+    }
+}
 
 /// Talks to a running engine. Cheap to clone; when the last one is gone the engine stops.
 #[derive(Clone)]

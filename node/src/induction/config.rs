@@ -172,6 +172,11 @@ impl Target {
         format!("{}:{}", self.provider.as_str(), self.model)
     }
 
+    /// The model and its URL, for display.
+    pub(crate) fn describe(&self) -> String {
+        format!("{} at {}", self.name(), self.url)
+    }
+
     fn chat(&self, key: Option<Secret>) -> Result<ChatModel, String> {
         let (url, model) = (self.url.clone(), self.model.clone());
         ChatModel::new(ChatConfig { provider: self.provider, url, model, key })

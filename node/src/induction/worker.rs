@@ -164,7 +164,7 @@ struct Rest {
 /// How a job ended.
 enum Ended {
     /// With something to be written.
-    Brought(Box<Brought>),
+    Output(Box<JobOutput>),
     /// To be done later.
     Later(Later),
     /// Not to be done again by itself.
@@ -173,13 +173,13 @@ enum Ended {
 
 /// What becomes of a job when what it brought is written.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Then {
+pub(crate) enum Completion {
     /// It is over.
     Done,
     /// Its run has a label now, and lessons are to be drawn from it.
-    GoOn,
+    Requeue,
     /// It is to be given up, for this reason.
-    GiveUp(String),
+    Fail(String),
 }
 
 enum Later {
@@ -191,7 +191,7 @@ enum Later {
 /// What a job brought. Of one that is to draw lessons from a run without a label it is the verdict first, and then the
 /// lessons.
 #[derive(Clone)]
-pub(crate) struct Brought {
+pub(crate) struct JobOutput {
     pub work: Work,
     pub drafts: Vec<Draft>,
     pub judged: Option<Run>,
@@ -446,7 +446,7 @@ impl Induction {
     async fn one(&self, memory: &Memory, job: &Job) {
         let id = job.id();
         match self.perform(memory, job).await {
-            Ended::Brought(brought) => self.settle(memory, id, Some(*brought), None).await,
+            Ended::Output(brought) => self.settle(memory, id, Some(*brought), None).await,
             Ended::Failed(reason) => self.settle(memory, id, None, Some(reason)).await,
             Ended::Later(why) => {
                 match why {
@@ -463,22 +463,22 @@ impl Induction {
 
     /// Writes the end of a job: what it brought, or why it is given up. Goes on until one of them is written, and holds the job so
     /// long: put back, it would be asked about and paid for again. What can never be written is given up after some tries.
-    async fn settle(&self, memory: &Memory, id: JobId, mut brought: Option<Brought>, mut reason: Option<String>) {
+    async fn settle(&self, memory: &Memory, id: JobId, mut brought: Option<JobOutput>, mut reason: Option<String>) {
         let mut pause = FIRST_UNWRITTEN_REST;
         let mut writes = 0_u32;
         loop {
             let mut error = None;
             if let Some(brought_it) = &brought {
                 match memory.finish_job(id, brought_it.clone()).await {
-                    Ok(Then::Done) => {
+                    Ok(Completion::Done) => {
                         self.state().used.done += 1;
                         break;
                     }
-                    Ok(Then::GoOn) => {
+                    Ok(Completion::Requeue) => {
                         self.jobs.put_back(&id);
                         break;
                     }
-                    Ok(Then::GiveUp(refused)) => (brought, reason) = (None, Some(refused)),
+                    Ok(Completion::Fail(refused)) => (brought, reason) = (None, Some(refused)),
                     Err(failed) => error = Some(failed.message),
                 }
                 writes = writes.saturating_add(1);
@@ -587,7 +587,7 @@ impl Induction {
         };
         if is_moot {
             tracing::info!(job = %job.id(), ask = work.ask.as_str(), "by their labels, the runs do not tell what was wanted");
-            return Ended::Brought(Box::new(Brought { work, drafts, judged, outcomes }));
+            return Ended::Output(Box::new(JobOutput { work, drafts, judged, outcomes }));
         }
         let wants_verdict = work.ask == Ask::Judge || work.ask == Ask::Lessons;
         if let Some(run) = runs.first_mut()
@@ -617,7 +617,7 @@ impl Induction {
             }
         }
         self.state().rests.remove(&Resting::Service(work.target.clone()));
-        Ended::Brought(Box::new(Brought { work, drafts, judged, outcomes }))
+        Ended::Output(Box::new(JobOutput { work, drafts, judged, outcomes }))
     }
 
     fn trouble(&self, job: &Job, work: &Work, trouble: Trouble) -> Ended {
@@ -773,7 +773,7 @@ fn is_service(what: &Resting) -> bool {
 /// What an answer holds, and what is wrong with it.
 pub(crate) fn read_lessons(text: &str, ask: Ask, runs: &[&Run], by: &str, memory: &Memory) -> Checked {
     match answer::lessons(text) {
-        Ok(told) => check::lessons(told, ask, runs, by, &|id| memory.given(id)),
+        Ok(told) => check::lessons(told, ask, runs, by, &|id| memory.ingest().injected_lesson(id)),
         Err(problem) => Checked { problems: vec![problem], ..Checked::default() },
     }
 }

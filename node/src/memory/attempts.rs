@@ -21,7 +21,6 @@ use folklore_store::{
 use super::{
     Memory,
     elsewhere::{Told, ToldTask, ToldTasks, silence},
-    import::{strike_run, task_in_bank},
     named::is_id,
     read_failed,
     recall::{DEFAULT_DEADLINE_MS, MAX_DEADLINE_MS, stored_forms},
@@ -30,8 +29,10 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
+    archive::task_in_bank,
     engine::{MAX_READ_TASKS, MIN_KEY_PART_BYTES},
     induction::prompt,
+    sanitize::redact_run,
     service::chat::Prompt,
 };
 
@@ -216,7 +217,7 @@ impl Memory {
             key: shown(key.split_once('/').map_or(key, |(_, key)| key)),
             task: shown(&told.task),
             bank: self.bank_of_task(key)?.id.to_string(),
-            mixed: !self.compared(key, prompt::MAX_GROUP, None, &told.runs).is_empty(),
+            mixed: !self.compared(key, &told.runs).is_empty(),
             ..api::TaskAttempts::default()
         };
         // The words may differ from attempt to attempt, and each lesson has those of one.
@@ -307,7 +308,7 @@ impl Memory {
         let mut run = so_far(held);
         run.steps.extend(started);
         // The prompt is for a model, and cut to its length: half of an address would not be known for one.
-        strike_run(&mut run);
+        redact_run(&mut run);
         Ok((run, Some(lease)))
     }
 

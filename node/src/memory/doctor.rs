@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_store::index::dense::SpaceOnDisk;
+use folklore_store::{index::dense::SpaceOnDisk, runs::log::MAX_OPEN_RUNS};
 
 use super::{Memory, read_failed, teach::brief};
 use crate::{
@@ -30,6 +30,7 @@ impl Memory {
         checks.extend(self.check_embedder());
         checks.push(self.check_vectors());
         checks.extend(self.check_jobs());
+        checks.extend(self.check_open_runs());
         checks.push(check_peers(snapshot));
         if request.verify {
             checks.push(self.check_hashes()?);
@@ -75,6 +76,19 @@ impl Memory {
             Check::new(format!("bank {}", brief(&bank.name)), missing == 0, detail)
         };
         self.0.store.banks().into_iter().map(check).collect()
+    }
+
+    /// Fails when so many runs are open that `begin` is refused.
+    fn check_open_runs(&self) -> Option<Check> {
+        let mut open = self.0.store.runs_here();
+        open.retain(|run| run.ended.is_none() && run.copy_of.is_none());
+        let idlest = open.iter().min_by_key(|run| run.touched_ms).filter(|_| open.len() >= MAX_OPEN_RUNS)?;
+        let detail = format!(
+            "{MAX_OPEN_RUNS} runs are open, the limit, so 'folklore begin' is refused: end abandoned ones ('folklore \
+             runs' lists them), starting with 'folklore end {}@{} --outcome unknown'",
+            idlest.name, idlest.lease
+        );
+        Some(Check::new("runs", false, detail))
     }
 
     fn check_listening(&self) -> Check {

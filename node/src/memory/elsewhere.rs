@@ -19,14 +19,15 @@ use folklore_store::{
 use super::{
     Memory,
     attempts::Group,
-    import::{in_bank, strike_run, task_in_bank},
     named::Held,
     recall::{asked_peers, outgoing},
     stopping,
 };
 use crate::{
     api::{self, Answer, ApiError},
+    archive::{run_in_bank, task_in_bank},
     engine::TaskAnswers,
+    sanitize::redact_run,
 };
 
 /// How long runs may take to come from other nodes, milliseconds: a few megabytes over a slow link.
@@ -73,7 +74,7 @@ enum Unfit {
     /// It is not what the peer said.
     Breach,
     /// A redaction rule fires: this node's may be newer.
-    Secret(String),
+    Secret(&'static str),
 }
 
 impl Memory {
@@ -217,11 +218,11 @@ fn taken(bank: &BankId, digest: &RunDigest, bytes: &[u8]) -> Result<Run, Unfit> 
     let mut run = canonical::decode::<Run, MAX_GIVEN_RUN_BYTES>(bytes).map_err(|_| Unfit::Breach)?;
     // A run is kept tidy: one that this changes is another by its digest. What the digest leaves out is put in order.
     run.tidy_to(MAX_STEP_BYTES);
-    if in_bank(bank, &run.digest()) != *digest {
+    if run_in_bank(bank, &run.digest()) != *digest {
         return Err(Unfit::Breach);
     }
-    match strike_run(&mut run).report().into_iter().next() {
-        Some(fired) => Err(Unfit::Secret(fired.rule)),
+    match redact_run(&mut run) {
+        Some(rule) => Err(Unfit::Secret(rule)),
         None => Ok(run),
     }
 }
@@ -241,7 +242,7 @@ mod tests {
 
     /// What becomes of a run that a peer gives as the one of this digest.
     fn given(run: &Run, digest: RunDigest) -> &'static str {
-        match taken(&BANK, &in_bank(&BANK, &digest), &canonical::encode(run)) {
+        match taken(&BANK, &run_in_bank(&BANK, &digest), &canonical::encode(run)) {
             Ok(taken) if taken.steps == run.steps => "taken",
             Ok(_) => "changed",
             Err(Unfit::Breach) => "breach",
@@ -289,7 +290,7 @@ mod tests {
         let judged = Run { source: "elsewhere".into(), ..honest.clone() };
         assert_eq!(given(&judged, honest.digest()), "taken");
         assert_eq!(given(&run("not paid"), honest.digest()), "breach");
-        let known = in_bank(&BANK, &honest.digest());
+        let known = run_in_bank(&BANK, &honest.digest());
         assert!(matches!(taken(&BankId([8; 32]), &known, &canonical::encode(&honest)), Err(Unfit::Breach)));
         assert!(matches!(taken(&BANK, &known, &[1, 2, 3]), Err(Unfit::Breach)));
         // What no node would have kept so: a character that hides, and one that could hide a secret.

@@ -7,9 +7,10 @@ use folklore_store::{
     run::{Run, RunStatus, digest_hex},
 };
 
-use super::{Memory, elsewhere::silence, import::MAX_COMPARED_BYTES, recall::DEFAULT_DEADLINE_MS, teach::brief};
+use super::{Memory, elsewhere::silence, recall::DEFAULT_DEADLINE_MS, teach::brief};
 use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
+    archive::{self, MAX_COMPARED_BYTES},
     induction::{Ask, prompt},
 };
 
@@ -43,7 +44,7 @@ impl Memory {
     }
 
     pub(super) fn held_run(&self, digest: RunDigest) -> Answer<Held> {
-        let (run, task_key) = self.stored_run(&digest)?;
+        let (run, task_key) = archive::load(&self.0.store, &digest)?;
         Ok(Held { digest, bank: self.bank_of_task(&task_key)?, run })
     }
 
@@ -124,7 +125,7 @@ impl Memory {
                     let digests = m.0.store.run_digests_of_task(&key).into_iter().take(api::MAX_INDUCED_RUNS);
                     return Ok((bank, m.gathered(digests.map(|digest| m.held_run(digest)))?, Vec::new()));
                 }
-                let both = m.compared(&key, prompt::MAX_GROUP, None, &told.runs);
+                let both = m.compared(&key, &told.runs);
                 let (here, away): (Vec<_>, Vec<_>) =
                     both.into_iter().partition(|digest| m.0.store.run_outcome(digest).is_some());
                 let held = m.gathered(here.into_iter().map(|digest| m.held_run(digest)))?;

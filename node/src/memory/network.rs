@@ -34,7 +34,7 @@ const ASK_AGAIN: Duration = Duration::from_millis(500);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 impl Memory {
-    pub(super) fn create_bank(&self, name: &str, public: bool) -> Answer<BankId> {
+    pub(crate) fn create_bank(&self, name: &str, public: bool) -> Answer<BankId> {
         let name = normalise(name, Lines::One);
         if name.is_empty() || name.len() > MAX_BANK_NAME_BYTES {
             return Err(ApiError::bad_request(format!("a bank's name has 1 to {MAX_BANK_NAME_BYTES} bytes")));

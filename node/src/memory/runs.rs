@@ -12,7 +12,6 @@ use folklore_protocol::{
     canonical::{self, Lines, normalise, shorten},
 };
 use folklore_store::{
-    bank::{BankInfo, Batch},
     catalogue::{Recalled, Wish},
     redact::{Classes, redact},
     run::{self, Run, RunOutcome, RunStatus, Step, digest_hex},
@@ -26,16 +25,14 @@ use folklore_store::{
 };
 
 use super::{
-    Memory, clean_run,
-    import::{Finished, strike_run},
-    read_failed, stopping,
-    teach::{Struck, brief, shown, to_view},
-    write_failed,
+    Memory, read_failed, stopping,
+    teach::{brief, shown, to_view},
 };
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
+    archive::run_in_bank,
     home::refuse_secret,
-    induction::Work,
+    sanitize::Redactions,
 };
 
 /// Bytes of a task in a list.
@@ -65,12 +62,13 @@ impl Memory {
         }
         let shared = shared && !bank.is_public();
         let mut task = std::mem::take(&mut run.task);
-        let mut struck = clean_run(&mut run);
+        let mut redactions = Redactions::default();
+        redactions.sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);
         if run.task_key.is_empty() {
             // The key outlives the run, and other nodes may learn it.
             run.task_key = Run::key_from_task(&shown(&task));
         }
-        struck.clean_of(&mut task, kept_without(shared));
+        redactions.redact(&mut task, kept_without(shared));
         run.task = task;
         // What stands for a secret may be longer than that was.
         run.tidy();
@@ -90,7 +88,7 @@ impl Memory {
             bank: bank.id.to_string(),
             shared,
             state: info.state.to_string(),
-            redacted: struck.report(),
+            redacted: redactions.report(),
         })
     }
 
@@ -98,10 +96,10 @@ impl Memory {
         let lease: Lease = request.run.parse().map_err(run_failed)?;
         // Of no run here, or one that has ended, nothing is stored.
         let shared = self.0.store.run_info(&lease.name).is_ok_and(|info| info.shared);
-        let mut struck = Struck::default();
+        let mut redactions = Redactions::default();
         let mut clean = |text: String| {
             let mut text = run::clean(&text);
-            struck.clean_of(&mut text, kept_without(shared));
+            redactions.redact(&mut text, kept_without(shared));
             text
         };
         let (think, action, observation) = (clean(request.think), clean(request.action), clean(request.observation));
@@ -139,88 +137,54 @@ impl Memory {
             state: state.to_string(),
             known,
             started: request.started,
-            redacted: struck.report(),
+            redacted: redactions.report(),
         })
     }
 
     pub(super) fn end_run_now(&self, request: api::EndRequest) -> Answer<api::EndResponse> {
         let lease: Lease = request.run.parse().map_err(run_failed)?;
-        let held = match self.0.store.checkpoint(&lease.name) {
-            Ok(held) if held.info.ended.is_none() => held,
-            Ok(held) => return self.end_again(&held.info, &lease, request.outcome),
-            Err(error) => return Err(run_failed(error)),
+        let checkpoint = self.0.store.checkpoint(&lease.name)?;
+        let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
+        let mut response = match checkpoint.info.ended {
+            Some(_) => ended_before(&checkpoint.info, &lease, request.outcome)?,
+            None => self.end_open_run(checkpoint, lease, &request)?,
         };
-        let bank = self.bank(Some(&held.info.bank.to_string()))?;
-        let state = held.info.state;
-        let (finished, struck) = finished(held, &request);
-        let Finished { row, claims, works, mut replaced, mut no_lesson } = self.finish(&bank, &finished);
-        // A policy that changed meanwhile keeps the lessons out; the run is this node's own.
-        let may_write = self.check_may_write(&bank);
-        let not_drawn = |message: String| api::NoLesson { run: finished.source.clone(), reason: message };
-        let (claims, works) = match &may_write {
-            Ok(()) => (claims, works),
-            Err(error) => {
-                no_lesson.push(not_drawn(error.message.clone()));
-                replaced.clear();
-                Default::default()
-            }
-        };
-        let ending = Ending { lease, state, outcome: request.outcome, digest: row.digest };
-        let bodies = claims.iter().map(|(_, lesson)| lesson.clone()).collect();
-        let batch = Batch { claims, runs: vec![row], skip_if_taught: true };
-        // A full queue leaves the run to 'folklore induce'.
-        let jobs = works.len() as u64;
-        let queue = self.induction().jobs.queue(works.iter().map(Work::to_bytes).collect(), self.now_ms());
-        let queue = queue.map_err(|error| no_lesson.push(not_drawn(error.to_string()))).ok();
-        let settings = queue.as_ref().map(|queue| queue.settings()).unwrap_or_default();
-        let written =
-            self.0.store.end_run_with(&self.0.key, self.now_ms(), batch, &settings, &ending).map_err(run_failed)?;
-        let mut queued = 0;
-        if let Some(queue) = queue {
-            queue.keep();
-            self.induction().wake();
-            queued = jobs;
+        // Also on a repeated request: the node may have stopped between the two commits.
+        if request.outcome != Outcome::Unknown && self.0.ingest.check_may_write(&bank).is_ok() {
+            let report = self.0.ingest.contrast_task(&bank, &task_key)?;
+            response.lessons.extend(report.lesson_ids());
+            response.replaced.extend(report.replaced);
+            response.no_lesson.extend(report.no_lesson);
+            response.queued += report.jobs.len() as u64;
         }
-        let (records, _) = self.publish(&bank.id, written, bodies)?;
+        Ok(response)
+    }
+
+    fn end_open_run(
+        &self,
+        checkpoint: Checkpoint,
+        lease: Lease,
+        request: &api::EndRequest,
+    ) -> Answer<api::EndResponse> {
+        let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
+        let (run, redactions) = finished(checkpoint, request);
+        let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
+        let report = self.0.ingest.end_run(&bank, &run, &ending)?;
         self.tell(&ending.lease.name)?;
         self.0.shown.forget(&ending.lease.name);
-        let lessons = records.iter().filter_map(|record| record.claim().body()).map(|id| id.to_string()).collect();
-        let answer = api::EndResponse {
+        Ok(api::EndResponse {
             name: ending.lease.name,
             outcome: request.outcome,
             digest: digest_hex(&ending.digest),
-            steps: u32::try_from(finished.steps.len()).unwrap_or(u32::MAX),
+            steps: u32::try_from(run.steps.len()).unwrap_or(u32::MAX),
             state: state.to_string(),
             known: false,
-            lessons,
-            replaced,
-            queued,
-            no_lesson,
-            redacted: struck.report(),
-        };
-        if may_write.is_ok() { self.with_contrast(&bank, &finished.task_key, answer) } else { Ok(answer) }
-    }
-
-    /// An answer about a run that ended, with what comparing it with others of its task brought.
-    fn with_contrast(&self, bank: &BankInfo, task_key: &str, mut answer: api::EndResponse) -> Answer<api::EndResponse> {
-        if answer.outcome != Outcome::Unknown {
-            let (together, replaced) = self.contrast_task(bank, task_key)?;
-            answer.replaced.extend(replaced);
-            answer.queued += together.queued;
-            answer.lessons.extend(together.lessons);
-            answer.no_lesson.extend(together.no_lesson);
-        }
-        Ok(answer)
-    }
-
-    /// What is answered about a run that had ended. The node may have stopped before it compared it with others of its task, so it does
-    /// that now; what was drawn then is not drawn again.
-    fn end_again(&self, info: &RunInfo, lease: &Lease, outcome: Outcome) -> Answer<api::EndResponse> {
-        let answer = ended_before(info, lease, outcome)?;
-        match self.bank(Some(&info.bank.to_string())) {
-            Ok(bank) if self.check_may_write(&bank).is_ok() => self.with_contrast(&bank, &info.task_key, answer),
-            _ => Ok(answer),
-        }
+            lessons: report.lesson_ids(),
+            replaced: report.replaced,
+            queued: report.jobs.len() as u64,
+            no_lesson: report.no_lesson,
+            redacted: redactions.report(),
+        })
     }
 
     pub(super) fn resume_now(&self, request: &api::ResumeRequest) -> Answer<api::ResumeResponse> {
@@ -486,7 +450,7 @@ pub(super) fn so_far(held: Checkpoint) -> Run {
 }
 
 /// The finished run of a log, and what was taken out of it now.
-fn finished(held: Checkpoint, request: &api::EndRequest) -> (Run, Struck) {
+fn finished(held: Checkpoint, request: &api::EndRequest) -> (Run, Redactions) {
     let status = match request.outcome {
         Outcome::Success => RunStatus::Success,
         Outcome::Failure => RunStatus::Failure,
@@ -505,13 +469,13 @@ fn finished(held: Checkpoint, request: &api::EndRequest) -> (Run, Struck) {
     // since. Only what that makes longer could pass the limit.
     let mut most_bytes = MAX_STEP_BYTES;
     run.tidy_to(most_bytes);
-    let struck = strike_run(&mut run);
-    run.tidy_to(most_bytes);
+    let mut redactions = Redactions::default();
+    redactions.sanitize_run(&mut run, most_bytes);
     while most_bytes > 1024 && canonical::encode(&run).len() > MAX_RUN_BYTES {
         most_bytes /= 2;
         run.tidy_to(most_bytes);
     }
-    (run, struck)
+    (run, redactions)
 }
 
 /// A run that had ended: the same again is no error.
@@ -571,23 +535,7 @@ fn to_summary(run: RunInfo) -> api::RunSummary {
 }
 
 pub(super) fn run_failed(error: RunError) -> ApiError {
-    let text = error.to_string();
-    match error {
-        RunError::Unknown(_) => ApiError::not_found(text),
-        RunError::BadName(_)
-        | RunError::NotALease(_)
-        | RunError::NotACopy(_)
-        | RunError::Limit { .. }
-        | RunError::NoSuchLease { .. } => ApiError::bad_request(text),
-        RunError::Fenced { .. } | RunError::TooManyRuns(_) => ApiError::refused(text),
-        RunError::Taken { .. }
-        | RunError::Ended { .. }
-        | RunError::Conflict { .. }
-        | RunError::Gap { .. }
-        | RunError::Moved(_) => ApiError::new(api::ErrorCode::Conflict, text),
-        RunError::Write(error) => write_failed(error),
-        RunError::Read(error) => read_failed(error),
-    }
+    error.into()
 }
 
 #[cfg(test)]

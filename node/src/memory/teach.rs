@@ -1,196 +1,36 @@
 //! Lessons written, rated, withdrawn and looked at, one at a time.
 
 use folklore_protocol::{
-    BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, Outcome, Record, Standing, State, Verdict,
-    canonical::{Lines, normalise, shorten},
+    Claim, Evidence, Lesson, LessonDraft, LessonId, Outcome, Record, Standing, State, Verdict, canonical::Lines,
     claim::MAX_REASON_BYTES,
 };
-use folklore_store::{
-    bank::{BankInfo as StoreBank, Batch, ClaimOutcome, Written},
-    catalogue::Wish,
-    redact::{Classes, Fired, redact},
-};
+use folklore_store::{bank::BankInfo as StoreBank, catalogue::Wish};
 
-use super::{
-    Memory,
-    merge::{Fresh, to_replaced},
-    read_failed, stopping, write_failed,
-};
+use super::{Memory, read_failed, write_failed};
+pub(super) use crate::sanitize::{brief, redacted as shown};
 use crate::{
     api::{self, Answer, ApiError},
-    engine,
+    sanitize::Redactions,
 };
-
-/// Counts of what was taken out, by rule.
-#[derive(Debug, Default)]
-pub(crate) struct Struck(std::collections::BTreeMap<&'static str, u64>);
-
-impl Struck {
-    /// Brings a text into normal form, and redacts it, for storing and for leaving the node. In this order: a character that
-    /// shows nothing could hide a secret from the rules, and goes when a lesson or a claim is made.
-    pub(super) fn settle(&mut self, text: &mut String, lines: Lines) {
-        *text = normalise(text, lines);
-        self.clean(text);
-    }
-
-    /// Redacts a text in place that is in the form it is kept in.
-    pub(super) fn clean(&mut self, text: &mut String) {
-        self.clean_of(text, Classes::ALL);
-    }
-
-    /// As [`Struck::clean`], of these classes alone.
-    pub(super) fn clean_of(&mut self, text: &mut String, classes: Classes) {
-        let redacted = redact(text, classes);
-        self.count(&redacted.fired);
-        if let std::borrow::Cow::Owned(clean) = redacted.text {
-            *text = clean;
-        }
-    }
-
-    /// What was taken out of another text as well.
-    pub(super) fn add(&mut self, other: Self) {
-        for (rule, count) in other.0 {
-            *self.0.entry(rule).or_default() += count;
-        }
-    }
-
-    fn count(&mut self, fired: &[Fired]) {
-        for fired in fired {
-            *self.0.entry(fired.rule).or_default() += fired.count as u64;
-        }
-    }
-
-    pub(super) fn clean_draft(&mut self, draft: &mut LessonDraft) {
-        let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags } = draft;
-        for text in [title, domain].into_iter().chain(tags) {
-            self.settle(text, Lines::One);
-        }
-        for text in [applies_when, not_when, content, task] {
-            self.settle(text, Lines::Many);
-        }
-    }
-
-    pub(crate) fn report(self) -> Vec<api::Redacted> {
-        self.0.into_iter().map(|(rule, count)| api::Redacted { rule: rule.into(), count }).collect()
-    }
-}
 
 impl Memory {
     pub(super) fn teach_now(&self, request: api::TeachRequest) -> Answer<api::TeachResponse> {
         let bank = self.bank(request.bank.as_deref())?;
         self.check_may_write(&bank)?;
-        let mut struck = Struck::default();
-        let mut draft = request.draft();
-        struck.clean_draft(&mut draft);
-        let lesson = Lesson::new(draft).map_err(|error| ApiError::bad_request(error.to_string()))?;
+        let draft = request.draft();
         let mut evidence = Evidence::told("person");
-        if let Some(told) = request.evidence {
-            let (mut agent, mut judged_by) = (told.agent, told.judged_by);
-            struck.settle(&mut agent, Lines::One);
-            struck.settle(&mut judged_by, Lines::One);
-            evidence.outcome = told.outcome.unwrap_or(Outcome::Unknown);
+        if let Some(given) = request.evidence {
+            evidence.outcome = given.outcome.unwrap_or(Outcome::Unknown);
             evidence.attempts = u32::from(evidence.outcome != Outcome::Unknown);
-            evidence.reward_milli = told.reward_milli;
-            evidence.agent = agent;
-            evidence.judged_by = judged_by;
+            evidence.reward_milli = given.reward_milli;
+            evidence.agent = given.agent;
+            evidence.judged_by = given.judged_by;
         }
-        let id = lesson.id();
-        let other = self.said_by(&bank.id, &mut Fresh::default(), &lesson);
-        let new = other.is_none() && !(self.0.catalogue.teaches(&bank.id, &id) && self.0.catalogue.holds(&id));
-        let merged_into = other.as_ref().map(|other| other.id().to_string());
-        let replaced = other.as_ref().map(|other| to_replaced(&lesson, other)).into_iter().collect();
-        let held = other.unwrap_or(lesson);
-        let held_id = held.id();
-        let claim = Claim::Taught { lesson_id: held_id, evidence: evidence.normalised() };
-        self.claim(&bank, vec![(claim, Some(held))])?;
-        let state = self.0.catalogue.standing(&held_id, Some(&bank.id)).map(|(_, state, _)| state);
-        Ok(api::TeachResponse { id: id.to_string(), new, merged_into, state, replaced, redacted: struck.report() })
-    }
-
-    /// Signs and stores claims, and tells the catalogue and the peers. Durable when it returns.
-    pub(super) fn claim(&self, bank: &StoreBank, claims: Vec<(Claim, Option<Lesson>)>) -> Answer<Vec<Record>> {
-        let batch = Batch { claims, runs: Vec::new(), skip_if_taught: true };
-        Ok(self.write(&bank.id, batch)?.0)
-    }
-
-    /// Writes a group, and tells the catalogue and the peers. Durable when it returns.
-    pub(super) fn write(
-        &self,
-        bank: &BankId,
-        batch: Batch,
-    ) -> Answer<(Vec<Record>, Vec<folklore_store::runs::RunStored>)> {
-        self.write_with(bank, batch, &[])
-    }
-
-    /// As [`write`](Self::write), with settings of the store in the same group.
-    pub(super) fn write_with(
-        &self,
-        bank: &BankId,
-        batch: Batch,
-        settings: &[(String, Vec<u8>)],
-    ) -> Answer<(Vec<Record>, Vec<folklore_store::runs::RunStored>)> {
-        // Here too, since what was begun may have waited: what others decline would set this node's bank apart for good.
-        if !batch.claims.is_empty() {
-            self.check_policy(bank)?;
-        }
-        let bodies: Vec<Option<Lesson>> = batch.claims.iter().map(|(_, lesson)| lesson.clone()).collect();
-        let written =
-            self.0.store.write_with(*bank, &self.0.key, self.now_ms(), batch, settings).map_err(write_failed)?;
-        self.publish(bank, written, bodies)
-    }
-
-    /// Tells the catalogue and the peers of what was written; `bodies` are those of its claims.
-    pub(super) fn publish(
-        &self,
-        bank: &BankId,
-        written: Written,
-        bodies: Vec<Option<Lesson>>,
-    ) -> Answer<(Vec<Record>, Vec<folklore_store::runs::RunStored>)> {
-        let (mut fresh, mut records, mut alone) = (Vec::new(), Vec::new(), Vec::new());
-        for (outcome, body) in written.claims.into_iter().zip(bodies) {
-            match outcome {
-                ClaimOutcome::Written(record) => {
-                    records.push(record.clone());
-                    fresh.push((record, body));
-                }
-                // Said before, but its text was forgotten here, or lost, and is back with this.
-                ClaimOutcome::Known(id) => {
-                    if let Some(body) = body.filter(|body| !self.0.catalogue.holds(&body.id())) {
-                        match self.0.store.record(&id) {
-                            Ok(Some(record)) => fresh.push((record, Some(body))),
-                            // The text is held all the same.
-                            Ok(None) | Err(_) => alone.push(body),
-                        }
-                    }
-                }
-            }
-        }
-        let told: Vec<Record> = fresh.iter().map(|(record, _)| record.clone()).collect();
-        let lessons: Vec<Lesson> = fresh.iter().filter_map(|(_, lesson)| lesson.clone()).chain(alone).collect();
-        self.0.catalogue.learn(bank, &told, &lessons);
-        if !fresh.is_empty() {
-            self.0.metrics.committed();
-            self.0.engine.event_blocking(engine::published(*bank, fresh)).map_err(stopping)?;
-        }
-        Ok((records, written.runs))
-    }
-
-    /// Whether the policy of a bank lets this node write to it now.
-    pub(super) fn check_policy(&self, bank: &BankId) -> Answer<()> {
-        match self.0.store.banks().iter().find(|known| known.id == *bank) {
-            Some(known) => self.check_may_write(known),
-            None => Err(ApiError::not_found(format!("bank {bank} is not here any more"))),
-        }
+        Ok(self.0.ingest.teach(&bank.id, draft, evidence)?)
     }
 
     pub(super) fn check_may_write(&self, bank: &StoreBank) -> Answer<()> {
-        if self.0.catalogue.policy(&bank.id).may_write(&bank.owner, &self.me()) {
-            return Ok(());
-        }
-        Err(ApiError::refused(format!(
-            "the policy of bank '{}' does not let this node write: ask its owner",
-            bank.name
-        )))
+        Ok(self.0.ingest.check_may_write(&bank.id)?)
     }
 
     /// The bank that a claim about a lesson goes to: the first that speaks of it.
@@ -212,7 +52,7 @@ impl Memory {
         let bank = self.bank_of(&id)?;
         self.check_may_write(&bank)?;
         let verdict: Verdict = request.verdict;
-        self.claim(&bank, vec![(Claim::Rated { lesson_id: id, verdict, run }, None)])?;
+        self.0.ingest.claim(&bank.id, vec![Claim::Rated { lesson_id: id, verdict, run }])?;
         self.standing_of(id, &bank)
     }
 
@@ -224,7 +64,7 @@ impl Memory {
         let policy = self.0.catalogue.policy(&bank.id);
         let me = self.me();
         // Taken back by this node itself it may be learned anew, which whoever withdraws it does not want.
-        let fell = self.fell_with_a_label(&bank.id, &id);
+        let fell = self.0.ingest.was_retracted(&bank.id, &id);
         let may = fell || bank.owner == me || policy.curators.contains(&me) || standing.authors.contains(&me);
         if standing.withdrawn && !standing.authors.contains(&me) && !fell {
             return self.standing_of(id, &bank); // It is withdrawn already; saying so again adds nothing.
@@ -236,16 +76,16 @@ impl Memory {
             ));
         }
         let mut reason = request.reason.unwrap_or_default();
-        let mut struck = Struck::default();
-        struck.settle(&mut reason, Lines::Many);
+        let mut redactions = Redactions::default();
+        redactions.sanitize(&mut reason, Lines::Many);
         if reason.len() > MAX_REASON_BYTES {
             return Err(ApiError::bad_request(format!(
                 "the reason has {} bytes, the limit is {MAX_REASON_BYTES}",
                 reason.len()
             )));
         }
-        self.claim(&bank, vec![(Claim::Withdrawn { lesson_id: id, reason }, None)])?;
-        Ok(api::StandingResponse { redacted: struck.report(), ..self.standing_of(id, &bank)? })
+        self.0.ingest.claim(&bank.id, vec![Claim::Withdrawn { lesson_id: id, reason }])?;
+        Ok(api::StandingResponse { redacted: redactions.report(), ..self.standing_of(id, &bank)? })
     }
 
     /// Erases the text; what the records say of the lesson stays, so that this node and its peers go on agreeing.
@@ -338,12 +178,6 @@ impl Memory {
     }
 }
 
-/// A text of a record or a lesson as it is shown, whoever wrote it: with placeholders where this node would have written
-/// them. The record itself stays as it was signed.
-pub(super) fn shown(text: &str) -> String {
-    redact(text, Classes::ALL).text.into_owned()
-}
-
 pub(super) fn to_view(lesson: &Lesson) -> api::LessonView {
     let LessonDraft { kind, title, applies_when, not_when, content, task, domain, tags } = lesson.fields();
     let fields = LessonDraft {
@@ -407,9 +241,4 @@ fn to_claim(record: &Record) -> api::ClaimView {
 
 fn hex32(text: &str) -> Option<[u8; 32]> {
     data_encoding::HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?.try_into().ok()
-}
-
-/// One line of a text for a log or an error.
-pub(super) fn brief(text: &str) -> String {
-    shorten(&normalise(text, Lines::One), 120)
 }

@@ -1,0 +1,267 @@
+//! Bulk ingest of runs and lessons: batching, duplicate runs, relabelling and the final contrasts.
+//!
+//! Each batch of runs is committed with its lessons, so an interrupted import can simply be repeated. Contrasts need
+//! all runs of a task and are extracted at the end, from the store.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+};
+
+use folklore_protocol::{BankId, Claim, Evidence, LessonDraft, Outcome, RunDigest};
+use folklore_store::{
+    jobs::Settings,
+    learn,
+    run::{MAX_STEP_TEXT_BYTES, Run, digest_hex, one_line},
+    runs::{MAX_RUN_BYTES, RunRow},
+};
+
+use super::{
+    dry_run::DryRun,
+    error::Result,
+    extract::{Backend, is_label_free, jobs_for_run},
+    pipeline::{Pipeline, Report},
+    relabel::{Provenance, Relabel},
+    writer::Writer,
+};
+use crate::{
+    api,
+    archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
+    induction::check,
+    sanitize::Redactions,
+};
+
+/// A batch is full at this many items, or at [`BATCH_BYTES`] of runs.
+const BATCH_ITEMS: usize = 64;
+const BATCH_BYTES: usize = 4 * 1024 * 1024;
+/// Longest list in an import's response.
+pub(crate) const MAX_REPORTED: usize = 10_000;
+
+/// An item that was skipped; the import continues.
+pub(crate) struct Rejected {
+    pub source: String,
+    pub reason: String,
+}
+
+/// An import in progress.
+pub(crate) struct Bulk<'a> {
+    writer: &'a Writer,
+    bank: BankId,
+    backend: Backend,
+    pipeline: Pipeline<'a>,
+    redactions: Redactions,
+    runs: Vec<(RunRow, Run)>,
+    /// Items offered since the last flush, duplicates included.
+    offered: usize,
+    /// Storage keys of all tasks seen.
+    tasks: BTreeSet<String>,
+    /// Loaded at the first relabelling.
+    provenance: Option<Provenance>,
+    relabels: Vec<Relabel>,
+    overruled: Vec<api::Overruled>,
+    /// Whether a label table repeated a known label, which suggests that an earlier import was interrupted.
+    repeats_labels: bool,
+    /// Runs that already have a job. Loaded on demand.
+    queued_runs: Option<BTreeSet<RunDigest>>,
+}
+
+impl<'a> Bulk<'a> {
+    pub(super) fn new(writer: &'a Writer, bank: BankId, backend: Backend, dry_run: bool) -> Self {
+        let mut pipeline = Pipeline::new(writer, bank);
+        pipeline.dry = dry_run.then(DryRun::default);
+        Self {
+            writer,
+            bank,
+            backend,
+            pipeline,
+            redactions: Redactions::default(),
+            runs: Vec::new(),
+            offered: 0,
+            tasks: BTreeSet::new(),
+            provenance: None,
+            relabels: Vec::new(),
+            overruled: Vec::new(),
+            repeats_labels: false,
+            queued_runs: None,
+        }
+    }
+
+    pub fn add_lesson(&mut self, source: String, fields: LessonDraft, evidence: Evidence) -> Result<(), Rejected> {
+        self.offered += 1;
+        let evidence = self.redactions.evidence(evidence);
+        let lesson = self.redactions.lesson(fields).map_err(|error| Rejected { source, reason: error.to_string() })?;
+        self.pipeline.add_imported(lesson, evidence);
+        Ok(())
+    }
+
+    /// Adds a tidy run. A label `from_table` replaces any earlier one; other labels replace only a model's verdict.
+    pub fn add_run(&mut self, mut run: Run, from_table: bool) -> Result<(), Rejected> {
+        self.offered += 1;
+        self.redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        self.tasks.insert(task_in_bank(&self.bank, &run.task_key));
+        let (digest, outcome) = (run_in_bank(&self.bank, &run.digest()), Outcome::from(run.outcome.status));
+        let stored = || archive::load(&self.writer.store, &digest).ok().map(|(run, _)| run);
+        let known = self.pipeline.outcome(&digest);
+        let is_update = match known {
+            None => true,
+            Some(old) if old == outcome || outcome == Outcome::Unknown => false,
+            Some(Outcome::Unknown) => true,
+            Some(_) => from_table || stored().is_some_and(|run| check::is_verdict(&run.outcome)),
+        };
+        // A file may contain a run twice, the second time with its label.
+        let twin = self.runs.iter().position(|(row, _)| row.digest == digest);
+        let adds_label = |at: usize| self.runs[at].0.outcome == Outcome::Unknown && outcome != Outcome::Unknown;
+        if !is_update || twin.is_some_and(|at| !adds_label(at)) {
+            self.pipeline.report.duplicates += 1;
+            self.repeats_labels |= from_table;
+            if outcome == Outcome::Unknown && self.writer.store.run_outcome(&digest) == Some(Outcome::Unknown) {
+                self.judge_stored(digest, &run);
+            }
+            return Ok(());
+        }
+        // A new label must not expose a private run to peers.
+        if known.is_some() && !run.is_private() && stored().is_some_and(|run| run.is_private()) {
+            run.source = one_line(&Run::recorded(&run.source, false));
+        }
+        let row = RunRow { over: known.unwrap_or(Outcome::Unknown), ..archive::row(&self.bank, digest, &run) };
+        if row.bytes.len() > MAX_RUN_BYTES {
+            let reason = format!("the run has {} bytes, the limit is {MAX_RUN_BYTES}", row.bytes.len());
+            return Err(Rejected { source: run.source, reason });
+        }
+        if let Some(at) = twin {
+            self.pipeline.report.duplicates += 1;
+            self.runs.remove(at);
+        }
+        self.runs.push((row, run));
+        Ok(())
+    }
+
+    /// Queues a verdict for a run that an earlier import stored without a label.
+    fn judge_stored(&mut self, digest: RunDigest, run: &Run) {
+        let Backend::Model(plan) = &self.backend else { return };
+        if self.queued_runs.get_or_insert_with(|| self.writer.induction.waiting_runs()).insert(digest) {
+            for work in jobs_for_run(plan, self.bank, digest, Outcome::Unknown) {
+                if !self.pipeline.was_done(&work) {
+                    self.pipeline.add_job(work, &[run]);
+                }
+            }
+        }
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.offered >= BATCH_ITEMS || self.runs.iter().map(|(row, _)| row.bytes.len()).sum::<usize>() >= BATCH_BYTES
+    }
+
+    /// Commits the current batch.
+    pub fn flush(&mut self) -> Result<Report> {
+        self.offered = 0;
+        let (rows, runs): (Vec<RunRow>, Vec<Run>) = take(&mut self.runs).into_iter().unzip();
+        let mut retractions = Vec::new();
+        for (row, run) in rows.iter().zip(&runs).filter(|(row, _)| row.over != Outcome::Unknown) {
+            let change = Relabel { run: run.digest(), task: row.task_key.clone(), old: row.over, new: row.outcome };
+            retractions.extend(self.relabel(change)?);
+        }
+        // Retract first, or new lessons could be merged into the ones they replace.
+        if self.pipeline.dry.is_none() {
+            self.writer.claim(&self.bank, retractions)?;
+        }
+        self.pipeline.add_runs(rows, &runs, &self.backend);
+        self.pipeline.finish()
+    }
+
+    fn relabel(&mut self, change: Relabel) -> Result<Vec<Claim>> {
+        let provenance = match &mut self.provenance {
+            Some(provenance) => provenance,
+            none => none.insert(Provenance::load(self.writer, &self.bank)?),
+        };
+        let claims = provenance.retract(&self.writer.store, &change);
+        if self.overruled.len() < MAX_REPORTED {
+            let withdrawn = claims.iter().filter_map(Claim::lesson_id).map(|id| id.to_string()).collect();
+            let run = digest_hex(&change.run);
+            self.overruled.push(api::Overruled { run, verdict: change.old, label: change.new, withdrawn });
+        }
+        self.relabels.push(change);
+        Ok(claims)
+    }
+
+    /// Extracts the lessons that need several runs, and fills in the import-wide fields of `response`.
+    pub fn finish(mut self, response: &mut api::ImportResponse) -> Result<Report> {
+        if self.pipeline.dry.is_none() && (self.repeats_labels || !self.relabels.is_empty()) {
+            // Scan again: a model may have committed lessons under an old label during this import.
+            let mut provenance = Provenance::load(self.writer, &self.bank)?;
+            let late = self.relabels.iter().flat_map(|change| provenance.retract(&self.writer.store, change));
+            self.writer.claim(&self.bank, late.collect())?;
+            if self.backend == Backend::Extractive {
+                self.relearn(&provenance)?;
+            }
+        }
+        self.contrast()?;
+        response.dry_run = self.pipeline.dry.map(|dry| dry.estimate);
+        response.redacted = self.redactions.report();
+        response.overruled = self.overruled;
+        Ok(self.pipeline.report)
+    }
+
+    /// Extracts retracted lessons again from their task's other runs, matched by kind and title.
+    fn relearn(&mut self, provenance: &Provenance) -> Result<()> {
+        let (writer, store) = (self.writer, &self.writer.store);
+        let key = |lesson: &LessonDraft| (lesson.kind, lesson.title.clone());
+        let mut by_task: BTreeMap<String, BTreeSet<_>> = BTreeMap::new();
+        for (lesson, run) in &provenance.retracted {
+            if let Some(row) = store.run(&run_in_bank(&self.bank, run))?
+                && self.tasks.contains(&row.task_key)
+                && let Some(lesson) = store.lesson(lesson)?
+            {
+                by_task.entry(row.task_key).or_default().insert(key(&lesson));
+            }
+        }
+        for (task, mut wanted) in by_task {
+            let mut digests = store.run_digests_of_task(&task);
+            archive::retain_within(&mut digests, MAX_COMPARED_BYTES, |run| store.run_bytes(run).unwrap_or_default());
+            for run in self.pipeline.load_runs(&digests)? {
+                let mut drafts = learn::from_run(&run, &|id| writer.injected_lesson(id)).lessons;
+                drafts.retain(|draft| {
+                    let lesson = Redactions::default().lesson(draft.fields.clone());
+                    lesson.is_ok_and(|lesson| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))
+                });
+                self.pipeline.add_drafts(drafts);
+            }
+            self.pipeline.commit(Settings::new(), None)?;
+        }
+        Ok(())
+    }
+
+    fn contrast(&mut self) -> Result<()> {
+        let plan = match &self.backend {
+            Backend::Extractive => None,
+            Backend::Model(plan) => Some(plan),
+            Backend::Agent | Backend::None => return Ok(()),
+        };
+        // Jobs of a budgeted import have distinct ids, so the queue would not recognise them as duplicates.
+        let budgeted = plan.is_some_and(|plan| plan.import.is_some());
+        let waiting = if budgeted { self.writer.induction.waiting_contrasts() } else { BTreeSet::new() };
+        // The earlier contrasts of these tasks may have been retracted.
+        let relabelled: BTreeSet<&String> = self.relabels.iter().map(|change| &change.task).collect();
+        let pipeline = &mut self.pipeline;
+        for task in &self.tasks {
+            if plan.is_none() {
+                pipeline.contrast_task(task)?;
+            } else if let Some(work) = plan.and_then(|plan| pipeline.contrast_job(task, plan))
+                && !waiting.contains(&work.runs)
+                && (relabelled.contains(task) || !pipeline.was_done(&work))
+            {
+                let runs = if pipeline.dry.is_some() { pipeline.load_runs(&work.runs)? } else { Vec::new() };
+                pipeline.add_job(work, &runs.iter().collect::<Vec<_>>());
+            }
+            let staged = pipeline.staged_items();
+            if staged >= BATCH_ITEMS || (staged > 0 && self.tasks.last() == Some(task)) {
+                if let Err(error) = pipeline.reserve_jobs() {
+                    let reason = format!("{error}. Import the same again later to compare them");
+                    pipeline.report.explain(format!("{staged} tasks with runs of both outcomes"), reason);
+                }
+                pipeline.commit(Settings::new(), None)?;
+            }
+        }
+        Ok(())
+    }
+}

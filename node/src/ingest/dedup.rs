@@ -1,0 +1,123 @@
+//! The deduplication stage: finds the existing lesson that a new one repeats.
+//!
+//! | origin of the new lesson | repeats a lesson with |
+//! | --- | --- |
+//! | `teach`, or imported as a lesson | the same text after trivial normalisation |
+//! | recovery | the same `error:` and `fix:` tags |
+//! | a user's correction | the same content and tags |
+//! | other rules, or a model | nearly the same words |
+//!
+//! A duplicate becomes a claim on the existing lesson. A node makes that claim once, because the bank keeps only an
+//! author's latest claim and every record is replicated forever.
+
+use folklore_fixes::tags::{ERROR_PREFIX, FIX_PREFIX};
+use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
+use folklore_store::learn::merge::Gist;
+
+use super::{extract::is_label_free, relabel, writer::Writer};
+
+/// How a recovery or correction lesson relates to the bank.
+pub(super) enum Repeat {
+    New,
+    /// This lesson stands for it, and this node may sign its text.
+    Of(Lesson),
+    /// A member worded it differently. It is counted but not signed: a claim would vouch for unchecked text.
+    OfPeer(Lesson),
+    /// It was withdrawn or forgotten and must not come back.
+    Withdrawn,
+}
+
+/// Compares lessons with one bank and with earlier lessons that are not committed yet.
+pub(super) struct Deduplicator<'a> {
+    writer: &'a Writer,
+    bank: BankId,
+    pending_similar: Vec<(Gist, Lesson)>,
+    pending_label_free: Vec<Lesson>,
+}
+
+impl<'a> Deduplicator<'a> {
+    pub fn new(writer: &'a Writer, bank: BankId) -> Self {
+        Self { writer, bank, pending_similar: Vec::new(), pending_label_free: Vec::new() }
+    }
+
+    /// Whether this node has taught or withdrawn a lesson. One retracted by relabelling may be learned again.
+    pub fn is_claimed(&self, id: &LessonId) -> bool {
+        self.writer.catalogue.has_spoken(&self.bank, id, &self.writer.author())
+            && !relabel::was_retracted(self.writer, &self.bank, id)
+    }
+
+    /// A lesson with the same text after trivial normalisation.
+    pub fn equal(&self, lesson: &Lesson) -> Option<Lesson> {
+        let catalogue = &self.writer.catalogue;
+        if catalogue.teaches(&self.bank, &lesson.id()) { None } else { catalogue.equal_to(&self.bank, lesson) }
+    }
+
+    /// A near-duplicate of an outcome-based lesson.
+    pub fn similar(&mut self, lesson: &Lesson) -> Option<Lesson> {
+        let catalogue = &self.writer.catalogue;
+        if catalogue.teaches(&self.bank, &lesson.id()) {
+            return None;
+        }
+        let gist = Gist::of(lesson.fields());
+        let pending = self.pending_similar.iter().find(|(other, _)| gist.same(other)).map(|(_, it)| it.clone());
+        let found = pending.or_else(|| catalogue.same_as(&self.bank, lesson).filter(|it| !is_label_free(it)));
+        if found.is_none() {
+            self.pending_similar.push((gist, lesson.clone()));
+        }
+        found
+    }
+
+    /// Classifies a recovery or correction lesson.
+    pub fn repeat(&mut self, lesson: &Lesson) -> Repeat {
+        if let Some(pending) = self.pending_label_free.iter().find(|other| same_identity(lesson, other)) {
+            return Repeat::Of(pending.clone());
+        }
+        let repeat = self.stored_repeat(lesson);
+        if matches!(repeat, Repeat::New) {
+            self.pending_label_free.push(lesson.clone());
+        }
+        repeat
+    }
+
+    fn stored_repeat(&self, lesson: &Lesson) -> Repeat {
+        let Writer { store, catalogue, .. } = self.writer;
+        let is_private = store.banks().iter().any(|bank| bank.id == self.bank && !bank.is_public());
+        let tags = recovery_key(lesson).map_or_else(|| lesson.tags.iter().map(String::as_str).collect(), Vec::from);
+        let (mut withdrawn, mut of_peer) = (store.is_forgotten(&lesson.id()), None);
+        for id in catalogue.tagged_ids(&tags) {
+            let Some((_, state, standing)) = catalogue.standing(&id, Some(&self.bank)) else { continue };
+            let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| same_identity(lesson, it)) else {
+                continue;
+            };
+            let (claimed, same_text) = (self.is_claimed(&id), texts(lesson) == texts(&stored));
+            // In a public bank anyone could copy the tags to suppress or replace this node's lesson.
+            if !(claimed || is_private || (same_text && !standing.withdrawn)) {
+                continue;
+            }
+            if standing.withdrawn || (claimed && !standing.authors.contains(&self.writer.author())) {
+                withdrawn = true;
+            } else if claimed {
+                return Repeat::Of(stored);
+            } else if state != State::Quarantined {
+                of_peer.get_or_insert(if same_text { Repeat::Of(stored) } else { Repeat::OfPeer(stored) });
+            }
+        }
+        if withdrawn { Repeat::Withdrawn } else { of_peer.unwrap_or(Repeat::New) }
+    }
+}
+
+fn recovery_key(lesson: &LessonDraft) -> Option<[&str; 2]> {
+    let tag = |prefix: &str| lesson.tags.iter().map(String::as_str).find(|tag| tag.starts_with(prefix));
+    Some([tag(ERROR_PREFIX)?, tag(FIX_PREFIX)?])
+}
+
+fn same_identity(a: &LessonDraft, b: &LessonDraft) -> bool {
+    match recovery_key(a) {
+        Some(key) => recovery_key(b) == Some(key),
+        None => a.tags == b.tags && a.content == b.content,
+    }
+}
+
+fn texts(lesson: &LessonDraft) -> [&str; 6] {
+    [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content, &lesson.task, &lesson.domain]
+}

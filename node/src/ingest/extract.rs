@@ -1,0 +1,84 @@
+//! The extraction stage's backends.
+
+use folklore_fixes::tags::{CORRECTION, RECOVERY};
+use folklore_protocol::{BankId, LessonDraft, Outcome, RunDigest};
+
+use crate::{
+    api::{self, Answer, ApiError},
+    induction::{AGENT, Ask, EXTRACTIVE, Induction, InductionOptions, Plan, Work},
+    sanitize::brief,
+    service::ChatProvider,
+};
+
+/// The extractor of outcome-based lessons. Recovery and correction lessons always come from rules.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Backend {
+    /// Rules, applied at once.
+    Extractive,
+    /// The caller's own model, which requests the prompt later.
+    Agent,
+    /// Runs are stored and nothing at all is extracted.
+    None,
+    /// A model service, through the job queue.
+    Model(Plan),
+}
+
+impl Backend {
+    /// The backend that a request names. The request's model options override the `configured` ones.
+    pub fn named(name: &str, model: &api::ModelRequest, configured: &InductionOptions) -> Answer<Self> {
+        let backend = match name {
+            EXTRACTIVE => Self::Extractive,
+            AGENT => Self::Agent,
+            "none" => Self::None,
+            provider => return Self::model(provider, model, configured),
+        };
+        // The prompt size is the only model option that also applies to an agent's own model.
+        let prompt_bytes = model.prompt_bytes.filter(|_| backend != Self::Agent);
+        if !(api::ModelRequest { prompt_bytes, ..model.clone() }).is_default() {
+            return Err(ApiError::bad_request(format!(
+                "'{name}' takes no model options: use --induce openai, gemini or anthropic"
+            )));
+        }
+        Ok(backend)
+    }
+
+    fn model(provider: &str, model: &api::ModelRequest, configured: &InductionOptions) -> Answer<Self> {
+        let provider = ChatProvider::named(provider).ok_or_else(|| {
+            ApiError::bad_request(format!(
+                "no induction backend is called '{}': choose {EXTRACTIVE}, {AGENT}, openai, gemini, anthropic or none",
+                brief(provider)
+            ))
+        })?;
+        let named = InductionOptions {
+            provider: Some(provider),
+            url: model.base_url.clone(),
+            model: model.model.clone(),
+            judge: model.judge,
+            procedures: model.procedures,
+            prompt_bytes: model.prompt_bytes,
+            ..InductionOptions::default()
+        };
+        // Another provider's URL and model are not defaults for this one.
+        let options = if configured.provider == Some(provider) { named.over(configured.clone()) } else { named };
+        Plan::of(&options).map(Self::Model).map_err(ApiError::bad_request)
+    }
+
+    /// The configured backend for runs that end on this node.
+    pub fn for_ended_runs(induction: &Induction) -> Self {
+        let options = &induction.configured;
+        let wanted = options.provider.is_some() && options.ended.unwrap_or(true);
+        wanted.then(|| Plan::of(options).ok()).flatten().map_or(Self::Extractive, Self::Model)
+    }
+}
+
+/// Whether a lesson is a recovery or a user's correction. Its evidence is in the steps, whatever the run's outcome.
+pub(super) fn is_label_free(lesson: &LessonDraft) -> bool {
+    lesson.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION)
+}
+
+/// The jobs that `plan` requires for one run.
+pub(super) fn jobs_for_run(plan: &Plan, bank: BankId, run: RunDigest, outcome: Outcome) -> Vec<Work> {
+    let lessons = (outcome != Outcome::Unknown || plan.judge).then_some(Ask::Lessons);
+    let procedures = (outcome == Outcome::Success && plan.procedures).then_some(Ask::Procedures);
+    lessons.into_iter().chain(procedures).map(|ask| plan.work(bank, ask, vec![run])).collect()
+}

@@ -1,0 +1,197 @@
+//! The ingest pipeline: redact, extract, deduplicate, commit.
+//!
+//! Every lesson and finished run that this node writes passes through here, whether it comes from `teach`, `end`,
+//! `import`, `induce`, a model job or a hook. [`Ingest`] has the entry points, and [`Pipeline`] drives the stages:
+//! [`crate::sanitize`], [`extract`], [`dedup`] and [`writer`]. All calls block, and a success is durable.
+
+mod bulk;
+mod dedup;
+mod dry_run;
+mod error;
+mod extract;
+mod jobs;
+mod pipeline;
+mod relabel;
+mod sightings;
+mod writer;
+
+use std::sync::Arc;
+
+use folklore_protocol::{AuthorId, BankId, Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId};
+use folklore_store::{
+    bank::Store,
+    catalogue::Catalogue,
+    jobs::{JobId, Settings},
+    run::{MAX_STEP_TEXT_BYTES, Run, one_line},
+    runs::log::Ending,
+};
+
+pub(crate) use self::{
+    bulk::{Bulk, MAX_REPORTED, Rejected},
+    dry_run::prompt_view,
+    error::IngestError,
+    extract::Backend,
+    pipeline::{Pipeline, Report},
+};
+use self::{error::Result, sightings::Sightings, writer::Writer};
+pub(crate) use crate::sanitize::strip_injected;
+use crate::{
+    api, archive,
+    engine::EngineHandle,
+    induction::{
+        Induction,
+        worker::{Completion, JobOutput},
+    },
+    metrics::Metrics,
+    sanitize::{Redactions, redacted},
+};
+
+/// The entry points of the pipeline. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Ingest(Arc<Writer>);
+
+/// The result of [`Ingest::learn`].
+#[derive(Debug, Default)]
+pub(crate) struct Learned {
+    pub new: Vec<Lesson>,
+    /// Known lessons that the session repeated, with their number of distinct runs in its project.
+    pub strengthened: Vec<(Lesson, u32)>,
+}
+
+impl Ingest {
+    pub fn new(
+        key: Keypair,
+        store: Store,
+        catalogue: Arc<Catalogue>,
+        engine: EngineHandle,
+        metrics: Arc<Metrics>,
+        induction: Arc<Induction>,
+    ) -> Self {
+        let sightings = Sightings::new(store.clone());
+        Self(Arc::new(Writer { key, store, catalogue, engine, metrics, induction, sightings }))
+    }
+
+    pub fn store(&self) -> &Store {
+        &self.0.store
+    }
+
+    pub fn catalogue(&self) -> &Arc<Catalogue> {
+        &self.0.catalogue
+    }
+
+    pub fn author(&self) -> AuthorId {
+        self.0.author()
+    }
+
+    pub fn now_ms(&self) -> u64 {
+        self.0.now_ms()
+    }
+
+    /// Fails unless the bank's current policy lets this node write.
+    pub fn check_may_write(&self, bank: &BankId) -> Result<()> {
+        self.0.check_may_write(bank)
+    }
+
+    /// Looks up an entry of a run's `injected` list.
+    pub fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
+        self.0.injected_lesson(id)
+    }
+
+    /// Whether relabelling, rather than a person, withdrew a lesson.
+    pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
+        relabel::was_retracted(&self.0, bank, lesson)
+    }
+
+    /// Commits ratings or withdrawals.
+    pub fn claim(&self, bank: &BankId, claims: Vec<Claim>) -> Result<()> {
+        self.0.claim(bank, claims)
+    }
+
+    /// Starts a pipeline for runs that are already stored.
+    pub fn pipeline(&self, bank: BankId) -> Pipeline<'_> {
+        Pipeline::new(&self.0, bank)
+    }
+
+    /// Starts an import.
+    pub fn bulk(&self, bank: BankId, backend: Backend, dry_run: bool) -> Bulk<'_> {
+        Bulk::new(&self.0, bank, backend, dry_run)
+    }
+
+    /// Commits a lesson as given, apart from redaction.
+    pub fn teach(&self, bank: &BankId, draft: LessonDraft, evidence: Evidence) -> Result<api::TeachResponse> {
+        let (catalogue, mut redactions) = (self.catalogue(), Redactions::default());
+        let lesson = redactions.lesson(draft)?;
+        let id = lesson.id();
+        let existed = catalogue.teaches(bank, &id) && catalogue.holds(&id);
+        let mut pipeline = self.pipeline(*bank);
+        let kept = pipeline.add_taught(lesson, redactions.evidence(evidence));
+        let report = pipeline.finish()?;
+        Ok(api::TeachResponse {
+            id: id.to_string(),
+            new: kept == id && !existed,
+            merged_into: (kept != id).then(|| kept.to_string()),
+            state: catalogue.standing(&kept, Some(bank)).map(|(_, state, _)| state),
+            replaced: report.replaced,
+            redacted: redactions.report(),
+        })
+    }
+
+    /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.
+    pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Learned> {
+        run.tidy();
+        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        let mut pipeline = self.pipeline(*bank);
+        pipeline.extract_label_free(&run, Some(session));
+        let Report { lessons: mut new, strengthened, .. } = pipeline.finish()?;
+        // A first claim on a peer's lesson appears in both lists.
+        new.retain(|lesson| strengthened.iter().all(|(known, _)| known.id() != lesson.id()));
+        Ok(Learned { new, strengthened })
+    }
+
+    /// A project's recovery and correction lessons with their run counts, most seen first, in any bank and state.
+    pub fn most_seen(&self, project_tag: &str) -> Vec<(LessonId, u32)> {
+        // Counts are keyed by the tag as it appears in a sanitized run.
+        self.0.sightings.ranking(&one_line(&redacted(&one_line(project_tag))))
+    }
+
+    /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
+    /// queue prevents the run from ending.
+    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending) -> Result<Report> {
+        let (mut pipeline, row) = (self.pipeline(*bank), archive::row(bank, ending.digest, run));
+        if let Err(error) = self.check_may_write(bank) {
+            pipeline.add_row(row);
+            pipeline.report.explain(&run.source, error);
+        } else {
+            pipeline.add_runs(vec![row], std::slice::from_ref(run), &Backend::for_ended_runs(&self.0.induction));
+        }
+        if let Err(error) = pipeline.reserve_jobs() {
+            pipeline.report.explain(&run.source, error);
+        }
+        pipeline.commit(Settings::new(), Some(ending))?;
+        Ok(pipeline.report)
+    }
+
+    /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.
+    pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<Report> {
+        let (mut pipeline, task) = (self.pipeline(*bank), archive::task_in_bank(bank, task_key));
+        if let Backend::Model(plan) = Backend::for_ended_runs(&self.0.induction) {
+            if let Some(work) = pipeline.contrast_job(&task, &plan).filter(|work| !pipeline.was_done(work)) {
+                pipeline.add_job(work, &[]);
+            }
+        } else {
+            pipeline.contrast_task(&task)?;
+        }
+        if pipeline.staged_items() == 0 {
+            return Ok(pipeline.report);
+        }
+        if let Err(error) = pipeline.reserve_jobs() {
+            pipeline.report.explain(task_key, error);
+        }
+        pipeline.finish()
+    }
+
+    /// Commits a model's output and says what becomes of its job.
+    pub fn complete_job(&self, id: &JobId, output: JobOutput) -> Result<Completion> {
+        jobs::complete(&self.0, id, output)
+    }
+}

@@ -1,0 +1,361 @@
+//! Stages lessons, runs and jobs for one bank, and commits them atomically.
+
+use std::{collections::BTreeSet, mem::take};
+
+use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
+use folklore_store::{
+    bank::{Batch, ClaimOutcome},
+    jobs::{JobId, QueueError, Queued, Settings},
+    learn::{self, Draft, Induced},
+    run::{Run, digest_hex},
+    runs::{RunRow, RunStored, log::Ending},
+};
+
+use super::{
+    dedup::{Deduplicator, Repeat},
+    dry_run::DryRun,
+    error::Result,
+    extract::{Backend, is_label_free, jobs_for_run},
+    sightings,
+    writer::Writer,
+};
+use crate::{
+    api, archive,
+    induction::{Ask, Plan, Work, prompt},
+    sanitize::Redactions,
+};
+
+/// Runs of one task that the rules contrast.
+const MAX_CONTRASTED: usize = 64;
+/// Bytes of a merged lesson's content that a report quotes.
+const EXCERPT_BYTES: usize = 400;
+
+/// What a pipeline did since its report was last taken.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    /// Lessons that this node taught for the first time.
+    pub lessons: Vec<Lesson>,
+    /// Known lessons seen in another run, with their new run count in that project.
+    pub strengthened: Vec<(Lesson, u32)>,
+    /// Texts dropped as duplicates.
+    pub replaced: Vec<api::Replaced>,
+    pub no_lesson: Vec<api::NoLesson>,
+    pub jobs: Vec<JobId>,
+    /// Runs stored or relabelled.
+    pub runs: u64,
+    /// Runs and imported lessons that the bank already had.
+    pub duplicates: u64,
+}
+
+impl Report {
+    pub fn lesson_ids(&self) -> Vec<String> {
+        self.lessons.iter().map(|lesson| lesson.id().to_string()).collect()
+    }
+
+    pub(super) fn explain(&mut self, run: impl Into<String>, reason: impl ToString) {
+        self.no_lesson.push(api::NoLesson { run: run.into(), reason: reason.to_string() });
+    }
+}
+
+/// A series of atomic writes to one bank. Runs passed to it must already be sanitized.
+pub(crate) struct Pipeline<'a> {
+    writer: &'a Writer,
+    bank: BankId,
+    dedup: Deduplicator<'a>,
+    lessons: Vec<(Lesson, Evidence)>,
+    /// Ids of `lessons`; in a dry run, of all lessons so far.
+    staged: BTreeSet<LessonId>,
+    rows: Vec<RunRow>,
+    jobs: Vec<Work>,
+    reserved: Option<Queued>,
+    /// Locked from deduplication to commit, so concurrent runs cannot each create the same recovery lesson.
+    sightings: Option<sightings::Update<'a>>,
+    pub(super) dry: Option<DryRun>,
+    pub(super) report: Report,
+}
+
+impl<'a> Pipeline<'a> {
+    pub(super) fn new(writer: &'a Writer, bank: BankId) -> Self {
+        Self {
+            writer,
+            bank,
+            dedup: Deduplicator::new(writer, bank),
+            lessons: Vec::new(),
+            staged: BTreeSet::new(),
+            rows: Vec::new(),
+            jobs: Vec::new(),
+            reserved: None,
+            sightings: None,
+            dry: None,
+            report: Report::default(),
+        }
+    }
+
+    /// Stages runs with the lessons or jobs that each yields by itself. `rows` and `runs` are parallel.
+    pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], backend: &Backend) {
+        if *backend == Backend::Extractive {
+            self.extract(runs);
+        }
+        for (row, run) in rows.iter().zip(runs) {
+            let reason = match backend {
+                Backend::Extractive => break,
+                Backend::None => "no backend was chosen: 'folklore induce RUN' extracts lessons later",
+                Backend::Agent => {
+                    self.extract_label_free(run, None);
+                    "it waits for the agent's own model: 'folklore induce RUN --backend agent'"
+                }
+                Backend::Model(plan) => {
+                    self.extract_label_free(run, None);
+                    let jobs = jobs_for_run(plan, self.bank, row.digest, row.outcome);
+                    if !jobs.is_empty() {
+                        jobs.into_iter().for_each(|work| self.add_job(work, &[run]));
+                        continue;
+                    }
+                    "it has no outcome label and judging is off: give a table of labels with --outcomes"
+                }
+            };
+            self.report.explain(describe(run), reason);
+        }
+        self.rows.extend(rows);
+    }
+
+    /// Stages a run without extracting from it.
+    pub fn add_row(&mut self, row: RunRow) {
+        self.rows.push(row);
+    }
+
+    /// Stages everything that the rules extract from each run by itself.
+    pub fn extract(&mut self, runs: &[Run]) {
+        let mut induced = learn::separately(runs, &|id| self.writer.injected_lesson(id));
+        // These are counted per run, and the merged drafts do not say which runs they came from.
+        if induced.lessons.extract_if(.., |draft| is_label_free(&draft.fields)).count() > 0 {
+            runs.iter().for_each(|run| self.extract_label_free(run, None));
+        }
+        self.add_induced(induced, runs);
+    }
+
+    /// Stages and counts a run's recoveries and corrections. `session` identifies a run that is still growing.
+    pub fn extract_label_free(&mut self, run: &Run, session: Option<&str>) {
+        let writer = self.writer;
+        let mut drafts = learn::from_run(run, &|id| writer.injected_lesson(id)).lessons;
+        drafts.retain(|draft| is_label_free(&draft.fields));
+        if drafts.is_empty() {
+            return;
+        }
+        let identity = session.map_or_else(|| run.digest().to_vec(), Vec::from);
+        let project = run.tags.iter().find(|tag| tag.starts_with(PROJECT_PREFIX)).map_or("", String::as_str);
+        let mut sightings = self.sightings.take().unwrap_or_else(|| writer.sightings.update());
+        for draft in drafts {
+            let Some((lesson, evidence)) = self.validate(draft) else { continue };
+            let (existing, sign) = match self.dedup.repeat(&lesson) {
+                Repeat::New => (None, true),
+                Repeat::Of(existing) => (Some(existing), true),
+                Repeat::OfPeer(existing) => (Some(existing), false),
+                Repeat::Withdrawn => continue,
+            };
+            let is_known = existing.is_some();
+            let lesson = self.merge(lesson, existing);
+            if let Some(count) = sightings.record(project, lesson.id(), &identity).filter(|_| is_known) {
+                self.report.strengthened.push((lesson.clone(), count));
+            }
+            if sign {
+                self.stage_once(lesson, evidence);
+            }
+        }
+        self.sightings = Some(sightings);
+    }
+
+    /// Stages the rule-based contrasts between runs of one task.
+    pub fn contrast(&mut self, runs: &[Run]) {
+        let induced = learn::contrast(&runs.iter().collect::<Vec<_>>(), &|id| self.writer.injected_lesson(id));
+        self.add_induced(induced, runs);
+    }
+
+    /// Like [`Self::contrast`], for the stored runs of a task.
+    pub(super) fn contrast_task(&mut self, task: &str) -> Result<()> {
+        let runs = self.load_runs(&self.contrast_group(task, MAX_CONTRASTED))?;
+        if !runs.is_empty() {
+            self.contrast(&runs);
+        }
+        Ok(())
+    }
+
+    /// The job that has a model contrast a task's runs, if the task has both outcomes.
+    pub(super) fn contrast_job(&self, task: &str, plan: &Plan) -> Option<Work> {
+        let group = self.contrast_group(task, prompt::MAX_GROUP);
+        (!group.is_empty()).then(|| plan.work(self.bank, Ask::Contrast, group))
+    }
+
+    /// Whether a model has done this job before, with the outcomes that the runs have now.
+    pub(super) fn was_done(&self, work: &Work) -> bool {
+        let outcomes: Vec<_> = work.runs.iter().map(|run| self.outcome(run).unwrap_or(Outcome::Unknown)).collect();
+        self.writer.induction.was_compared(work, &outcomes)
+    }
+
+    fn contrast_group(&self, task: &str, limit: usize) -> Vec<RunDigest> {
+        let staged = self.rows.iter().filter(|row| row.task_key == task).map(|row| (row.digest, row.outcome));
+        let pending = self.dry.iter().flat_map(|dry| dry.outcomes_of_task(task)).chain(staged);
+        archive::contrast_group(&self.writer.store, task, limit, pending, None)
+    }
+
+    /// The outcome of a staged or stored run.
+    pub(super) fn outcome(&self, run: &RunDigest) -> Option<Outcome> {
+        let pending = self.rows.iter().find(|row| row.digest == *run).or_else(|| self.dry.as_ref()?.runs.get(run));
+        pending.map(|row| row.outcome).or_else(|| self.writer.store.run_outcome(run))
+    }
+
+    /// Loads runs, reporting corrupt ones. Empty if a dry run had no room to buffer one of them.
+    pub(super) fn load_runs(&mut self, digests: &[RunDigest]) -> Result<Vec<Run>> {
+        let mut runs = Vec::new();
+        for digest in digests {
+            let stored = self.writer.store.run(digest)?;
+            let buffered = self.dry.as_ref().and_then(|dry| dry.runs.get(digest));
+            let Some(row) = buffered.or(stored.as_ref()) else { continue };
+            match archive::decode(row) {
+                Ok(run) => runs.push(run),
+                Err(_) if row.bytes.is_empty() => {
+                    self.dry.iter_mut().for_each(|dry| dry.estimate.uncompared += 1);
+                    return Ok(Vec::new());
+                }
+                Err(error) => self.report.explain(digest_hex(digest), error),
+            }
+        }
+        Ok(runs)
+    }
+
+    fn add_induced(&mut self, induced: Induced, runs: &[Run]) {
+        for learn::NoLesson { run: source, reason } in induced.no_lesson {
+            let run = runs.iter().rfind(|run| run.source == source);
+            self.report.explain(run.map_or(source, describe), reason);
+        }
+        self.add_drafts(induced.lessons);
+    }
+
+    /// Stages outcome-based lessons from rules or a model, merging near-duplicates.
+    pub fn add_drafts(&mut self, drafts: Vec<Draft>) {
+        for draft in drafts {
+            if let Some((lesson, evidence)) = self.validate(draft)
+                && !self.dedup.is_claimed(&lesson.id())
+            {
+                let similar = self.dedup.similar(&lesson);
+                let lesson = self.merge(lesson, similar);
+                self.stage_once(lesson, evidence);
+            }
+        }
+    }
+
+    /// Stages a lesson from another system, unless this node has already taught or withdrawn it.
+    pub(super) fn add_imported(&mut self, lesson: Lesson, evidence: Evidence) {
+        if self.staged.contains(&lesson.id()) || self.dedup.is_claimed(&lesson.id()) {
+            self.report.duplicates += 1;
+            return;
+        }
+        let equal = self.dedup.equal(&lesson);
+        let lesson = self.merge(lesson, equal);
+        self.stage_once(lesson, evidence);
+    }
+
+    /// Stages an explicitly taught lesson, even a withdrawn or forgotten one. Returns the id that is claimed.
+    pub(super) fn add_taught(&mut self, lesson: Lesson, evidence: Evidence) -> LessonId {
+        let equal = self.dedup.equal(&lesson);
+        let lesson = self.merge(lesson, equal);
+        let id = lesson.id();
+        self.lessons.push((lesson, evidence));
+        id
+    }
+
+    /// Stages a model job. Only a dry run needs the job's `runs`, to estimate its cost.
+    pub fn add_job(&mut self, work: Work, runs: &[&Run]) {
+        if let Some(dry) = self.dry.as_mut().filter(|_| !runs.is_empty()) {
+            dry.estimate(&work, runs);
+        }
+        self.jobs.push(work);
+    }
+
+    /// Redacts again, because extraction can join two harmless fragments of a run into a secret.
+    fn validate(&mut self, draft: Draft) -> Option<(Lesson, Evidence)> {
+        let lesson = Redactions::default().lesson(draft.fields).map_err(|error| self.report.explain("", error));
+        Some((lesson.ok()?, draft.evidence))
+    }
+
+    /// Returns the lesson to keep, and reports the dropped text if there is one.
+    fn merge(&mut self, lesson: Lesson, existing: Option<Lesson>) -> Lesson {
+        let Some(existing) = existing.filter(|existing| existing.id() != lesson.id()) else { return lesson };
+        self.report.replaced.push(api::Replaced {
+            title: lesson.title.clone(),
+            content: shorten(&lesson.content, EXCERPT_BYTES),
+            by: existing.id().to_string(),
+            by_title: existing.title.clone(),
+        });
+        existing
+    }
+
+    fn stage_once(&mut self, lesson: Lesson, evidence: Evidence) {
+        if !self.dedup.is_claimed(&lesson.id()) && self.staged.insert(lesson.id()) {
+            self.lessons.push((lesson, evidence));
+        }
+    }
+
+    /// The number of staged lessons and jobs.
+    pub(super) fn staged_items(&self) -> usize {
+        self.lessons.len() + self.jobs.len()
+    }
+
+    /// Reserves queue slots for the staged jobs, once per commit. On error the jobs are dropped and the rest stays.
+    pub(super) fn reserve_jobs(&mut self) -> Result<(), QueueError> {
+        let jobs: Vec<Vec<u8>> = self.jobs.drain(..).map(|work| work.to_bytes()).collect();
+        let ids: Vec<JobId> = jobs.iter().map(|job| JobId::of(job)).collect();
+        if self.dry.is_none() && !jobs.is_empty() {
+            self.reserved = Some(self.writer.induction.jobs.queue(jobs, self.writer.now_ms())?);
+        }
+        self.report.jobs.extend(ids);
+        Ok(())
+    }
+
+    /// Commits everything staged and returns the report.
+    pub fn finish(&mut self) -> Result<Report> {
+        self.commit(Settings::new(), None)?;
+        Ok(take(&mut self.report))
+    }
+
+    /// Commits everything staged together with `settings` and `ending`. A full job queue commits nothing, because a
+    /// run stored without its job would never be processed.
+    pub(super) fn commit(&mut self, mut settings: Settings, ending: Option<&Ending>) -> Result<()> {
+        self.reserve_jobs()?;
+        let (lessons, runs) = (take(&mut self.lessons), take(&mut self.rows));
+        let (reserved, sightings) = (self.reserved.take(), self.sightings.take());
+        if let Some(dry) = &mut self.dry {
+            self.report.lessons.extend(lessons.into_iter().map(|(lesson, _)| lesson));
+            self.report.runs += runs.len() as u64;
+            runs.into_iter().for_each(|row| dry.store(row));
+            return Ok(());
+        }
+        self.staged.clear();
+        self.dedup = Deduplicator::new(self.writer, self.bank);
+        settings.extend(reserved.iter().flat_map(Queued::settings));
+        settings.extend(sightings.iter().flat_map(sightings::Update::settings));
+        let claim =
+            |(lesson, evidence): (Lesson, _)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
+        let batch = Batch { claims: lessons.iter().cloned().map(claim).collect(), runs, skip_if_taught: true };
+        let written = self.writer.commit(&self.bank, batch, &settings, ending)?;
+        if let Some(reserved) = reserved {
+            reserved.keep();
+            self.writer.induction.wake();
+        }
+        for ((lesson, _), outcome) in lessons.into_iter().zip(written.claims) {
+            self.report.lessons.extend(matches!(outcome, ClaimOutcome::Written(_)).then_some(lesson));
+        }
+        for outcome in written.runs {
+            match outcome {
+                RunStored::Stored | RunStored::Relabelled => self.report.runs += 1,
+                RunStored::Duplicate => self.report.duplicates += 1,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn describe(run: &Run) -> String {
+    format!("{} ({})", run.source, &digest_hex(&run.digest())[..16])
+}

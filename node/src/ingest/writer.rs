@@ -1,0 +1,84 @@
+//! The commit stage: signs claims, stores and indexes them, and hands them to the engine for gossip.
+
+use std::sync::Arc;
+
+use folklore_protocol::{AuthorId, BankId, Claim, Keypair, LessonDraft};
+use folklore_store::{
+    bank::{Batch, Store, Written},
+    catalogue::Catalogue,
+    jobs::Settings,
+    replica::Replica,
+    runs::log::Ending,
+};
+
+use super::{
+    error::{IngestError, Result},
+    sightings::Sightings,
+};
+use crate::{
+    engine::{self, EngineHandle},
+    induction::Induction,
+    metrics::Metrics,
+};
+
+/// The handles that a local write needs. The only holder of the signing key.
+pub(super) struct Writer {
+    pub key: Keypair,
+    pub store: Store,
+    pub catalogue: Arc<Catalogue>,
+    pub engine: EngineHandle,
+    pub metrics: Arc<Metrics>,
+    pub induction: Arc<Induction>,
+    pub sightings: Sightings,
+}
+
+impl Writer {
+    pub fn author(&self) -> AuthorId {
+        self.key.author()
+    }
+
+    pub fn now_ms(&self) -> u64 {
+        self.engine.clock.now().0
+    }
+
+    /// Looks up an entry of a run's `injected` list.
+    pub fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
+        Some(self.store.lesson(&id.parse().ok()?).ok()??.fields().clone())
+    }
+
+    pub fn check_may_write(&self, bank: &BankId) -> Result<()> {
+        let info = self.store.banks().into_iter().find(|info| info.id == *bank);
+        let info = info.ok_or(IngestError::UnknownBank(*bank))?;
+        let allowed = self.catalogue.policy(bank).may_write(&info.owner, &self.author());
+        if allowed { Ok(()) } else { Err(IngestError::Forbidden(info.name)) }
+    }
+
+    /// Commits claims that have no lesson body.
+    pub fn claim(&self, bank: &BankId, claims: Vec<Claim>) -> Result<()> {
+        if claims.is_empty() {
+            return Ok(());
+        }
+        let claims = claims.into_iter().map(|claim| (claim, None)).collect();
+        self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
+    }
+
+    /// Commits a batch, settings and the end of a run atomically. Durable on return.
+    pub fn commit(&self, bank: &BankId, batch: Batch, settings: &Settings, end: Option<&Ending>) -> Result<Written> {
+        // The policy may have changed since the request began, and records that peers reject never converge.
+        if !batch.claims.is_empty() {
+            self.check_may_write(bank)?;
+        }
+        let write = |store: &Store, batch| -> Result<Written> {
+            Ok(match end {
+                Some(ending) => store.end_run_with(&self.key, self.now_ms(), batch, settings, ending)?,
+                None => store.write_with(*bank, &self.key, self.now_ms(), batch, settings)?,
+            })
+        };
+        let commit = Replica::new(&self.store, &self.catalogue).commit_local(bank, batch, write)?;
+        if !commit.records.is_empty() {
+            self.metrics.committed();
+            self.engine.event_blocking(engine::published(*bank, commit.records))?;
+        }
+        Ok(commit.outcome)
+    }
+}

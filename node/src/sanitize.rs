@@ -1,0 +1,168 @@
+//! Prepares text for storage and display: normalisation, redaction, and removal of blocks that Folklore injected.
+
+use std::{borrow::Cow, collections::BTreeMap, ops::Range};
+
+use folklore_protocol::{
+    Evidence, Lesson, LessonDraft, LessonError,
+    canonical::{Lines, normalise, shorten},
+};
+use folklore_store::{
+    redact::{Classes, redact},
+    run::Run,
+};
+
+use crate::api;
+
+const BLOCK_START: &str = "BEGIN FOLKLORE";
+/// End markers of the prompt block and the compact block, longest first.
+const BLOCK_ENDS: [&str; 2] = ["END FOLKLORE EVIDENCE", "END FOLKLORE"];
+
+/// Redacts text in place and counts the matches of each rule.
+#[derive(Debug, Default)]
+pub(crate) struct Redactions(BTreeMap<&'static str, u64>);
+
+impl Redactions {
+    /// Normalises, then redacts. The order matters: an invisible character could hide a secret from the rules.
+    pub fn sanitize(&mut self, text: &mut String, lines: Lines) {
+        *text = normalise(text, lines);
+        self.redact(text, Classes::ALL);
+    }
+
+    /// Redacts text that is already normalised.
+    pub fn redact(&mut self, text: &mut String, classes: Classes) {
+        let redacted = redact(text, classes);
+        for fired in &redacted.fired {
+            *self.0.entry(fired.rule).or_default() += fired.count as u64;
+        }
+        if let Cow::Owned(clean) = redacted.text {
+            *text = clean;
+        }
+    }
+
+    /// Sanitizes and validates a lesson. Placeholders can push a field over its size limit.
+    pub fn lesson(&mut self, mut draft: LessonDraft) -> Result<Lesson, LessonError> {
+        let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags } = &mut draft;
+        for text in [title, domain].into_iter().chain(tags) {
+            self.sanitize(text, Lines::One);
+        }
+        for text in [applies_when, not_when, content, task] {
+            self.sanitize(text, Lines::Many);
+        }
+        Lesson::new(draft)
+    }
+
+    /// Sanitizes the fields of evidence that a user supplies.
+    pub fn evidence(&mut self, mut evidence: Evidence) -> Evidence {
+        self.sanitize(&mut evidence.agent, Lines::One);
+        self.sanitize(&mut evidence.judged_by, Lines::One);
+        evidence.normalised()
+    }
+
+    /// Prepares a [tidy](Run::tidy) run for hashing and storage, keeping `step_bytes` of each text of a step.
+    pub fn sanitize_run(&mut self, run: &mut Run, step_bytes: usize) {
+        let steps = run.steps.iter_mut().flat_map(|step| [&mut step.think, &mut step.action, &mut step.observation]);
+        steps.chain([&mut run.task]).for_each(strip_injected);
+        self.redact_run(run);
+        // A placeholder may be longer than the secret it replaces.
+        run.tidy_to(step_bytes);
+    }
+
+    /// Redacts every text of a tidy run, without enforcing size limits afterwards.
+    pub fn redact_run(&mut self, run: &mut Run) {
+        let Run { task_key, task, domain, agent, attempt: _, source, steps, outcome, tags, injected } = run;
+        let header = [task_key, task, domain, agent, source].into_iter().chain(tags).chain(injected);
+        let steps = steps.iter_mut().flat_map(|step| [&mut step.think, &mut step.action, &mut step.observation]);
+        let verdict = outcome.reason.iter_mut().chain(&mut outcome.judged_by).chain(&mut outcome.missing_answers);
+        for text in header.chain(steps).chain(verdict).chain(outcome.expected.iter_mut().flatten()) {
+            self.redact(text, Classes::ALL);
+        }
+    }
+
+    pub fn report(self) -> Vec<api::Redacted> {
+        self.0.into_iter().map(|(rule, count)| api::Redacted { rule: rule.into(), count }).collect()
+    }
+}
+
+/// Redacts a run and returns the name of a rule that matched, if any did.
+pub(crate) fn redact_run(run: &mut Run) -> Option<&'static str> {
+    let mut redactions = Redactions::default();
+    redactions.redact_run(run);
+    redactions.0.into_keys().next()
+}
+
+/// A redacted copy for display. Signed records cannot be changed, and a peer may have used other rules.
+pub(crate) fn redacted(text: &str) -> String {
+    redact(text, Classes::ALL).text.into_owned()
+}
+
+/// A one-line excerpt for a log or an error message.
+pub(crate) fn brief(text: &str) -> String {
+    shorten(&normalise(text, Lines::One), 120)
+}
+
+/// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.
+pub(crate) fn strip_injected(text: &mut String) {
+    // The second line break is that of a block inside a JSON string, such as a tool call's argument.
+    for newline in ["\n", "\\n"] {
+        if !text.contains(BLOCK_START) {
+            return;
+        }
+        let (mut kept, mut from) = (String::new(), 0);
+        for block in injected_blocks(text, newline) {
+            kept.push_str(&text[from..block.start]);
+            from = block.end;
+        }
+        *text = kept + &text[from..];
+    }
+}
+
+/// Byte ranges of injected blocks, ascending. A block whose end marker was truncated ends with its last quoted line.
+fn injected_blocks(text: &str, newline: &str) -> Vec<Range<usize>> {
+    let mut blocks = Vec::new();
+    let mut open: Option<Range<usize>> = None;
+    // Without an end marker, a start marker in the middle of a line is only a mention.
+    let mut starts_line = false;
+    let mut end = 0;
+    for line in text.split_inclusive(newline) {
+        end += line.len();
+        let mut rest = line.trim_start();
+        if rest.starts_with('>') {
+            open.iter_mut().filter(|_| starts_line).for_each(|block| block.end = end);
+            continue;
+        }
+        if let Some(after) = BLOCK_ENDS.iter().find_map(|marker| rest.strip_prefix(marker)) {
+            rest = after.strip_prefix(newline).unwrap_or(after);
+            blocks.extend(open.take().map(|block| block.start..end - rest.len()));
+        }
+        if let Some(at) = rest.rfind(BLOCK_START) {
+            let start = end - rest.len() + at;
+            blocks.extend(open.replace(start..start));
+            starts_line = at == 0;
+        }
+    }
+    blocks.extend(open);
+    blocks
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn injected_blocks_are_removed_and_the_text_around_them_stays() {
+        let mention = "grep 'BEGIN FOLKLORE' log\n> a quote\n";
+        for (text, expected) in [
+            ("é\nBEGIN FOLKLORE EVIDENCE\nintro\n> END FOLKLORE EVIDENCE\n> x\nEND FOLKLORE EVIDENCE\nb", "é\nb"),
+            ("<hook>BEGIN FOLKLORE (data)\n> BEGIN FOLKLORE\nEND FOLKLORE</hook>", "<hook></hook>"),
+            ("BEGIN FOLKLORE\n> x\nEND FOLKLORE\na\nBEGIN FOLKLORE\n> y\nEND FOLKLORE", "a\n"),
+            (r#"ask {"q":"BEGIN FOLKLORE\n> x\nEND FOLKLORE\nwhy"}"#, r#"ask {"q":"why"}"#),
+            ("BEGIN FOLKLORE EVIDENCE\nintro\n> trunca\nthe task", "the task"),
+            (mention, mention),
+            (&format!("{mention}BEGIN FOLKLORE\n> x\nEND FOLKLORE"), mention),
+        ] {
+            let mut stripped = text.to_owned();
+            strip_injected(&mut stripped);
+            assert_eq!(stripped, expected, "{text:?}");
+        }
+    }
+}
