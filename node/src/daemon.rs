@@ -24,6 +24,7 @@ use crate::{
     embedding::{EmbedderOptions, Embedding, Services},
     engine::{self, EngineHandle},
     home::{DaemonNotice, Home, HomeError, HomeLock},
+    hooks::Hooks,
     http::{self, BindError, Token},
     induction::{Induction, InductionOptions},
     memory::{self, Memory, Opening},
@@ -138,6 +139,7 @@ struct Daemon {
     memory: Memory,
     /// The work on the queue.
     induced: tokio::task::JoinHandle<()>,
+    hook_maintenance: tokio::task::JoinHandle<()>,
     stop: CancellationToken,
     door: tokio::task::JoinHandle<std::io::Result<()>>,
 }
@@ -231,6 +233,7 @@ impl Daemon {
             }
         }
 
+        let hooks = open_hooks(&home, &memory)?;
         let token = Token::generate().map_err(|error| DaemonError::System(error.to_string()))?;
         let notice = DaemonNotice { pid: std::process::id(), http, token: token.reveal().to_owned() };
         let stop = CancellationToken::new();
@@ -238,7 +241,8 @@ impl Daemon {
         let (judging, until) = (catalogue.clone(), stop.clone());
         let judged = tokio::task::spawn_blocking(move || judging.judge_again(|| !until.is_cancelled()));
         let saved = tokio::spawn(save_when_quiet(catalogue.clone(), stop.clone()));
-        let door = tokio::spawn(http::serve(door, memory.clone(), token, stop.clone()));
+        let hook_maintenance = tokio::spawn(hooks.clone().maintain(stop.clone()));
+        let door = tokio::spawn(http::serve_with(door, memory.clone(), Some(hooks), token, stop.clone()));
         home.write_daemon(&lock, &notice)?;
         let listening = handle.listening();
         let (node, network) = (me.to_string(), handle);
@@ -256,6 +260,7 @@ impl Daemon {
             saved,
             memory,
             induced,
+            hook_maintenance,
             stop,
             door,
         })
@@ -282,6 +287,9 @@ impl Daemon {
         }
         if self.induced.await.is_err() {
             tracing::warn!("the work on the queue broke off; the log says more");
+        }
+        if let Err(error) = self.hook_maintenance.await {
+            tracing::warn!(%error, "hook maintenance failed");
         }
         if self.judged.await.is_err() {
             tracing::warn!("lessons were not all judged by the redaction rules of today; the next start does it");
@@ -310,6 +318,12 @@ impl Daemon {
         }
         Ok(taken_back?)
     }
+}
+
+fn open_hooks(home: &Home, memory: &Memory) -> Result<Arc<Hooks>, DaemonError> {
+    let banks = memory.clone();
+    let hooks = Hooks::open(home.dir(), memory.ingest().clone(), Box::new(move |name| banks.bank(Some(name))));
+    hooks.map(Arc::new).map_err(|error| DaemonError::System(error.to_string()))
 }
 
 /// Writes the catalogue's file whenever much was learned and nothing more comes.

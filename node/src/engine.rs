@@ -29,6 +29,7 @@ use folklore_store::{bank::Store, catalogue::Catalogue, runs::log::RunId};
 use tokio::sync::mpsc;
 
 use crate::{
+    local_bank::is_local,
     metrics::{Direction, Metrics},
     network::{Network, NetworkEvent, NetworkHandle},
 };
@@ -140,7 +141,7 @@ impl Engine {
         mut results: mpsc::UnboundedReceiver<Event>,
         dial: Vec<String>,
     ) {
-        for info in self.store.banks() {
+        for info in self.store.banks().iter().filter(|bank| !is_local(bank)) {
             let held = whole_records(&self.store, &self.catalogue, &info.id);
             self.handle(Event::BankOpened { bank: info.id, held });
         }

@@ -198,6 +198,10 @@ impl Memory {
                 .find(|b| b.id == default)
                 .ok_or_else(|| ApiError::failed("this node has no bank: start the daemon again to make its own"));
         };
+        // Before the search, so that a joined bank cannot take the name.
+        if name == crate::local_bank::NAME {
+            return crate::local_bank::ensure(&self.0.store, &self.0.catalogue, &self.0.key).map_err(write_failed);
+        }
         let named: Vec<&StoreBank> = banks.iter().filter(|b| b.name == name || b.id.to_string() == name).collect();
         let begins = |b: &&StoreBank| name.len() >= MIN_ID_PREFIX && b.id.to_string().starts_with(name);
         let found = if named.is_empty() { banks.iter().filter(begins).collect() } else { named };

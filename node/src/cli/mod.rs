@@ -3,6 +3,7 @@
 //! One file a verb: its arguments, what it asks, how the answer reads. Answers go to stdout, as text or with `--json` as
 //! one JSON object; everything else goes to stderr. An error is one line and one of the exit codes of [`ErrorCode`].
 
+mod approve;
 mod attempts;
 mod background;
 mod bank;
@@ -15,6 +16,7 @@ mod end;
 mod eval;
 mod forget;
 mod formats;
+mod hook;
 mod import;
 mod induce;
 mod init;
@@ -112,6 +114,10 @@ enum Command {
     Resume(resume::ResumeArgs),
     /// List the runs under way
     Runs(runs::RunsArgs),
+    /// Handle one event of a coding agent, given as JSON on stdin; always exits with 0
+    Hook(hook::HookArgs),
+    /// List the lessons that hooks hold back as dangerous, or approve one
+    Approve(approve::ApproveArgs),
     /// Read finished runs from files and learn from them
     Import(import::ImportArgs),
     /// Draw lessons from runs that are here, or show the prompt for your own model and take its answer
@@ -241,6 +247,8 @@ fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Ans
         Command::End(args) => wait(end::run(args, context)),
         Command::Resume(args) => wait(resume::run(args, context)),
         Command::Runs(args) => wait(runs::run(args, context)),
+        Command::Hook(args) => Ok(hook::run(args, context)),
+        Command::Approve(args) => wait(approve::run(args, context)),
         Command::Import(args) => wait(import::run(args, context)),
         Command::Induce(args) => wait(induce::run(args, context)),
         Command::Jobs(args) => wait(jobs::run(args, context)),
@@ -299,6 +307,10 @@ fn usage(error: &clap::Error, args: &[OsString], context: &mut Context) -> u8 {
     let text = error.render().to_string();
     if !error.use_stderr() {
         context.out.text(&text);
+        return 0;
+    }
+    if hook::is_requested(args) {
+        context.out.note(text.trim_end());
         return 0;
     }
     if args.iter().any(|arg| arg == "--json") {

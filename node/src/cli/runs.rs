@@ -56,6 +56,8 @@ fn row(run: &RunSummary) -> Vec<String> {
     };
     let uncertain = if run.uncertain > 0 { format!("{} uncertain", run.uncertain) } else { String::new() };
     let steps = format!("{} steps", run.steps);
-    let name = if run.copy_of.is_some() { run.name.clone() } else { format!("{}@{}", run.name, run.lease) };
+    // Copies and hook runs have no lease.
+    let name =
+        if run.copy_of.is_some() || run.lease == 0 { run.name.clone() } else { format!("{}@{}", run.name, run.lease) };
     vec![name, state, steps, uncertain, run.touched.to_string(), run.task.clone()]
 }

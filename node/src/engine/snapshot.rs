@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{AuthorId, BankId, Root, Time};
+use folklore_protocol::{AuthorId, BankId, Known, Root, Time};
 
 use super::Engine;
-use crate::network;
+use crate::{local_bank::is_local, network};
 
 /// What is known of a peer, at one moment.
 #[derive(Debug, Clone)]
@@ -89,6 +89,12 @@ impl Engine {
                 let (records, missing) = (self.node.held_len(&bank), self.node.missing_len(&bank));
                 banks.insert(bank, BankView { known_root, held_root, records, missing });
             }
+        }
+        // The protocol does not know the local bank.
+        for bank in self.store.banks().into_iter().filter(is_local) {
+            let mut known = Known::holding(self.store.record_ids(&bank.id));
+            let (root, records) = (known.held_root(), known.held_len());
+            banks.insert(bank.id, BankView { known_root: root, held_root: root, records, missing: 0 });
         }
         let view = |(id, peer): (&AuthorId, &folklore_protocol::Peer)| PeerView {
             id: *id,

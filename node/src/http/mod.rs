@@ -12,6 +12,7 @@ mod connections;
 #[cfg(test)]
 pub(crate) mod double;
 mod guard;
+mod hooks;
 mod import;
 #[cfg(test)]
 mod tests;
@@ -38,9 +39,9 @@ use crate::api::{
     Answer, ApiError, AttemptsRequest, BankCreateRequest, BankInviteRequest, BankJoinRequest, BeginRequest,
     BlockRequest, DoctorRequest, DropRunRequest, EndRequest, ForgetRequest, InduceAnswerRequest, InduceRequest,
     JobRequest, ListRequest, MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES, MemoryApi, RateRequest, RecallRequest,
-    RefineRequest, ResumeRequest, RunsRequest, ShowRequest, StepRequest, SupersedeRequest, SyncRequest,
-    WithdrawRequest,
+    RefineRequest, ResumeRequest, ShowRequest, StepRequest, SupersedeRequest, SyncRequest, WithdrawRequest,
 };
+use crate::hooks::Hooks;
 use body::{read_json, reply, reply_error, with_type};
 
 /// Longest body of `teach`: a lesson at all its limits, each character escaped in JSON, is below.
@@ -99,6 +100,17 @@ pub async fn serve<M: MemoryApi>(
     token: Token,
     stop: CancellationToken,
 ) -> io::Result<()> {
+    serve_with(listener, memory, None, token, stop).await
+}
+
+/// As [`serve`], with the routes of the hook service.
+pub(crate) async fn serve_with<M: MemoryApi>(
+    listener: TcpListener,
+    memory: M,
+    hooks: Option<Arc<Hooks>>,
+    token: Token,
+    stop: CancellationToken,
+) -> io::Result<()> {
     let app = Door {
         memory,
         token: Arc::new(token),
@@ -108,7 +120,7 @@ pub async fn serve<M: MemoryApi>(
         slots: Arc::new(Semaphore::new(MAX_CALLS)),
     };
     let calls = app.calls.clone();
-    connections::serve(listener, router(app), stop, connections::Limits::default()).await;
+    connections::serve(listener, router(app, hooks), stop, connections::Limits::default()).await;
     calls.close();
     if time::timeout(STOP_GRACE, calls.wait()).await.is_err() {
         tracing::warn!(calls = calls.len(), "calls were still running when the HTTP door closed");
@@ -148,7 +160,7 @@ impl<M: MemoryApi> Door<M> {
     }
 }
 
-fn router<M: MemoryApi>(door: Door<M>) -> Router {
+fn router<M: MemoryApi>(door: Door<M>, hooks: Option<Arc<Hooks>>) -> Router {
     Router::new()
         .route("/healthz", get(healthz))
         .route("/metrics", get(metrics::<M>))
@@ -167,7 +179,7 @@ fn router<M: MemoryApi>(door: Door<M>) -> Router {
         .route("/v1/step", verb(MAX_STEP_BODY_BYTES, |m: M, q: StepRequest| async move { m.step(q).await }))
         .route("/v1/end", verb(MAX_BODY_BYTES, |m: M, q: EndRequest| async move { m.end(q).await }))
         .route("/v1/resume", verb(MAX_BODY_BYTES, |m: M, q: ResumeRequest| async move { m.resume(q).await }))
-        .route("/v1/runs", verb(MAX_BODY_BYTES, |m: M, q: RunsRequest| async move { m.runs(q).await }))
+        .merge(hooks::routes(hooks))
         .route("/v1/runs/drop", verb(MAX_BODY_BYTES, |m: M, q: DropRunRequest| async move { m.drop_run(q).await }))
         .route("/v1/show", verb(MAX_BODY_BYTES, |m: M, q: ShowRequest| async move { m.show(q).await }))
         .route("/v1/list", verb(MAX_BODY_BYTES, |m: M, q: ListRequest| async move { m.list(q).await }))

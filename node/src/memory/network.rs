@@ -17,6 +17,7 @@ use crate::{
     api::{self, Answer, ApiError},
     engine::{DialView, Snapshot, split_address},
     home::refuse_secret,
+    local_bank,
     metrics::{MAX_BANK_LABELS, State, bank_label},
     network::{Counters, Nat, Route, peer_id_text, with_peer},
     ticket::{Ticket, TicketError},
@@ -40,6 +41,9 @@ impl Memory {
             return Err(ApiError::bad_request(format!("a bank's name has 1 to {MAX_BANK_NAME_BYTES} bytes")));
         }
         refuse_secret("bank", &name)?;
+        if name == local_bank::NAME {
+            return Err(ApiError::bad_request(format!("the bank name '{name}' is reserved; choose another")));
+        }
         let own = |b: &StoreBank| b.owner == self.me() && b.name == name;
         if let Some(bank) = self.0.store.banks().into_iter().find(own) {
             let is_public = bank.is_public();
@@ -83,6 +87,7 @@ impl Memory {
                 self.bank(Some(&own.id.to_string()))?
             }
         };
+        local_bank::check_shareable(&bank)?;
         let me = self.me();
         let mut addresses = Vec::new();
         for address in self.0.network.announced() {
@@ -124,6 +129,7 @@ impl Memory {
     /// nothing else was chosen, it is where lessons go when a request names no bank.
     pub fn join_ticket(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
         let info = ticket.bank();
+        local_bank::check_shareable(&info)?;
         let fresh = self.open_bank(&info)? || self.0.store.setting(DEFAULT_BANK).is_none();
         // What is written to a public bank anybody can read: it has to be named each time.
         if fresh && info.owner != self.me() && !info.is_public() {

@@ -60,7 +60,7 @@ impl Memory {
         if run.task.is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
-        let shared = shared && !bank.is_public();
+        let shared = shared && !bank.is_public() && !crate::local_bank::is_local(&bank);
         let mut task = std::mem::take(&mut run.task);
         let mut redactions = Redactions::default();
         redactions.sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);

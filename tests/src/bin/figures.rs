@@ -140,6 +140,14 @@ const BENCHES: &[Bench] = &[
         quick: &["10000"],
     },
     Bench {
+        name: "hook",
+        about: "What a coding agent waits for a hook",
+        package: "folklore-node",
+        bench: "hook",
+        args: &[],
+        quick: &["1000"],
+    },
+    Bench {
         name: "eval",
         about: "How good recall is",
         package: "folklore-store",

@@ -1,0 +1,67 @@
+//! `folklore hook`. Agents treat other exit codes as a veto, so this command exits with 0 whatever happens.
+
+use std::{
+    ffi::OsString,
+    io,
+    sync::mpsc::{self, RecvTimeoutError},
+    thread,
+    time::Duration,
+};
+
+use clap::{Args, CommandFactory};
+
+use super::{Cli, Context};
+use crate::{
+    api::{Answer, ApiError},
+    hooks::{Agent, client},
+};
+
+/// The process ends after this time, even if stdin stays open or the disk hangs.
+const DEADLINE: Duration = Duration::from_millis(1_700);
+
+#[derive(Debug, Args)]
+pub(super) struct HookArgs {
+    /// The coding agent that sends the event
+    client: Agent,
+    /// Share lessons with this private bank and trust its members [default: a bank that is never shared]
+    #[arg(long, value_name = "BANK")]
+    bank: Option<String>,
+}
+
+/// Whether a command line, valid or not, is meant for this command.
+pub(super) fn is_requested(args: &[OsString]) -> bool {
+    let cli = Cli::command();
+    let is_agent = |arg: &OsString| <Agent as clap::ValueEnum>::from_str(&arg.to_string_lossy(), true).is_ok();
+    // `--data $UNSET hook codex` loses the directory, not the subcommand.
+    let is_directory = |at: usize| args[at - 1] == "--data" && !args.get(at + 1).is_some_and(is_agent);
+    let subcommand = (1..args.len()).filter(|at| !is_directory(*at)).find_map(|at| cli.find_subcommand(&args[at]));
+    subcommand.is_some_and(|command| command.get_name() == "hook")
+}
+
+pub(super) fn run(args: HookArgs, context: &mut Context) -> u8 {
+    if let Err(error) = respond(args, context) {
+        context.out.note(&format!("folklore: {error}"));
+    }
+    // An agent that no longer reads the output is not an error either.
+    let _ = context.out.finish();
+    0
+}
+
+fn respond(HookArgs { client, bank }: HookArgs, context: &mut Context) -> Answer<()> {
+    let home = context.data()?;
+    let (sender, receiver) = mpsc::channel();
+    // The worker is abandoned if it blocks, and a panic ends only the worker.
+    thread::Builder::new()
+        .spawn(move || drop(sender.send(client::run(client, bank, &home, io::stdin()))))
+        .map_err(|error| ApiError::failed(format!("cannot start a thread: {error}")))?;
+    let result = receiver.recv_timeout(DEADLINE).map_err(|error| match error {
+        RecvTimeoutError::Timeout => ApiError::failed("the hook timed out waiting for stdin or the disk"),
+        RecvTimeoutError::Disconnected => ApiError::failed("internal error in the hook"),
+    })?;
+    let Some(output) = result.map_err(|error| ApiError::failed(error.to_string()))? else { return Ok(()) };
+    // Cursor does not display this field after every event, but it logs stderr.
+    if let Some(notices) = output["user_message"].as_str() {
+        context.out.note(notices);
+    }
+    context.out.json(&output)
+}

@@ -1,0 +1,120 @@
+//! Holds dangerous lessons back until a person approves them.
+//!
+//! An approval is local to this node and names a lesson id, so it covers exactly the text that the person read.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{Lesson, LessonDraft};
+use folklore_store::{
+    catalogue::{FindError, Wish},
+    redact::{Classes, redact},
+};
+use serde::{Deserialize, Serialize};
+
+use super::{danger::Danger, files::LessonSet};
+use crate::{
+    api::{Answer, ApiError, MIN_ID_PREFIX},
+    ingest::Ingest,
+};
+
+const PAGE: usize = 10_000;
+
+/// The request of `POST /v1/hook/approve`.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ApproveRequest {
+    pub id: String,
+    #[serde(default)]
+    pub revoke: bool,
+}
+
+/// A lesson that needs approval.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct HeldLesson {
+    pub id: String,
+    pub reason: String,
+    /// All the text that an agent may be given.
+    pub text: String,
+    pub approved: bool,
+}
+
+/// The response of `GET /v1/hook/held`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct HeldLessons {
+    pub lessons: Vec<HeldLesson>,
+}
+
+pub(crate) struct Approvals {
+    pub(super) ingest: Ingest,
+    pub(super) approved: LessonSet,
+}
+
+impl Approvals {
+    /// Why the lesson must not be injected, if so.
+    pub(super) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
+        Danger::of(&text(lesson.fields())).filter(|_| !self.approved.contains(&lesson.id()))
+    }
+
+    /// The dangerous lessons of all private banks, approved or not.
+    pub(crate) fn list(&self) -> Answer<HeldLessons> {
+        let mut found = BTreeMap::new();
+        for bank in self.ingest.store().banks().iter().filter(|bank| !bank.is_public()) {
+            let options = Wish { bank: Some(bank.id), ..Wish::default() };
+            for offset in (0..).step_by(PAGE) {
+                let (page, total) = self.ingest.catalogue().list(&options, offset, PAGE).map_err(failed)?;
+                found.extend(page.iter().filter_map(|item| Some((item.lesson.id(), self.describe(&item.lesson)?))));
+                if offset + PAGE >= total {
+                    break;
+                }
+            }
+        }
+        Ok(HeldLessons { lessons: found.into_values().collect() })
+    }
+
+    pub(crate) fn set(&self, request: &ApproveRequest) -> Answer<HeldLesson> {
+        if request.id.len() < MIN_ID_PREFIX {
+            return Err(ApiError::bad_request(format!("give at least {MIN_ID_PREFIX} characters of the lesson id")));
+        }
+        let id = self.ingest.catalogue().find(&request.id).map_err(|error| match error {
+            FindError::None(_) => ApiError::not_found(error.to_string()),
+            FindError::Several(..) => ApiError::bad_request(error.to_string()),
+        })?;
+        let held = self.ingest.store().lesson(&id).map_err(failed)?.and_then(|lesson| self.describe(&lesson));
+        let held = held.ok_or_else(|| {
+            ApiError::not_found(format!("lesson {id} is not held; `folklore approve` lists the held lessons"))
+        })?;
+        if request.revoke {
+            self.approved.remove(&id)?;
+        } else {
+            self.approved.insert(&id)?;
+        }
+        Ok(HeldLesson { approved: !request.revoke, ..held })
+    }
+
+    fn describe(&self, lesson: &Lesson) -> Option<HeldLesson> {
+        Danger::of(&text(lesson.fields())).map(|danger| HeldLesson {
+            id: lesson.id().to_string(),
+            reason: danger.to_string(),
+            text: text(&redacted(lesson)),
+            approved: self.approved.contains(&lesson.id()),
+        })
+    }
+}
+
+/// A lesson as it is shown. A peer's lesson may hold personal data that this node would have removed.
+pub(super) fn redacted(lesson: &Lesson) -> LessonDraft {
+    let mut view = lesson.fields().clone();
+    for field in [&mut view.title, &mut view.applies_when, &mut view.content, &mut view.not_when] {
+        *field = redact(field, Classes::ALL).text.into_owned();
+    }
+    view
+}
+
+fn text(lesson: &LessonDraft) -> String {
+    let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when];
+    fields.into_iter().map(String::as_str).filter(|field| !field.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+fn failed(error: folklore_store::error::ReadError) -> ApiError {
+    ApiError::failed(error.to_string())
+}

@@ -1,0 +1,167 @@
+//! The client side of a hook: reads an agent's event and delivers it to the daemon or the spool.
+
+use std::{
+    io::{self, Read},
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use reqwest::StatusCode;
+use serde_json::Value;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::{
+    Agent, Project,
+    agent::{Input, MissingField},
+    event::{Event, Kind, Origin, Reply, digest},
+    files::FileError,
+    spool::{Spool, Spooled},
+};
+use crate::{
+    api::ErrorBody,
+    detach::{self, DetachError},
+    home::Home,
+    json::strip_bom,
+};
+
+const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
+/// How long to wait for the daemon. Codex allows one second at the end of a session.
+const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
+const START_POLL: Duration = Duration::from_millis(20);
+/// The folder that an agent was started in. Its opt-out still holds after a `cd`.
+const PROJECT_VARIABLES: [&str; 3] = ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR"];
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ClientError {
+    #[error("the event is longer than {MAX_INPUT_BYTES} bytes")]
+    TooLong,
+    #[error("the event is not JSON: {0}")]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Field(#[from] MissingField),
+    #[error("the event was not recorded: {0}")]
+    Spool(#[from] FileError),
+    #[error("{0}; the event is queued")]
+    Queued(String),
+    #[error(transparent)]
+    Start(#[from] DetachError),
+    #[error(transparent)]
+    Http(#[from] reqwest::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+/// Handles the event in `input` and returns the object to print, if any.
+pub(crate) fn run(
+    agent: Agent,
+    bank: Option<String>,
+    home: &Path,
+    input: impl Read,
+) -> Result<Option<Value>, ClientError> {
+    let deadline = Instant::now() + REPLY_TIMEOUT;
+    let json = read_json(input)?;
+    let Some(input) = agent.parse(&json)? else { return Ok(None) };
+    let Some(project) = project(&input)? else { return Ok(None) };
+    let origin = Origin { agent: agent.name().into(), session: input.session.into(), project: project.name, bank };
+    let mut event = Event { id: event_id(&input)?, origin, kind: input.kind };
+    event.bound();
+    // Plain HTTP on loopback: loading the system's certificates would take longer than the call.
+    let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).tls_certs_only([]);
+    let delivery = Delivery { http: http.build()?, home, event, time: SystemTime::now(), deadline };
+    let reply = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(delivery.run())?;
+    Ok(agent.output(input.event_name, &reply))
+}
+
+fn read_json(input: impl Read) -> Result<Value, ClientError> {
+    let (mut input, mut bytes) = (input.take(MAX_INPUT_BYTES + 1), Vec::new());
+    input.read_to_end(&mut bytes)?;
+    if input.limit() == 0 {
+        return Err(ClientError::TooLong);
+    }
+    let text = String::from_utf8_lossy(strip_bom(&bytes));
+    serde_json::from_str(&text).or_else(|_| Ok(serde_json::from_str(&without_surrogates(&text))?))
+}
+
+/// Agents written in JavaScript may cut output in the middle of a surrogate pair, which `serde_json` rejects.
+fn without_surrogates(json: &str) -> String {
+    let escape = regex::Regex::new(r"(\\\\)|\\u[dD][89a-fA-F][[:xdigit:]]{2}").expect("a valid pattern");
+    escape.replace_all(json, "$1").into_owned()
+}
+
+/// Returns `None` if any folder of the conversation has opted out.
+fn project(input: &Input<'_>) -> io::Result<Option<Project>> {
+    let project = Project::of(&input.folders.first().cloned().map_or_else(std::env::current_dir, Ok)?);
+    let started_in = PROJECT_VARIABLES.iter().filter_map(std::env::var_os).map(PathBuf::from);
+    let mut others = input.folders.iter().skip(1).cloned().chain(started_in);
+    Ok((!project.opted_out && !others.any(|folder| Project::of(&folder).opted_out)).then_some(project))
+}
+
+fn event_id(input: &Input<'_>) -> io::Result<String> {
+    Ok(match (input.call_id, &input.kind) {
+        // Some model providers reuse call ids from turn to turn.
+        (Some(call), Kind::Tool { action, observation }) => digest(&[call, action, observation]),
+        _ => format!("{:016x}", getrandom::u64().map_err(io::Error::other)?),
+    })
+}
+
+struct Delivery<'a> {
+    http: reqwest::Client,
+    home: &'a Path,
+    event: Event,
+    time: SystemTime,
+    deadline: Instant,
+}
+
+impl Delivery<'_> {
+    async fn run(&self) -> Result<Reply, ClientError> {
+        if let Some(reply) = self.send().await? {
+            return Ok(reply);
+        }
+        self.spool(false)?;
+        let mut started = false;
+        loop {
+            // Another daemon may be stopping, so keep trying until this process has started one.
+            started = started || detach::spawn(self.home, &[])?.is_some();
+            if Instant::now() + START_POLL >= self.deadline {
+                let log = detach::log_path(self.home);
+                return Err(ClientError::Queued(format!("the daemon is not ready (see {})", log.display())));
+            }
+            sleep(START_POLL).await;
+            if let Some(reply) = self.send().await? {
+                return Ok(reply);
+            }
+        }
+    }
+
+    /// Returns `None` if no daemon runs. Spools the event if one runs and does not acknowledge it.
+    async fn send(&self) -> Result<Option<Reply>, ClientError> {
+        let Ok(Some(daemon)) = Home::open(self.home).and_then(|home| home.daemon()) else { return Ok(None) };
+        // After a crash the notice is stale, and its port may belong to another program.
+        if !detach::is_active(self.home)? {
+            return Ok(None);
+        }
+        let request = self.http.post(format!("http://{}/v1/hook", daemon.http)).bearer_auth(&daemon.token);
+        let call = async {
+            let response = request.json(&self.event).send().await?;
+            Ok::<_, reqwest::Error>((response.status(), response.bytes().await?))
+        };
+        let reason = match timeout_at(self.deadline, call).await {
+            Ok(Ok((StatusCode::OK, body))) => return Ok(Some(serde_json::from_slice(&body)?)),
+            Ok(Ok((status, body))) => {
+                serde_json::from_slice(&body).map_or(status.to_string(), |body: ErrorBody| body.error.message)
+            }
+            Ok(Err(error)) if error.is_connect() => return Ok(None),
+            Ok(Err(_)) | Err(_) => format!("the daemon (pid {}) did not answer in time", daemon.pid),
+        };
+        self.spool(true)?;
+        Err(ClientError::Queued(reason))
+    }
+
+    fn spool(&self, reply_lost: bool) -> Result<(), FileError> {
+        if let Ok(Some(allow)) = Home::open(self.home).and_then(|home| home.allow_list()) {
+            // Without the allow list, redaction only removes more.
+            let _ = allow.install();
+        }
+        Spool::new(self.home).push(Spooled { event: self.event.clone(), reply_lost }, self.time)
+    }
+}

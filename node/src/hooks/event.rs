@@ -1,0 +1,105 @@
+//! The request and response of `POST /v1/hook`, which are the same for every agent.
+
+use folklore_fixes::ErrorSignature;
+use folklore_store::{
+    redact::{Classes, redact},
+    run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::ingest::strip_injected;
+
+/// The longest text that a client sends.
+const MAX_SENT_BYTES: usize = 1024 * 1024;
+/// The longest request: two texts, each byte escaped in JSON, and the names.
+pub(crate) const MAX_EVENT_BYTES: usize = 13 * MAX_SENT_BYTES;
+
+/// Something that happened in a conversation.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Event {
+    /// An event that is delivered again with the same id is recorded once.
+    pub(super) id: String,
+    pub(super) origin: Origin,
+    pub(super) kind: Kind,
+}
+
+/// The conversation that an event belongs to.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Origin {
+    pub agent: String,
+    pub session: String,
+    pub project: String,
+    /// The name or id of the bank that the user chose.
+    pub bank: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "kebab-case")]
+pub(super) enum Kind {
+    SessionStart,
+    Prompt { text: String },
+    Tool { action: String, observation: String },
+    TurnEnd,
+    SessionEnd,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Reply {
+    /// Text for the model.
+    pub(super) context: Option<String>,
+    /// Lines for the user.
+    pub(super) notices: Vec<String>,
+}
+
+impl Event {
+    /// Cuts the texts to a size that the daemon accepts.
+    pub(super) fn bound(&mut self) {
+        for (text, _) in self.texts().filter(|(text, _)| text.len() > MAX_SENT_BYTES) {
+            *text = elide(&clean(text), MAX_SENT_BYTES);
+        }
+    }
+
+    /// Normalises, redacts and shortens the texts, as they are written to disk.
+    pub(super) fn redact(&mut self) {
+        for (text, limit) in self.texts() {
+            strip_injected(text);
+            *text = shorten(&redact(&clean(text), Classes::CREDENTIAL).text, limit);
+        }
+    }
+
+    fn texts(&mut self) -> impl Iterator<Item = (&mut String, usize)> {
+        let Origin { agent, session, project, bank } = &mut self.origin;
+        let names = [&mut self.id, agent, session, project].into_iter().chain(bank);
+        let bodies = match &mut self.kind {
+            Kind::Prompt { text } => vec![text],
+            Kind::Tool { action, observation } => vec![action, observation],
+            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd => Vec::new(),
+        };
+        names.map(|name| (name, MAX_LINE_BYTES)).chain(bodies.into_iter().map(|body| (body, MAX_STEP_TEXT_BYTES)))
+    }
+}
+
+impl Origin {
+    /// Includes the bank, so that steps recorded for one bank never teach another.
+    pub fn run_id(&self) -> String {
+        digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()])
+    }
+}
+
+/// Cuts the middle out of a long text, but keeps its main error: a build log may have it anywhere.
+fn shorten(text: &str, limit: usize) -> String {
+    let short = elide(text, limit);
+    let error = (text.len() > limit).then(|| ErrorSignature::of(text)).flatten();
+    match error.filter(|error| !short.contains(error.line())).and_then(|error| text.find(error.line())) {
+        Some(at) => elide(&text[..at], limit / 2) + &elide(&text[at..], limit / 2),
+        None => short,
+    }
+}
+
+/// 128 bits of the hash of `parts`, in hex.
+pub(super) fn digest(parts: &[&str]) -> String {
+    blake3::hash(parts.join("\0").as_bytes()).to_hex()[..32].to_owned()
+}

@@ -1,0 +1,122 @@
+//! File system helpers. Everything is created for the owner alone.
+
+use std::{
+    fs::{self, File},
+    io::{self, Write},
+    os::unix::fs::DirBuilderExt,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use folklore_protocol::LessonId;
+
+use crate::api::ApiError;
+
+/// The directory in a home that holds all state of the hooks.
+pub(super) const HOOKS_DIR: &str = "hooks";
+/// A temporary file of this age was left by a process that died.
+const ORPHAN_AGE: Duration = Duration::from_secs(3600);
+
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {source}", .path.display())]
+pub(crate) struct FileError {
+    path: PathBuf,
+    source: io::Error,
+}
+
+impl From<FileError> for ApiError {
+    fn from(error: FileError) -> Self {
+        Self::failed(error.to_string())
+    }
+}
+
+/// Runs `operation` and names `path` in its error.
+pub(super) fn at<T>(path: &Path, operation: impl FnOnce() -> io::Result<T>) -> Result<T, FileError> {
+    operation().map_err(|source| FileError { path: path.to_owned(), source })
+}
+
+/// Turns "not found" into `None`.
+pub(super) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// Writes `bytes` to a hidden temporary file in `dir`, which is created if necessary.
+pub(super) fn stage(dir: &Path, bytes: &[u8]) -> io::Result<tempfile::NamedTempFile> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+    let mut file = tempfile::NamedTempFile::new_in(dir)?;
+    file.write_all(bytes)?;
+    Ok(file)
+}
+
+/// Replaces a file atomically and durably.
+pub(super) fn replace(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
+    at(path, || {
+        let file = stage(path.parent().unwrap_or(path), bytes)?;
+        file.as_file().sync_all()?;
+        file.persist(path)?;
+        sync_parents(path)
+    })
+}
+
+/// Syncs the directories of `HOME/hooks/DIR/FILE`, two of which may be new.
+pub(super) fn sync_parents(path: &Path) -> io::Result<()> {
+    path.ancestors().skip(1).take(3).try_for_each(|dir| File::open(dir)?.sync_all())
+}
+
+/// Returns whether the file existed.
+pub(super) fn remove(path: &Path) -> Result<bool, FileError> {
+    at(path, || Ok(optional(fs::remove_file(path))?.is_some()))
+}
+
+/// The sorted names in `dir`, without temporary files. Deletes orphaned temporary files.
+pub(super) fn list(dir: &Path) -> Result<Vec<String>, FileError> {
+    at(dir, || {
+        let mut names = Vec::new();
+        for entry in optional(fs::read_dir(dir))?.into_iter().flatten() {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            if !name.starts_with(".tmp") {
+                names.push(name);
+            } else if entry.metadata().is_ok_and(|metadata| age(&metadata) > ORPHAN_AGE) {
+                optional(fs::remove_file(entry.path()))?;
+            }
+        }
+        names.sort_unstable();
+        Ok(names)
+    })
+}
+
+/// The time since a file was last written.
+pub(super) fn age(metadata: &fs::Metadata) -> Duration {
+    metadata.modified().ok().and_then(|time| time.elapsed().ok()).unwrap_or_default()
+}
+
+/// A durable set of lesson ids: a directory with an empty file for each.
+pub(super) struct LessonSet(pub PathBuf);
+
+impl LessonSet {
+    pub fn insert(&self, id: &LessonId) -> Result<(), FileError> {
+        replace(&self.path(id), &[])
+    }
+
+    /// Returns whether the id was present.
+    pub fn remove(&self, id: &LessonId) -> Result<bool, FileError> {
+        let path = self.path(id);
+        Ok(remove(&path)? && at(&path, || sync_parents(&path).map(|()| true))?)
+    }
+
+    pub fn contains(&self, id: &LessonId) -> bool {
+        self.path(id).exists()
+    }
+
+    pub fn ids(&self) -> Result<Vec<LessonId>, FileError> {
+        Ok(list(&self.0)?.iter().filter_map(|name| name.parse().ok()).collect())
+    }
+
+    fn path(&self, id: &LessonId) -> PathBuf {
+        self.0.join(id.to_string())
+    }
+}

@@ -1,0 +1,174 @@
+//! Conversations on disk: one append-only file of JSON lines each, `ID.open.jsonl` or `ID.ended.jsonl`.
+//!
+//! The first line is a snapshot. A line that a crash or a full disk left incomplete was never acknowledged and is
+//! overwritten. Files, unlike rows in the store, free their space as soon as retention deletes them.
+
+use std::{
+    fs::{self, File},
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
+
+use serde_json::json;
+
+use super::{
+    files::{self, FileError},
+    session::{Entry, Session},
+};
+use crate::api::Answer;
+
+const OPEN: &str = "open.jsonl";
+const ENDED: &str = "ended.jsonl";
+/// A journal that has grown by this much is replaced by a snapshot, which holds only the recent steps.
+const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
+const SHARDS: usize = 16;
+const CACHED_PER_SHARD: usize = 4;
+
+/// All journals of a home, with a bounded cache of loaded ones.
+pub(super) struct Journals {
+    dir: PathBuf,
+    /// Least recently used first.
+    shards: [Mutex<Vec<Journal>>; SHARDS],
+}
+
+/// What the file system says about a journal.
+pub(super) struct JournalFile {
+    pub id: String,
+    pub ended: bool,
+    pub bytes: u64,
+    pub idle: Duration,
+}
+
+impl Journals {
+    pub fn new(dir: PathBuf) -> Self {
+        Self { dir, shards: Default::default() }
+    }
+
+    /// Runs `work` with exclusive access to a journal, which may not exist yet.
+    pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<T> {
+        let (stem, shard) = (self.dir.join(id), id.bytes().map(usize::from).sum::<usize>() % SHARDS);
+        let mut cache = self.shards[shard].lock().unwrap_or_else(PoisonError::into_inner);
+        // After an error or a panic the journal stays out of the cache and is read from disk again.
+        let mut journal = match cache.iter().position(|journal| journal.stem == stem) {
+            Some(position) => cache.remove(position),
+            None => Journal::load(stem)?,
+        };
+        let result = work(&mut journal)?;
+        if journal.exists() && !journal.ended {
+            cache.push(journal);
+        }
+        if cache.len() > CACHED_PER_SHARD {
+            cache.remove(0);
+        }
+        Ok(result)
+    }
+
+    pub fn files(&self) -> Result<Vec<JournalFile>, FileError> {
+        let describe = |name: &String| {
+            let (id, state) = name.split_once('.').filter(|(_, state)| [OPEN, ENDED].contains(state))?;
+            let file = fs::metadata(self.dir.join(name)).ok()?;
+            Some(JournalFile { id: id.into(), ended: state == ENDED, bytes: file.len(), idle: files::age(&file) })
+        };
+        Ok(files::list(&self.dir)?.iter().filter_map(describe).collect())
+    }
+}
+
+/// One conversation and its file.
+#[derive(Default)]
+pub(super) struct Journal {
+    stem: PathBuf,
+    ended: bool,
+    /// The length of the complete lines.
+    bytes: u64,
+    snapshot_bytes: u64,
+    session: Session,
+}
+
+impl Journal {
+    fn load(stem: PathBuf) -> Result<Self, FileError> {
+        let mut journal = Self { ended: stem.with_extension(ENDED).exists(), stem, ..Self::default() };
+        let path = journal.path();
+        let content = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
+        for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
+            if journal.bytes == 0 {
+                journal.snapshot_bytes = line.len() as u64;
+            }
+            journal.bytes += line.len() as u64;
+            match serde_json::from_slice(line) {
+                Ok(entry) => journal.session.apply(entry),
+                Err(error) => tracing::warn!(path = %path.display(), %error, "skipping a damaged line of a hook run"),
+            }
+        }
+        Ok(journal)
+    }
+
+    pub fn exists(&self) -> bool {
+        self.bytes > 0
+    }
+
+    pub fn session(&self) -> &Session {
+        &self.session
+    }
+
+    pub fn create(&mut self, session: Session) -> Result<(), FileError> {
+        self.session = session;
+        self.write_snapshot()
+    }
+
+    /// Writes `entries` durably and applies them. Reopens an ended conversation.
+    pub fn append(&mut self, entries: Vec<Entry>) -> Result<(), FileError> {
+        if entries.is_empty() {
+            return Ok(());
+        }
+        self.set_ended(false)?;
+        if self.bytes - self.snapshot_bytes > COMPACT_AFTER_BYTES {
+            self.write_snapshot()?;
+        }
+        let path = self.path();
+        self.bytes = files::at(&path, || write_lines(&path, self.bytes, &entries))?;
+        entries.into_iter().for_each(|entry| self.session.apply(entry));
+        Ok(())
+    }
+
+    /// Not synced: after a crash, the next event or the idle timeout sets the state again.
+    pub fn set_ended(&mut self, ended: bool) -> Result<(), FileError> {
+        let old = self.path();
+        if std::mem::replace(&mut self.ended, ended) == ended || !self.exists() {
+            return Ok(());
+        }
+        files::at(&old, || fs::rename(&old, self.path()))
+    }
+
+    pub fn delete(&mut self) -> Result<(), FileError> {
+        files::remove(&self.path())?;
+        self.bytes = 0;
+        Ok(())
+    }
+
+    fn write_snapshot(&mut self) -> Result<(), FileError> {
+        let line = format!("{}\n", json!({"snapshot": self.session}));
+        files::replace(&self.path(), line.as_bytes())?;
+        self.bytes = line.len() as u64;
+        self.snapshot_bytes = self.bytes;
+        Ok(())
+    }
+
+    fn path(&self) -> PathBuf {
+        self.stem.with_extension(if self.ended { ENDED } else { OPEN })
+    }
+}
+
+/// Returns the offset after the last line.
+fn write_lines(path: &Path, offset: u64, entries: &[Entry]) -> std::io::Result<u64> {
+    let mut lines = Vec::new();
+    for entry in entries {
+        serde_json::to_writer(&mut lines, entry)?;
+        lines.push(b'\n');
+    }
+    let file = File::options().write(true).open(path)?;
+    file.write_all_at(&lines, offset)?;
+    file.sync_data()?;
+    Ok(offset + lines.len() as u64)
+}

@@ -1,0 +1,29 @@
+//! Hooks for coding agents: record what an agent does, learn from it, and inject lessons. See `docs/hooks.md`.
+//!
+//! The client side (`agent`, `project`, `client`) turns an agent's JSON into one neutral [`Event`] and delivers it,
+//! through the `spool` if the daemon does not answer. Everything else runs in the daemon behind [`Hooks`], and reads
+//! no path that a client names.
+//!
+//! Conversations are kept in `journal` files outside the store. Peers are served from the store alone, so no peer
+//! request can reach a transcript.
+
+mod agent;
+mod approval;
+pub(crate) mod client;
+mod danger;
+mod event;
+mod files;
+mod journal;
+mod project;
+mod rating;
+mod retention;
+mod select;
+mod service;
+mod session;
+mod spool;
+
+pub(crate) use agent::Agent;
+pub(crate) use approval::{ApproveRequest, HeldLesson, HeldLessons};
+pub(crate) use event::{Event, MAX_EVENT_BYTES};
+pub(crate) use project::Project;
+pub(crate) use service::Hooks;

@@ -1,0 +1,62 @@
+//! Decides when hook runs end and when they are deleted.
+
+use std::{fs, path::Path, time::Duration};
+
+use serde::Deserialize;
+
+use super::{
+    files::{self, FileError},
+    journal::JournalFile,
+};
+
+/// Every file counts at least one disk block, so the size limit also bounds the number of runs.
+const MIN_FILE_BYTES: u64 = 4096;
+
+/// The contents of `hooks.json` in the home.
+#[derive(Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Retention {
+    idle_seconds: u64,
+    keep_seconds: u64,
+    max_bytes: u64,
+}
+
+impl Default for Retention {
+    fn default() -> Self {
+        Self { idle_seconds: 30 * 60, keep_seconds: 7 * 24 * 3600, max_bytes: 256 * 1024 * 1024 }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Expiry {
+    End,
+    Delete,
+}
+
+impl Retention {
+    pub fn load(home: &Path) -> Result<Self, FileError> {
+        let path = home.join("hooks.json");
+        files::at(&path, || match files::optional(fs::read(&path))? {
+            Some(bytes) => Ok(serde_json::from_slice(crate::json::strip_bom(&bytes))?),
+            None => Ok(Self::default()),
+        })
+    }
+
+    pub fn check_interval(&self) -> Duration {
+        Duration::from_secs(self.idle_seconds.min(60))
+    }
+
+    /// The ids of the runs that are due. Open runs have the first claim on space, then recent ones.
+    pub fn expired(&self, mut files: Vec<JournalFile>) -> Vec<(String, Expiry)> {
+        files.sort_by_key(|file| (file.ended, file.idle));
+        let mut total = 0;
+        let judge = |file: JournalFile| {
+            total += file.bytes.max(MIN_FILE_BYTES);
+            if total > self.max_bytes || file.ended && file.idle.as_secs() >= self.keep_seconds {
+                return Some((file.id, Expiry::Delete));
+            }
+            (!file.ended && file.idle.as_secs() >= self.idle_seconds).then_some((file.id, Expiry::End))
+        };
+        files.into_iter().filter_map(judge).collect()
+    }
+}

@@ -1,0 +1,183 @@
+//! Chooses the lessons to inject into a conversation.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use folklore_fixes::tags::{CORRECTION, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
+use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, LessonKind, Standing, State};
+use folklore_store::catalogue::{Hit, Wish};
+
+use super::{
+    approval::{Approvals, redacted},
+    danger::Danger,
+    project,
+    rating::Errors,
+    session::Session,
+};
+use crate::{compact, ingest::Ingest};
+
+const MAX_CORRECTIONS: usize = 5;
+const MAX_PITFALLS: usize = 3;
+/// Lessons that are read per bank and query, before the trust and project rules are applied.
+const CANDIDATES: usize = 24;
+
+/// A lesson from a trusted source.
+pub(super) struct Candidate {
+    pub lesson: Lesson,
+    pub bank: BankId,
+    standing: Standing,
+}
+
+#[derive(Default)]
+pub(super) struct Selection {
+    pub injected: Vec<Candidate>,
+    /// Lessons that would have been injected if a person had approved them.
+    pub held: Vec<(Candidate, Danger)>,
+}
+
+impl Selection {
+    /// Renders the block for the model and drops the lessons that do not fit.
+    pub fn render(&mut self) -> Option<String> {
+        let view = |candidate: &Candidate| (candidate.lesson.id().to_string(), redacted(&candidate.lesson));
+        let views: Vec<(String, LessonDraft)> = self.injected.iter().map(view).collect();
+        let block = compact::render(views.iter().map(|(id, view)| (id.as_str(), view)), 2 * compact::DEFAULT_BUDGET);
+        let all = std::mem::take(&mut self.injected).into_iter().enumerate();
+        let block = block?;
+        self.injected = all.filter(|(at, _)| block.shown.contains(at)).map(|(_, candidate)| candidate).collect();
+        Some(block.text)
+    }
+}
+
+/// Equal for lessons that give the same fix for the same error, as two nodes may word it during a partition.
+pub(super) fn identity(lesson: &Lesson) -> String {
+    match [ERROR_PREFIX, FIX_PREFIX].map(|prefix| lesson.tags.iter().find(|tag| tag.starts_with(prefix))) {
+        [Some(error), Some(fix)] => format!("{error} {fix}"),
+        _ => lesson.id().to_string(),
+    }
+}
+
+pub(super) struct Selector<'a> {
+    ingest: &'a Ingest,
+    approvals: &'a Approvals,
+    session: &'a Session,
+    /// The bank whose members are trusted.
+    chosen: Option<BankId>,
+    /// All private banks, the chosen one first.
+    banks: Vec<BankId>,
+    project: String,
+    selection: Selection,
+}
+
+impl<'a> Selector<'a> {
+    pub fn new(ingest: &'a Ingest, approvals: &'a Approvals, session: &'a Session, chosen: Option<BankId>) -> Self {
+        let private = ingest.store().banks().into_iter().filter(|bank| !bank.is_public());
+        let mut banks: Vec<BankId> = private.map(|bank| bank.id).collect();
+        banks.sort_by_key(|bank| Some(*bank) != chosen);
+        let project = project::tag(&session.origin.project);
+        Self { ingest, approvals, session, chosen, banks, project, selection: Selection::default() }
+    }
+
+    /// The project's corrections and most repeated pitfalls, and the best match for the prompt.
+    pub fn for_first_prompt(mut self, prompt: &str) -> Selection {
+        let seen = self.ingest.most_seen(&self.project);
+        let seen_here: Vec<_> = seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES).collect();
+        let mut known = self.tagged(&[&self.project, CORRECTION], &[]);
+        known.extend(self.tagged(&[&self.project], &[LessonKind::Pitfall]));
+        known.extend(seen_here);
+        let seen: BTreeMap<_, _> = seen.into_iter().collect();
+        known.sort_by_key(|found| Reverse(repeats(&found.standing, seen.get(&found.lesson.id()).copied())));
+        let (corrections, pitfalls) = known.into_iter().partition(|c| c.lesson.tags.iter().any(|t| t == CORRECTION));
+
+        let errors = Errors::in_prompt(prompt);
+        let recall = |options: &Wish| match self.ingest.catalogue().recall(prompt, options, &[]) {
+            Ok(recalled) => recalled.hits,
+            Err(error) => {
+                tracing::warn!(%error, "cannot recall lessons for a prompt");
+                Vec::new()
+            }
+        };
+        let matches = self.matches(errors.as_ref(), recall);
+        self.take(corrections, MAX_CORRECTIONS);
+        self.take(matches, 1);
+        self.take(pitfalls, MAX_PITFALLS);
+        self.selection
+    }
+
+    /// The best lesson for the output of a failed tool call.
+    pub fn for_failure(mut self, output: &str, errors: &Errors) -> Selection {
+        let matches = self.matches(Some(errors), |options| self.ingest.catalogue().recall_error(output, options));
+        self.take(matches, 1);
+        self.selection
+    }
+
+    /// Lessons for the very same error, from any project. Failing that, the best hit that is not another project's.
+    fn matches(&self, errors: Option<&Errors>, recall: impl Fn(&Wish) -> Vec<Hit>) -> Vec<Candidate> {
+        let mut hits = Vec::new();
+        for &bank in &self.banks {
+            let found = recall(&Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() }).into_iter();
+            let trusted = found.filter(|hit| self.trusts(bank, hit.state, &hit.standing));
+            hits.extend(trusted.map(|hit| (hit.score, Candidate { lesson: hit.lesson, bank, standing: hit.standing })));
+        }
+        hits.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        let is_exact = |found: &Candidate| errors.is_some_and(|errors| errors.are_covered_by(found.lesson.fields()));
+        let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
+        exact.sort_by_key(|found| self.is_foreign(&found.lesson));
+        if exact.is_empty() {
+            return similar.into_iter().filter(|found| !self.is_foreign(&found.lesson)).take(1).collect();
+        }
+        exact
+    }
+
+    fn tagged(&self, tags: &[&str], kinds: &[LessonKind]) -> Vec<Candidate> {
+        let in_bank = |&bank: &BankId| {
+            let options = Wish { k: CANDIDATES, bank: Some(bank), kinds: kinds.to_vec(), ..Wish::default() };
+            let listed = self.ingest.catalogue().tagged(tags, &options).into_iter();
+            let trusted = listed.filter(move |listed| self.trusts(bank, listed.state, &listed.standing));
+            trusted.map(move |listed| Candidate { lesson: listed.lesson, bank, standing: listed.standing })
+        };
+        self.banks.iter().flat_map(in_bank).collect()
+    }
+
+    fn load(&self, id: &LessonId) -> Option<Candidate> {
+        let mut standings = self.banks.iter().filter_map(|bank| self.ingest.catalogue().standing(id, Some(bank)));
+        let (bank, _, standing) = standings.find(|(bank, state, standing)| self.trusts(*bank, *state, standing))?;
+        Some(Candidate { lesson: self.ingest.store().lesson(id).ok()??, bank, standing })
+    }
+
+    fn trusts(&self, bank: BankId, state: State, standing: &Standing) -> bool {
+        matches!(state, State::Trusted | State::Unproven)
+            && (self.chosen == Some(bank) || standing.authors.contains(&self.ingest.author()))
+    }
+
+    fn is_foreign(&self, lesson: &Lesson) -> bool {
+        lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) && !lesson.tags.contains(&self.project)
+    }
+
+    /// Selects the first `count` candidates that are safe and new to the conversation.
+    fn take(&mut self, candidates: Vec<Candidate>, count: usize) {
+        let Selection { injected, held } = &mut self.selection;
+        let (injected_limit, held_limit) = (injected.len() + count, held.len() + count);
+        for candidate in candidates {
+            let key = identity(&candidate.lesson);
+            let earlier = self.session.offers.get(&key);
+            let mut selected = injected.iter().chain(held.iter().map(|(other, _)| other));
+            if injected.len() == injected_limit
+                || earlier.is_some_and(|offer| offer.trial.is_some())
+                || selected.any(|other| identity(&other.lesson) == key)
+            {
+                continue;
+            }
+            match self.approvals.holds(&candidate.lesson) {
+                None => injected.push(candidate),
+                Some(danger) if earlier.is_none() && held.len() < held_limit => held.push((candidate, danger)),
+                Some(_) => {}
+            }
+        }
+    }
+}
+
+/// Estimates how many runs met a lesson's error, from the replicated evidence and this node's own count.
+fn repeats(standing: &Standing, seen_here: Option<u32>) -> u64 {
+    let reported: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts.max(1))).sum();
+    let counted = u64::from(seen_here.unwrap_or(0)) + u64::from(standing.taught_by.saturating_sub(1));
+    reported.max(counted) + u64::from(standing.helped)
+}

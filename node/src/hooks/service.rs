@@ -1,0 +1,311 @@
+//! The daemon side of hooks: records events, learns from them and builds the replies. All of it blocks on the disk.
+
+use std::{
+    path::Path,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, Outcome};
+use folklore_store::{bank::BankInfo, run::one_line};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    approval::{Approvals, redacted},
+    event::{Event, Kind, Origin, Reply},
+    files::{FileError, HOOKS_DIR, LessonSet},
+    journal::{Journal, Journals},
+    rating::{ToolCall, Trial},
+    retention::{Expiry, Retention},
+    select::{Candidate, Selector, identity},
+    session::{Entry, Offer, Session},
+    spool::{Spool, Spooled},
+};
+use crate::{
+    api::{Answer, ApiError, RunSummary, TimeMs},
+    compact::short_id,
+    ingest::Ingest,
+    local_bank,
+};
+
+const SPOOL_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Finds a bank by name or id.
+type BankResolver = Box<dyn Fn(&str) -> Answer<BankInfo> + Send + Sync>;
+
+/// The service behind `/v1/hook`.
+pub(crate) struct Hooks {
+    ingest: Ingest,
+    resolve_bank: BankResolver,
+    journals: Journals,
+    spool: Mutex<Spool>,
+    retention: Retention,
+    approvals: Approvals,
+    /// Lessons that were learned while no reply could tell the user.
+    unannounced: LessonSet,
+}
+
+impl Hooks {
+    pub(crate) fn open(home: &Path, ingest: Ingest, resolve_bank: BankResolver) -> Result<Self, FileError> {
+        let dir = home.join(HOOKS_DIR);
+        Ok(Self {
+            journals: Journals::new(dir.join("runs")),
+            spool: Mutex::new(Spool::new(home)),
+            retention: Retention::load(home)?,
+            approvals: Approvals { ingest: ingest.clone(), approved: LessonSet(dir.join("approved")) },
+            unannounced: LessonSet(dir.join("unannounced")),
+            ingest,
+            resolve_bank,
+        })
+    }
+
+    /// Runs `work` on a blocking thread.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        self: Arc<Self>,
+        work: impl FnOnce(&Self) -> Answer<T> + Send + 'static,
+    ) -> Answer<T> {
+        let result = tokio::task::spawn_blocking(move || work(&self)).await;
+        result.map_err(|_| ApiError::failed("internal error in the hook service; see the daemon's log"))?
+    }
+
+    pub(crate) fn approvals(&self) -> &Approvals {
+        &self.approvals
+    }
+
+    /// Records an event durably and returns what the agent and the user should see.
+    pub(crate) fn handle(&self, mut event: Event) -> Answer<Reply> {
+        // Spooled events happened earlier.
+        logged("replay queued events", self.replay());
+        event.redact();
+        let call = tool_call(&event);
+        self.journals.with(&event.origin.run_id(), |journal| {
+            let mut learned = self.record(journal, &event, call.as_ref())?;
+            let is_shown = !matches!(event.kind, Kind::SessionStart | Kind::SessionEnd);
+            if !is_shown || !journal.exists() || journal.session().is_reply_lost(&event.id) {
+                self.announce_later(&learned)?;
+                return Ok(Reply::default());
+            }
+            let (mut reply, mut entries) = self.inject(journal.session(), &event, call.as_ref());
+            for id in self.unannounced.ids()? {
+                learned.extend(self.unannounced.remove(&id)?.then_some(id));
+            }
+            if !learned.is_empty() {
+                reply.notices.extend(learned.iter().filter_map(|id| Some(notice("learned", &self.lesson(id)?))));
+                entries.push(Entry::Announced { event: event.id.clone(), lessons: learned });
+            }
+            journal.append(entries)?;
+            Ok(reply)
+        })
+    }
+
+    fn replay(&self) -> Answer<()> {
+        self.spool.lock().unwrap_or_else(PoisonError::into_inner).drain(|Spooled { event, reply_lost }| {
+            self.journals.with(&event.origin.run_id(), |journal| {
+                self.announce_later(&self.record(journal, &event, tool_call(&event).as_ref())?)?;
+                if reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
+                    let (announced_by, lessons) = &journal.session().announced;
+                    if *announced_by == event.id {
+                        self.announce_later(lessons)?;
+                    }
+                    journal.append(vec![Entry::ReplyLost { event: event.id.clone() }])?;
+                }
+                Ok(())
+            })
+        })
+    }
+
+    /// Checkpoints an event and returns the lessons that it completed. Idempotent.
+    fn record(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> Answer<Vec<LessonId>> {
+        let session = journal.session();
+        let (at_ms, n) = (self.ingest.now_ms(), session.steps.saturating_add(1));
+        let step = |action: &str, observation: &str| Entry::Step {
+            event: event.id.clone(),
+            at_ms,
+            n,
+            action: action.into(),
+            observation: observation.into(),
+        };
+        let mut entries = vec![match &event.kind {
+            Kind::SessionStart => return Ok(Vec::new()),
+            Kind::TurnEnd => return Ok(logged("learn", self.learn(journal))),
+            Kind::SessionEnd => {
+                logged("end a run", self.expire(journal, Expiry::End));
+                return Ok(Vec::new());
+            }
+            _ if session.has_recorded(&event.id) => return Ok(Vec::new()),
+            Kind::Prompt { text } if session.task.is_empty() && session.steps == 0 => {
+                Entry::Task { event: event.id.clone(), at_ms, text: text.clone() }
+            }
+            Kind::Prompt { text } => step("respond:", text),
+            Kind::Tool { action, observation } => step(action, observation),
+        }];
+        entries.extend(call.into_iter().flat_map(|call| self.rate(session, n, call)));
+        if !journal.exists() {
+            journal.create(Session::new(event.origin.clone(), at_ms))?;
+        }
+        journal.append(entries)?;
+        Ok(if journal.session().is_window_due() { logged("learn", self.learn(journal)) } else { Vec::new() })
+    }
+
+    /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
+    fn learn(&self, journal: &mut Journal) -> Answer<Vec<LessonId>> {
+        let session = journal.session();
+        if session.unlearned == 0 {
+            return Ok(Vec::new());
+        }
+        let may_write =
+            |bank: &BankInfo| self.ingest.catalogue().policy(&bank.id).may_write(&bank.owner, &self.ingest.author());
+        let chosen = self.chosen_bank(&session.origin).ok().flatten().filter(may_write);
+        let bank = chosen.map_or_else(|| (self.resolve_bank)(local_bank::NAME), Ok)?;
+        let learned = self.ingest.learn(&bank.id, &session.origin.session, session.recent_run())?;
+        journal.append(vec![Entry::Learned])?;
+        Ok(learned.new.iter().map(Lesson::id).collect())
+    }
+
+    /// Advances the trials of injected lessons and publishes their verdicts.
+    fn rate(&self, session: &Session, n: u32, call: &ToolCall<'_>) -> Vec<Entry> {
+        let advance = |(identity, offer): (&String, &Offer)| {
+            let trial = offer.trial.as_ref()?.advance(self.lesson(&offer.lesson)?.fields(), n, call)?;
+            if let Trial::Rated(verdict) = trial {
+                let claim = Claim::Rated { lesson_id: offer.lesson, verdict, run: None };
+                logged("rate a lesson", self.ingest.claim(&offer.bank, vec![claim]).map_err(ApiError::from));
+            }
+            Some(Entry::Offer { identity: identity.clone(), offer: Offer { trial: Some(trial), ..offer.clone() } })
+        };
+        session.offers.iter().filter_map(advance).collect()
+    }
+
+    /// The reply to a first prompt or a failed call, and the entries that keep it from being repeated.
+    fn inject(&self, session: &Session, event: &Event, call: Option<&ToolCall<'_>>) -> (Reply, Vec<Entry>) {
+        let (mut notices, mut entries) = (Vec::new(), Vec::new());
+        let chosen = self.chosen_bank(&session.origin);
+        let bank = chosen.iter().flatten().map(|bank| bank.id).next();
+        let selector = Selector::new(&self.ingest, &self.approvals, session, bank);
+        let (mut selection, trial) = match (&event.kind, call) {
+            (Kind::Prompt { text }, _) if session.briefed_by.is_none() => {
+                entries.push(Entry::Briefed { event: event.id.clone() });
+                notices.extend(chosen.err().map(|error| format!("Folklore keeps lessons on this machine: {error}")));
+                (selector.for_first_prompt(text), Trial::Waiting)
+            }
+            (_, Some(call @ ToolCall { errors: Some(errors), .. })) => {
+                (selector.for_failure(call.observation, errors), Trial::start(session.steps, call))
+            }
+            _ => return Default::default(),
+        };
+        let context = selection.render();
+        let offer = |Candidate { lesson, bank, .. }: &Candidate, trial| Entry::Offer {
+            identity: identity(lesson),
+            offer: Offer { lesson: lesson.id(), bank: *bank, event: event.id.clone(), trial },
+        };
+        for candidate in &selection.injected {
+            notices.push(notice("recalled", &candidate.lesson));
+            entries.push(offer(candidate, Some(trial.clone())));
+        }
+        for (candidate, danger) in &selection.held {
+            // Without the title, which states the fix: some agents can read these lines.
+            let id = candidate.lesson.id().to_string();
+            notices.push(format!("Folklore held [{}]: it {danger}; review it with `folklore approve`", short_id(&id)));
+            entries.push(offer(candidate, None));
+        }
+        (Reply { context, notices }, entries)
+    }
+
+    fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {
+        match origin.bank.as_deref().map(&self.resolve_bank).transpose()? {
+            Some(bank) if bank.is_public() => Err(ApiError::refused(format!("bank '{}' is public", bank.name))),
+            bank => Ok(bank),
+        }
+    }
+
+    fn lesson(&self, id: &LessonId) -> Option<Lesson> {
+        logged("read a lesson", self.ingest.store().lesson(id).map_err(|error| ApiError::failed(error.to_string())))
+    }
+
+    fn announce_later(&self, lessons: &[LessonId]) -> Result<(), FileError> {
+        lessons.iter().try_for_each(|id| self.unannounced.insert(id))
+    }
+
+    /// Lists the open hook runs, and with `all` the ended ones too.
+    pub(crate) fn runs(&self, all: bool) -> Answer<Vec<RunSummary>> {
+        logged("replay queued events", self.replay());
+        let mut runs = Vec::new();
+        for file in self.journals.files()?.into_iter().filter(|file| all || !file.ended) {
+            runs.extend(self.journals.with(&file.id, |journal| {
+                let chosen = self.chosen_bank(&journal.session().origin).ok().flatten();
+                let bank = chosen.or_else(|| (self.resolve_bank)(local_bank::NAME).ok()).map(|bank| bank.id);
+                Ok(journal.exists().then(|| summary(journal.session(), bank, file.ended)))
+            })?);
+        }
+        Ok(runs)
+    }
+
+    /// Replays the spool and applies retention until `stop`.
+    pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
+        let (mut pause, mut next_sweep) = (Duration::ZERO, Instant::now());
+        while tokio::time::timeout(pause, stop.cancelled()).await.is_err() {
+            let replayed = self.clone().blocking(Self::replay).await;
+            pause = if replayed.is_ok() { SPOOL_INTERVAL } else { RETRY_INTERVAL };
+            logged("replay queued events", replayed);
+            if Instant::now() >= next_sweep {
+                let stop = stop.clone();
+                logged("apply retention", self.clone().blocking(move |hooks| hooks.sweep(&stop)).await);
+                next_sweep = Instant::now() + self.retention.check_interval();
+            }
+        }
+    }
+
+    fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
+        for (id, expiry) in self.retention.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
+            logged("expire a run", self.journals.with(id, |journal| self.expire(journal, *expiry)));
+        }
+        Ok(())
+    }
+
+    fn expire(&self, journal: &mut Journal, expiry: Expiry) -> Answer<()> {
+        let learned = self.learn(journal).and_then(|lessons| Ok(self.announce_later(&lessons)?));
+        match expiry {
+            Expiry::End if learned.is_ok() => journal.set_ended(true)?,
+            Expiry::End => {}
+            // Also if learning failed: the disk may be full.
+            Expiry::Delete => journal.delete()?,
+        }
+        learned
+    }
+}
+
+fn tool_call(event: &Event) -> Option<ToolCall<'_>> {
+    let Kind::Tool { action, observation } = &event.kind else { return None };
+    Some(ToolCall::new(action, observation))
+}
+
+/// For work whose failure must not cost the event that triggered it.
+fn logged<T: Default>(task: &str, result: Answer<T>) -> T {
+    result.inspect_err(|error| tracing::warn!(%error, "hooks cannot {task}")).unwrap_or_default()
+}
+
+fn notice(verb: &str, lesson: &Lesson) -> String {
+    format!("Folklore {verb} [{}]: {}", short_id(&lesson.id().to_string()), one_line(&redacted(lesson).title))
+}
+
+fn summary(session: &Session, bank: Option<BankId>, ended: bool) -> RunSummary {
+    let origin = &session.origin;
+    RunSummary {
+        name: one_line(&format!("hook:{}:{}", origin.agent, origin.session)),
+        lease: 0,
+        task: folklore_store::run::shorten(&one_line(&session.task), 120),
+        task_key: origin.session.clone(),
+        bank: bank.map(|bank| bank.to_string()).unwrap_or_default(),
+        shared: false,
+        agent: origin.agent.clone(),
+        steps: session.steps,
+        state: String::new(),
+        uncertain: 0,
+        began: TimeMs(session.began_ms),
+        touched: TimeMs(session.touched_ms),
+        outcome: ended.then_some(Outcome::Unknown),
+        branch: None,
+        id: origin.run_id(),
+        copy_of: None,
+    }
+}

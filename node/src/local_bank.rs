@@ -1,0 +1,43 @@
+//! The bank that never leaves this node. Hooks write to it unless the user chooses another.
+//!
+//! It is an ordinary bank in the store, but the engine never opens it in the protocol, so it is neither advertised
+//! nor served. Its salt marks it, so the mark cannot be lost apart from the bank.
+
+use folklore_protocol::Keypair;
+use folklore_store::{
+    bank::{BankInfo, Store},
+    catalogue::Catalogue,
+    error::WriteError,
+};
+
+use crate::api::{Answer, ApiError};
+
+/// The name of the local bank.
+pub(crate) const NAME: &str = "hooks-local";
+const SALT_MARK: &[u8] = b"locl";
+
+/// Whether `bank` must stay on this node.
+pub(crate) fn is_local(bank: &BankInfo) -> bool {
+    bank.name == NAME && bank.salt.starts_with(SALT_MARK)
+}
+
+/// Refuses a ticket for a local bank.
+pub(crate) fn check_shareable(bank: &BankInfo) -> Answer<()> {
+    if is_local(bank) {
+        let remedy = "to share lessons, run `folklore install CLIENT --bank BANK`";
+        return Err(ApiError::refused(format!("bank '{NAME}' is never shared; {remedy}")));
+    }
+    Ok(())
+}
+
+/// Returns this node's local bank, creating it durably on first use. Idempotent, also for concurrent callers.
+pub(crate) fn ensure(store: &Store, catalogue: &Catalogue, key: &Keypair) -> Result<BankInfo, WriteError> {
+    let secret = blake3::derive_key("folklore 2026 local bank salt v1", &key.seed());
+    let salt = std::array::from_fn(|at| *SALT_MARK.get(at).unwrap_or(&secret[at]));
+    let bank = BankInfo::new(key.author(), salt, NAME);
+    if !catalogue.banks().contains(&bank) {
+        store.add_bank(bank.clone())?;
+        catalogue.open_bank(bank.clone());
+    }
+    Ok(bank)
+}

@@ -1,0 +1,9 @@
+//! `folklore hook`, driven the way coding agents drive it.
+
+mod contracts;
+mod conversation;
+mod danger;
+mod injection;
+mod reliability;
+mod retention;
+mod sharing;
