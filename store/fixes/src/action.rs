@@ -62,13 +62,16 @@ impl ToolKind {
 
     pub(crate) fn of_command(command: &Command) -> Self {
         const READ: &str = "cat nl head tail sed less more awk wc echo printf pwd whoami id stat file diff cmp od xxd \
-            which whereis type command printenv uname date du df ps lsof ss netstat sort uniq cut tr jq true false test \
-            [ [[ { } fi done for while set man locale exit readlink realpath open goto scroll_up scroll_down submit";
+            which whereis type command printenv uname date du df ps lsof ss netstat sort uniq cut tr jq true false \
+            test [ [[ { } fi done for while set man locale exit readlink realpath open goto scroll_up \
+            scroll_down submit";
         const QUERIES: &str = "status log diff show blame grep list ls ls-files freeze info view ps logs version help \
-            rev-parse describe inspect search";
+            rev-parse describe inspect search checks watch";
         let program = command.program();
         let has_flag = |list: &str| command.argv().any(|word| among(word, list));
         let in_place = among(program, "sed perl") && command.argv().any(|w| regex!(r"^-[0pnEr]*i|^--in-p").is_match(w));
+        // The verb may follow a wrapper or a noun: `python -m pip list`, `gh pr view`.
+        let mut verbs = command.operands().take(2).take_while(|word| !among(word, "add install run test"));
         if in_place
             || among(program, "patch apply_patch tee edit create insert")
             || program == "git" && command.operands().next() == Some("apply")
@@ -83,8 +86,9 @@ impl ToolKind {
         } else if among(program, READ)
             || program.is_empty()
             || has_flag("--version -version --help -h -V --list")
-            || command.operands().next().is_some_and(|verb| among(verb, QUERIES))
-            || command.argv().take(4).skip_while(|word| *word != "-m").nth(2).is_some_and(|verb| among(verb, QUERIES))
+            || command.argv().any(|word| word.starts_with("--get"))
+            || !among(program, "mkdir touch rm cp mv cd chmod")
+                && verbs.any(|verb| among(verb, QUERIES) || verb.starts_with("list-"))
         {
             Self::Read
         } else {

@@ -3,6 +3,7 @@
 use crate::action::{Action, ToolKind};
 use crate::edit::{Change, edits};
 use crate::fix::{Episode, Instruction};
+use crate::shell::is_interpreter;
 use crate::tags::{FIX_PREFIX, hashed};
 use crate::text::{among, basename, clip, identifiers, is_scratch, mentions, replace_word};
 
@@ -67,7 +68,7 @@ fn subject(episode: &Episode<'_>) -> String {
         (_, None) => return "a command".to_owned(),
     };
     let argv: Vec<&str> = command.argv().map(basename).take(3).collect();
-    let is_interpreter = regex!(r"^(python[0-9.]*|node|ruby|perl|bash|sh|php)$").is_match(command.program());
+    let is_interpreter = is_interpreter(command.program());
     let is_own = episode.trace.script(command, episode.failed.at).is_some();
     let length = match argv[..] {
         [_, "-m", _] if is_interpreter => 3,
@@ -125,10 +126,15 @@ pub fn applies_fix(advice: &str, action: &str) -> bool {
     };
     let code = regex!(r"(instead of |without |leave out |such as |with )?`([^`]+)`");
     let (mut wanted, mut unwanted) = (Vec::new(), Vec::new());
+    let replacement = fix.split('`').nth(1);
     for span in code.captures_iter(fix.lines().next().unwrap_or_default()) {
         match span.get(1).map(|lead| lead.as_str()) {
             None => wanted.extend(span[2].rsplit(" && ").next().map(|last| follows(&done, last))),
             Some("without " | "leave out ") => unwanted.push(follows(&done, &span[2])),
+            // The old form may contain the new one, as when a wrapper is dropped.
+            Some("instead of ") if replacement.is_some_and(|new| follows(&span[2], new)) => {
+                unwanted.push(follows(&done, &span[2]))
+            }
             Some(_) => {}
         }
     }

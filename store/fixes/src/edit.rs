@@ -46,6 +46,7 @@ pub(crate) fn is_config(path: &str) -> bool {
         r"|^(makefile|dockerfile|gemfile|cmakelists|requirements|pom\.xml|setup\.py|conftest\.py)",
     )
     .is_match(basename(path))
+        && !regex!(r"(^|/)(docs?|data|fixtures|testdata|locales)/").is_match(path)
 }
 
 /// The file changes that an action makes, in order.

@@ -7,6 +7,9 @@ const MAX_LINE_CHARS: usize = 500;
 /// Lines that are returned.
 const MAX_LINES: usize = 32;
 
+/// In longer output, a line without a sign of an error is not taken for one.
+const MAX_TERSE_LINES: usize = 4;
+
 /// How clearly a line states an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Confidence {
@@ -48,7 +51,7 @@ pub(crate) fn error_lines(output: &str) -> Vec<(Confidence, String)> {
             last = Some(at);
         }
     }
-    found.extend(last.map(|at| (Confidence::LastLine, at)));
+    found.extend(last.filter(|_| lines.len() <= MAX_TERSE_LINES).map(|at| (Confidence::LastLine, at)));
     found.sort_by_key(|&(confidence, at)| {
         (std::cmp::Reverse(confidence), if confidence == Confidence::Exception { lines.len() - at } else { at })
     });
@@ -58,7 +61,8 @@ pub(crate) fn error_lines(output: &str) -> Vec<(Confidence, String)> {
 /// The first line, joined with the following ones while it ends in a colon.
 fn with_details(lines: &[&str]) -> String {
     let mut joined = String::new();
-    for line in lines.iter().take(3) {
+    let details = lines.iter().skip(1).take(2).take_while(|line| !regex!(r"^[\s>0-9]*[│|]").is_match(line));
+    for line in lines.iter().take(1).chain(details) {
         joined = format!("{joined} {}", without_log_prefix(line));
         if !joined.ends_with(':') || joined.split(' ').count() > 10 {
             break;
@@ -93,7 +97,11 @@ fn is_noise(line: &str) -> bool {
         r"|\*\*\* \[.*\] error|compilation (terminated|aborted|error|failure)|build fail(ed|ure)|^node\.js v",
         r"|^npm (err!|error)( code | errno | syscall | path | a complete log|$)|subprocess-exited-with-error",
         r"|^(error|fail): \S+ \([\w.]+\)|^failed \(|^[=_!-]{3,} |^(found )?[0-9]+ errors?\b|\b(0|no) (errors?|fail)",
-        r"|^for more information|^\((open file|current directory):|^bash-\$|^\[(the command|command finished|current w)",
+        r"|exited with (exit )?code [0-9]+$|task failed$|elifecycle",
+        r"|[0-9] (issue|problem|error)s?(\(s\)| found|:?$| \()",
+        r"|^error\??: (\w+( \| \w+)*;|.*[,{])$|^\$ |\.\.\.$|^\S+\s+pass\b",
+        r"|child returned status|error is not recoverable|exiting with failure status",
+r"|^for more information|^\((open file|current directory):|^bash-\$|^\[(the command|command finished|current w)",
     )
     .is_match(line)
 }
@@ -105,13 +113,15 @@ fn confidence(line: &str) -> Option<Confidence> {
         r#"|^(npm (err!|error) |\[(error|fatal)\] |e: |err_\w+ |\{\s*"error\w*"\s*:\s*("[^"]|\{)|\S+: \*\*\* )"#,
         r"|^\S+:( .*)? (command not found|no such file or directory|permission denied|no module named",
         r"|undefined reference|connection refused|address already in use|operation not permitted",
-        r"|(invalid|illegal|unrecognized|unknown) (option|flag)|bad substitution|bad interpreter|syntax error)",
+        r"|(invalid|illegal|unrecognized|unknown) (option|flag)",
+        r"|bad substitution|bad interpreter|syntax error|no matches found)",
         r"|^\S+: .*: not found$|^can't locate \S+|is not recognized as (an internal|the name)",
     );
     let possible = regex!(
         r"(?i)^\S+\.\w+:[0-9]+(:[0-9]+)?: |\b(errors?|fail(s|ed|ure)?|cannot|can't|could not|couldn't|unable to|denied",
         r"|refused|rejected|invalid|missing|unknown|undefined|unsupported|unrecognized|no such|must|requires?|required",
         r"|not (found|set|allowed|installed|defined|supported)|does not exist|forbidden|unauthorized|timed out)\b",
+        r"|^[×✖✗❌]",
     );
     if diagnostic.is_match(line) {
         Some(Confidence::Diagnostic)

@@ -25,15 +25,17 @@ pub fn same_goal(failed: &str, later: &str) -> bool {
 /// The command of a script that produced the error: the one that the error names, else the last that runs a program.
 pub(crate) fn failed_command<'c>(commands: &'c [Command], error: &str) -> Option<&'c Command> {
     let named = commands.iter().find(|c| !c.program().is_empty() && mentions(error, &format!("{}:", c.program())));
+    let is_quoted = |word: &str| word.contains('/') && error.ends_with(&format!(" {word}"));
+    let named = named.or_else(|| commands.iter().find(|c| c.operands().chain(c.output.as_deref()).any(is_quoted)));
     named.or_else(|| commands.iter().rfind(|command| runs_program(command))).or(commands.last())
 }
 
-fn runs_program(command: &Command) -> bool {
+pub(crate) fn runs_program(command: &Command) -> bool {
     ToolKind::of_command(command) == ToolKind::Execute && !among(command.program(), HOUSEKEEPING)
 }
 
 /// The program and its operands, without launchers, options, directories and version suffixes.
-fn essence(command: &Command) -> Vec<&str> {
+pub(crate) fn essence(command: &Command) -> Vec<&str> {
     let mut words: Vec<&str> = command.argv().filter(|word| !word.starts_with(['-', '+'])).map(basename).collect();
     if let Some(program) = words.first_mut() {
         *program = program.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
@@ -43,7 +45,7 @@ fn essence(command: &Command) -> Vec<&str> {
 }
 
 pub(crate) fn runs_tests(command: &Command) -> bool {
-    let is_runner = |word: &&str| regex!(r"^(\w*tests?|jest|mocha|rspec|tox|phpunit)(\.\w+|:\w+)?$").is_match(word);
+    let is_runner = |word: &&str| regex!(r"^([\w.]*tests?|jest|mocha|rspec|tox|phpunit)(\.\w+|:\w+)?$").is_match(word);
     runs_program(command) && !installs(command) && essence(command).iter().take(2).any(is_runner)
 }
 
@@ -82,7 +84,10 @@ pub(crate) fn same_command(failed: &Command, later: &Command, error: &str) -> bo
         return match operands.first() {
             Some(verb) if !is_kept(verb) => is_rejected.is_match(error) && dropped.iter().all(is_blamed),
             Some(_) => dropped.iter().all(is_blamed),
-            None => runs_tests(failed) || !later.argv().nth(1).is_some_and(|w| regex!("^[a-z][a-z-]*$").is_match(w)),
+            None => {
+                let mut verbs = later.argv().skip(1).take_while(|word| regex!("^[a-z][a-z-]*$").is_match(word));
+                runs_tests(failed) || verbs.all(|verb| failed.argv().any(|word| word == verb))
+            }
         };
     }
     let is_unavailable = error.is_empty() || mentions(error, program) || mentions(error, new_program);

@@ -2,8 +2,9 @@
 
 use crate::action::{Action, ToolKind};
 use crate::error_line::Confidence;
+use crate::shell::Command;
 use crate::signature::ErrorSignature;
-use crate::text::head;
+use crate::text::{among, head};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -40,11 +41,16 @@ impl Outcome {
             }
             Action::Call(_) if action.kind() != ToolKind::Execute => None,
             _ if only_looks => regex!(r"^\S*sh: .*").find(start).and_then(|line| ErrorSignature::of(line.as_str())),
-            _ if tests_passed(observation) => None,
+            _ if tests_passed(observation) || action.commands().iter().any(shows_files) => None,
             _ => ErrorSignature::of(observation),
         };
         error.map_or(Self::Succeeded, Self::Failed)
     }
+}
+
+/// Errors in the output of such a command may be old, or mere text.
+fn shows_files(command: &Command) -> bool {
+    among(command.program(), "cat head tail sed grep rg nl") && ToolKind::of_command(command) != ToolKind::Edit
 }
 
 fn has_failure_status(start: &str) -> bool {
@@ -104,13 +110,16 @@ pub(crate) fn is_unresolved(error: &ErrorSignature) -> bool {
 pub(crate) fn is_usage_error(error: &ErrorSignature) -> bool {
     regex!(
         r"(?i)not found|no such|no module named|unknown|unrecognized|unexpected argument|invalid (option|choice)",
-        r"|is not a \w+ command|missing script|no rule to make|(not|n't) (find|open|exist|match)|permission denied",
+        r"|is not a \w+ command|missing script|no rule to make|no match",
+        r"|(not|n't) (find|open|exist|match)|permission denied",
     )
     .is_match(error.line())
 }
 
 /// The error may go away by itself.
 pub(crate) fn is_transient(error: &ErrorSignature) -> bool {
-    regex!(r"(?i)timed? ?out|temporar|try again later|rate.?limit|too many requests|reset|unavailable|\b50[0234]\b")
-        .is_match(error.line())
+    regex!(
+        r"(?i)timed? ?out|temporar|try again later|rate.?limit|too many requests|reset|: EOF|unavailable|\b50[0234]\b"
+    )
+    .is_match(error.line())
 }

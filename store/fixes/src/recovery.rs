@@ -7,7 +7,7 @@ use crate::goal::{failed_command, same_call, same_command, similar_scripts};
 use crate::outcome::{Outcome, is_failed_check, is_syntax_error, is_usage_error};
 use crate::shell::Command;
 use crate::signature::ErrorSignature;
-use crate::text::stems;
+use crate::text::{among, mentions, stems};
 use crate::trace::{Step, Trace};
 
 /// Steps after a failure in which a retry is looked for. Later, too much else has changed.
@@ -36,12 +36,22 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
         return None;
     }
     let failed = Attempt { at, command: failed_command(step.action.commands(), error.line()) };
-    if failed.command.and_then(|command| trace.script(command, at)).is_some_and(|script| prints(&script, error)) {
+    let script = failed.command.and_then(|command| trace.script(command, at)).unwrap_or_default();
+    let is_wrong_path = error.line().to_lowercase().contains("no such file")
+        && (!script.is_empty() && error.line().contains("open file")
+            || failed.command.is_some_and(|c| among(c.program(), "rm cat ls cd touch head tail sed grep find wc")));
+    if is_wrong_path || prints(&script, error) {
         return None;
     }
     let retries = retries(trace, failed, error)?;
     let last = *retries.last()?;
-    retries.iter().find_map(|&retry| {
+    // The fix is in the first retry that got going; later ones deal with later errors.
+    let is_false_start = |retry: &&Attempt<'_>| match &trace.steps[retry.at].outcome {
+        Outcome::Failed(next) => retry.command.is_none() || is_syntax_error(next) || is_usage_error(next),
+        _ => false,
+    };
+    let false_starts = retries.iter().take_while(is_false_start).count();
+    retries.iter().take(false_starts + 1).find_map(|&retry| {
         let episode = Episode { trace, error, failed, retry, last };
         let fix = fix::find(&episode);
         // Without a success, the next error may have come before the old one had its turn.
@@ -52,7 +62,24 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
             let is_new_command = failed.command.map(|c| &c.words) != last.command.map(|c| &c.words);
             !(addressed.is_empty() || is_syntax_error(next) || is_new_command && is_usage_error(next))
         };
-        (is_proven && !fix.is_empty()).then(|| Recovery::new(&episode, &fix))
+        let recovery = (is_proven && !fix.is_empty()).then(|| Recovery::new(&episode, &fix))?;
+        (!names_own_definition(trace, at, &recovery.error)).then_some(recovery)
+    })
+}
+
+/// Whether an error is about a type or function that the agent defined in this run, so that it cannot recur.
+fn names_own_definition(trace: &Trace<'_>, at: usize, error: &str) -> bool {
+    let message = error.split_once(": ").map_or(error, |(_, message)| message);
+    let definition =
+        regex!(r"\b(?:class|struct|interface|enum) ([A-Z]\w+)|\b(?:def|fn|function|func) ([a-z]+[_A-Z]\w+)");
+    let mut defined = trace.steps[..=at]
+        .iter()
+        .filter(|step| !step.edits.is_empty())
+        .flat_map(|step| definition.captures_iter(step.raw.action));
+    defined.any(|found| {
+        let (_, [name]) = found.extract();
+        let lower = name.to_lowercase();
+        mentions(message, name) && !message.starts_with(&format!("{name} ")) || message.ends_with(&format!("_{lower}"))
     })
 }
 

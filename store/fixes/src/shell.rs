@@ -41,15 +41,18 @@ impl Command {
 
     /// Source code that is given to an interpreter on the command line or on standard input.
     pub fn inline_script(&self) -> Option<&str> {
-        let is_interpreter = regex!(r"^(python|node|ruby|perl|php|deno|bun|Rscript|lua)").is_match(self.program());
         let argument = self.argv().skip_while(|word| !among(word, "-c -e --eval")).nth(1);
-        self.heredoc.as_deref().or(argument.filter(|_| is_interpreter))
+        self.heredoc.as_deref().or(argument.filter(|_| is_interpreter(self.program())))
     }
 
     /// The text without the redirections and filters that only shorten the output.
     pub fn display(&self) -> String {
         regex!(r"\s*(2>&1|[12&]?>\s*/dev/null|\|\s*(head|tail|grep)\b[^|]*$)|\\\n").replace_all(&self.text, "").into()
     }
+}
+
+pub(crate) fn is_interpreter(program: &str) -> bool {
+    regex!(r"^(python[0-9.]*|node|ruby|perl|php|Rscript|lua|bash|sh)$").is_match(program)
 }
 
 pub(crate) fn is_assignment(word: &str) -> bool {
@@ -97,6 +100,8 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
             None if word == "|" => piped = true,
             None if regex!(r"^([0-9&]?>>?|<+-?)$").is_match(word) => redirection = Some(word),
             None if piped || regex!(r"^[0-9]?>&").is_match(word) || word.trim().is_empty() => {}
+            // tar takes its options without a dash too.
+            None if current.words == ["tar"] && !word.starts_with('-') => current.words.push(format!("-{word}")),
             None => current.words.push(word.to_owned()),
         }
     }

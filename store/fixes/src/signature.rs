@@ -120,10 +120,14 @@ impl ErrorSignature {
     /// Whether the line says more than that something failed.
     pub(crate) fn is_specific(&self) -> bool {
         const VAGUE: &str = "error errors failed failure fail fatal exception an occurred command the with exit code \
-            status exited unknown something went wrong aborted done killed";
+            status exited unknown something went wrong aborted done killed no such file or directory \
+            path does not exist found";
         let key = self.key();
         let telling: Vec<&str> = key.split(' ').filter(|word| !among(word, VAGUE)).collect();
-        telling.len() >= 2 || telling.iter().any(|word| word.len() >= 12 && !word.ends_with("error"))
+        telling.len() >= 2
+            || self.names().any(|name| telling.contains(&name.to_lowercase().as_str()))
+            || !telling.is_empty() && key.ends_with(" found")
+            || telling.iter().any(|word| word.len() >= 12 && !word.ends_with("error"))
     }
 
     /// The identifiers and file names in the message.
@@ -180,12 +184,15 @@ fn message(line: &str) -> String {
     .replace(line, "");
     let line = regex!(
         r"\S+\.[A-Za-z]\w{0,3}(:[0-9]+(:[0-9]+)?(:in \S+)?(:| -)|:\(\S+\):|:\[[0-9,]+\]|\([0-9,]+\):) ",
+        r"|^[A-Za-z]+file:[0-9]+: ",
         r"| at \S+ line [0-9]+| in \S+ on line [0-9]+|[.;,]? \(?[Dd]id you mean.*| \(@INC.*| \((/|~)[^ )]*\)",
     )
     .replace_all(&line, "");
     let line = regex!(r"(^|[ `])(?:[a-z_]\w*\.)+([A-Z]\w+(: |$))").replace(&line, "$1$2");
     // Each shell has its own wording.
-    regex!(r"^(?:command not found: (\S+)|(\S+): not found)$").replace(&line, "$1$2: command not found").into_owned()
+    regex!(r"^(?:command not found: (\S+)|(?:.* exec: )?(\S+): not found)$")
+        .replace(&line, "$1$2: command not found")
+        .into_owned()
 }
 
 fn tokens(message: &str) -> Vec<Token> {
@@ -193,7 +200,12 @@ fn tokens(message: &str) -> Vec<Token> {
         regex!(r"(?i)no such file|not found|(not|n't) (find|locate|exist|resolve|open|load)|missing|provides package")
             .is_match(message);
     let mut tokens: Vec<Token> = Vec::new();
-    for found in regex!(r#"\w+://[^\s'"`)]+|[A-Za-z]:\\[^\s'"`]+|[\p{L}\p{N}_./\\~@#$+-]+"#).find_iter(message) {
+    for found in regex!(
+        r#"\w+://[^\s'"`)]+|[A-Za-z]:\\[^\s'"`]+"#,
+        r#"|[\p{L}\p{N}_.~@$-]*/[^\s'"`’”,:;()<>]*|[\p{L}\p{N}_.\\~@#$+-]+"#
+    )
+    .find_iter(message)
+    {
         let mut text = found.as_str().trim_end_matches('.');
         let span = found.start()..found.start() + text.len();
         if !text.contains(char::is_alphanumeric) {
@@ -204,7 +216,8 @@ fn tokens(message: &str) -> Vec<Token> {
         let role = if text.contains(['/', '\\']) {
             let is_package = !text.starts_with(['/', '.', '~', '\\']) && !text.contains(':');
             text = if is_package && !has_extension(text) { text } else { basename(text) };
-            let is_subject = about_missing_file && previous != "from" && !after.starts_with('/');
+            let is_subject =
+                about_missing_file && !found.as_str().contains("://") && previous != "from" && !after.starts_with('/');
             let is_named = is_package || has_extension(text) && !text.starts_with(".tmp");
             if is_subject && is_named && !is_volatile(text, "") { Role::File } else { Role::Volatile }
         } else if is_volatile(text, &previous) {

@@ -64,6 +64,14 @@ pub(crate) fn is_scratch(name: &str) -> bool {
     regex!(r"^(repro|scratch|dummy|(tmp|temp|debug|verify|check|test|my|issue|bug)_)").is_match(basename(name))
 }
 
+/// Whether a word ends in a serial number or a hash.
+pub(crate) fn is_id(word: &str) -> bool {
+    let name = basename(word);
+    let is_hash = |part: &str| part.len() >= 6 && regex!(r"[0-9][a-z]+[0-9]").is_match(part);
+    !word.contains(['=', ':', '@'])
+        && (regex!(r"^#?[0-9]{5,}$|^[A-Za-z-]+[-.#][0-9]+$").is_match(name) || identifiers(name).any(is_hash))
+}
+
 /// Whether `right` merely corrects the spelling of `wrong`. A version suffix (`python3`) is no spelling.
 pub(crate) fn is_typo(wrong: &str, right: &str) -> bool {
     let letters = |word: &str| -> String { word.chars().filter(|c| c.is_alphabetic()).take(100).collect() };

@@ -2,6 +2,7 @@
 
 use crate::action::Action;
 use crate::edit::{Change, Edit, edits};
+use crate::goal::runs_program;
 use crate::outcome::Outcome;
 use crate::shell::Command;
 use crate::text::basename;
@@ -82,7 +83,8 @@ impl<'a> Trace<'a> {
 
     /// The file of the agent's own that a command of step `at` runs.
     pub fn script_path<'c>(&self, command: &'c Command, at: usize) -> Option<&'c str> {
-        command.argv().take(6).find(|word| word.contains('.') && self.created(word, at))
+        let words = command.argv().take(if runs_program(command) { 6 } else { 0 });
+        words.into_iter().find(|word| word.contains('.') && self.created(word, at))
     }
 
     /// The source of the agent's own script that a command of step `at` runs, inline or from a file.

@@ -15,7 +15,10 @@ pub(super) fn lessons(run: &Run, given: Given<'_>) -> Vec<Draft> {
         let (failed, fixed) = (recovery.failed_step + 1, recovery.fixed_step + 1);
         (of_recovery(recovery), format!("step {failed} failed, step {fixed} got past the error"))
     });
-    let rules = corrections(&run.task, &steps).into_iter().map(|rule| (of_correction(rule), "the user".to_owned()));
+    // A subagent's "user" is another model.
+    let has_user = !run.tags.iter().any(|tag| tag == "subagent");
+    let rules = if has_user { corrections(&run.task, &steps) } else { Vec::new() };
+    let rules = rules.into_iter().map(|rule| (of_correction(rule), "the user".to_owned()));
     let of_run = std::cell::LazyCell::new(|| evidence(&[run]));
     let draft = |(mut fields, judged_by): (LessonDraft, String)| {
         fields.domain = shorten(&run.domain, MAX_DOMAIN_BYTES);

@@ -10,6 +10,9 @@ use crate::text::{is_typo, mentions, stems};
 /// More changes than this make a different request.
 const MAX_CHANGES: usize = 3;
 
+/// A call with other arguments that comes more steps after the failure has another purpose.
+const MAX_DISTANCE: usize = 5;
+
 pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Instruction> {
     if failed.name != retry.name {
         let text = format!("call `{}` instead", retry.name);
@@ -17,8 +20,15 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
     }
     let mut changes = Vec::new();
     compare(&failed.arguments, &retry.arguments, episode.output(), &mut changes);
-    if changes.is_empty() {
-        return prerequisite(episode, failed).or_else(|| super::setup::fix(episode, false)).into_iter().collect();
+    if changes.is_empty() || asks_for_order(episode) && changes.iter().all(|change| change.advice.is_none()) {
+        let call = prerequisite(episode, failed).map(|instruction| vec![instruction]);
+        return call.or_else(|| super::setup::fix(episode, false)).unwrap_or_default();
+    }
+    // Asking for something else avoids a missing thing without fixing anything.
+    let is_missing = regex!("(?i)not exist|not found|no such|EISDIR").is_match(episode.error.line());
+    let same_keys = failed.arguments.keys().all(|key| retry.arguments.contains_key(key));
+    if is_missing && !same_keys || episode.steps().len() > MAX_DISTANCE {
+        return Vec::new();
     }
     // Where the error names some of the changed arguments, the others are incidental.
     let is_named = |change: &ArgumentChange| !stems(&change.name).is_disjoint(&stems(episode.error.line()));
@@ -47,10 +57,14 @@ fn compare(old: &Map<String, Value>, new: &Map<String, Value>, error: &str, chan
                 continue;
             }
             (Some(before), _) => changed_value(key, before, value, error),
-            (None, _) => match removed.iter().position(|(_, before)| *before == value).map(|at| removed.remove(at).0) {
+            (None, _) => match removed
+                .iter()
+                .position(|(name, before)| *before == value || name.contains(key.as_str()))
+                .map(|at| removed.remove(at).0)
+            {
                 Some(before) => (!is_typo(before, key)).then(|| format!("pass `{key}` instead of `{before}`")),
                 None if is_option(key, value) => Some(format!("pass `\"{key}\": {value}`")),
-                None => Some(format!("also pass `{key}`")),
+                None => Some(format!("pass `{key}`")),
             },
         };
         changes.push(ArgumentChange { name: key.clone(), advice });
@@ -71,7 +85,10 @@ fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<Str
             setting.or_else(|| is_rounded.then(|| format!("pass `{key}` as an integer")))
         }
         (Value::String(before), Value::String(after)) => {
-            if after.starts_with('/') && !before.starts_with('/') && after.ends_with(before.trim_start_matches('.')) {
+            if regex!(r"^/\S+$").is_match(after)
+                && !before.starts_with('/')
+                && after.ends_with(before.trim_start_matches('.'))
+            {
                 Some(format!("pass `{key}` as an absolute path"))
             } else if is_option(key, new) {
                 let is_other_subject = regex!("(?i)not found|not exist").is_match(error) && !mentions(error, after);
@@ -112,6 +129,10 @@ fn is_option(key: &str, value: &Value) -> bool {
     value.is_boolean() || !is_data.is_match(key) && value.as_str().is_some_and(is_choice)
 }
 
+fn asks_for_order(episode: &Episode<'_>) -> bool {
+    regex!(r"(?i)\b(first|before)\b").is_match(episode.error.line())
+}
+
 /// The calls that made the unchanged retry work.
 fn prerequisite(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
     let error = &stems(episode.error.line()) - &stems(&failed.name);
@@ -119,10 +140,14 @@ fn prerequisite(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
     for step in episode.steps().iter().filter(|step| step.outcome == Outcome::Succeeded && step.edits.is_empty()) {
         let Action::Call(call) = &step.action else { continue };
         let changes_state = matches!(step.action.kind(), ToolKind::Other | ToolKind::Execute | ToolKind::Edit);
-        let asks_for_order = regex!(r"(?i)\b(first|before)\b").is_match(episode.error.line());
-        if !stems(&call.name).is_disjoint(&error) && (changes_state || asks_for_order) {
+
+        if !stems(&call.name).is_disjoint(&error) && (changes_state || asks_for_order(episode)) {
             named.push(describe(call, failed));
-        } else if call.name != failed.name && changes_state && !is_transient(episode.error) {
+        } else if call.name != failed.name
+            && changes_state
+            && episode.steps().len() <= MAX_DISTANCE
+            && !is_transient(episode.error)
+        {
             others.push(describe(call, failed));
         }
     }

@@ -2,10 +2,10 @@
 
 use super::{Episode, Instruction};
 use crate::action::ToolKind;
-use crate::goal::runs_tests;
-use crate::outcome::is_usage_error;
-use crate::shell::{Command, is_assignment, unquote};
-use crate::text::{among, basename, has_extension, is_typo, mentions};
+use crate::goal::{essence, runs_tests};
+use crate::outcome::{is_transient, is_unresolved, is_usage_error};
+use crate::shell::{Command, is_assignment, is_interpreter, unquote};
+use crate::text::{among, basename, has_extension, is_id, is_typo, mentions};
 
 /// Real programs whose names are one letter apart.
 const NEAR_NAMES: &str = "npm pnpm npx pip pipx cc gcc g++ make gmake cmake sed gsed awk gawk mvn gradle sh zsh rg ag";
@@ -29,6 +29,13 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     let removed: Vec<&str> = old.iter().copied().filter(|word| !new.contains(word)).collect();
     let added: Vec<&str> = new.iter().copied().filter(|word| !old.contains(word)).collect();
     let error = episode.error.line();
+    let was_quoted = |word: &&&str| {
+        added.iter().any(|new| new != *word && (unquote(new) == **word || new.replace('\\', "") == **word))
+    };
+    if removed.iter().find(was_quoted).is_some_and(|word| word.contains(['*', '?', '['])) {
+        let text = "put quotes around arguments that contain *, ? or [";
+        return regex!("(?i)match|paths must|pattern").is_match(error).then(|| vec![Instruction::new(text.to_owned())]);
+    }
     let is_blamed = |word: &&str| mentions(error, basename(unquote(word)));
     let is_misspelt = |word: &&str| {
         is_usage_error(episode.error) && !among(word, NEAR_NAMES) && added.iter().any(|new| is_typo(word, new))
@@ -36,7 +43,15 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     let same_program = old.first() == new.first();
     let is_wrong_path = |word: &&str| is_target(word) && is_blamed(word) && !old.contains(&"-m");
     let only_looks = ToolKind::of_command(failed) != ToolKind::Execute;
-    if removed.iter().any(is_misspelt)
+    // Only this task has the agent's own script, or asks for the option that does not exist yet.
+    let is_own_interface =
+        same_program && old.get(1) == Some(&"<script>") && new.get(1) == old.get(1) && is_interpreter(failed.program());
+    let is_requested = |word: &&str| word.starts_with("--") && added.is_empty() && mentions(episode.trace.task, word);
+    if is_own_interface
+        || new.first() != last.first()
+        || !is_explained(episode, &removed, &added)
+        || removed.iter().any(is_requested)
+        || removed.iter().any(is_misspelt)
         || same_program && removed.iter().any(is_wrong_path)
         || same_program && only_looks && !removed.iter().any(|word| word.starts_with('-') && is_blamed(word))
         || added.iter().any(|word| !last.contains(word) && !is_target(word))
@@ -49,20 +64,74 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
         if runs_tests(failed) && selects {
             return None;
         }
-        format!("add `{}` to the command", changed_part(&new, &old).join(" "))
+        format!(
+            "add `{}` to the command",
+            changed_part(&new, &old)
+                .iter()
+                .map(|word| if word.contains(' ') || is_id(word) { "…" } else { word })
+                .collect::<Vec<_>>()
+                .join(" ")
+        )
     } else if added.is_empty() && same_program && !removed.is_empty() {
         removed.first().filter(|word| word.starts_with('-'))?;
         format!("use `{}` without `{}`", without_targets(&new, &old), removed.join(" "))
     } else {
-        let (new, old) = (without_targets(&new, &old), without_targets(&old, &new));
-        (new != old).then(|| format!("use `{new}` instead of `{old}`"))?
+        // Where the program is replaced, the options were this task's choice.
+        let is_option = |word: &&str| {
+            !same_program && word.starts_with("--") && word.len() > 2
+                || *word == "--" && !same_program && old.contains(word)
+        };
+        let [new, old] = [&new, &old].map(|words| words.split(is_option).next().unwrap_or_default());
+        let (new, old) = (without_targets(new, old), without_targets(old, new));
+        (!old.starts_with(&format!("{new} ")) && new != old).then(|| format!("use `{new}` instead of `{old}`"))?
     };
     fix.push(Instruction::new(Some(text).filter(|text| text.len() <= MAX_CHANGE_BYTES)?));
     Some(fix)
 }
 
+/// Whether the error accounts for the change. Otherwise the agent probably went on to something else.
+fn is_explained(episode: &Episode<'_>, removed: &[&str], added: &[&str]) -> bool {
+    let (Some(failed), Some(retry)) = (episode.failed.command, episode.retry.command) else { return false };
+    let error = episode.error.display(|_| false);
+    let name =
+        |word: &str| basename(unquote(word)).trim_start_matches('-').split('=').next().unwrap_or_default().to_owned();
+    let is_blamed = is_usage_error(episode.error)
+        || regex!(r"(?i)\buse\b|support|invalid|illegal|deprecated|instead").is_match(&error);
+    let is_blamed = is_blamed && removed.iter().any(|word| mentions(&error, &name(word)));
+    let is_suggested = added.iter().any(|word| word.starts_with("--") && episode.output().contains(word))
+        || failed.program() != retry.program() && mentions(&error, retry.program());
+    let is_environmental = is_usage_error(episode.error)
+        || is_unresolved(episode.error)
+        || regex!(r"(?i)syntax|version|bad |permi|root|managed|support").is_match(&error);
+    let (old, new) = (essence(failed), essence(retry));
+    let is_relaunched = failed.words.first() != retry.words.first()
+        && (new.ends_with(old.get(1..).unwrap_or_default()) || failed.inline_script().is_some());
+    let is_option = |command: &Command, word: &&str| {
+        word.starts_with(['-', '+'])
+            || is_assignment(word)
+            || command.words.windows(2).any(|pair| pair[0].starts_with('-') && pair[1] == *word)
+    };
+    let changes_options = !added.is_empty()
+        && added.len() <= 4
+        && added.iter().all(|word| is_option(retry, word))
+        && removed.iter().all(|word| is_option(failed, word));
+    let is_echoed = |word: &&str| episode.output().contains(&name(word));
+    let adds_option = removed.is_empty()
+        && added.first().is_some_and(|word| word.starts_with('-') && added[1..].iter().all(is_echoed));
+    is_blamed
+        || is_suggested
+        || is_relaunched && is_environmental
+        || (changes_options || adds_option) && episode.is_within(4) && !is_transient(episode.error)
+}
+
 fn environment(command: &Command) -> impl Iterator<Item = &str> {
-    command.words.iter().map(String::as_str).filter(|word| *word != "env").take_while(|word| is_assignment(word))
+    command
+        .words
+        .iter()
+        .map(String::as_str)
+        .filter(|word| *word != "env")
+        .take_while(|word| is_assignment(word))
+        .filter(|word| !regex!(r"^\w*(TRACE|DEBUG|VERBOSE|_LOG|COLOR)\w*=").is_match(word))
 }
 
 /// The words that affect what a command does, with a placeholder for the agent's own script.
@@ -72,15 +141,17 @@ fn words<'c>(episode: &Episode<'_>, command: &'c Command) -> Vec<&'c str> {
     let is_verbosity =
         |word: &str| regex!(r"^(-[xvsq]+|-v[0-9]|--(verbos|quiet|silent|tb=|no-header).*)$").is_match(word);
     let words = command.words.iter().map(String::as_str).skip_while(is_prefix);
+    let words = words.filter(|word| script.is_none() || !among(word, "- -c -e"));
     let words = words.filter(|word| !is_verbosity(word) || mentions(episode.error.line(), word));
-    words.map(|word| if Some(unquote(word)) == script { "<script>" } else { word }).collect()
+    let words = words.map(|word| if Some(unquote(word)) == script { "<script>" } else { word });
+    words.chain(command.heredoc.as_ref().map(|_| "<script>")).collect()
 }
 
 /// A file, a test name or quoted text: what a command works on in one particular task.
 fn is_target(word: &str) -> bool {
     let is_dotted_name = regex!(r"^[A-Za-z_]\w*(\.[A-Za-z_]\w*)+$|::").is_match(word);
     let is_path = word.contains('/') && !word.contains(['=', '@']) || has_extension(word);
-    !word.starts_with('-') && (is_path || is_dotted_name || word.contains(' ') || word == "<script>")
+    !word.starts_with('-') && (is_path || is_id(word) || is_dotted_name || word.contains(' ') || word == "<script>")
 }
 
 /// `words` without the start and the end that it shares with `other`.
@@ -95,7 +166,7 @@ fn without_targets(words: &[&str], other: &[&str]) -> String {
     let mut shown: Vec<&str> = Vec::new();
     for (at, word) in words.iter().enumerate() {
         let previous = at.checked_sub(1).map_or("", |before| words[before]);
-        let is_program = at == 0 || regex!(r"(^|/)(python[0-9.]*|node|bash|sh|ruby|perl|sudo|-m)$").is_match(previous);
+        let is_program = at == 0 || is_interpreter(basename(previous)) || among(previous, "sudo -m");
         let is_new_value = previous.starts_with('-') && !other.contains(word);
         let is_shared_input = at + 1 == words.len() && other.last() == Some(word) && at > 0 && other.len() > 1;
         let hide = is_target(word) && (is_shared_input || word.contains(' ') || !is_program && !is_new_value);

@@ -1,6 +1,10 @@
 //! Line diffs of source code that ignore comments, indentation and printing.
 
+use std::collections::BTreeSet;
+
 use similar::{Algorithm, DiffTag, capture_diff_slices};
+
+use crate::text::identifiers;
 
 /// Lines of one file that are compared.
 const MAX_LINES: usize = 600;
@@ -17,6 +21,13 @@ pub(super) struct Hunk {
 }
 
 impl Hunk {
+    /// The identifiers that only the added lines have.
+    pub fn introduced(&self) -> BTreeSet<&str> {
+        let [old, new] = [&self.removed, &self.added]
+            .map(|side| side.iter().flat_map(|line| identifiers(line)).collect::<BTreeSet<_>>());
+        &new - &old
+    }
+
     pub fn lines(&self) -> impl Iterator<Item = &str> {
         self.removed.iter().chain(&self.added).map(|line| line.trim())
     }

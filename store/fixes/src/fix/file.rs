@@ -6,10 +6,14 @@ use super::diff::{Hunk, hunks};
 use super::{Episode, Instruction};
 use crate::edit::{Change, is_config};
 use crate::outcome::{Outcome, is_syntax_error, is_unresolved};
-use crate::text::{among, basename, clip, identifiers, is_typo, mentions, stems};
+use crate::text::{among, basename, clip, identifiers, is_scratch, is_typo, mentions, stems};
 
-/// Added lines of one hunk that are shown.
-const MAX_ADDED: usize = 6;
+/// A hunk that adds more lines is a rewrite, not a fix.
+const MAX_ADDED: usize = 9;
+/// Steps between a failure and its retry beyond which a script has been reworked for other reasons.
+const MAX_SCRIPT_DISTANCE: usize = 6;
+/// A longer line is a program of its own.
+const MAX_LINE_BYTES: usize = 160;
 /// Removed lines of one hunk that are shown.
 const MAX_REMOVED: usize = 3;
 /// The score that a hunk needs when there are others to choose from.
@@ -24,8 +28,8 @@ pub(super) struct FileChanges {
 
 pub(super) struct FileFix {
     pub instruction: Instruction,
-    /// Whether the edit is needed even where a command explains the success too.
-    pub is_certain: bool,
+    /// A change of configuration is part of the fix even where a command explains the success too.
+    pub is_config: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,6 +58,7 @@ fn changed_hunks(episode: &Episode<'_>) -> (Vec<(Place, Hunk)>, bool) {
     let Episode { trace, failed, retry, .. } = episode;
     let (mut found, mut touches_source) = (Vec::new(), false);
     let mut add = |place: &Place, hunks: Vec<Hunk>| found.extend(hunks.into_iter().map(|hunk| (place.clone(), hunk)));
+    let runs_own_script = failed.command.is_some_and(|command| trace.script(command, failed.at).is_some());
     let mut compared: Vec<&str> = Vec::new();
     if let [Some(old), Some(new)] = [failed, retry].map(|attempt| trace.script(attempt.command?, attempt.at)) {
         add(&Place::Script, hunks(&old, &new));
@@ -73,7 +78,7 @@ fn changed_hunks(episode: &Episode<'_>) -> (Vec<(Place, Hunk)>, bool) {
             }
             let place = match &edit.path {
                 path if is_config(path) => Place::Config(basename(path).to_owned()),
-                path if trace.created(path, at) => Place::Script,
+                path if trace.created(path, at) && (runs_own_script || is_scratch(path)) => Place::Script,
                 _ => Place::Source,
             };
             touches_source |= place == Place::Source;
@@ -100,12 +105,17 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
     let error = episode.error;
     let (old, new) = (hunk.removed.join("\n"), hunk.added.join("\n"));
     let is_misspelt = |word: &str| {
-        mentions(error.line(), word)
+        word.len() > 2
+            && mentions(error.line(), word)
             && !mentions(&new, word)
             && identifiers(&new).any(|right| !mentions(&old, right) && is_typo(word, right))
     };
     let hides_error = regex!(r"(?m)^\s*(\} )?(except|catch|rescue)\b|noqa|ts-ignore|\bskip").is_match(&new);
-    if is_syntax_error(error) || identifiers(&old).any(is_misspelt) || hides_error {
+    if is_syntax_error(error)
+        || identifiers(&old).any(is_misspelt)
+        || hides_error
+        || hunk.lines().any(|line| line.len() > MAX_LINE_BYTES)
+    {
         return false;
     }
     let is_task = error.occurs_in(episode.trace.task);
@@ -114,16 +124,36 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
         Place::Script => {
             let is_logic_error = regex!(
                 r"^(Type|Key|Index|Attribute|Value|ZeroDivision|UnboundLocal|Recursion|Range)Error|NullPointer|panick?",
-                r"|^\S+:[0-9]+|^error\[|error TS",
+                r"|^(Error|ERROR): |^\S+:[0-9]+|^error\[|error TS",
             );
-            !is_task && !touches_source && (is_unresolved(error) || !is_logic_error.is_match(error.line()))
+            let wording = stems(&error.display(|_| true));
+            let paraphrases_task =
+                wording.len() >= 6 && (&wording & &stems(episode.trace.task)).len() * 4 >= wording.len() * 3;
+            let is_distant = episode.retry.at - episode.failed.at > MAX_SCRIPT_DISTANCE;
+            if regex!(r"(?i)not defined|undefined|undeclared").is_match(error.line())
+                && !error.line().contains("module")
+            {
+                return hunk.added.iter().any(|line| is_import(line)) && hunk.added.len() <= 2;
+            }
+            // A library that rejects a call names the argument or method that has to change.
+            let is_api_misuse = regex!(r"argument|has no attribute|is not a function|serializable")
+                .is_match(error.line())
+                && !error.line().contains("NoneType")
+                && hunk.removed.len() == 1
+                && hunk.added.len() == 1
+                && strsim::sorensen_dice(&old, &new) > 0.6
+                && error.names().last().is_none_or(|name| mentions(&old, name) != mentions(&new, name));
+            !(is_task || paraphrases_task || touches_source || is_distant)
+                && (is_unresolved(error) || is_api_misuse || !is_logic_error.is_match(error.line()))
         }
         Place::Source => {
             let replaces_name = error.names().any(|name| mentions(&old, name))
                 && regex!(r"(?i)module|deprecated|removed|renamed|no longer").is_match(error.line());
             let is_small = hunk.removed.len() <= 2 && (1..=2).contains(&hunk.added.len());
+            // Where one of the project's own files lies is a detail of this task.
+            let is_local = regex!(r#"['"]\.\.?/|from \."#).is_match(&new);
             let imports = hunk.added.iter().any(|line| is_import(line)) && hunk.lines().all(is_import);
-            is_unresolved(error) && is_small && (imports || replaces_name && !is_task)
+            is_unresolved(error) && is_small && (imports && !is_local || replaces_name && !is_task)
         }
     }
 }
@@ -148,23 +178,29 @@ fn moved_import(episode: &Episode<'_>, changed: &[(Place, Hunk)]) -> Option<File
     let key = calls.join(" and ");
     let text = format!("run {key} before imports such as `{}`", clip(import, 80));
     let instruction = Instruction { text, diff: Vec::new(), key, generalises: true };
-    (1..=3).contains(&calls.len()).then_some(FileFix { instruction, is_certain: true })
+    (1..=3).contains(&calls.len()).then_some(FileFix { instruction, is_config: false })
 }
 
-/// How strongly the error, its traceback and the agent's reasoning point at a hunk.
+/// How strongly the error, its traceback and the agent's reasoning point at a hunk. Reasoning alone counts for little.
 fn score(episode: &Episode<'_>, hunk: &Hunk, reasoning: &str) -> usize {
     let (old, new) = (hunk.removed.join("\n"), hunk.added.join("\n"));
-    let (before, after): (BTreeSet<&str>, BTreeSet<&str>) = (identifiers(&old).collect(), identifiers(&new).collect());
-    let changed: Vec<&str> = before.symmetric_difference(&after).copied().collect();
+    let introduced = hunk.introduced();
     let wording = stems(&episode.error.display(|_| true));
     let shared = |text: &str| stems(text).intersection(&wording).count().min(2);
-    let is_named = episode.error.names().any(|name| mentions(&old, name) != mentions(&new, name));
-    let is_discussed = |word: &&&str| word.len() > 5 && !before.contains(**word) && mentions(reasoning, word);
-    2 * shared(&changed.join(" "))
+    let is_named = episode
+        .error
+        .names()
+        .any(|name| mentions(&old, name) != mentions(&new, name) && hunk.removed.len() <= MAX_REMOVED);
+    // Replacing the failing line by something unrelated avoids the error without fixing it.
+    let is_amended = |line: &String| {
+        is_blamed(episode, line.trim()) && hunk.added.iter().any(|new| strsim::sorensen_dice(line, new) > 0.6)
+    };
+    let evidence = 2 * shared(&introduced.iter().copied().collect::<Vec<_>>().join(" "))
         + 2 * shared(&hunk.remarks).min(1)
         + 3 * usize::from(is_named)
-        + 3 * usize::from(!new.is_empty() && hunk.removed.iter().any(|line| is_blamed(episode, line.trim())))
-        + changed.iter().filter(is_discussed).count().min(3)
+        + 3 * usize::from(hunk.removed.iter().any(is_amended));
+    let discussed = introduced.iter().filter(|word| word.len() > 5 && mentions(reasoning, word)).count();
+    evidence + discussed.min(if evidence == 0 { MIN_SCORE - 1 } else { MIN_SCORE })
 }
 
 /// The one or two hunks that fixed the error. `total` counts all hunks, including those that were ruled out.
@@ -181,27 +217,50 @@ fn select(episode: &Episode<'_>, changed: &[(Place, Hunk)], total: usize) -> Opt
     let mut scored: Vec<_> = candidates.map(|(place, hunk)| (score(episode, hunk, &reasoning), place, hunk)).collect();
     scored.sort_by_key(|(score, _, hunk)| (std::cmp::Reverse(*score), hunk.added.len()));
     let &(best, place, top) = scored.first()?;
-    let is_alone = scored.len() == 1 && total == changed.len() && total <= 3;
+    // The more else changed or failed on the way, the more evidence it takes.
+    let failures =
+        episode.steps().iter().rev().skip(1).filter(|step| matches!(step.outcome, Outcome::Failed(_))).count();
+    let needed = MIN_SCORE + usize::from(total > 3) + 2 * failures.min(1);
+    let is_alone =
+        scored.iter().all(|(.., hunk)| hunk.introduced() == top.introduced()) && total == changed.len() && total <= 3;
     let final_script = episode.last.command.and_then(|command| episode.trace.script(command, episode.last.at));
     let was_undone = episode.last.at != episode.retry.at
         && final_script.is_some_and(|script| !top.added.iter().all(|line| script.contains(line.trim())));
-    if best < MIN_SCORE && !is_alone || was_undone || top.added.len() > 2 * MAX_ADDED {
+    if best < needed && !is_alone || was_undone || top.added.len() > MAX_ADDED {
         return None;
     }
     let key = fingerprint(top);
     let second = scored.iter().find(|(score, other_place, hunk)| {
         let is_close = *score >= MIN_SCORE && score * 3 >= best * 2;
-        is_close && *other_place == place && fingerprint(hunk) != key && hunk.added.len() <= MAX_ADDED
+        is_close
+            && !hunk.added.is_empty()
+            && *other_place == place
+            && fingerprint(hunk) != key
+            && hunk.added.len() <= MAX_ADDED
     });
     let is_chosen = |hunk: &&Hunk| std::ptr::eq(*hunk, top) || second.is_some_and(|(.., h)| std::ptr::eq(*hunk, *h));
     let shown: Vec<Vec<String>> = changed.iter().map(|(_, hunk)| hunk).filter(is_chosen).map(render).collect();
     let text = match place {
         Place::Config(name) => format!("change {name} like this"),
+        Place::Script if refers_to_new_file(episode, top) => {
+            "move the definitions into a module of their own and refer to that".to_owned()
+        }
         Place::Script | Place::Source => "change the code like this".to_owned(),
     };
     let generalises = *place == Place::Script && !is_unresolved(episode.error);
     let instruction = Instruction { text, diff: shown.join(&"  …".to_owned()), key, generalises };
-    Some(FileFix { instruction, is_certain: best >= 2 * MIN_SCORE || matches!(place, Place::Config(_)) })
+    Some(FileFix { instruction, is_config: matches!(place, Place::Config(_)) })
+}
+
+/// Whether a hunk starts to use a file that was written as part of the fix.
+fn refers_to_new_file(episode: &Episode<'_>, hunk: &Hunk) -> bool {
+    let written = episode.steps().iter().flat_map(|step| &step.edits).filter(|e| matches!(e.change, Change::Write(_)));
+    let new = written.filter(|edit| episode.trace.content(&edit.path, episode.failed.at).is_none());
+    let script = episode.failed.command.and_then(|command| episode.trace.script(command, episode.failed.at));
+    new.filter_map(|edit| identifiers(&edit.path).next()).any(|module| {
+        let is_new = |line: &str| is_import(line) || script.as_ref().is_some_and(|old| !mentions(old, module));
+        hunk.added.iter().any(|line| mentions(line, module) && is_new(line))
+    })
 }
 
 /// The functions that a hunk starts to call, else its text. Variable names differ between two uses of one fix.
@@ -223,7 +282,7 @@ fn render(hunk: &Hunk) -> Vec<String> {
     let context = hunk.context.iter().filter(|line| regex!(r"[\[({]$|^\[.*\]$").is_match(line));
     let mut lines: Vec<String> = context.map(|line| format!("  {}", clip(line.trim(), 120))).collect();
     for (mark, side, most) in [('-', &hunk.removed, MAX_REMOVED), ('+', &hunk.added, MAX_ADDED)] {
-        lines.extend(side.iter().take(most).map(|line| format!("{mark} {}", clip(&line[margin..], 160))));
+        lines.extend(side.iter().take(most).map(|line| format!("{mark} {}", &line[margin..])));
         lines.extend((side.len() > most).then(|| format!("{mark} …")));
     }
     lines

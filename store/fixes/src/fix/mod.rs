@@ -38,6 +38,12 @@ impl Episode<'_> {
         self.trace.steps[self.failed.at].raw.observation
     }
 
+    /// Whether the retry came within `steps` steps, with no turn of the user, who may have changed something unseen.
+    fn is_within(&self, steps: usize) -> bool {
+        self.steps().len() <= steps
+            && !self.steps().iter().any(|step| step.action == Action::Message && !step.raw.observation.is_empty())
+    }
+
     /// The steps after the failure, up to and including the retry.
     fn steps(&self) -> &[ParsedStep<'_>] {
         &self.trace.steps[self.failed.at + 1..=self.retry.at]
@@ -72,12 +78,13 @@ pub(crate) fn find(episode: &Episode<'_>) -> Vec<Instruction> {
     let Some(changed_command) = command::fix(episode) else { return Vec::new() };
     let files = file::changes(episode);
     let is_only_change = changed_command.is_empty() && !files.any;
-    let mut fix: Vec<Instruction> = setup::fix(episode, is_only_change).into_iter().chain(changed_command).collect();
+    let Some(mut fix) = setup::fix(episode, is_only_change) else { return Vec::new() };
+    fix.extend(changed_command);
     // After a change to the project's source, that change is the likelier reason for the success.
     if files.touches_source && !is_usage_error(episode.error) {
         fix.clear();
     }
     let is_explained = !fix.is_empty();
-    fix.extend(files.fix.filter(|edit| !is_explained || edit.is_certain).map(|edit| edit.instruction));
+    fix.extend(files.fix.filter(|edit| !is_explained || edit.is_config).map(|edit| edit.instruction));
     fix
 }

@@ -2,10 +2,10 @@
 
 use super::{Episode, Instruction};
 use crate::action::ToolKind;
-use crate::goal::{failed_command, installs, runs_tests};
+use crate::goal::{essence, failed_command, installs, runs_tests};
 use crate::outcome::{Outcome, is_transient, is_usage_error};
 use crate::shell::Command;
-use crate::text::{among, basename, identifiers, mentions, stems};
+use crate::text::{among, basename, has_extension, identifiers, is_id, mentions, stems};
 
 /// More commands than this are a search for the fix, not the fix.
 const MAX_COMMANDS: usize = 4;
@@ -26,21 +26,41 @@ pub(super) fn set_variables(assignments: &[&str]) -> Instruction {
     Instruction::new(format!("set `{}` in its environment", assignments.join(" ")))
 }
 
-/// The set-up commands that fixed the error. An unfamiliar command counts only if nothing else changed.
-pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Instruction> {
+/// The set-up that fixed the error, if any. `None` if there was one that cannot be stated as advice.
+///
+/// The weaker a command's tie to the error, the less else may have happened before the retry.
+pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Instruction>> {
     let rated: Vec<(Relevance, &Command)> =
         candidates(episode).into_iter().filter_map(|command| Some((relevance(episode, command)?, command))).collect();
-    let best = rated.iter().map(|(relevance, _)| *relevance).max()?;
-    if best == Relevance::Unknown && (!is_only_change || rated.len() > 1)
-        || best < Relevance::Named && is_transient(episode.error)
-    {
-        return None;
-    }
+    let best = rated.iter().map(|(relevance, _)| *relevance).max();
+    let is_plain = |command: &Command| command.words.len() <= 5 && !command.display().contains(['|', '"', '\'']);
+    let is_credible = match best {
+        Some(Relevance::Named) => true,
+        _ if is_transient(episode.error) => false,
+        Some(Relevance::Usual) => episode.is_within(if is_only_change { 10 } else { 4 }),
+        _ => is_only_change && episode.is_within(4) && matches!(rated[..], [(_, command)] if is_plain(command)),
+    };
+    let Some(best) = best.filter(|_| is_credible) else { return Some(Vec::new()) };
     // Later commands run in the environment that these create.
     let is_context = |command: &Command| among(command.program(), "export source .") || mentions(&command.text, "venv");
     let chosen = rated.iter().filter(|(relevance, command)| *relevance == best || is_context(command));
-    let chosen: Vec<&Command> = chosen.map(|(_, command)| *command).collect();
-    if chosen.len() > MAX_COMMANDS || chosen.iter().any(|command| command.text.len() > MAX_COMMAND_BYTES) {
+    describe(&chosen.map(|(_, command)| *command).collect::<Vec<_>>()).map(|instruction| vec![instruction])
+}
+
+/// A command without one task's files and one checkout's location. `None` if it needs one task's ids or scratch files.
+fn portable(command: &Command) -> Option<String> {
+    if let Some(start) = regex!(r"^(git (add|commit -a?m)|kill( -\w+)?) [^-$]").captures(&command.text) {
+        return Some(format!("{} …", &start[1]));
+    }
+    let text = command.display();
+    let text = regex!(r"(^|\s)(?:/(?:Users|home|tmp)|~)/\S*/([^\s/]+/[^\s/]+)").replace_all(&text, "$1…/$2");
+    let has_id = command.operands().any(is_id) && !installs(command);
+    (!has_id && !text.contains(" /tmp/") && text.len() <= MAX_COMMAND_BYTES).then(|| text.into_owned())
+}
+
+fn describe(chosen: &[&Command]) -> Option<Instruction> {
+    let texts: Vec<String> = chosen.iter().map(|command| portable(command)).collect::<Option<_>>()?;
+    if chosen.len() > MAX_COMMANDS || texts == ["git add …"] {
         return None;
     }
     if chosen.iter().all(|command| command.program() == "export") {
@@ -52,7 +72,7 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Instruc
     {
         return Some(Instruction::new(format!("run it in the `{}` directory", basename(directory))));
     }
-    let script = chosen.iter().map(|command| command.display()).collect::<Vec<_>>().join(" && ").replace("& &&", "&");
+    let script = texts.join(" && ").replace("& &&", "&");
     Some(Instruction {
         key: regex!(r" (-[pqy]|--quiet|--yes)\b|python3? -m ").replace_all(&script, "").into_owned(),
         generalises: !chosen.iter().any(|command| installs(command)),
@@ -78,8 +98,8 @@ fn candidates<'e>(episode: &'e Episode<'_>) -> Vec<&'e Command> {
             if ToolKind::of_command(command) == ToolKind::Execute
                 && !is_passing_visit
                 && !runs_tests(command)
-                && (is_file_operation(command) || episode.trace.script(command, at).is_none())
-                && !seen.iter().any(|other| other.words == command.words)
+                && episode.trace.script(command, at).is_none()
+                && !seen.iter().any(|other| other.words == command.words || is_same_file_operation(other, command))
             {
                 seen.push(command);
             }
@@ -90,6 +110,10 @@ fn candidates<'e>(episode: &'e Episode<'_>) -> Vec<&'e Command> {
 
 fn is_file_operation(command: &Command) -> bool {
     among(command.program(), "mkdir touch rm rmdir cp mv ln chmod chown")
+}
+
+fn is_same_file_operation(a: &Command, b: &Command) -> bool {
+    a.program() == "mkdir" && b.program() == "mkdir" && a.operands().eq(b.operands())
 }
 
 /// `None` for a command that cannot be the fix.
@@ -104,11 +128,34 @@ fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Relevance> {
         return is_lost.then_some(Relevance::Usual);
     }
     if is_file_operation(command) {
+        let is_about_files =
+            is_usage_error(episode.error) || regex!("(?i)file|director|exist|lock|perm").is_match(error);
+        if command.program() == "mv" && !is_about_files {
+            return None;
+        }
         return Some(if command.operands().any(names_path) { Relevance::Named } else { Relevance::Unknown });
     }
-    let start = command.argv().take(2).collect::<Vec<_>>().join(" ");
+    // Another form of the failed command is an attempt, not a preparation.
+    let is_variant = |failed: &Command| essence(failed).iter().take(2).eq(essence(command).iter().take(2));
+    let rewrites = command.argv().any(|word| among(word, "--fix --write"))
+        || episode.failed.command.is_some_and(|failed| failed.text.contains("--check"));
+    if episode.failed.command.is_some_and(is_variant)
+        && !installs(command)
+        && !rewrites
+        && !mentions(&command.text, "compose")
+    {
+        return None;
+    }
+    let length = if command.argv().nth(1).is_some_and(|word| among(word, "run exec -m")) { 3 } else { 2 };
+    let start = command.argv().take(length).collect::<Vec<_>>().join(" ");
     let arguments = command.operands().collect::<Vec<_>>().join(" ");
-    let verbs = command.argv().take(4).flat_map(|word| identifiers(basename(word)));
+    let verbs = command
+        .argv()
+        .take(4)
+        .filter(|word| {
+            !word.contains(' ') && (!word.contains('/') || has_extension(word) || basename(word) == command.program())
+        })
+        .flat_map(|word| identifiers(basename(word)));
     let is_usual = command.program() == "." || verbs.into_iter().any(|word| among(word, VERBS));
     if start.len() > 5 && episode.output().contains(&start) || is_usual && !stems(&arguments).is_disjoint(&stems(error))
     {
@@ -116,9 +163,11 @@ fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Relevance> {
     }
     // Version control goes on beside all other work.
     let failed_program = episode.failed.command.map(Command::program);
-    let is_bookkeeping = command.program() == "git"
+    let is_bookkeeping = command.argv().take(2).any(|word| word == "git")
         && !failed_program.is_some_and(|program| among(program, "git gh"))
         && !command.operands().any(|verb| among(verb, "submodule lfs config init clone"));
-    let is_probe = among(command.program(), "curl ping nc") && !regex!(r"\|.*sh\b| -\w*[oOX]").is_match(&command.text);
+    let is_probe = !is_usual
+        && among(command.program(), "curl ping nc ssh gh")
+        && !regex!(r"\|.*sh\b| -\w*[oOX]").is_match(&command.text);
     (!is_bookkeeping && !is_probe).then_some(if is_usual { Relevance::Usual } else { Relevance::Unknown })
 }

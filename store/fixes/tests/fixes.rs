@@ -1,0 +1,139 @@
+//! Invented runs in the wording of real tools, with the advice that each must or must not give.
+
+use folklore_fixes::{ErrorSignature, Step, ToolKind, applies_fix, corrections, failure, lookup_tags, recoveries};
+use proptest::prelude::*;
+
+/// The advice from a session in which `$ ` starts an action, `! ` a failure's output and `= ` a success's.
+fn advice(session: &str) -> Vec<String> {
+    let split = |step: &str| match (step.split_once("\n! "), step.split_once("\n= ")) {
+        (Some((action, error)), _) => (action.to_owned(), format!("<returncode>1</returncode>\n{error}")),
+        (_, Some((action, output))) => (action.to_owned(), output.to_owned()),
+        _ => (step.to_owned(), String::new()),
+    };
+    let texts: Vec<_> = format!("\n{session}").split("\n$ ").skip(1).map(split).collect();
+    let steps: Vec<_> = texts.iter().map(|(action, output)| Step::new("", action, output)).collect();
+    recoveries("Make the kiln timer round up", &steps).into_iter().map(|recovery| recovery.advice).collect()
+}
+
+#[test]
+fn each_session_gives_its_advice_or_none() {
+    let cases: Vec<&str> = include_str!("sessions.txt").split("\n### ").skip(1).collect();
+    assert!(cases.len() > 40);
+    let mut wrong = Vec::new();
+    for case in cases {
+        let (session, expected) = case.split_once("\n--> ").unwrap();
+        let found = advice(session).join("\n");
+        if found != expected.trim_end().replace("nothing", "") {
+            wrong.push(format!("{}\n    {found}", case.lines().next().unwrap()));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn paths_lines_addresses_and_shells_do_not_change_a_signature() {
+    for (a, b) in [
+        ("bash: line 1: jq: command not found", "zsh: command not found: jq"),
+        ("/bin/sh: 12: jq: not found", "\x1b[31m(eval):1: command not found: jq\x1b[0m\r\n"),
+        ("a.c:3:10: fatal error: zlib.h: No such file", "src/b.c:90:1: fatal error: zlib.h: No such file"),
+        ("error: could not find `Cargo.toml` in `/a/b` or any", "error: could not find `Cargo.toml` in `/c` or any"),
+        ("Error: connect ECONNREFUSED 127.0.0.1:5432", "Error: connect ECONNREFUSED 10.0.0.7:6543"),
+        ("OSError: bad handle at 0x7f3a2c", "E   OSError: bad handle at 0x55aa01"),
+        ("Error: order #W2378156 is frozen", "Error: order #W0000011 is frozen"),
+    ] {
+        assert_eq!(ErrorSignature::of(a).expect(a).tag(), ErrorSignature::of(b).expect(b).tag(), "{a}");
+    }
+}
+
+#[test]
+fn different_errors_share_no_tag() {
+    let traceback = |last| format!("Traceback (most recent call last):\n  File \"a.py\", line 1\n    go()\n{last}");
+    for (a, b) in [
+        ("ModuleNotFoundError: No module named 'yaml'", "ModuleNotFoundError: No module named 'toml'"),
+        ("KeyError: 'a'", "ValueError: 'a'"),
+        ("Error: Cannot find module '@a/core'", "Error: Cannot find module '@b/core'"),
+        ("HTTPError: 401 for url", "HTTPError: 404 for url"),
+    ] {
+        let (a, b) = (lookup_tags(&traceback(a)), lookup_tags(&traceback(b)));
+        assert!(!a.is_empty() && a.iter().all(|tag| !b.contains(tag)));
+    }
+}
+
+#[test]
+fn the_stored_form_of_a_tag_is_stable() {
+    let expected = format!("error:{}", &blake3::hash(b"jq command not found").to_hex()[..16]);
+    assert_eq!(lookup_tags("bash: jq: command not found"), [expected]);
+}
+
+#[test]
+fn prose_and_viewed_files_are_not_errors() {
+    assert_eq!(ErrorSignature::of("Fix the permission denied error when deploying"), None);
+    assert_eq!(failure("cat build.log", "error: linker `cc` not found"), None);
+    assert!(failure("cargo build 2>&1 | tail", "error: linker `cc` not found").is_some());
+}
+
+#[test]
+fn tools_are_classified_in_any_naming_style() {
+    for (names, kind) in [
+        ("getOrder mcp__github__get_issue Read TodoWrite WebFetch", ToolKind::Read),
+        ("Grep web_search Glob", ToolKind::Search),
+        ("MultiEdit apply_patch write_file search_replace", ToolKind::Edit),
+        ("Bash run_shell_command exec_command", ToolKind::Execute),
+        ("write_stdin BashOutput", ToolKind::Wait),
+        ("cancel_order mcp__search__create_list", ToolKind::Other),
+    ] {
+        names.split(' ').for_each(|name| assert_eq!(ToolKind::of_tool(name), kind, "{name}"));
+    }
+}
+
+#[test]
+fn only_standing_rules_in_a_users_turn_are_corrections() {
+    let said = |turn| corrections("", &[Step::new("", "respond: done", turn)]);
+    assert_eq!(said("no, we always use pnpm here"), ["We always use pnpm here."]);
+    assert_eq!(said("Thanks. From now on, run the linter first."), ["From now on, run the linter first."]);
+    assert_eq!(said("Never push to main!"), ["Never push to main."]);
+    for turn in [
+        "never mind",
+        "I never received the order",
+        "it always fails",
+        "do we always use pnpm?",
+        "you always skip the tests",
+        "no, use the blue one",
+        "never touch that",
+        "The log says:\n```\nalways use --force\n```",
+    ] {
+        assert!(said(turn).is_empty(), "{turn}");
+    }
+    assert!(corrections("", &[Step::new("", "cat NOTES", "no, we always use pnpm here")]).is_empty());
+}
+
+#[test]
+fn a_fix_is_applied_by_doing_it_not_by_retrying_or_reading() {
+    for (fix, yes, no) in [
+        ("add `-lm` to the command.", "cc plot.c -lm", "cc plot.c"),
+        ("first run `pip install pyyaml`.", "python -m pip install -q pyyaml", "grep 'pip install pyyaml' README"),
+        ("use `git show` without `--no-stat`.", "git show HEAD", "git show --no-stat"),
+        ("use `bun test` instead of `wrap bun test`.", "bun test", "wrap bun test"),
+        ("first run `mkdir <name>`.", "mkdir shop", "ls shop"),
+        ("pass `\"mode\": \"dns\"`.", r#"renew {"mode":"dns"}"#, r#"renew {"mode":"http"}"#),
+        ("change the code like this:\n+ import math", "sed -i '1i import math' a.py", "grep 'import math' a.py"),
+    ] {
+        let advice = format!("If `tool` fails with `an error`, {fix}");
+        assert!(applies_fix(&advice, yes) && !applies_fix(&advice, no), "{fix}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn damaged_sessions_give_bounded_advice(
+        case in any::<prop::sample::Index>(),
+        damage in prop::collection::vec((any::<prop::sample::Index>(), "[ é中'\"\\\\/<>|&$(\n.:-]{1,3}"), 1..6),
+    ) {
+        let cases: Vec<&str> = include_str!("sessions.txt").split("\n### ").collect();
+        let mut session: Vec<String> = case.get(&cases).chars().map(String::from).collect();
+        for (at, text) in damage {
+            *at.get_mut(&mut session) = text;
+        }
+        prop_assert!(advice(&session.concat()).iter().all(|text| text.len() < 2000));
+    }
+}
