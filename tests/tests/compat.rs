@@ -1,0 +1,198 @@
+//! Checks this build against fixtures recorded with a release. Additions pass; removals and changed types fail.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::PathBuf,
+    process::Command,
+};
+
+use folklore_tests::{Node, command::finish, folklore, node::text, program::workspace};
+use serde_json::{Value, json};
+
+const RELEASE: &str = "7ebee13";
+
+fn fixtures() -> PathBuf {
+    workspace().join("tests/fixtures/compat")
+}
+
+fn recorded(name: &str) -> Vec<Value> {
+    let lines = fs::read_to_string(fixtures().join(RELEASE).join(name)).unwrap();
+    assert!(!lines.is_empty(), "{name} is empty");
+    lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+fn strings(list: &Value) -> Vec<String> {
+    list.as_array().unwrap().iter().map(text).collect()
+}
+
+/// Whether `new` equals `old`, apart from added fields.
+fn extends(new: &Value, old: &Value) -> bool {
+    match (new, old) {
+        (Value::Object(new), Value::Object(old)) => {
+            old.iter().all(|(key, old)| new.get(key).is_some_and(|new| extends(new, old)))
+        }
+        (Value::Array(new), Value::Array(old)) => {
+            new.len() == old.len() && new.iter().zip(old).all(|(new, old)| extends(new, old))
+        }
+        _ => new == old,
+    }
+}
+
+/// Every `path:type` in a value, as `record.py` writes them.
+fn shape(value: &Value, path: &str) -> BTreeSet<String> {
+    let (kind, mut entries): (_, BTreeSet<_>) = match value {
+        Value::Object(map) => ("object", map.iter().flat_map(|(key, v)| shape(v, &format!("{path}.{key}"))).collect()),
+        Value::Array(items) => ("array", items.iter().flat_map(|item| shape(item, &format!("{path}[]"))).collect()),
+        Value::String(_) => ("string", BTreeSet::new()),
+        Value::Bool(_) => ("boolean", BTreeSet::new()),
+        Value::Number(number) => (if number.is_f64() { "float" } else { "integer" }, BTreeSet::new()),
+        Value::Null => ("null", BTreeSet::new()),
+    };
+    entries.insert(format!("{path}:{kind}"));
+    entries
+}
+
+/// The recorded entries that an answer lacks. A field recorded as null must exist, with any type.
+fn missing(recorded: impl IntoIterator<Item = String>, answer: &Value) -> Vec<String> {
+    let actual: BTreeSet<_> = shape(answer, "").iter().map(|entry| without_ids(entry)).collect();
+    let present = |entry: &String| match entry.strip_suffix("null") {
+        Some(field) => actual.iter().any(|other| other.starts_with(field)),
+        None => actual.contains(entry),
+    };
+    recorded.into_iter().map(|entry| without_ids(&entry)).filter(|entry| !present(entry)).collect()
+}
+
+/// Some maps are keyed by bank id, which differs from home to home.
+fn without_ids(entry: &str) -> String {
+    let id = entry.split(['.', ':']).find(|key| key.len() == 64 && key.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    id.map_or_else(|| entry.to_owned(), |id| entry.replace(id, "*"))
+}
+
+/// Repeats recorded calls on a fresh node, and compares their codes and the shapes of their answers.
+fn replay(file: &str, send: impl Fn(&Node, &Value) -> (i32, Value)) {
+    let (node, peer) = (Node::started("node"), Node::started("peer"));
+    let mut values = BTreeMap::from([
+        ("ticket".to_owned(), peer.ticket()),
+        ("fixtures".to_owned(), fixtures().display().to_string()),
+    ]);
+    let mut breaks = Vec::new();
+    for template in recorded(file) {
+        let call = values.iter().fold(template.to_string(), |call, (name, v)| call.replace(&format!("${name}$"), v));
+        let call: Value = serde_json::from_str(&call).unwrap();
+        let name = template.get("args").unwrap_or(&template["path"]);
+        let (code, answer) = send(&node, &call);
+        assert_eq!(call["code"], code, "{name}: {answer}");
+        breaks.extend(missing(strings(&call["shape"]), &answer).iter().map(|entry| format!("{name} lacks {entry}")));
+        for (name, pointer) in call["save"].as_object().unwrap() {
+            values.insert(name.clone(), text(answer.pointer(&text(pointer)).unwrap()));
+        }
+    }
+    assert!(breaks.is_empty(), "{}", breaks.join("\n"));
+}
+
+#[test]
+fn commands_keep_their_exit_codes_and_json() {
+    replay("commands.jsonl", |node, call| {
+        let ran = node.run_with(strings(&call["args"]), &call["input"].to_string());
+        (ran.code.unwrap(), ran.json())
+    });
+}
+
+#[test]
+fn routes_keep_their_statuses_and_json() {
+    replay("routes.jsonl", |node, call| {
+        let body = if call["input"].is_null() { String::new() } else { call["input"].to_string() };
+        let (status, answer) = node.door().request(&text(&call["method"]), &text(&call["path"]), &body).unwrap();
+        let last_line = answer.lines().next_back().unwrap_or_default();
+        (status.into(), serde_json::from_str(last_line).unwrap_or(json!(answer)))
+    });
+}
+
+#[test]
+fn commands_keep_their_flags() {
+    for row in recorded("flags.jsonl") {
+        let command = text(&row["command"]);
+        let run = |flags: &[&str]| finish(folklore(command.split_whitespace().chain(flags.iter().copied())), None);
+        // Placeholders may be renamed: `--bank <BANK>` becomes `--bank <>`.
+        let help: String = run(&["-h"]).ok().stdout.split('<').map(strip_placeholder).collect::<Vec<_>>().join("<");
+        for flag in strings(&row["flags"]) {
+            match flag.split_once('=') {
+                // Arguments are parsed in order, so an invalid value fails before help is shown.
+                Some((name, value)) if !value.contains('<') => drop(run(&[name, value, "-h"]).ok()),
+                _ => {
+                    let listed = ["  ", ",", "]", "\n"].iter().any(|end| help.contains(&format!(" {flag}{end}")));
+                    assert!(listed, "`folklore {command}` lacks {flag}:\n{help}");
+                }
+            }
+        }
+    }
+    finish(folklore(["recall", "--scope", "no-such-scope", "-h"]), None).code(2);
+}
+
+fn strip_placeholder(text: &str) -> &str {
+    text.trim_start_matches(|c: char| c.is_ascii_uppercase() || c == '_')
+}
+
+fn released_home() -> Node {
+    let node = Node::unmade("released");
+    fs::create_dir(node.data()).unwrap();
+    let mut unpack = Command::new("tar");
+    unpack.arg("-xzf").arg(fixtures().join(RELEASE).join("home.tar.gz")).arg("-C").arg(node.data());
+    finish(unpack, None).ok();
+    node
+}
+
+#[test]
+fn a_released_home_opens_whole_and_stays_usable() {
+    let mut node = released_home();
+    // The second start reads what this build wrote when it closed the home.
+    for _ in 0..2 {
+        node.up();
+        for query in recorded("home.jsonl") {
+            let answer = node.run(strings(&query["args"])).json();
+            let value = answer.pointer(&text(&query["pointer"]));
+            assert!(value.is_some_and(|value| extends(value, &query["value"])), "recorded {query}\nbut got {answer}");
+        }
+        node.stop();
+    }
+    node.up();
+    let resumed = node.json(["resume", "open-run"]);
+    assert_eq!(resumed["steps"][0]["observation"], "42");
+    let run = text(&resumed["run"]);
+    node.run_with(["step", &run], r#"{"n": 2, "action": "psql -f migrate.sql", "observation": "done"}"#).ok();
+    assert_eq!(node.json(["end", &run, "--outcome", "success"])["steps"], 2);
+    let report = node.run(["doctor", "--verify"]).json();
+    let failed: Vec<_> = report["checks"].as_array().unwrap().iter().filter(|check| check["ok"] != true).collect();
+    // The queued job's model is unreachable by design.
+    assert!(failed.iter().all(|check| text(&check["detail"]).contains("127.0.0.1:0")), "{failed:?}");
+}
+
+#[test]
+fn a_newer_home_asks_for_an_upgrade_and_is_not_rewritten() {
+    let node = released_home();
+    let settings = node.data().join("home.json");
+    fs::write(&settings, r#"{"version": 2}"#).unwrap();
+    for args in [&["up"][..], &["up", "--detach"], &["init"]] {
+        let ran = node.run(args).code(1);
+        assert!(ran.one_line().contains("upgrade") && !ran.stderr.contains("damaged"), "{args:?}: {}", ran.stderr);
+    }
+    assert_eq!(fs::read_to_string(settings).unwrap(), r#"{"version": 2}"#);
+}
+
+#[test]
+fn the_comparisons_allow_additions_and_reject_removals_and_retypes() {
+    let old = json!({"hits": [{"n": 1}], "next": null});
+    let added = json!({"hits": [{"n": 1, "bank": "b"}], "next": null, "note": ""});
+    assert!(extends(&added, &old) && missing(shape(&old, ""), &added).is_empty());
+    for broken in [
+        json!({"hits": [{"n": 1}]}),
+        json!({"hits": [{}], "next": null}),
+        json!({"hits": [{"n": "1"}], "next": null}),
+        json!({"hits": [{"n": 1.5}], "next": null}),
+        json!({"hits": [{"n": null}], "next": null}),
+        json!({"hits": {"n": 1}, "next": null}),
+    ] {
+        assert!(!extends(&broken, &old) && !missing(shape(&old, ""), &broken).is_empty(), "{broken}");
+    }
+}
