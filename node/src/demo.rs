@@ -1,28 +1,27 @@
-//! `folklore demo`: three real nodes on this machine live through a cut link, and say in numbers what came of it.
+//! `folklore demo`: an agent fixes errors at one site, and a site that was offline gets the fixes from its hook.
 //!
-//! Every node is a process of its own with its own data directory and real sockets on loopback. The story waits for what it
-//! can observe at the nodes, never for time to pass, and fails if any step did not happen.
+//! The daemons, sockets, commands and hook calls are real; only the agent's choices are scripted. The demo waits for
+//! observed conditions, and fails if a step does not hold.
 
-mod cast;
-mod runs;
+mod agent;
+mod site;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
+    path::Path,
     time::{Duration, Instant},
 };
 
 use serde::Serialize;
 
-use crate::api::{self, RecallRequest, Scope};
-use cast::Site;
-use runs::{Questions, expected_lessons};
+use agent::{Session, TASKS};
+use site::Site;
 
-/// The whole story takes no longer, or it has failed.
+/// The demo fails if it takes longer than this.
 pub const LIMIT: Duration = Duration::from_secs(60);
-/// How often a condition is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(25);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// Why the story stopped: what was to happen and did not.
+/// The step of the demo that did not hold.
 #[derive(Debug, thiserror::Error)]
 #[error("the demo stopped: {0}")]
 pub struct DemoError(String);
@@ -35,14 +34,14 @@ impl DemoError {
 
 type Step<T> = Result<T, DemoError>;
 
-/// The numbers of the story.
+/// What the demo measured.
 #[derive(Debug, Clone, Serialize)]
 pub struct Outcome {
-    /// Runs that the sites imported.
+    /// Agent sessions at north.
     pub runs: u64,
-    /// Lessons drawn from them.
+    /// Lessons learned from them.
     pub lessons: u64,
-    /// Milliseconds from the import at north until south, connected, held all of its lessons.
+    /// Milliseconds from the last fix at north until south, connected, held all of its lessons.
     pub to_connected_site_ms: u64,
     /// Milliseconds from the healing of the link until west held all of them.
     pub to_healed_site_ms: u64,
@@ -50,11 +49,11 @@ pub struct Outcome {
     pub lessons_missed: u64,
     /// Bytes that west received to catch up, as frames.
     pub catch_up_bytes: u64,
-    /// Questions asked at west about what only the others had lived through.
+    /// Errors hit at west that only north had fixed.
     pub questions: u64,
-    /// Answered with the right lesson while cut off.
+    /// Errors for which the hook gave the fix while the link was cut.
     pub right_while_cut: u64,
-    /// Answered with the right lesson after the link was back.
+    /// Errors for which the hook gave the fix after the link healed.
     pub right_after: u64,
     /// The root that all three hold at the end.
     pub held_root: String,
@@ -62,7 +61,7 @@ pub struct Outcome {
     pub seconds: f64,
 }
 
-/// Tells the story line by line to `say`.
+/// Runs the demo, passing each line of narration to `say`.
 pub async fn run(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
     match tokio::time::timeout(LIMIT, story(say)).await {
         Ok(outcome) => outcome,
@@ -76,145 +75,129 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
         .prefix("folklore-demo-")
         .tempdir()
         .map_err(|error| DemoError::new(format!("no directory for the nodes: {error}")))?;
-    let examples = dir.path().join("runs");
-    runs::write_to(&examples)
-        .map_err(|error| DemoError::new(format!("the example runs cannot be written: {error}")))?;
-    let expected = expected_lessons(&examples)?;
-    let questions = Questions::read()?;
+    let team = Team::start(dir.path()).await?;
+    let Team { north, south, west, bank, .. } = &team;
+    let all = [north, south, west];
+    let errors = TASKS.len() as u64;
+    say("Real daemons, commands and hook calls, with a scripted agent. No model, key or label is involved.");
 
-    say("Three agents' sites, one shared bank, real processes on this machine.\n");
-    let north = Site::start("north", dir.path(), None).await?;
-    let ticket = north.invite().await?;
-    let south = Site::start("south", dir.path(), Some(&ticket)).await?;
-    let west = Site::start("west", dir.path(), Some(&ticket)).await?;
-    let bank = north.status().await?.banks.first().map(|b| b.id.clone()).unwrap_or_default();
-    for site in [&south, &west] {
-        until(&format!("{} reaches north", site.name), || site.sees(&north)).await?;
-    }
-    say(&format!("1. north made a bank; south and west joined with its ticket ({} characters).", ticket.len()));
-
-    let coding = south.import(&examples.join("coding"), Some(&examples.join("coding/outcomes.json"))).await?;
-    let all = [&north, &south, &west];
-    until("all three hold what south learned", || same_root(&all, &bank)).await?;
-    say(&format!(
-        "2. south imported {} finished runs of coding agents: {} lessons, now at all three sites.",
-        coding.runs, coding.lessons
-    ));
-
-    for other in [&north, &south] {
-        west.block(other, true).await?;
-        other.block(&west, true).await?;
-    }
+    team.cut_west(true).await?;
     until("west is cut off", || async { Ok(west.connected().await? == 0) }).await?;
-    say("3. The link to west goes down.");
+    say("\n1. Three sites share a private bank: north, south and west. The link to west goes down.");
 
-    let imported = Instant::now();
-    let shop = north.import(&examples.join("shop.json"), None).await?;
-    until("south hears what north learned", || same_root(&all[..2], &bank)).await?;
-    let to_connected_site_ms = millis(imported);
-    let (at_north, at_west) = (north.lessons(&bank).await?, west.lessons(&bank).await?);
-    let lessons_missed = at_north - at_west;
-    if lessons_missed == 0 {
-        return Err(DemoError::new("west was to miss lessons while cut off and missed none"));
-    }
-    say(&format!(
-        "4. north imported {} runs of web-shop agents, failures among them: {} lessons. South had them {} ms later; \
-         west cannot know them ({} of {} lessons there).",
-        shop.runs, shop.lessons, to_connected_site_ms, at_west, at_north
-    ));
+    say(&format!("\n2. An agent at north hits {errors} errors and fixes them:"));
+    team.fix_errors_at_north(say).await?;
+    let fixed = Instant::now();
+    until("north has learned each fix", || async { Ok(north.lessons(bank).await? >= errors) }).await?;
+    until("south has north's lessons", || same_root(&all[..2], bank)).await?;
+    let to_connected_site_ms = millis(fixed);
+    let lessons = north.lessons(bank).await?;
+    let lessons_missed = lessons.saturating_sub(west.lessons(bank).await?);
+    say(&format!("\n   The hook learned {lessons} lessons. South had them {to_connected_site_ms} ms later."));
 
-    let right_while_cut = ask_all(&west, &questions, &expected).await?.right;
+    let right_while_cut = team.hit_errors_at_west(say).await?;
     if right_while_cut > 0 {
-        return Err(DemoError::new("west answered from lessons that it cannot have"));
+        return Err(DemoError::new("west received a fix while its link was cut"));
     }
-    let asked = questions.only_north_knows.len() as u64;
-    say(&format!("5. An agent at west asks {asked} questions in its own words and gets none of the lessons it needs."));
+    say("\n3. An agent at west hits the same errors in other folders. Its hook has no fix to offer.");
 
-    let bytes_before = west.bytes_in().await?;
-    let healed = Instant::now();
-    for other in [&north, &south] {
-        other.block(&west, false).await?;
-        west.block(other, false).await?;
-    }
-    until("west catches up", || same_root(&all, &bank)).await?;
+    let (bytes_before, healed) = (west.bytes_in().await?, Instant::now());
+    team.cut_west(false).await?;
+    until("west catches up", || async { Ok(west.lessons(bank).await? == lessons && same_root(&all, bank).await?) })
+        .await?;
     let to_healed_site_ms = millis(healed);
     let catch_up_bytes = west.bytes_in().await? - bytes_before;
-    say(&format!(
-        "6. The link comes back: after {to_healed_site_ms} ms west holds all {at_north} lessons, for {catch_up_bytes} bytes \
-         received ({} a lesson missed).",
-        catch_up_bytes / lessons_missed
-    ));
+    say(&format!("\n4. The link heals. West catches up in {to_healed_site_ms} ms, receiving {catch_up_bytes} bytes."));
 
-    let answers = ask_all(&west, &questions, &expected).await?;
-    if answers.right * 10 < asked * 9 {
-        return Err(DemoError::new(format!(
-            "west was warned by the right lesson in only {} of {asked} cases",
-            answers.right
-        )));
+    say("\n5. The agent at west tries again. Now its hook answers each error:");
+    let right_after = team.hit_errors_at_west(say).await?;
+    if right_after < errors {
+        return Err(DemoError::new(format!("west received the fix for only {right_after} of {errors} errors")));
     }
-    say(&format!(
-        "7. The same {asked} questions at west again: warned by the right lesson {} times. One of them:\n",
-        answers.right
-    ));
-    if let Some((question, hit)) = answers.shown {
-        say(&format!("   asked:   {question}"));
-        say(&format!("   warned:  [{}] {}", hit.lesson.fields.kind, hit.lesson.fields.title));
-        for line in hit.lesson.fields.content.lines().take(3) {
-            say(&format!("            {line}"));
-        }
-        let author = hit.authors.first().cloned().unwrap_or_default();
-        let who = if author == north.id { "north".to_owned() } else { author };
-        say(&format!("   taught by {who}; score {:.2} (cosine {:.2}, words {:.2})", hit.score, hit.dense, hit.lexical));
-    }
-    let held_root = north.root(&bank).await?;
-    for site in [north, south, west] {
+
+    until("all sites agree", || same_root(&all, bank)).await?;
+    let held_root = north.root(bank).await?;
+    for site in [team.north, team.south, team.west] {
         site.stop().await?;
     }
-    let outcome = Outcome {
-        runs: coding.runs + shop.runs,
-        lessons: coding.lessons + shop.lessons,
+    let seconds = began.elapsed().as_secs_f64();
+    say(&format!("\n{right_after} of {errors} fixes reached west and worked there ({seconds:.1} s in all)."));
+    say("Connect your own agent: folklore install claude-code (or codex, gemini, cursor)");
+    Ok(Outcome {
+        runs: errors,
+        lessons,
         to_connected_site_ms,
         to_healed_site_ms,
         lessons_missed,
         catch_up_bytes,
-        questions: asked,
+        questions: errors,
         right_while_cut,
-        right_after: answers.right,
+        right_after,
         held_root,
-        seconds: began.elapsed().as_secs_f64(),
-    };
-    say(&format!(
-        "\n{} runs, {} lessons, three equal banks (root {}…), {:.1} s.",
-        outcome.runs,
-        outcome.lessons,
-        outcome.held_root.get(..12).unwrap_or_default(),
-        outcome.seconds
-    ));
-    Ok(outcome)
+        seconds,
+    })
 }
 
-struct Asked {
-    right: u64,
-    /// A question answered by a pitfall or contrast, to show.
-    shown: Option<(String, api::Hit)>,
+/// Three sites that share north's bank.
+struct Team<'a> {
+    north: Site,
+    south: Site,
+    west: Site,
+    bank: String,
+    dir: &'a Path,
 }
 
-/// Asks every question that only north's lessons answer, with whatever network the site has.
-async fn ask_all(site: &Site, questions: &Questions, expected: &BTreeMap<String, BTreeSet<String>>) -> Step<Asked> {
-    let mut asked = Asked { right: 0, shown: None };
-    for (task, query) in &questions.only_north_knows {
-        let request = RecallRequest { scope: Scope::Network, ..RecallRequest::new(query.clone()) };
-        let answer = site.recall(&request).await?;
-        let Some(hit) = answer.hits.into_iter().next() else { continue };
-        if expected.get(task).is_some_and(|ids| ids.contains(&hit.lesson.id)) {
-            asked.right += 1;
-            let warns = hit.lesson.fields.kind != folklore_protocol::LessonKind::Strategy;
-            if warns && asked.shown.is_none() {
-                asked.shown = Some((query.clone(), hit));
+impl<'a> Team<'a> {
+    async fn start(dir: &'a Path) -> Step<Self> {
+        let north = Site::start("north", dir, None).await?;
+        let ticket = north.invite().await?;
+        let south = Site::start("south", dir, Some(&ticket)).await?;
+        let west = Site::start("west", dir, Some(&ticket)).await?;
+        for site in [&south, &west] {
+            until(&format!("{} reaches north", site.name), || site.sees(&north)).await?;
+        }
+        let bank = north.status().await?.banks.into_iter().find(|bank| bank.default);
+        let bank = bank.ok_or_else(|| DemoError::new("north has no bank"))?.id;
+        Ok(Self { north, south, west, bank, dir })
+    }
+
+    async fn cut_west(&self, cut: bool) -> Step<()> {
+        for other in [&self.north, &self.south] {
+            other.block(&self.west, cut).await?;
+            self.west.block(other, cut).await?;
+        }
+        Ok(())
+    }
+
+    async fn fix_errors_at_north(&self, say: &mut dyn FnMut(&str)) -> Step<()> {
+        for task in &TASKS {
+            let mut session = Session::start(&self.north, &self.bank, task, self.dir).await?;
+            say(&format!("\n   $ {}\n   {}", task.command, session.attempt().await?.error));
+            session.solve().await?;
+            task.solution.iter().for_each(|command| say(&format!("   $ {command}")));
+        }
+        Ok(())
+    }
+
+    /// Runs each failing command, applies the fix if the hook names it, and returns how many it named.
+    async fn hit_errors_at_west(&self, say: &mut dyn FnMut(&str)) -> Step<u64> {
+        let mut fixed = 0;
+        for task in &TASKS {
+            let (session, failure) = loop {
+                let mut session = Session::start(&self.west, &self.bank, task, self.dir).await?;
+                let failure = session.attempt().await?;
+                if !session.missed_reply {
+                    break (session, failure);
+                }
+            };
+            if let Some(advice) = failure.advice.lines().rfind(|line| line.contains(task.fix)) {
+                say(&format!("\n   $ {}\n   {}\n   folklore {advice}", task.command, failure.error));
+                session.solve().await?;
+                fixed += 1;
             }
         }
+        Ok(fixed)
     }
-    Ok(asked)
 }
 
 async fn same_root(sites: &[&Site], bank: &str) -> Step<bool> {
@@ -230,7 +213,7 @@ async fn until<F: Future<Output = Step<bool>>>(what: &str, mut condition: impl F
     loop {
         match condition().await {
             Ok(true) => return Ok(()),
-            Ok(false) => tokio::time::sleep(LOOK_EVERY).await,
+            Ok(false) => tokio::time::sleep(POLL_INTERVAL).await,
             Err(DemoError(why)) => return Err(DemoError::new(format!("waiting until {what}: {why}"))),
         }
     }

@@ -1,4 +1,4 @@
-//! One site of the demo: a node as a child process, spoken to over its HTTP door.
+//! One site of the demo: a daemon in a child process, and a client of its HTTP API.
 
 use std::{
     path::{Path, PathBuf},
@@ -14,9 +14,7 @@ use tokio::{
 
 use super::{DemoError, Step};
 use crate::{
-    api::{
-        BlockRequest, BlockResponse, ImportEvent, ImportRequest, ImportResponse, RecallRequest, RecallResponse, Status,
-    },
+    api::{BlockRequest, BlockResponse, Status},
     home::{DEFAULT_BANK, DaemonNotice, Home},
 };
 
@@ -26,7 +24,8 @@ const STOP_WAIT: Duration = Duration::from_secs(5);
 /// A running node. Killed when dropped.
 pub(super) struct Site {
     pub name: &'static str,
-    pub id: String,
+    pub dir: PathBuf,
+    id: String,
     notice: DaemonNotice,
     client: reqwest::Client,
     process: Child,
@@ -63,10 +62,10 @@ impl Site {
         let notice = notice.ok_or_else(|| fail("the daemon did not say where it answers".into()))?;
         let client = reqwest::Client::builder().no_proxy().build().map_err(|error| fail(error.to_string()))?;
         let id = home.node().map_err(|error| fail(error.to_string()))?.to_string();
-        Ok(Self { name, id, notice, client, process })
+        Ok(Self { name, dir, id, notice, client, process })
     }
 
-    /// Ends the daemon as a person would, and waits for it.
+    /// Sends SIGTERM and waits for a clean exit.
     pub(super) async fn stop(mut self) -> Step<()> {
         if let Some(pid) = self.process.id().and_then(|pid| rustix::process::Pid::from_raw(pid as i32)) {
             // It may have ended by itself; waiting tells.
@@ -101,34 +100,6 @@ impl Site {
     pub(super) async fn invite(&self) -> Step<String> {
         let answer: crate::api::BankInviteResponse = self.call("bank/invite", &serde_json::json!({})).await?;
         Ok(answer.ticket)
-    }
-
-    pub(super) async fn import(&self, path: &Path, outcomes: Option<&Path>) -> Step<ImportResponse> {
-        let request = ImportRequest {
-            paths: vec![path.to_owned()],
-            format: None,
-            outcomes: outcomes.map(Path::to_owned),
-            induce: crate::api::DEFAULT_INDUCE.to_owned(),
-            model: crate::api::ModelRequest::default(),
-            bank: None,
-            max_calls: None,
-            max_tokens: None,
-            dry_run: false,
-        };
-        let text = self.send(self.client.post(format!("http://{}/v1/import", self.notice.http)).json(&request)).await?;
-        let fail = |what: String| DemoError::new(format!("{}: import: {what}", self.name));
-        let last = text.lines().next_back().ok_or_else(|| fail("no answer".into()))?;
-        match serde_json::from_str(last) {
-            Ok(ImportEvent::Done(done)) if done.skipped.is_empty() => Ok(*done),
-            Ok(ImportEvent::Done(done)) => Err(fail(format!("{} items were skipped", done.skipped.len()))),
-            Ok(ImportEvent::Error(error)) => Err(fail(error.to_string())),
-            Ok(_) => Err(fail("it ended early".into())),
-            Err(error) => Err(fail(error.to_string())),
-        }
-    }
-
-    pub(super) async fn recall(&self, request: &RecallRequest) -> Step<RecallResponse> {
-        self.call("recall", request).await
     }
 
     pub(super) async fn block(&self, other: &Self, blocked: bool) -> Step<()> {

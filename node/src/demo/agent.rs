@@ -1,0 +1,152 @@
+//! A scripted coding agent. It runs real commands and reports them to `folklore hook` as Claude Code would.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    process::{Output, Stdio},
+};
+
+use serde_json::{Value, json};
+use tokio::{io::AsyncWriteExt, process::Command};
+
+use super::{DemoError, Step, site::Site};
+
+/// A command that fails in a fresh copy of the project, and how to get past the error.
+pub(super) struct Task {
+    prompt: &'static str,
+    pub command: &'static str,
+    /// The commands that then reach the goal.
+    pub solution: &'static [&'static str],
+    /// What a useful lesson must mention.
+    pub fix: &'static str,
+}
+
+/// These need only a POSIX shell and the standard tools.
+pub(super) const TASKS: [Task; 4] = [
+    Task {
+        prompt: "Migrate the database",
+        command: "sh migrate.sh",
+        solution: &["DATABASE_URL=sqlite:dev.db sh migrate.sh"],
+        fix: "DATABASE_URL=sqlite:dev.db",
+    },
+    Task {
+        prompt: "Build the site",
+        command: "./build.sh",
+        solution: &["chmod +x build.sh", "./build.sh"],
+        fix: "chmod +x",
+    },
+    Task {
+        prompt: "Package a release",
+        command: "tar -cf dist/site.tar assets",
+        solution: &["mkdir -p dist", "tar -cf dist/site.tar assets"],
+        fix: "mkdir -p",
+    },
+    Task { prompt: "Stage the assets", command: "cp assets public", solution: &["cp -R assets public"], fix: "-R" },
+];
+
+const PROJECT_FILES: [(&str, &str); 3] = [
+    ("migrate.sh", "set -u\necho \"migrated $DATABASE_URL\"\n"),
+    ("build.sh", "#!/bin/sh\necho built\n"),
+    ("assets/index.html", "<h1>Shop</h1>\n"),
+];
+
+/// A failed command's first line of output, and the context that the hook gave the agent for it.
+pub(super) struct Failure {
+    pub error: String,
+    pub advice: String,
+}
+
+/// One conversation about one task, in a fresh copy of the project.
+pub(super) struct Session<'a> {
+    site: &'a Site,
+    bank: &'a str,
+    task: &'a Task,
+    id: String,
+    project: PathBuf,
+    calls: u32,
+    /// Whether a hook call gave up waiting for the daemon, as it does on a busy machine.
+    pub missed_reply: bool,
+}
+
+impl<'a> Session<'a> {
+    /// Creates the project in a new folder below `base`, and submits the task's prompt.
+    pub(super) async fn start(site: &'a Site, bank: &'a str, task: &'a Task, base: &Path) -> Step<Self> {
+        let project =
+            create_project(base).map_err(|error| DemoError::new(format!("cannot create a project: {error}")))?;
+        let id = project.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let mut session = Self { site, bank, task, id, project, calls: 0, missed_reply: false };
+        session.hook("UserPromptSubmit", json!({"prompt": task.prompt})).await?;
+        Ok(session)
+    }
+
+    /// Runs the task's command, which must fail.
+    pub(super) async fn attempt(&mut self) -> Step<Failure> {
+        let command = self.task.command;
+        self.execute(command).await?.ok_or_else(|| DemoError::new(format!("`{command}` was expected to fail")))
+    }
+
+    /// Runs the task's solution, which must succeed, and ends the turn.
+    pub(super) async fn solve(mut self) -> Step<()> {
+        for command in self.task.solution {
+            if let Some(failure) = self.execute(command).await? {
+                return Err(DemoError::new(format!("`{command}` failed: {}", failure.error)));
+            }
+        }
+        self.hook("Stop", json!({"last_assistant_message": "Done."})).await.map(drop)
+    }
+
+    async fn execute(&mut self, command: &str) -> Step<Option<Failure>> {
+        let mut shell = Command::new("/bin/sh");
+        // The user's variables and locale must not change what fails, or how.
+        shell.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        let output = shell.args(["-c", command]).current_dir(&self.project).stdin(Stdio::null()).output().await;
+        let output = output.map_err(|error| DemoError::new(format!("cannot run `{command}`: {error}")))?;
+        let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        self.calls += 1;
+        let mut event =
+            json!({"tool_name": "Bash", "tool_input": {"command": command}, "tool_use_id": self.calls.to_string()});
+        if output.status.success() {
+            event["tool_response"] = json!({"stdout": stdout, "stderr": stderr});
+            return self.hook("PostToolUse", event).await.map(|_| None);
+        }
+        event["error"] = format!("Exit code {}\n{stdout}{stderr}", output.status.code().unwrap_or(1)).into();
+        let advice = self.hook("PostToolUseFailure", event).await?;
+        Ok(Some(Failure { error: stderr.lines().next().unwrap_or_default().to_owned(), advice }))
+    }
+
+    /// Sends one event to the hook, and returns the context that it adds to the conversation.
+    async fn hook(&mut self, name: &str, mut event: Value) -> Step<String> {
+        event["hook_event_name"] = name.into();
+        event["session_id"] = self.id.as_str().into();
+        event["cwd"] = self.project.to_string_lossy().into();
+        let output =
+            self.run_hook(&event).await.map_err(|error| DemoError::new(format!("cannot run the hook: {error}")))?;
+        self.missed_reply |= !output.stderr.is_empty();
+        let reply: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        Ok(reply["hookSpecificOutput"]["additionalContext"].as_str().unwrap_or_default().to_owned())
+    }
+
+    async fn run_hook(&self, event: &Value) -> io::Result<Output> {
+        let mut hook = Command::new(std::env::current_exe()?)
+            .args(["hook", "claude-code", "--bank", self.bank, "--data"])
+            .arg(&self.site.dir)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        if let Some(mut stdin) = hook.stdin.take() {
+            stdin.write_all(event.to_string().as_bytes()).await?;
+        }
+        hook.wait_with_output().await
+    }
+}
+
+fn create_project(base: &Path) -> io::Result<PathBuf> {
+    let project = tempfile::Builder::new().prefix("shop-").tempdir_in(base)?.keep();
+    fs::create_dir(project.join("assets"))?;
+    for (name, text) in PROJECT_FILES {
+        fs::write(project.join(name), text)?;
+    }
+    Ok(project)
+}
