@@ -223,6 +223,10 @@ pub trait MemoryApi: Clone + Send + Sync + 'static {
         request: ImportRequest,
         events: mpsc::Sender<ImportEvent>,
     ) -> impl Future<Output = Answer<ImportResponse>> + Send;
+    /// Imports files whose runs no peer may list or fetch. The default implementation refuses.
+    fn import_private(&self, _request: PrivateImportRequest) -> impl Future<Output = Answer<ImportResponse>> + Send {
+        async { Err(ApiError::refused("this node does not support private imports")) }
+    }
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ mod hour;
 pub mod http;
 pub mod induction;
 mod ingest;
+mod install;
 mod json;
 mod local_bank;
 pub mod memory;

@@ -490,6 +490,12 @@ impl MemoryApi for Memory {
         self.refine_now(request).await
     }
 
+    async fn import_private(&self, request: api::PrivateImportRequest) -> Answer<api::ImportResponse> {
+        let (events, mut progress) = mpsc::channel(1);
+        let import = self.import_with(request.to_import(), ImportOptions { private: true, tags: request.tags }, events);
+        tokio::join!(import, async { while progress.recv().await.is_some() {} }).0
+    }
+
     async fn import(
         &self,
         request: api::ImportRequest,

@@ -42,6 +42,37 @@ pub struct ImportRequest {
     pub dry_run: bool,
 }
 
+/// `import/private`: learns from files by rules. The lessons are shared as usual, but no peer can fetch the runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct PrivateImportRequest {
+    /// Absolute paths of files or directories.
+    pub paths: Vec<PathBuf>,
+    /// Name or id of the bank that gets the lessons.
+    pub bank: String,
+    /// Added to each run's tags.
+    #[serde(default)]
+    pub tags: Vec<String>,
+}
+
+impl PrivateImportRequest {
+    /// The ordinary import of the same files.
+    pub(crate) fn to_import(&self) -> ImportRequest {
+        ImportRequest {
+            paths: self.paths.clone(),
+            format: None,
+            outcomes: None,
+            induce: default_induce(),
+            model: ModelRequest::default(),
+            bank: Some(self.bank.clone()),
+            max_calls: None,
+            max_tokens: None,
+            dry_run: false,
+        }
+    }
+}
+
 fn default_induce() -> String {
     DEFAULT_INDUCE.to_owned()
 }

@@ -20,6 +20,7 @@ mod hook;
 mod import;
 mod induce;
 mod init;
+mod install;
 mod jobs;
 mod list;
 mod output;
@@ -102,6 +103,10 @@ enum Command {
     Up(up::UpArgs),
     /// Stop the daemon
     Down,
+    /// Add Folklore's hooks to a coding agent's settings
+    Install(install::InstallArgs),
+    /// Remove Folklore's hooks from a coding agent's settings
+    Uninstall(install::Target),
     /// Show what the node is, holds and is connected to
     Status,
     /// Begin a run: what an agent does is kept from step to step
@@ -153,7 +158,7 @@ enum Command {
     Doctor(doctor::DoctorArgs),
     /// Measure how good recall is on labelled sets, without a daemon
     Eval(eval::EvalArgs),
-    /// Watch three nodes on this machine live through a cut link
+    /// Watch a fix found by one agent reach another after a cut link heals
     Demo,
     /// List the trajectory formats that import reads
     Formats,
@@ -241,6 +246,8 @@ fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Ans
         Command::Eval(args) => eval::run(args, context),
         Command::Demo => wait(demo::run(context)),
         Command::Init(args) => wait(init::run(args, context)),
+        Command::Install(args) => wait(install::install(args, context)),
+        Command::Uninstall(target) => install::uninstall(&target, context),
         Command::Status => wait(status::run(context)),
         Command::Begin(args) => wait(begin::run(args, context)),
         Command::Step(args) => wait(step::run(args, context)),

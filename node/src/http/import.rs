@@ -15,7 +15,7 @@ use super::{
     Door, MAX_BODY_BYTES,
     body::{read_json, reply, with_type},
 };
-use crate::api::{ApiError, ImportEvent, ImportRequest, MemoryApi};
+use crate::api::{Answer, ApiError, ImportEvent, ImportRequest, ImportResponse, MemoryApi, PrivateImportRequest};
 
 /// Events that wait for a slow reader; then the import waits too.
 const MAX_WAITING_EVENTS: usize = 16;
@@ -48,6 +48,12 @@ pub(super) async fn import<M: MemoryApi>(State(door): State<Door<M>>, body: Body
         }
         None => reply::<()>(Err(ApiError::failed("the import ended without a word, the log says more"))),
     }
+}
+
+/// A private import answers once, with its report.
+pub(super) async fn private<M: MemoryApi>(memory: M, request: PrivateImportRequest) -> Answer<ImportResponse> {
+    check(&request.to_import())?;
+    memory.import_private(request).await
 }
 
 fn check(request: &ImportRequest) -> Result<(), ApiError> {

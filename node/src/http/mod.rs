@@ -214,6 +214,7 @@ fn router<M: MemoryApi>(door: Door<M>, hooks: Option<Arc<Hooks>>) -> Router {
         )
         .route("/v1/attempts", verb(MAX_BODY_BYTES, |m: M, q: AttemptsRequest| async move { m.attempts(q).await }))
         .route("/v1/refine", verb(MAX_BODY_BYTES, |m: M, q: RefineRequest| async move { m.refine(q).await }))
+        .route("/v1/import/private", verb(MAX_BODY_BYTES, import::private::<M>))
         .route("/v1/import", post(import::import::<M>))
         .fallback(unknown_route)
         .method_not_allowed_fallback(wrong_method)

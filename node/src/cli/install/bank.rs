@@ -1,0 +1,132 @@
+//! Chooses the bank that hooks write to, and with it who sees their lessons.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::{InstallArgs, prompt::ask};
+use crate::{
+    api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX},
+    cli::{Context, client::typed, words::short_node},
+    home::{Home, HomeError},
+    local_bank,
+    ticket::Ticket,
+};
+
+/// A private bank's full id grants access to it, and settings files get published, so they hold only a prefix.
+const ID_PREFIX_CHARS: usize = 16;
+
+#[derive(Clone, Serialize)]
+struct Bank {
+    id: String,
+    name: String,
+    owner: String,
+    #[serde(skip)]
+    public: bool,
+}
+
+impl Bank {
+    fn id_prefix(&self) -> &str {
+        self.id.get(..ID_PREFIX_CHARS).unwrap_or(&self.id)
+    }
+}
+
+impl fmt::Display for Bank {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "'{}' (id {}, owner {})", self.name, self.id_prefix(), short_node(&self.owner))
+    }
+}
+
+/// The chosen bank, if any, and the private banks that could be chosen.
+#[derive(Serialize)]
+pub(super) struct Sharing {
+    bank: Option<Bank>,
+    available_banks: Vec<Bank>,
+}
+
+impl Sharing {
+    pub(super) fn bank_id(&self) -> Option<&str> {
+        self.bank.as_ref().map(Bank::id_prefix)
+    }
+}
+
+impl fmt::Display for Sharing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(bank) = &self.bank {
+            return write!(
+                f,
+                "Every member of the bank {bank} will see the lessons.\n\
+                 Lessons quote commands, errors, edits and your corrections. Transcripts stay on this machine."
+            );
+        }
+        write!(f, "Only you will see the lessons: they stay on this machine.")?;
+        if !self.available_banks.is_empty() {
+            write!(f, " To share them, install again with --bank and one of:")?;
+        }
+        self.available_banks.iter().try_for_each(|bank| write!(f, "\n  {bank}"))
+    }
+}
+
+pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> Answer<Sharing> {
+    let mut banks = known_banks(context).await?;
+    banks.retain(|bank| bank.name != local_bank::NAME);
+    let available_banks: Vec<_> = banks.iter().filter(|bank| !bank.public).cloned().collect();
+    let bank = match args.bank.as_deref() {
+        Some(local_bank::NAME) => None,
+        Some(name) => Some(resolve(&banks, name)?),
+        None if args.target.dry_run || available_banks.is_empty() => None,
+        None => pick(&available_banks, context)?,
+    };
+    Ok(Sharing { bank, available_banks })
+}
+
+/// The daemon's banks. Without a daemon, the home's own bank and those it has joined.
+async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
+    let home = match Home::open(&context.data()?) {
+        Err(HomeError::NotMade(_)) => return Ok(Vec::new()),
+        other => other?,
+    };
+    match async { context.client()?.get("banks").await }.await {
+        Ok(answer) => {
+            let banks = typed::<BankListResponse>(&answer)?.banks.into_iter();
+            Ok(banks.map(|b| Bank { id: b.id, name: b.name, owner: b.owner, public: b.public }).collect())
+        }
+        Err(error) if error.code == ErrorCode::Unavailable => {
+            let (own, tickets) = (home.bank()?, home.tickets()?);
+            let banks = tickets.iter().map(Ticket::bank).filter(|joined| joined.id != own.id).chain([own.clone()]);
+            Ok(banks
+                .map(|b| Bank { id: b.id.to_string(), owner: b.owner.to_string(), public: b.is_public(), name: b.name })
+                .collect())
+        }
+        Err(error) => Err(error),
+    }
+}
+
+fn resolve(banks: &[Bank], name: &str) -> Answer<Bank> {
+    let matches = |bank: &&Bank| bank.name == name || (name.len() >= MIN_ID_PREFIX && bank.id.starts_with(name));
+    match banks.iter().filter(matches).collect::<Vec<_>>().as_slice() {
+        [] => Err(ApiError::not_found(format!(
+            "no known bank matches '{name}': start the daemon with 'folklore up --detach' and see 'folklore bank list'"
+        ))),
+        [bank] if bank.public => Err(ApiError::refused(format!("'{name}' is public: hooks need a private bank"))),
+        [bank] => Ok((*bank).clone()),
+        several => {
+            let listed = several.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            Err(ApiError::bad_request(format!("several banks match '{name}', so give an id: {listed}")))
+        }
+    }
+}
+
+fn pick(banks: &[Bank], context: &mut Context) -> Answer<Option<Bank>> {
+    let mut menu = vec!["Who should see the lessons that your agent learns?\n  0  only you".to_owned()];
+    menu.extend(banks.iter().zip(1..).map(|(bank, number)| format!("  {number}  every member of {bank}")));
+    loop {
+        let reply = ask(context, &format!("{}\nEnter a number [0]:", menu.join("\n")))?;
+        if reply.is_empty() || reply == "0" {
+            return Ok(None);
+        }
+        if let Some(bank) = reply.parse::<usize>().ok().and_then(|number| banks.get(number.checked_sub(1)?)) {
+            return Ok(Some(bank.clone()));
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Questions for a user at a terminal.
+
+use std::io::{self, IsTerminal};
+
+use crate::{
+    api::{Answer, ApiError},
+    cli::Context,
+};
+
+/// Asks on stderr and reads one line. Without a terminal the reply is empty, which selects the default.
+pub(super) fn ask(context: &mut Context, question: &str) -> Answer<String> {
+    let mut reply = String::new();
+    if context.progress && !context.out.is_json() && io::stdin().is_terminal() {
+        context.out.note(question);
+        io::stdin()
+            .read_line(&mut reply)
+            .map_err(|error| ApiError::failed(format!("cannot read the reply: {error}")))?;
+    }
+    Ok(reply.trim().to_lowercase())
+}

@@ -1,0 +1,155 @@
+//! Folklore's entries under the `hooks` key of a client's settings.
+//!
+//! Each event has a list. Cursor lists handlers directly; the other clients list groups, each with its own `hooks`.
+
+use std::{ffi::OsStr, fmt, path::Path};
+
+use jsonc_parser::{
+    cst::{CstArray, CstInputValue, CstNode, CstObject},
+    json,
+};
+
+use super::{InstallError, SettingsFile};
+use crate::hooks::Agent;
+
+/// Gemini CLI blocks the agent on any exit code above 1, including the shell's 127 once the binary has been moved.
+const IGNORE_FAILURE: &str = " || true";
+
+/// The shell command that a client runs for each event.
+pub(crate) struct HookCommand {
+    agent: Agent,
+    line: String,
+}
+
+impl HookCommand {
+    /// `program` and `data` must be absolute: a client has its own `PATH` and working directory.
+    pub(crate) fn new(agent: Agent, program: &Path, data: &Path, bank: Option<&str>) -> Result<Self, InstallError> {
+        let mut line = format!("{} hook {} --data {}", quote(program)?, agent.name(), quote(data)?);
+        if let Some(bank) = bank {
+            let separator = if bank.starts_with('-') { '=' } else { ' ' };
+            line += &format!(" --bank{separator}{}", quote(bank)?);
+        }
+        if agent == Agent::Gemini {
+            line += IGNORE_FAILURE;
+        }
+        Ok(Self { agent, line })
+    }
+
+    /// Registers the command for every event. An existing Folklore handler keeps its position and its other fields.
+    pub(crate) fn add_to(&self, settings: &SettingsFile) -> Result<(), InstallError> {
+        let root = settings.root()?;
+        if self.agent == Agent::Cursor && root.get("version").is_none() {
+            root.append("version", json!(1));
+        }
+        let hooks = settings.object(&root, "hooks")?;
+        for event in self.agent.events() {
+            let list = settings.array(&hooks, event)?;
+            if !self.update(&list) {
+                list.append(self.entry(event));
+            }
+        }
+        Ok(())
+    }
+
+    /// Points the Folklore handlers in a list at this command, and returns whether there were any.
+    fn update(&self, list: &CstArray) -> bool {
+        let mut found = false;
+        for entry in objects(list) {
+            if let Some(group) = entry.array_value("hooks") {
+                found |= self.update(&group);
+            } else if let Some(line) = folklore_command(&entry, self.agent) {
+                found = true;
+                if let Some(command) = entry.get("command").filter(|_| line != self.line) {
+                    command.set_value(self.line.as_str().into());
+                }
+            }
+        }
+        found
+    }
+
+    fn entry(&self, event: &str) -> CstInputValue {
+        let command = self.line.as_str();
+        let timeout: u32 = match (self.agent, event) {
+            // Gemini CLI counts milliseconds, and the others seconds.
+            (Agent::Gemini, _) => 5000,
+            // The most that Codex accepts for this event.
+            (Agent::Codex, "SessionEnd") => 3,
+            _ => 5,
+        };
+        match self.agent {
+            Agent::Cursor => json!({"command": command, "timeout": timeout}),
+            _ => json!({"hooks": [{"type": "command", "command": command, "timeout": timeout}]}),
+        }
+    }
+}
+
+impl fmt::Display for HookCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.line)
+    }
+}
+
+/// Removes Folklore's handlers from every event, along with the containers that held nothing else.
+pub(crate) fn remove_hooks(settings: &SettingsFile, agent: Agent) {
+    let Some(property) = settings.existing_root().and_then(|root| root.get("hooks")) else { return };
+    let Some(hooks) = property.object_value() else { return };
+    let mut removed = false;
+    for event in hooks.properties() {
+        if event.array_value().is_some_and(|list| remove_from(&list, agent)) {
+            event.remove();
+            removed = true;
+        }
+    }
+    if removed && is_blank(&hooks.children()) {
+        property.remove();
+    }
+}
+
+/// Removes Folklore's handlers from a list, and returns whether that emptied it.
+fn remove_from(list: &CstArray, agent: Agent) -> bool {
+    let mut removed = false;
+    for entry in objects(list) {
+        let emptied = entry.array_value("hooks").is_some_and(|group| remove_from(&group, agent));
+        if emptied || folklore_command(&entry, agent).is_some() {
+            entry.remove();
+            removed = true;
+        }
+    }
+    removed && is_blank(&list.children())
+}
+
+/// Whether a container holds neither values nor comments.
+fn is_blank(children: &[CstNode]) -> bool {
+    children.iter().all(|node| node.is_token() || node.is_whitespace() || node.is_newline())
+}
+
+fn objects(list: &CstArray) -> impl Iterator<Item = CstObject> {
+    list.elements().into_iter().filter_map(|element| element.as_object())
+}
+
+/// A handler's command, if it runs `folklore hook` for this client and nothing else.
+fn folklore_command(handler: &CstObject, agent: Agent) -> Option<String> {
+    let line = handler.get("command")?.value()?.as_string_lit()?.decoded_value().ok()?;
+    let mut words = shlex::split(line.trim_end_matches(IGNORE_FAILURE))?.into_iter();
+    let program = words.next()?;
+    let mut operands = Vec::new();
+    while let Some(word) = words.next() {
+        if word == "--data" || word == "--bank" {
+            words.next();
+        } else if !word.starts_with('-') {
+            operands.push(word);
+        }
+    }
+    (operands == ["hook", agent.name()] && is_folklore(Path::new(&program))).then_some(line)
+}
+
+fn is_folklore(program: &Path) -> bool {
+    program.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"folklore"))
+        || std::env::current_exe().is_ok_and(|own| own == program)
+}
+
+fn quote(word: impl AsRef<OsStr>) -> Result<String, InstallError> {
+    let word = word.as_ref();
+    let quoted = word.to_str().and_then(|text| shlex::try_quote(text).ok());
+    quoted.map(String::from).ok_or_else(|| InstallError::NotText(word.to_owned()))
+}

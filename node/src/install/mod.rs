@@ -1,0 +1,45 @@
+//! Registers Folklore in the settings of coding agents, and finds their existing transcripts.
+//!
+//! [`SettingsFile`] edits any JSON settings file without disturbing it; [`HookCommand`] knows the hook entries.
+
+mod hook_entries;
+mod locations;
+mod settings_file;
+mod transcripts;
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use crate::api::ApiError;
+
+pub(crate) use hook_entries::{HookCommand, remove_hooks};
+pub(crate) use locations::{hooks_file, transcripts_dir};
+pub(crate) use settings_file::SettingsFile;
+pub(crate) use transcripts::{Transcripts, find_transcripts};
+
+/// Why a client's settings could not be edited.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InstallError {
+    #[error("cannot find the client's settings: set HOME, or use --project")]
+    NoUserHome,
+    #[error("cannot update {}: {source}", .path.display())]
+    Io { path: PathBuf, source: io::Error },
+    #[error("{} was left unchanged: {reason}; correct that and try again", .path.display())]
+    Invalid { path: PathBuf, reason: String },
+    #[error("{0:?} cannot be used in a hook command, because it is not valid text")]
+    NotText(std::ffi::OsString),
+}
+
+impl InstallError {
+    fn invalid(path: &Path, reason: impl ToString) -> Self {
+        Self::Invalid { path: path.to_owned(), reason: reason.to_string() }
+    }
+}
+
+impl From<InstallError> for ApiError {
+    fn from(error: InstallError) -> Self {
+        Self::failed(error.to_string())
+    }
+}

@@ -1,0 +1,77 @@
+//! Finds a client's existing transcripts and the project that each belongs to.
+
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io::{self, BufRead, BufReader, Read},
+    path::{Path, PathBuf},
+};
+
+use serde::Deserialize;
+use walkdir::WalkDir;
+
+use crate::hooks::Project;
+
+/// A longer line is not searched for a working directory.
+const MAX_LINE_BYTES: u64 = 16 * 1024 * 1024;
+
+/// The JSON Lines files below `dir`, in a stable order.
+pub(crate) fn find_transcripts(dir: &Path) -> Vec<PathBuf> {
+    let files = WalkDir::new(dir).sort_by_file_name().into_iter().flatten().filter(|entry| entry.file_type().is_file());
+    files.map(|entry| entry.into_path()).filter(|path| path.extension().is_some_and(|end| end == "jsonl")).collect()
+}
+
+/// Transcripts sorted for import.
+#[derive(Default)]
+pub(crate) struct Transcripts {
+    /// Files by project tag. Those that name no working directory are under `None`.
+    pub(crate) by_project: BTreeMap<Option<String>, Vec<PathBuf>>,
+    /// How many files were left out because the session entered a project that has opted out.
+    pub(crate) opted_out: u64,
+    pub(crate) unreadable: Vec<(PathBuf, io::Error)>,
+}
+
+impl Transcripts {
+    /// Sorts `files` by project. With `within`, only sessions that started in or below that folder are kept.
+    pub(crate) fn sort(files: Vec<PathBuf>, within: Option<&Path>) -> Self {
+        let mut sorted = Self::default();
+        for file in files {
+            match working_directories(&file) {
+                Err(error) => sorted.unreadable.push((file, error)),
+                Ok(dirs) if within.is_some_and(|root| !dirs.first().is_some_and(|dir| is_below(dir, root))) => {}
+                Ok(dirs) if dirs.iter().any(|dir| Project::of(dir).opted_out) => sorted.opted_out += 1,
+                Ok(dirs) => {
+                    let tag = dirs.first().map(|dir| Project::of(dir).tag());
+                    sorted.by_project.entry(tag).or_default().push(file);
+                }
+            }
+        }
+        sorted
+    }
+}
+
+fn is_below(dir: &Path, root: &Path) -> bool {
+    dir.canonicalize().as_deref().unwrap_or(dir).starts_with(root)
+}
+
+/// Claude Code writes `cwd` on each message, and Codex in the payload that opens a session or a turn.
+#[derive(Deserialize)]
+struct Line {
+    cwd: Option<PathBuf>,
+    payload: Option<Box<Line>>,
+}
+
+/// The directories that a session worked in, in order.
+fn working_directories(file: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut reader = BufReader::new(File::open(file)?);
+    let (mut dirs, mut bytes) = (Vec::new(), Vec::new());
+    while reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut bytes)? > 0 {
+        let line = serde_json::from_str::<Line>(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'));
+        let dir = line.ok().and_then(|line| line.cwd.or_else(|| line.payload?.cwd));
+        if let Some(dir) = dir.filter(|dir| dir.is_absolute() && dirs.last() != Some(dir)) {
+            dirs.push(dir);
+        }
+        bytes.clear();
+    }
+    Ok(dirs)
+}

@@ -1,0 +1,242 @@
+//! `install` and `uninstall`, with a temporary `HOME` and no other environment.
+
+use std::{
+    fs,
+    os::unix::fs::{PermissionsExt, symlink},
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use folklore_tests::{
+    Node, Ran,
+    command::{bare, finish},
+    folklore,
+    node::{join, same_root, text},
+};
+use serde_json::{Value, json};
+
+const CLAUDE: &str = ".claude/settings.json";
+
+/// Runs a command with the node's scratch folder as `HOME`, from the folder `project` in it.
+fn run(node: &Node, args: &[&str]) -> Ran {
+    let project = node.scratch().join("project");
+    fs::create_dir_all(&project).unwrap();
+    let mut command = folklore(args);
+    command.arg("--data").arg(node.data()).env("HOME", node.scratch()).current_dir(project);
+    finish(command, None)
+}
+
+fn write(node: &Node, name: &str, contents: impl AsRef<[u8]>) -> PathBuf {
+    let path = node.scratch().join(name);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(&path, contents).unwrap();
+    path
+}
+
+fn read(node: &Node, name: &str) -> String {
+    fs::read_to_string(node.scratch().join(name)).unwrap()
+}
+
+fn settings(node: &Node, name: &str) -> Value {
+    serde_json::from_str(&read(node, name)).unwrap()
+}
+
+#[test]
+fn each_client_gets_entries_in_its_own_format() {
+    let node = Node::unmade("data");
+    for (client, file, handler, timeout, left) in [
+        ("claude-code", CLAUDE, "/hooks/PostToolUseFailure/0/hooks/0", 5, json!({})),
+        ("codex", ".codex/hooks.json", "/hooks/SessionEnd/0/hooks/0", 3, json!({})),
+        ("gemini", ".gemini/settings.json", "/hooks/AfterTool/0/hooks/0", 5000, json!({})),
+        ("cursor", ".cursor/hooks.json", "/hooks/postToolUseFailure/0", 5, json!({"version": 1})),
+    ] {
+        run(&node, &["uninstall", client]).ok();
+        assert!(run(&node, &["install", client, "--dry-run"]).ok().stdout.contains("Only you will see"));
+        run(&node, &["install", client, "--project"]).ok();
+        assert!(!node.scratch().join(file).parent().unwrap().exists());
+
+        run(&node, &["install", client]).ok();
+        let installed = settings(&node, file);
+        assert_eq!(installed, settings(&node, &format!("project/{file}")));
+        let handler = installed.pointer(handler).unwrap();
+        assert!(text(&handler["command"]).contains(&format!(" hook {client} ")), "{handler}");
+        assert_eq!(handler["timeout"], timeout);
+
+        assert_eq!(run(&node, &["install", client, "--json"]).ok().json()["changed"], false);
+        run(&node, &["uninstall", client, "--dry-run"]).ok();
+        assert_eq!(settings(&node, file), installed);
+        run(&node, &["uninstall", client]).ok();
+        assert_eq!(settings(&node, file), left);
+    }
+    assert!(!node.data().exists());
+}
+
+#[test]
+fn uninstalling_restores_the_users_file_byte_for_byte() {
+    let with_hooks = r#"{
+    // Not sorted.
+    "theme": "d\u00e4rk",
+    "hooks": {
+        "Stop": [
+            {"hooks": [{"type": "command", "command": "folklore hook claude-code && notify"}]},
+            {"hooks": [{"type": "command", "command": "other-tool hook claude-code"}]} // mine
+        ],
+        "PreCompact": []
+    },
+    "big": 12345678901234567890.10
+}
+"#;
+    let windows = format!("\u{feff}{}", with_hooks.replace('\n', "\r\n"));
+    let node = Node::unmade("data");
+    for original in [with_hooks, &windows, "{\n\t\"a\": 1, // one\n}", "{\n  \"a\": 1\n  // \"b\": 2\n}\n"] {
+        write(&node, CLAUDE, original);
+        run(&node, &["install", "claude-code"]).ok();
+        assert!(read(&node, CLAUDE).contains("PostToolUseFailure"));
+        run(&node, &["uninstall", "claude-code"]).ok();
+        assert_eq!(read(&node, CLAUDE), original);
+    }
+}
+
+#[test]
+fn an_earlier_entry_is_updated_in_place_and_its_neighbours_stay() {
+    let node = Node::unmade("data");
+    let stop = |handlers: Value| json!({"hooks": {"Stop": [{"hooks": handlers}]}});
+    let old = json!({"command": "'/old place/folklore' --data /old hook claude-code --bank=x", "timeout": 9});
+    let other = json!({"command": "notify"});
+    write(&node, CLAUDE, stop(json!([old, other])).to_string());
+    let command = &run(&node, &["install", "claude-code", "--json"]).ok().json()["command"];
+    assert_eq!(
+        settings(&node, CLAUDE)["hooks"]["Stop"],
+        json!([{"hooks": [{"command": command, "timeout": 9}, other]}])
+    );
+    run(&node, &["uninstall", "claude-code"]).ok();
+    assert_eq!(settings(&node, CLAUDE), stop(json!([other])));
+}
+
+#[test]
+fn symlinks_and_permissions_are_kept() {
+    let node = Node::unmade("data");
+    let real = write(&node, "dotfiles/claude.json", "");
+    fs::set_permissions(&real, PermissionsExt::from_mode(0o640)).unwrap();
+    fs::create_dir(node.scratch().join(".claude")).unwrap();
+    symlink("../dotfiles/claude.json", node.scratch().join(CLAUDE)).unwrap();
+    run(&node, &["install", "claude-code"]).ok();
+    assert!(node.scratch().join(CLAUDE).is_symlink() && settings(&node, CLAUDE)["hooks"].is_object());
+    assert_eq!(fs::metadata(&real).unwrap().permissions().mode() & 0o777, 0o640);
+
+    fs::set_permissions(&real, PermissionsExt::from_mode(0o440)).unwrap();
+    assert!(run(&node, &["uninstall", "claude-code"]).code(1).one_line().contains("read-only"));
+    assert_eq!(fs::read_dir(real.parent().unwrap()).unwrap().count(), 1, "a temporary file was left behind");
+}
+
+#[test]
+fn unusable_settings_are_left_unchanged_with_the_reason() {
+    let node = Node::unmade("data");
+    for (original, reason) in [
+        ("{\n\"a\": 1\n\"b\": 2}", "line"),
+        ("[]", "JSON object"),
+        (r#"{"hooks": []}"#, "\"hooks\" is not an object"),
+        (r#"{"hooks": {"Stop": "x"}}"#, "\"Stop\" is not an array"),
+        (r#"{"hooks": {}, "hooks": {}}"#, "twice"),
+        ("{\0}\0", "UTF-8"),
+        (&"[".repeat(100_000), "not valid JSON"),
+        (&" ".repeat(9 << 20), "8 MiB"),
+    ] {
+        write(&node, CLAUDE, original);
+        let ran = run(&node, &["install", "claude-code"]).code(1);
+        assert!(ran.one_line().contains(reason), "{}", ran.stderr);
+        assert!(read(&node, CLAUDE) == original);
+    }
+}
+
+#[test]
+fn the_installed_command_survives_shell_characters_in_paths() {
+    let node = Node::unmade("it's a \"$home\" `x` \\ ü");
+    run(&node, &["install", "claude-code"]).ok();
+    let mut shell = Command::new("/bin/sh");
+    bare(&mut shell);
+    shell.arg("-c").arg(text(&settings(&node, CLAUDE)["hooks"]["UserPromptSubmit"][0]["hooks"][0]["command"]));
+    let event =
+        json!({"session_id": "s", "cwd": node.scratch(), "hook_event_name": "UserPromptSubmit", "prompt": "Hi"});
+    finish(shell, Some(&event.to_string())).ok();
+    assert!(node.data().join("daemon.log").exists(), "the hook started no daemon on this home");
+    run(&node, &["uninstall", "claude-code"]).ok();
+    assert_eq!(settings(&node, CLAUDE), json!({}));
+}
+
+#[test]
+fn a_joined_bank_is_offered_but_used_only_when_chosen() {
+    let (owner, node) = (Node::started("owner"), Node::unmade("member"));
+    let bank = text(&node.json(["init", "--join", &owner.ticket()])["joins"]["id"]);
+    assert!(run(&node, &["install", "claude-code"]).ok().stdout.contains(&bank[..16]));
+    assert!(!read(&node, CLAUDE).contains("--bank"));
+
+    assert!(run(&node, &["install", "claude-code", "--bank", &bank]).ok().stdout.contains("Every member"));
+    assert!(read(&node, CLAUDE).contains(&bank[..16]) && !read(&node, CLAUDE).contains(&bank));
+
+    run(&node, &["install", "claude-code", "--bank", "home"]).code(2);
+    run(&node, &["install", "claude-code", "--bank", "missing"]).code(4);
+    owner.run(["bank", "create", "open", "--public"]).ok();
+    run(&owner, &["install", "claude-code", "--bank", "open"]).code(5);
+}
+
+const TASK: &str = "Generate the quarterly report";
+
+/// A Claude Code session that installs a missing Python module.
+fn transcript(cwd: Option<&Path>, module: &str) -> String {
+    let error = format!("Exit code 1\nModuleNotFoundError: No module named '{module}'");
+    let install = format!("pip install {module}");
+    let mut messages = vec![("user", json!(TASK))];
+    for (n, (command, output)) in
+        [("python report.py", &*error), (&*install, "ok"), ("python report.py", "done")].iter().enumerate()
+    {
+        let id = format!("call-{n}");
+        messages.push((
+            "assistant",
+            json!([{"type": "tool_use", "id": id, "name": "Bash", "input": {"command": command}}]),
+        ));
+        messages
+            .push(("user", json!([{"type": "tool_result", "tool_use_id": id, "is_error": n == 0, "content": output}])));
+    }
+    let lines = messages.iter().enumerate().map(|(n, (role, content))| {
+        let parent = n.checked_sub(1).map(|parent| parent.to_string());
+        let line = json!({
+            "type": role, "uuid": n.to_string(), "parentUuid": parent, "sessionId": module, "cwd": cwd,
+            "message": {"role": role, "content": content},
+        });
+        line.to_string() + "\n"
+    });
+    lines.collect()
+}
+
+#[test]
+fn imported_transcripts_share_their_lessons_and_nothing_else() {
+    let (peer, node) = (Node::started("peer"), Node::started("node"));
+    let bank = join(&peer, &node);
+    let excluded = write(&node, "secret/.folklore-ignore", "");
+    write(&node, ".claude/projects/a/1.jsonl", transcript(Some(&node.scratch().join("project")), "tabulate"));
+    write(&node, ".claude/projects/b/2.jsonl", transcript(excluded.parent(), "numpy"));
+    write(&node, ".claude/projects/c/3.jsonl", transcript(None, "requests"));
+    let install = |flags: &[&str]| {
+        let args = [&["install", "claude-code", "--json", "--bank", &bank], flags].concat();
+        run(&node, &args).ok().json()["transcripts"].take()
+    };
+    assert_eq!(install(&[])["found"], 2);
+    assert_eq!(install(&["--project", "--import", "--dry-run"])["found"], 1);
+    assert!(node.lessons().is_empty());
+
+    let expected = json!({"found": 2, "opted_out": 1, "imported": true, "runs": 2, "lessons": 2, "skipped": []});
+    assert_eq!(install(&["--import"]), expected);
+    assert_eq!(install(&["--import"])["lessons"], 0);
+
+    same_root(&peer, &node, &bank);
+    let [id] = &peer.lesson_ids()[..] else { panic!("{:?}", peer.lessons()) };
+    let lesson = &peer.show(id)["lesson"];
+    assert!(text(&lesson["content"]).contains("pip install tabulate"), "{lesson}");
+    assert!(lesson["tags"].to_string().contains("\"project:"), "{lesson}");
+
+    let tasks = node.json(["attempts", TASK, "--bank", &bank, "--scope", "local"]);
+    let (key, digest) = (text(&tasks["tasks"][0]["key"]), text(&tasks["tasks"][0]["runs"][0]["run"]));
+    assert!(!peer.run(["attempts", &key]).stdout.contains(&digest));
+    peer.run(["induce", &digest, "--backend", "agent"]).code(4);
+}
