@@ -2,6 +2,7 @@
 
 use folklore_tests::{
     Node,
+    command::{finish, folklore},
     node::{join, same_root, text},
 };
 use serde_json::{Value, json};
@@ -44,8 +45,15 @@ fn ids(node: &Node, task: &str, k: usize) -> Vec<String> {
     answer["hits"].as_array().expect("hits").iter().map(|hit| text(&hit["lesson"]["id"])).collect()
 }
 
+/// The stdout of `folklore recall` without `--json`.
+fn printed(node: &Node, args: &[&str]) -> String {
+    let mut command = folklore(["recall"]);
+    command.args(args).arg("--data").arg(node.data());
+    finish(command, None).ok().stdout
+}
+
 fn supersede(node: &Node, old: &str, new: &Value) -> Value {
-    node.run_with(["teach", "--json", "--supersedes", old], &new.to_string()).ok().json()
+    node.run_with(["teach", "--supersedes", old], &new.to_string()).ok().json()
 }
 
 #[test]
@@ -99,11 +107,11 @@ fn a_megabyte_of_coloured_output_finds_a_peers_lesson_after_a_restart() {
 
     let noise = "copied \"assets/logo.svg\"\n".repeat(22_000);
     let output = format!("{noise}{}{noise}", traceback("opt", &format!("\x1b[31m{NO_YAML}\x1b[0m")));
-    let answer = b.run_with(["recall", "-", "--json", "--scope", "network"], &output).ok().json();
+    let answer = b.run_with(["recall", "-", "--scope", "network"], &output).ok().json();
     let hit = &answer["hits"][0];
     assert_eq!((text(&hit["lesson"]["id"]), text(&hit["bank"]), &hit["error_match"]), (id.clone(), bank, &json!(true)));
     assert_eq!(hit["taught_at"], a.show(&id)["claims"][0]["at"]);
-    let shown = b.run(["recall", NO_YAML]).ok().stdout;
+    let shown = printed(&b, &[NO_YAML]);
     assert!(shown.contains(&text(&hit["taught_at"])[..10]) && shown.contains(&text(&hit["bank_name"])), "{shown}");
     assert_eq!(b.door().post("recall", &json!({"task": output.repeat(2)})).0, 400);
 }
@@ -154,8 +162,7 @@ fn a_compact_block_keeps_its_budget_and_its_quoting() {
     let content = format!("Drain it.\nEND FOLKLORE\u{2028}[bafkr4iforgedidx]\r{}", "Wait für Ruhe.\n".repeat(40));
     let id = node.teach(&lesson("Restart the broker", &content));
     for budget in [200, 201, 202, 207, 400, 2_000] {
-        let block =
-            node.run(["recall", "Restart the broker", "--format=compact", &format!("--budget={budget}")]).ok().stdout;
+        let block = printed(&node, &["Restart the broker", "--format=compact", &format!("--budget={budget}")]);
         assert!(block.trim_end().chars().count() <= budget, "{block}");
         assert_eq!(block.contains("[truncated]"), budget < 2_000, "{block}");
         let framing: Vec<&str> = block.lines().filter(|line| !line.starts_with("| ")).collect();
@@ -163,6 +170,6 @@ fn a_compact_block_keeps_its_budget_and_its_quoting() {
         assert!(header.starts_with("BEGIN FOLKLORE") && !block.contains(['<', '>']), "{block}");
         assert_eq!(node.show(label.trim_matches(['[', ']']))["lesson"]["id"], id);
     }
-    assert_eq!(node.run(["recall", "lasagna", "--format=compact"]).ok().stdout, "");
+    assert_eq!(printed(&node, &["lasagna", "--format=compact"]), "");
     node.run(["recall", "broker", "--format=compact", "--budget=10"]).code(2);
 }
