@@ -1,34 +1,33 @@
-//! What can be tuned, with units and reasons, in one place.
+//! Node timeouts and resource limits. Format limits and constants of a single algorithm are defined where they are
+//! used.
 
 /// Delays and bounds of a [`Node`](crate::Node). All times in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// A connected peer that has not greeted within this is let go: it is mute.
+    /// A peer that sends no `Hello` within this time is disconnected.
     pub greeting_timeout_ms: u64,
-    /// Each pair of connected peers compares roots about this often (a quarter more or less), so that a lost announcement
-    /// is made good without waiting for the next reconnect.
+    /// Anti-entropy interval per peer and bank, with ±25% jitter.
     pub reconcile_every_ms: u64,
-    /// Who does not open the reconcile after a greeting waits this long for the other to do so before it opens one itself.
+    /// How long the responder waits for the initiator to start reconciling before it starts a session itself.
     pub reconcile_fallback_ms: u64,
-    /// An unanswered request is given up after this. Long enough for 64 KiB over a slow relay.
+    /// Request timeout. Long enough for 64 KiB over a slow relay.
     pub request_timeout_ms: u64,
-    /// Requests in a row a peer may leave unanswered before the connection is taken for dead and made anew.
+    /// Consecutive request timeouts after which the connection is closed and redialled.
     pub timeouts_before_disconnect: u32,
-    /// How long to wait for the whole record after its id alone was announced, before the tree is repaired.
+    /// How long to wait for the push of an announced record before fetching it.
     pub graft_delay_ms: u64,
-    /// First wait before dialling again.
+    /// Initial redial backoff.
     pub dial_backoff_ms: u64,
-    /// Longest wait before dialling again. Peers that went away are tried for ever.
+    /// Maximum redial backoff.
     pub dial_backoff_cap_ms: u64,
-    /// A peer that said it is busy is asked again after this.
+    /// Delay before retrying a request that was rejected as `Busy`.
     pub busy_pause_ms: u64,
-    /// A peer that has at least this many records for this node is asked which of them to fetch first. Fewer come so soon that
-    /// their order matters little.
+    /// Minimum number of records to fetch from a peer before asking it for a priority order.
     pub suggest_from: usize,
-    /// A failed write (disk full, say) is tried again after this.
+    /// Delay before retrying a failed write, for example on a full disk.
     pub admit_retry_ms: u64,
-    /// Whether members of a bank are introduced to each other, and dialled when a peer tells of them. The daemon does so unless a
-    /// person forbids it. Off by default: where it is given who is linked with whom, as in simulations, no link should be added.
+    /// Whether to send and accept introductions. The daemon enables this unless configured otherwise. It is off by
+    /// default so that simulated topologies stay fixed.
     pub introduces: bool,
 }
 
@@ -51,72 +50,68 @@ impl Default for Config {
     }
 }
 
-/// Time between two pings on a connection, milliseconds. What carries the messages is outside of this crate, but how soon it finds
-/// that a link is cut, and that it is not any more, decides how soon nodes are whole again: so the daemon and the simulator
-/// both take it from here.
+/// Keep-alive interval. Transport timings are defined here because they determine recovery time after a partition, so
+/// the daemon and the simulator must agree on them.
 pub const PING_INTERVAL_MS: u64 = 10_000;
-/// How long the answer to a ping may take, milliseconds. A connection on which nothing was heard for an interval and this is dead:
-/// a cut is noticed after 10 to 20 s, soon enough that a cut of a minute is seen as one, late enough that a busy host is not
-/// thrown out.
+/// Ping timeout. A connection idle for the interval plus this timeout is closed. A partition is thus detected in 10 to
+/// 20 s, while a busy host is tolerated.
 pub const PING_TIMEOUT_MS: u64 = 10_000;
-/// How often it is looked for connections on which nothing is heard, milliseconds.
+/// Interval between checks for idle connections.
 pub const SILENCE_CHECK_MS: u64 = 1_000;
-/// A dial that has not come to the end of the handshake after this is given up, milliseconds. TCP sends the first packet of a
-/// dial again after 1, 3 and 7 s, so one that begins during a cut still connects when the link comes back.
+/// Dial timeout, including the transport handshake. TCP retransmits its SYN after 1, 3 and 7 s, so a dial started
+/// during a partition can still succeed.
 pub const DIAL_TIMEOUT_MS: u64 = 10_000;
-/// Most peers remembered. Peers that were never given as an address are the first to go.
+/// Address book capacity. Peers that are not being redialled are evicted first.
 pub const MAX_PEERS: usize = 4096;
-/// Most addresses remembered for a peer; the latest confirmed come first.
+/// Maximum number of addresses remembered for a peer; the latest confirmed come first.
 pub const MAX_ADDRESSES: usize = 8;
-/// Longest address, bytes.
+/// Size limit in bytes for the address.
 pub const MAX_ADDRESS_BYTES: usize = 256;
-/// Peers are told of other members of their banks so long after there is news, milliseconds: by then a newcomer has said where it
-/// listens, and many that come at once are told of together.
+/// Debounce delay for introductions. It lets a newcomer advertise its addresses, and batches simultaneous joins.
 pub const INTRODUCE_AFTER_MS: u64 = 1_000;
-/// Members of a bank of which it is remembered that a peer was told; it may be told again of those before.
+/// Sent introductions remembered per peer and bank. Evicted ones may be sent again.
 pub const MAX_INTRODUCED: usize = 64;
-/// Peers remembered that this node never met and that one peer told it of: as many as there are places for neighbours.
+/// Maximum unverified peers per introducer; equal to the number of neighbour slots.
 pub const MAX_HEARSAY_OF_ONE: usize = 32;
-/// Peers remembered that this node never met and that any peers told it of.
+/// Maximum unverified peers in total.
 pub const MAX_HEARSAY: usize = 512;
-/// Dials in vain after which a peer that was never met gives way to another that this node is told of. With the growing waits
-/// between them they take a minute and a half: new names do not make this node dial faster.
+/// Failed dials after which an unverified peer is forgotten. With backoff this takes about 90 s, which limits the dial
+/// rate that introductions can cause.
 pub const HEARSAY_DIALS: u32 = 8;
-/// Protocol breaches after which a peer is disconnected.
+/// Protocol violations after which a peer is disconnected and banned.
 pub const MAX_STRIKES: u32 = 8;
-/// How long a peer with too many strikes is not dialled.
+/// Duration of a ban.
 pub const STRUCK_OUT_MS: u64 = 3_600_000;
-/// A dial whose outcome has not come after this is tried again, milliseconds. Longer than any transport tries.
+/// A dial with no reported outcome is retried after this time, which exceeds every transport's timeout.
 pub const DIAL_GIVEN_UP_MS: u64 = 60_000;
-/// Records held without the body they name that are remembered, so that others are asked for it; and how many of them a peer
-/// is asked for when it comes, and at each regular comparison.
+/// Maximum records per bank tracked as lacking their lesson body.
 pub const MAX_BODILESS: usize = 4096;
-/// How many bodies that are lacking a peer is asked for at a time.
+/// Missing bodies requested from a peer per handshake and per anti-entropy round.
 pub const BODIES_ASKED: usize = 16;
-/// Requests under way with one peer: one being answered while the next is on its way.
+/// Concurrent fetches per peer and bank. Two are enough for pipelining.
 pub const REQUESTS_PER_PEER: usize = 2;
-/// Loads and searches under way for one peer; more are refused as busy.
+/// Concurrent storage reads on behalf of one peer. Further requests get `Busy`.
 pub const SERVED_PER_PEER: usize = 8;
-/// One part in this many of what a connection has carried is asked for at once, so that a cut costs no more than that.
+/// Bytes in flight are limited to the bytes received on the connection divided by this, to bound the waste on a
+/// disconnect.
 pub const AT_STAKE: usize = 10;
-/// Least bytes of records asked for in one batch: the first ones of a connection.
+/// Initial and minimum byte budget of a fetch.
 pub const LEAST_BATCH_BYTES: usize = 2 * 1024;
-/// Records handed to storage and not yet answered, per bank. More fetches wait, more pushes are dropped.
+/// Maximum records awaiting admission per bank. At the limit, fetching pauses and pushes are dropped.
 pub const MAX_ADMITTING: usize = 1024;
-/// Records known to be missing, per bank. What is beyond is found again by the next reconcile.
+/// Capacity of a bank's want list. A later reconciliation finds any overflow.
 pub const MAX_WANTED: usize = 1 << 20;
-/// Records that one peer may say it has, per bank, and that wait to be asked of it: no one fills the list for all.
+/// Maximum queued wants per peer and bank, so that one peer cannot fill the want list.
 pub const MAX_WANTED_OF_ONE: usize = 1 << 18;
-/// Parts of the tree one reconcile may ask about: the leaves of ten million records.
+/// Maximum Merkle tree probes per session; enough for ten million records.
 pub const MAX_SESSION_PROBES: usize = 1 << 21;
-/// Records in a row that came by id alone, after which the tree is taken for broken here. One may have been lost on a link
-/// that is whole.
+/// Consecutive announced but undelivered records that trigger a graft. A single one may be ordinary message loss.
 pub const GAPS_TO_GRAFT: u32 = 2;
-/// Ids held back for a graft, per peer and bank.
+/// Maximum announced ids awaiting the graft timer, per peer and bank.
 pub const MAX_GRAFT_IDS: usize = 4096;
-/// Published at once up to this many records are pushed whole; more are announced by id and fetched in batches.
+/// Local writes of up to this many records are pushed. Larger batches are announced by id.
 pub const PUSH_BATCH: usize = 16;
-/// Hops after which a pushed record is no longer passed on; reconcile carries it further.
+/// Hop limit for pushes. Beyond it a record is only announced by id.
 pub const MAX_HOPS: u32 = 64;
-/// Queries of this node's own under way at once.
+/// Maximum concurrent outgoing queries, and separately maximum concurrent run downloads.
 pub const MAX_ASKS: usize = 64;

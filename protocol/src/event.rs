@@ -1,117 +1,121 @@
-//! What goes into a [`Node`](crate::Node), and what comes out of it.
+//! The inputs ([`Event`]) and outputs ([`Effect`]) of a [`Node`](crate::Node).
 
 use std::sync::Arc;
 
 use crate::{
-    attempts::{TaskName, ToldTask},
-    bank::{Access, BankId},
-    canonical::DecodeError,
-    claim::RunDigest,
-    identity::AuthorId,
-    message::{Item, Message},
+    model::{
+        bank::{Access, BankId},
+        canonical::DecodeError,
+        claim::RunDigest,
+        identity::AuthorId,
+        record::{Record, RecordId, UnverifiedRecord},
+        time::Time,
+    },
     peers::{DialTarget, Reach},
-    record::{Record, RecordId, UnverifiedRecord},
-    run_log::{RunAbout, RunHead, RunKey, StepPiece},
-    time::Time,
+    wire::{
+        attempts::{TaskName, ToldTask},
+        message::{Item, Message},
+        run_log::{RunAbout, RunHead, RunKey, StepPiece},
+    },
 };
 
 /// Links an effect to the event that answers it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// A record from elsewhere, on its way to storage, which checks its signature, its body and the policy.
+/// A record received from a peer. Storage must check its signature, its body and the bank's policy.
 #[derive(Debug, Clone)]
 pub struct Incoming {
     /// The record; its signature is not checked yet.
     pub record: UnverifiedRecord,
-    /// The body it names, if it came along: hash checked, form not yet.
+    /// The lesson body, if sent. Its hash is checked, but it is not parsed yet.
     pub body: Option<Vec<u8>>,
 }
 
-/// What storage did with one record.
+/// The result of submitting one record to storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
-    /// It is new, and durable.
+    /// Newly stored and durable.
     Stored,
-    /// It was there.
+    /// Already stored.
     Known,
-    /// The policy now known refuses it.
+    /// Rejected by the current policy.
     Declined,
-    /// Its signature or its body is wrong.
+    /// The signature or the body is invalid.
     Invalid,
-    /// Storage could not take it now; offer it again.
+    /// A temporary storage failure. The record is fetched again later.
     Failed,
 }
 
-/// One peer's answer to a query of this node's.
+/// One peer's response to a lesson query.
 #[derive(Debug, Clone)]
 pub struct Answer {
-    /// Who answered.
+    /// The responding peer.
     pub peer: AuthorId,
     /// Records with bodies; nothing in them is verified yet.
     pub items: Vec<Item>,
-    /// Records the peer says it looked through.
+    /// The size of the peer's replica, as reported by the peer.
     pub records: u64,
 }
 
-/// One peer's answer to a question for the runs of some tasks.
+/// One peer's response to a query for runs.
 #[derive(Debug, Clone)]
 pub struct TaskAnswer {
-    /// Who answered.
+    /// The responding peer.
     pub peer: AuthorId,
-    /// The tasks that it has runs of; of their texts nothing but the length is checked.
+    /// Matching tasks. Their text is checked only for length.
     pub tasks: Vec<ToldTask>,
 }
 
-/// What goes in.
+/// An input to the node.
 #[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "a field without a comment is what it is called")]
+#[allow(missing_docs, reason = "self-explanatory fields")]
 pub enum Event {
-    /// A deadline has come.
+    /// The time returned by [`Node::next_deadline`](crate::Node::next_deadline) has been reached.
     Tick,
-    /// A bank is here, holding these records.
+    /// Starts replicating a bank. Idempotent.
     BankOpened {
         bank: BankId,
-        /// Ids held.
+        /// Ids of the stored records.
         held: Vec<RecordId>,
     },
-    /// The policy in force changed: what was declined is judged again.
+    /// The bank's policy changed, so declined records must be fetched and checked again.
     PolicyChanged { bank: BankId },
-    /// Somebody says where a peer is.
+    /// Adds an address to the address book.
     AddressLearned {
-        /// Who, where known.
+        /// The peer at that address, if known.
         peer: Option<AuthorId>,
         address: String,
-        /// Dial it for ever (a person, a ticket, the address book said so). Else the peer itself says that it listens there.
+        /// True for a configured address, which is dialled indefinitely. False for one that the peer advertised.
         keep: bool,
     },
-    /// Somebody says that a peer holds a bank of this node's: it is dialled while more neighbours are wanted.
+    /// Discovery found a member of a local bank. It is dialled if a neighbour slot is free.
     PeerFound { peer: AuthorId, address: String },
-    /// A connection stands. One per peer until [`Event::Disconnected`].
+    /// A connection opened. Sent once per peer until [`Event::Disconnected`].
     Connected {
         peer: AuthorId,
         /// The address this node dialled, if it was the one to dial.
         dialled: Option<String>,
     },
-    /// The connection with a peer stays within this machine or a private network. Said right after [`Event::Connected`]; a peer of
-    /// which it is not said is taken for one from afar, which neither names addresses in these networks nor is told any.
+    /// The connection is over loopback or a private network. Send this right after [`Event::Connected`]. Without it,
+    /// introductions to and from the peer carry only public addresses.
     PeerNear { peer: AuthorId, reach: Reach },
     /// No connection to the peer is left.
     Disconnected { peer: AuthorId },
-    /// A dial came to nothing.
+    /// A dial failed.
     DialFailed {
         target: DialTarget,
         /// The address is this node's own: it is not tried again.
         own: bool,
     },
-    /// A message came.
+    /// A message arrived.
     Received { peer: AuthorId, message: Message },
-    /// Bytes came that are no message.
+    /// A frame could not be decoded.
     Malformed { peer: AuthorId, error: DecodeError },
-    /// This node itself wrote records; they are durable.
+    /// Locally written records are durable and can be broadcast.
     Published {
         bank: BankId,
-        /// The records, with the bodies they name.
+        /// The records and their lesson bodies.
         items: Vec<(Record, Option<Arc<[u8]>>)>,
     },
     /// Answers [`Effect::Admit`], in the order of its items.
@@ -123,7 +127,7 @@ pub enum Event {
     /// Answers [`Effect::Load`].
     Loaded {
         ticket: Ticket,
-        /// What is held, in the order asked, as much as fits the budget.
+        /// Stored records in request order, up to the byte budget.
         items: Vec<Item>,
         /// Ids that are not held.
         absent: Vec<RecordId>,
@@ -140,107 +144,99 @@ pub enum Event {
         /// The most useful first.
         ids: Vec<RecordId>,
     },
-    /// What agents here are working on, the latest first, as texts that may be shown to peers. From now on these are shown to
-    /// peers that have many records for this node, so that those near to them come first; with none (as at the beginning)
-    /// nothing is shown, and the latest of each author come first.
+    /// Sets the current tasks of local agents, newest first. The texts are **sent to peers** during a large sync, so
+    /// that related records are fetched first. Without any, each author's newest records come first.
     WorkingOn {
         /// At most [`MAX_NEAR`](crate::message::MAX_NEAR) are used, each cut to
         /// [`MAX_NEAR_BYTES`](crate::message::MAX_NEAR_BYTES).
         texts: Vec<String>,
     },
-    /// An agent here asks the connected peers.
+    /// Starts a lesson query to the connected members of a bank.
     Ask {
-        /// Comes back in [`Effect::Answered`].
+        /// Echoed in [`Effect::Answered`].
         ask: u64,
         bank: BankId,
         query: String,
-        /// How many hits of each peer.
+        /// Maximum hits per peer.
         hits: u32,
-        /// Answer by then with what there is.
+        /// Partial results are returned at this time.
         deadline: Time,
     },
-    /// Who may be told of runs under way in a bank, and of its other members: its readers, with its owner. Until it is said, nobody
-    /// is; said again when the policy changes.
+    /// Sets the peers that may receive a bank's runs and introductions: its readers and owner. Initially no peer may.
+    /// Send this again when the policy changes.
     RunReaders { bank: BankId, readers: Access },
-    /// A run of this node's own that a bank's readers may have was begun, came further, or ended. Said of each at the start
-    /// too.
-    RunShared {
-        bank: BankId,
-        /// How far it has come.
-        head: RunHead,
-        /// What it is about.
-        about: RunAbout,
-    },
-    /// Answers [`Effect::RunHeard`] and [`Effect::StoreSteps`], of which one at a time is under way for a run.
+    /// A shared local run started, advanced or ended. Also send this for each shared run at startup.
+    RunShared { bank: BankId, head: RunHead, about: RunAbout },
+    /// Answers [`Effect::RunHeard`] and [`Effect::StoreSteps`]. At most one is outstanding per run.
     RunHeld {
         peer: AuthorId,
         bank: BankId,
         run: RunKey,
-        /// Steps that are durable here; `None` if it is not wanted, or was let go.
+        /// Number of durable steps, or `None` if storage rejected or deleted the copy.
         have: Option<u32>,
     },
     /// Answers [`Effect::LoadSteps`].
     StepsLoaded {
         ticket: Ticket,
-        /// As asked; none if there is no more.
+        /// Empty if there are no more steps.
         pieces: Vec<StepPiece>,
     },
     /// Reconcile now with this peer, or with all.
     Sync { peer: Option<AuthorId> },
-    /// Somebody here wants to know of the runs of some tasks that the peers have.
+    /// Starts a query for peers' finished runs of some tasks.
     AskAttempts {
-        /// Comes back in [`Effect::AttemptsAnswered`].
+        /// Echoed in [`Effect::AttemptsAnswered`].
         ask: u64,
         bank: BankId,
-        /// What the tasks may be called, at most [`MAX_ASKED_NAMES`](crate::attempts::MAX_ASKED_NAMES).
+        /// At most [`MAX_ASKED_NAMES`](crate::attempts::MAX_ASKED_NAMES).
         names: Vec<TaskName>,
-        /// Answer by then with what there is.
+        /// Partial results are returned at this time.
         deadline: Time,
     },
-    /// Somebody here wants to have a run of a peer's.
+    /// Starts downloading a finished run from a peer.
     FetchAttempt {
-        /// Comes back in [`Effect::AttemptFetched`].
+        /// Echoed in [`Effect::AttemptFetched`].
         ask: u64,
         peer: AuthorId,
         bank: BankId,
         run: RunDigest,
-        /// Give up by then.
+        /// The download fails at this time.
         deadline: Time,
     },
     /// Answers [`Effect::FindAttempts`].
     AttemptsFound {
         ticket: Ticket,
-        /// The tasks that there are runs of, within the limits of [`attempts`](crate::attempts) and of a message.
+        /// Matching tasks, within the limits of [`attempts`](crate::attempts) and the message size.
         tasks: Vec<ToldTask>,
     },
     /// Answers [`Effect::LoadAttempt`].
     AttemptLoaded {
         ticket: Ticket,
-        /// As asked; none if there is no such run, or the peer may not have it.
+        /// Empty if the run is unknown or the peer may not read it.
         bytes: Vec<u8>,
-        /// How many of the run follow.
+        /// Bytes of the run remaining after this chunk.
         left: u32,
     },
-    /// What a peer gave is not what it said: it counts as a breach of the protocol.
+    /// The driver found a peer's data invalid. Counts as a protocol violation.
     Breach { peer: AuthorId },
 }
 
-/// What comes out.
+/// An action that the driver must perform.
 #[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "a field without a comment is what it is called")]
+#[allow(missing_docs, reason = "self-explanatory fields")]
 pub enum Effect {
     /// Send a message. If it cannot be queued it may be dropped: every request has a timeout.
     Send { peer: AuthorId, message: Message },
     /// Connect; answered by [`Event::Connected`] or [`Event::DialFailed`].
     Dial {
         target: DialTarget,
-        /// Where, best first.
+        /// Best first.
         addresses: Vec<String>,
     },
     /// Close every connection with a peer.
     Disconnect {
         peer: AuthorId,
-        /// Why, for the log.
+        /// Text for the log.
         reason: &'static str,
     },
     /// Check and store records, durably; answered by [`Event::Admitted`].
@@ -250,102 +246,82 @@ pub enum Effect {
         ticket: Ticket,
         bank: BankId,
         ids: Vec<RecordId>,
-        /// Stop before the items pass this many bytes, but give at least one.
+        /// Size limit for the items. The first item is returned even if it exceeds the limit.
         budget_bytes: usize,
     },
-    /// Search the own bank for a peer; answered by [`Event::Found`].
+    /// Search the local replica on behalf of a peer; answered by [`Event::Found`].
     Search { ticket: Ticket, bank: BankId, query: String, hits: u32 },
-    /// Say which records held are the most useful to a peer that has many to fetch; answered by [`Event::Suggested`].
+    /// Rank stored records for a peer that has many to fetch; answered by [`Event::Suggested`].
     Suggest {
         ticket: Ticket,
         bank: BankId,
-        /// What they should be near to. Where that is nothing, or says nothing more: the highest seq of each author, then the
-        /// second highest of each, and so on.
+        /// Records similar to these texts rank first. The rest follow round-robin by author, newest first.
         near: Vec<String>,
-        /// Leave out so many of the first.
+        /// Offset into the ranking.
         from: usize,
-        /// At most so many.
+        /// Page size.
         count: usize,
     },
-    /// A peer tells of a run of its own: store what it says of it, if it is wanted. Answered by [`Event::RunHeld`].
+    /// Store the head of a peer's run, or reject the run; answered by [`Event::RunHeld`].
     RunHeard {
         peer: AuthorId,
         bank: BankId,
-        /// How far it has come.
         head: RunHead,
-        /// What it is about, where that was told.
+        /// The run's metadata, if the peer sent it.
         about: Option<RunAbout>,
     },
-    /// Check and store steps of a peer's run, and what its head says besides, durably; answered by [`Event::RunHeld`].
+    /// Validate and durably store steps and the head of a peer's run; answered by [`Event::RunHeld`].
     StoreSteps {
         peer: AuthorId,
         bank: BankId,
-        /// How far it has come.
         head: RunHead,
         /// The number of the first of the steps.
         from: u32,
-        /// Canonical bytes of each; nothing in them is checked.
+        /// Canonical bytes of each step, not yet validated.
         steps: Vec<Vec<u8>>,
     },
-    /// Read steps of a run of this node's own for a peer; answered by [`Event::StepsLoaded`].
+    /// Read steps of a local run for a peer; answered by [`Event::StepsLoaded`].
     LoadSteps {
         ticket: Ticket,
         peer: AuthorId,
         bank: BankId,
         run: RunKey,
-        /// From which step on, from 1.
+        /// First step to read, counting from 1.
         from: u32,
-        /// Bytes of that step to leave out.
+        /// Byte offset within that step.
         offset: u32,
-        /// At most so many bytes.
         budget_bytes: usize,
     },
-    /// A query of this node's own, named as in [`Event::Ask`], has ended.
+    /// The result of an [`Event::Ask`].
     Answered {
         ask: u64,
-        /// Who answered, and what.
         answers: Vec<Answer>,
-        /// Who was asked and did not answer.
+        /// Queried peers that did not respond.
         silent: Vec<AuthorId>,
     },
-    /// Look for this node's finished runs of some tasks that a peer may know of; answered by [`Event::AttemptsFound`].
-    FindAttempts {
-        ticket: Ticket,
-        /// For whom.
-        peer: AuthorId,
-        /// In which bank.
-        bank: BankId,
-        /// What the tasks are called.
-        names: Vec<TaskName>,
-    },
-    /// Read a finished run of this node's for a peer; answered by [`Event::AttemptLoaded`].
+    /// List the finished local runs of some tasks that `peer` may read; answered by [`Event::AttemptsFound`].
+    FindAttempts { ticket: Ticket, peer: AuthorId, bank: BankId, names: Vec<TaskName> },
+    /// Read a chunk of a finished local run for a peer; answered by [`Event::AttemptLoaded`].
     LoadAttempt {
         ticket: Ticket,
-        /// For whom.
         peer: AuthorId,
-        /// In which bank.
         bank: BankId,
-        /// Which.
         run: RunDigest,
-        /// Bytes to leave out.
+        /// Byte offset within the encoded run.
         offset: u32,
-        /// At most so many bytes.
         budget_bytes: usize,
     },
-    /// A question of this node's own for the runs of some tasks has ended.
+    /// The result of an [`Event::AskAttempts`].
     AttemptsAnswered {
-        /// As given.
         ask: u64,
-        /// Who answered, and what.
         answers: Vec<TaskAnswer>,
-        /// Who did not: those asked in vain, and those that share the bank and are away.
+        /// Members that were offline or did not respond.
         silent: Vec<AuthorId>,
     },
-    /// A run of a peer's came whole, or not.
+    /// The result of an [`Event::FetchAttempt`].
     AttemptFetched {
-        /// As given.
         ask: u64,
-        /// Its canonical bytes, of which nothing is checked; `None` if the peer does not give it, or it took too long.
+        /// The run's canonical bytes, not yet validated, or `None` if the download failed.
         run: Option<Vec<u8>>,
     },
 }

@@ -1,14 +1,28 @@
-//! What Folklore nodes say to each other: lessons, claims, records, and the state machine of a node.
+//! Folklore's data model, wire format and sans-I/O node state machine.
 //!
-//! # The contract
+//! # Layout
 //!
-//! [`Node`] does no I/O, reads no clock and draws no randomness but from the seed it was given. Whoever runs it, the daemon
-//! on sockets or the simulator on virtual time, holds to this:
+//! Each row depends only on the rows below it.
 //!
-//! 1. After **every** [`Node::handle`], drain [`Node::next_effect`] until it gives `None`.
-//! 2. Come back with [`Event::Tick`] when [`Node::next_deadline`] has come. Time never goes back.
-//! 3. Answer each effect of this table once, by its event, in any order and whenever it is ready. The event has the effect's
-//!    ticket, or names the run. A dial times out; anything else is waited for as long as the node lives.
+//! | modules | role |
+//! | --- | --- |
+//! | `node` | dispatches events, messages and timers |
+//! | `replication` | connects broadcast, fetch and reconcile for one bank |
+//! | `membership`, `broadcast`, `fetch`, `reconcile`, `query`, `runs` | independent sub-protocols |
+//! | `context`, `replica` | state that sub-protocols share, per node and per bank |
+//! | `outbox`, `event`, `peers` | output queue, driver interface, address book |
+//! | `wire` | messages and their limits |
+//! | `model`, `config` | ids, lessons, claims, records, policy, CRDT state, canonical encoding; settings |
+//!
+//! # Driving a node
+//!
+//! [`Node`] does no I/O, reads no clock and takes all randomness from its seed. Its driver (the daemon or the
+//! simulator) must follow these rules:
+//!
+//! 1. After **every** [`Node::handle`], drain [`Node::next_effect`] until it returns `None`.
+//! 2. Send [`Event::Tick`] at [`Node::next_deadline`]. Time must be monotonic.
+//! 3. Answer each effect in this table exactly once, in any order. The event carries the effect's ticket or names the
+//!    run. Only dials time out; the node waits indefinitely for the other answers.
 //!
 //!    | effect | answered by |
 //!    | --- | --- |
@@ -21,10 +35,12 @@
 //!    | [`Effect::FindAttempts`] | [`Event::AttemptsFound`] |
 //!    | [`Effect::LoadAttempt`] | [`Event::AttemptLoaded`] |
 //!    | [`Effect::Dial`] | [`Event::Connected`] or [`Event::DialFailed`] |
-//! 4. [`Effect::Send`] may be lost; everything that matters has a timeout or is found again by reconcile.
+//! 4. [`Effect::Send`] may be dropped: requests time out, and anti-entropy repairs lost broadcasts.
 //!
 //! ```
-//! use folklore_protocol::{Claim, Config, Effect, Event, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Node, Record, Time, BankId};
+//! use folklore_protocol::{
+//!     BankId, Claim, Config, Effect, Event, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Node, Record, Time,
+//! };
 //!
 //! let key = Keypair::from_seed(&[1; 32]);
 //! let bank = BankId::new(&key.author(), &[9; 16], "home");
@@ -53,41 +69,37 @@
 //!             /* the store's part */
 //!         }
 //!         Effect::Disconnect { .. } | Effect::Answered { .. } => {}
-//!         // Nobody begins a run, or asks for one.
+//!         // This example shares no runs.
 //!         Effect::RunHeard { .. } | Effect::StoreSteps { .. } | Effect::LoadSteps { .. } => {}
 //!         Effect::FindAttempts { .. } | Effect::LoadAttempt { .. } => {}
 //!         Effect::AttemptsAnswered { .. } | Effect::AttemptFetched { .. } => {}
 //!     }
 //! }
 //! assert_eq!(node.held_len(&bank), 1);
-//! assert_eq!(node.next_deadline(), None); // nobody to talk to yet
+//! assert_eq!(node.next_deadline(), None); // no peers yet
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod admission;
-mod ask;
-pub mod attempts;
-pub mod bank;
-pub mod canonical;
-pub mod claim;
+mod backlog;
+mod broadcast;
 pub mod config;
+mod context;
 pub mod event;
 mod fetch;
-mod gossip;
-mod greeting;
-pub mod identity;
-mod introduce;
-pub mod known;
-pub mod lesson;
-pub mod message;
+mod membership;
+mod model;
 pub mod node;
+mod outbox;
 pub mod peers;
+mod query;
 mod reconcile;
-pub mod record;
-pub mod run_log;
-mod suggest;
-pub mod tally;
-pub mod time;
+mod replica;
+mod replication;
+mod runs;
+mod wire;
+
+pub use model::{bank, canonical, claim, identity, known, lesson, record, tally, time};
+pub use wire::{attempts, message, run_log};
 
 pub use bank::{Access, BankId, Policy, Principal};
 pub use claim::{Claim, Evidence, Outcome, RunDigest, Verdict};

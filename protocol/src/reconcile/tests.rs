@@ -4,17 +4,25 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use proptest::prelude::*;
 
-use super::{MAX_SESSION_CELLS, Which, cells::mix, session::Stage, sketch::MAX_KEPT};
+use super::{MAX_SESSION_CELLS, state::Stage};
 use crate::{
-    bank::BankId,
     config::Config,
     event::{Effect, Event},
-    identity::AuthorId,
-    known::{Known, Root, ShortId},
-    message::{Cell, MAX_CELLS, Message, SketchAnswer, SketchHead},
+    model::{
+        bank::BankId,
+        identity::AuthorId,
+        known::{Known, Root, ShortId},
+        record::RecordId,
+        sketch::{
+            MAX_CACHED_CELLS,
+            cells::{Cell, mix},
+        },
+        time::Time,
+        version::PROTOCOL_VERSION,
+    },
     node::Node,
-    record::RecordId,
-    time::Time,
+    replica::{RecordRef, Resolution},
+    wire::message::{BankTag, GreetedBank, MAX_CELLS, Message, SketchAnswer, SketchHead},
 };
 
 const BANK: BankId = BankId([7; 32]);
@@ -74,7 +82,7 @@ impl Pair {
         self.talk();
     }
 
-    /// The same, but what they fetch stays unanswered.
+    /// Like `connect`, but drops fetch requests.
     fn connect_to_find_out(&mut self) {
         for n in [0, 1] {
             self.handle(n, Event::Connected { peer: PEERS[1 - n], dialled: None });
@@ -101,12 +109,11 @@ impl Pair {
         }
     }
 
-    /// Lets them talk till nothing is left to say, nor any cells to be made. A fetch is answered by the records being known at
-    /// once.
+    /// Runs until no message or encoding work is left. Fetches succeed immediately.
     fn talk(&mut self) {
         loop {
             self.say();
-            if self.nodes.iter().all(|node| node.banks.values().all(|bank| bank.coding.is_empty())) {
+            if self.nodes.iter().all(|node| node.bank(&BANK).reconciler.encoding.is_empty()) {
                 return;
             }
             self.now = self.now + 1;
@@ -133,31 +140,29 @@ impl Pair {
 
     fn fetched(&mut self, n: usize, request: u64, shorts: Vec<ShortId>) {
         let other = 1 - n;
+        let (cx, bank) = self.nodes[n].bank_mut(&BANK);
+        cx.now = self.now;
         for short in shorts {
-            let come: Vec<RecordId> = self.held[other].range(short.range()).copied().collect();
-            let node = &mut self.nodes[n];
-            if come.is_empty() {
-                node.banks.get_mut(&BANK).unwrap().wanted.drop_source(&short, &PEERS[other]);
-                node.resolved(BANK, Which::Short(short), Some(&PEERS[other]), false, self.now);
+            let delivered: Vec<RecordId> = self.held[other].range(short.range()).copied().collect();
+            if delivered.is_empty() {
+                bank.replica.wanted.drop_source(&short, &PEERS[other]);
+                bank.reconciler.resolved(cx, Resolution::unavailable(RecordRef::Short(short), PEERS[other]));
                 self.ghosts += 1;
             }
-            for id in come {
-                let state = node.banks.get_mut(&BANK).unwrap();
-                state.known.hold(id);
-                state.wanted.resolve(id);
+            for id in delivered {
+                bank.replica.known.hold(id);
+                bank.replica.wanted.resolve(id);
                 self.held[n].insert(id);
-                node.resolved(BANK, Which::Id(&id), None, true, self.now);
+                bank.reconciler.resolved(cx, Resolution::known(id));
             }
         }
-        // As `receive_records` does: the request is over, and the next goes out.
-        let node = &mut self.nodes[n];
-        let state = node.banks.get_mut(&BANK).unwrap();
-        state.wanted.end(request, false);
-        node.pump(BANK, self.now);
+        // End the request and send the next one, as a `Records` message would.
+        bank.replica.wanted.end(request, false);
+        bank.fetch_missing(cx);
         self.drain(n);
     }
 
-    /// Nobody says that it is complete who lacks anything.
+    /// Asserts that a node reports completion only when it has all of its peer's records.
     fn check(&mut self) {
         for n in [0, 1] {
             if self.complete(n) && !std::mem::replace(&mut self.said[n], true) {
@@ -249,7 +254,12 @@ proptest! {
     }
 
     #[test]
-    fn one_lost_message_delays_and_spoils_nothing(common in 0u64..200, ours in 0u64..60, theirs in 0u64..60, lose in 1usize..14) {
+    fn one_lost_message_delays_and_spoils_nothing(
+        common in 0u64..200,
+        ours in 0u64..60,
+        theirs in 0u64..60,
+        lose in 1usize..14,
+    ) {
         let common = set(0, common);
         let (a, b) = (union(&[&common, &set(1, ours)]), union(&[&common, &set(2, theirs)]));
         let mut pair = Pair::new([a, b]);
@@ -281,23 +291,25 @@ proptest! {
             while pair.nodes[1].next_effect().is_some() {}
         }
         prop_assert_eq!(&pair.held[1], &before);
-        let state = &pair.nodes[1].banks[&BANK];
-        prop_assert!(state.responding.values().all(|r| r.sketched.as_ref().is_none_or(|s| s.theirs.len() <= MAX_SESSION_CELLS)));
+        let state = &pair.nodes[1].bank(&BANK).reconciler;
+        prop_assert!(state.inbound.values().all(|r| r.sketched.as_ref().is_none_or(|s| s.theirs.len() <= MAX_SESSION_CELLS)));
     }
 
     #[test]
-    fn an_opener_survives_whatever_answers_it_gets(answers in proptest::collection::vec((0u8..7, any::<u32>(), any::<u64>(), 0usize..30), 1..30)) {
+    fn an_opener_survives_whatever_answers_it_gets(
+        answers in proptest::collection::vec((0u8..7, any::<u32>(), any::<u64>(), 0usize..30), 1..30),
+    ) {
         let mut pair = Pair::new([set(1, 40), set(2, 50)]);
         pair.connect();
         pair.held = [set(1, 40), set(2, 50)];
         let mut node = Node::new(PEERS[0], Config::default(), [9; 32]);
         node.handle(Event::BankOpened { bank: BANK, held: pair.held[0].iter().copied().collect() }, Time(0));
         node.handle(Event::Connected { peer: PEERS[1], dialled: None }, Time(0));
-        let tag = crate::message::BankTag::new(&BANK, &PEERS[1], &PEERS[0]);
-        let banks = vec![crate::message::GreetedBank { tag, root: Root([1; 32]), records: 50, resumes: false }];
-        node.handle(Event::Received { peer: PEERS[1], message: Message::Hello { version: crate::message::PROTOCOL_VERSION, banks } }, Time(0));
+        let tag = BankTag::new(&BANK, &PEERS[1], &PEERS[0]);
+        let banks = vec![GreetedBank { tag, root: Root([1; 32]), records: 50, resumes: false }];
+        node.handle(Event::Received { peer: PEERS[1], message: Message::Hello { version: PROTOCOL_VERSION, banks } }, Time(0));
         for (kind, small, large, len) in answers {
-            let Some(session) = node.banks[&BANK].sessions.get(&PEERS[1]).map(|s| s.number) else { break };
+            let Some(session) = node.bank(&BANK).reconciler.outbound.get(&PEERS[1]).map(|s| s.number) else { break };
             let shorts: Vec<ShortId> = (0..len).map(|n| ShortId::from_value(mix(large ^ n as u64))).collect();
             let answer = match kind {
                 0 => SketchAnswer::Same,
@@ -348,13 +360,13 @@ fn a_difference_of_up_to_two_thousand_is_found_in_two_round_trips_but_for_one_ti
     let common = Known::holding(set(0, 10_000));
     let mut late = Vec::new();
     for trial in 0..TRIALS {
-        // Evenly over the orders of magnitude, and over how it lies between the two sides.
+        // Sample the size log-uniformly, and vary its split between the two sides.
         let drawn = mix(trial + 1);
         let d = 2u64.pow((drawn % 11) as u32) + (drawn >> 8) % 2u64.pow((drawn % 11) as u32).min(976);
         let ours = [d / 2, 0, d, d / 3, d - d / 20, d / 10][(drawn >> 40) as usize % 6];
         let mut pair = Pair::new([Set::new(), Set::new()]);
         for (n, (set, alone)) in [(1_000_000 + trial, ours), (2_000_000 + trial, d - ours)].into_iter().enumerate() {
-            let known = &mut pair.nodes[n].banks.get_mut(&BANK).unwrap().known;
+            let known = &mut pair.nodes[n].bank_mut(&BANK).1.replica.known;
             *known = common.clone();
             (0..alone).for_each(|k| assert!(known.hold(id(set, k))));
         }
@@ -378,7 +390,7 @@ fn beyond_what_cells_can_tell_the_tree_does_it() {
 
 #[test]
 fn colliding_short_ids_are_found_under_a_salt_without_a_walk() {
-    // One on either side, both on one side, and beside one that both know; alone and among others.
+    // Collisions across sides, within one side and with a shared id, each with and without other differences.
     let cases: [(&[u64], &[u64]); 4] = [(&[1], &[2]), (&[1, 2], &[]), (&[1], &[1, 2]), (&[1, 2, 3], &[3, 4])];
     for more in [0, 30] {
         for (ours, theirs) in cases {
@@ -395,14 +407,14 @@ fn colliding_short_ids_are_found_under_a_salt_without_a_walk() {
 
 #[test]
 fn a_kept_sketch_gone_wrong_is_found_out_and_the_sets_become_equal_all_the_same() {
-    // A planted bug: what is kept on one side has an id too many, or lacks one, in the cells and in the sum.
+    // Injected bug: one side's cached cells and checksum have an extra id or lack one.
     for (extra, alone) in [(true, 0), (false, 0), (true, 20), (false, 20)] {
         for broken in [0, 1] {
             let common = set(0, 300);
             let (a, b) = (union(&[&common, &set(1, 10 + alone)]), union(&[&common, &set(2, alone)]));
             let whole = union(&[&a, &b]);
             let mut pair = Pair::new([a, b]);
-            let known = &mut pair.nodes[broken].banks.get_mut(&BANK).unwrap().known;
+            let known = &mut pair.nodes[broken].bank_mut(&BANK).1.replica.known;
             match extra {
                 true => known.break_sketch(|sketch| sketch.add(&id(77, 1))),
                 false => known.break_sketch(|sketch| sketch.remove(&id(0, 7))),
@@ -446,8 +458,8 @@ fn a_lying_count_and_endless_cells_end_at_the_tree_within_bounds() {
     }
     assert!(walked);
     assert!(from as usize <= MAX_SESSION_CELLS + MAX_CELLS);
-    let state = &pair.nodes[1].banks[&BANK];
-    assert!(state.responding.values().all(|r| r.sketched.is_none()), "and nothing of it is kept");
+    let state = &pair.nodes[1].bank(&BANK).reconciler;
+    assert!(state.inbound.values().all(|r| r.sketched.is_none()), "and nothing of it is kept");
 }
 
 #[test]
@@ -459,12 +471,12 @@ fn cells_of_a_silent_peer_are_dropped_and_large_ones_are_few() {
     let mut walks = 0;
     for n in 10..20 {
         node.handle(Event::Connected { peer: peer(n), dialled: None }, Time(0));
-        let tag = crate::message::BankTag::new(&BANK, &peer(n), &PEERS[1]);
-        let banks = vec![crate::message::GreetedBank { tag, root: Root([1; 32]), records: 5, resumes: false }];
-        let hello = Message::Hello { version: crate::message::PROTOCOL_VERSION, banks };
+        let tag = BankTag::new(&BANK, &peer(n), &PEERS[1]);
+        let banks = vec![GreetedBank { tag, root: Root([1; 32]), records: 5, resumes: false }];
+        let hello = Message::Hello { version: PROTOCOL_VERSION, banks };
         node.handle(Event::Received { peer: peer(n), message: hello }, Time(0));
         let head = SketchHead { root: Root([n; 32]), records: 90_000, sum: [0; 16], nonce: None };
-        let cells = vec![Cell { short: [n; 8], check: [n; 4] }; MAX_KEPT + 1];
+        let cells = vec![Cell { short: [n; 8], check: [n; 4] }; MAX_CACHED_CELLS + 1];
         let message = Message::Sketch { bank: BANK, session: 1, head: Some(head), from: 0, cells, last: false };
         node.handle(Event::Received { peer: peer(n), message }, Time(0));
         while let Some(effect) = node.next_effect() {
@@ -474,7 +486,7 @@ fn cells_of_a_silent_peer_are_dropped_and_large_ones_are_few() {
             ));
         }
     }
-    let large = |node: &Node| node.banks[&BANK].responding.values().filter(|r| r.is_large()).count();
+    let large = |node: &Node| node.bank(&BANK).reconciler.inbound.values().filter(|r| r.is_large()).count();
     assert_eq!((large(&node), walks), (super::MAX_LARGE, 10 - super::MAX_LARGE as u32));
     let later = Time(config.request_timeout_ms + 1);
     let head = SketchHead { root: Root([9; 32]), records: 5, sum: [0; 16], nonce: None };
@@ -488,7 +500,7 @@ fn a_session_whose_records_never_come_says_nothing_of_complete_and_is_replaced()
     let mut pair = Pair::new([set(1, 30), set(2, 30)]);
     pair.connect_to_find_out();
     assert!(!pair.complete(0) && !pair.complete(1));
-    let session = &pair.nodes[0].banks[&BANK].sessions[&PEERS[1]];
+    let session = &pair.nodes[0].bank(&BANK).reconciler.outbound[&PEERS[1]];
     assert!(matches!(session.stage, Stage::Found { confirmed: false }));
     assert_eq!((session.pending.len(), pair.nodes[0].missing_len(&BANK)), (30, 30));
 }
@@ -538,7 +550,7 @@ fn a_lost_offer_is_noticed_at_once_and_a_lost_last_one_before_the_next_regular_c
 
 #[test]
 fn what_arrives_between_two_batches_does_no_harm() {
-    // Large enough that the first cells do not do, and more are asked for.
+    // The difference is large enough to need a second batch of cells.
     let common = set(0, 3_000);
     let mut pair = Pair::new([union(&[&common, &set(1, 600)]), union(&[&common, &set(2, 600)])]);
     for n in [0, 1] {
@@ -550,7 +562,7 @@ fn what_arrives_between_two_batches_does_no_harm() {
             for n in [0, 1] {
                 fresh += 1;
                 let new = id(50 + n as u64, fresh);
-                pair.nodes[n].banks.get_mut(&BANK).unwrap().known.hold(new);
+                pair.nodes[n].bank_mut(&BANK).1.replica.known.hold(new);
                 pair.held[n].insert(new);
             }
         }
@@ -562,7 +574,7 @@ fn what_arrives_between_two_batches_does_no_harm() {
     }
     assert_eq!((pair.used("salted sketch"), pair.used("probe")), (0, 0), "{:?}", pair.seen);
     assert!(pair.used("sketch") <= 3, "{:?}", pair.seen);
-    // What came late is not part of what they said to be complete as of then.
+    // Completion refers to the start of the session, so it excludes the later ids.
     pair.said = [true; 2];
     pair.wait(4);
     assert!(pair.agree());

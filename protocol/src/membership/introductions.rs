@@ -1,0 +1,144 @@
+//! Introductions (peer exchange): members of a bank share each other's addresses, so that they stay connected when the
+//! node that invited them goes offline.
+//!
+//! Only readers of the bank receive introductions, and only ones not yet sent on the connection. An address is shared
+//! only if it is first-hand and both parties are within its scope. The recipient treats it as an unverified dial
+//! candidate, subject to the limits in [`crate::peers`].
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use crate::{
+    config::{INTRODUCE_AFTER_MS, MAX_ADDRESSES, MAX_INTRODUCED},
+    context::Context,
+    model::{bank::BankId, identity::AuthorId},
+    outbox::Timer,
+    peers::{Peer, Reach},
+    wire::message::{MAX_MEMBERS, Member, Message},
+};
+
+/// A truncated hash, long enough to distinguish one member's addresses.
+type AddressHash = [u8; 8];
+
+/// Tracks the introductions already sent.
+#[derive(Debug, Default)]
+pub(crate) struct Introductions {
+    /// The timer for the next round is set.
+    due: bool,
+    /// Member addresses sent on the current connection, per recipient and bank.
+    sent: BTreeMap<(AuthorId, BankId), BTreeMap<AuthorId, Vec<AddressHash>>>,
+}
+
+impl Introductions {
+    pub(crate) fn disconnected(&mut self, peer: &AuthorId) {
+        self.sent.retain(|(other, _), _| other != peer);
+    }
+
+    /// Advertises a reconnected member again, because recipients may have given up dialling it.
+    pub(crate) fn reconnected(&mut self, member: &AuthorId) {
+        self.sent.values_mut().for_each(|sent| drop(sent.remove(member)));
+    }
+
+    /// Keeps the `members` that have an address not yet sent to `peer`, and marks those addresses as sent.
+    fn retain_unsent(&mut self, peer: &AuthorId, bank: &BankId, members: &mut Vec<Member>) {
+        let sent = self.sent.entry((*peer, *bank)).or_default();
+        if sent.len() > MAX_INTRODUCED - MAX_MEMBERS {
+            sent.retain(|id, _| members.iter().any(|member| member.author == *id));
+        }
+        members.retain(|member| {
+            let known = sent.entry(member.author).or_default();
+            let before = known.len();
+            for address in &member.addresses {
+                let hash = blake3::hash(address.as_bytes());
+                let hash: AddressHash = std::array::from_fn(|n| hash.as_bytes()[n]);
+                // Bounded, so that a member cannot cause endless introductions by changing its address.
+                if known.len() < MAX_ADDRESSES && !known.contains(&hash) {
+                    known.push(hash);
+                }
+            }
+            known.len() > before
+        });
+    }
+
+    /// Records an address that `peer` advertised or was reached at.
+    pub(crate) fn confirm_address(&mut self, cx: &mut Context, peer: AuthorId, address: String) {
+        if cx.config.introduces && cx.peers.confirm_address(&peer, address) {
+            self.schedule(cx);
+        }
+    }
+
+    /// Schedules a round of introductions, unless one is pending.
+    pub(crate) fn schedule(&mut self, cx: &mut Context) {
+        if cx.config.introduces && !self.due {
+            self.due = true;
+            cx.out.set_timer(cx.now + INTRODUCE_AFTER_MS, Timer::Introduce);
+        }
+    }
+
+    /// Sends each peer the members of its banks that it has not been sent yet.
+    pub(crate) fn introduce(&mut self, cx: &mut Context, banks: impl Iterator<Item = BankId>) {
+        self.due = false;
+        for bank in banks {
+            let members = ranked_members(cx, &bank);
+            // Build the list once per scope instead of once per recipient.
+            let mut lists: BTreeMap<Reach, Vec<Member>> = BTreeMap::new();
+            for peer in cx.peers.sharing(&bank) {
+                let Some(reach) = cx.peers.get(&peer).map(|state| state.reach) else { continue };
+                if !cx.is_reader(&bank, &peer) {
+                    continue;
+                }
+                let list = lists.entry(reach).or_insert_with(|| reachable(cx, &members, reach));
+                let others = list.iter().filter(|member| member.author != peer).take(MAX_MEMBERS);
+                let mut unsent: Vec<Member> = others.cloned().collect();
+                self.retain_unsent(&peer, &bank, &mut unsent);
+                if !unsent.is_empty() {
+                    unsent.sort_by_key(|member| member.author);
+                    cx.out.send(peer, Message::Members { bank, members: unsent });
+                }
+            }
+        }
+    }
+}
+
+/// The first `members` that have an address routable from scope `reach`. Returns one more than fits a message,
+/// because the recipient is removed from the list later.
+fn reachable(cx: &Context, members: &[AuthorId], reach: Reach) -> Vec<Member> {
+    let reachable = members.iter().filter_map(|id| {
+        let addresses = cx.peers.get(id)?.addresses_for(reach);
+        (!addresses.is_empty()).then_some(Member { author: *id, addresses })
+    });
+    reachable.take(MAX_MEMBERS + 1).collect()
+}
+
+/// The members of `bank` that may be introduced. Connected ones come first, newest first so that a newcomer always
+/// fits the message; offline ones follow, by last sync.
+fn ranked_members(cx: &Context, bank: &BankId) -> Vec<AuthorId> {
+    let is_banned = |peer: &Peer| peer.barred_until.is_some_and(|until| cx.now < until);
+    let is_member = |id: &AuthorId, peer: &Peer| {
+        peer.banks.contains(bank) && peer.has_own_addresses() && !is_banned(peer) && cx.is_reader(bank, id)
+    };
+    let members = cx.peers.iter().filter(|(id, peer)| is_member(id, peer));
+    let rank = |peer: &Peer| Reverse((peer.greeted.then_some(peer.connection), peer.last_sync));
+    let mut members: Vec<_> = members.map(|(id, peer)| (rank(peer), *id)).collect();
+    members.sort_unstable();
+    members.into_iter().map(|(_, id)| id).collect()
+}
+
+/// Adds introduced members to the address book.
+pub(crate) fn receive_members(cx: &mut Context, peer: AuthorId, members: Vec<Member>) {
+    let Some(reach) = cx.peers.get(&peer).map(|state| state.reach).filter(|_| cx.config.introduces) else {
+        return;
+    };
+    let mut has_room = true;
+    for Member { author, addresses } in members {
+        let known = cx.peers.get(&author);
+        // Connected peers advertise their own addresses.
+        if author == cx.me || known.is_some_and(|known| known.connected) || (known.is_none() && !has_room) {
+            continue;
+        }
+        // Not a violation: the two ends may disagree on the scope, for example behind a forwarded port.
+        let addresses: Vec<String> = addresses.into_iter().filter(|address| Reach::of(address) >= reach).collect();
+        if !addresses.is_empty() {
+            has_room &= cx.peers.add_introduced(peer, author, addresses, cx.now);
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! The data model: ids, lessons, claims, records, policy and CRDT state. Depends on no other module of this crate.
+
+mod admission;
+pub mod bank;
+pub mod canonical;
+pub mod claim;
+mod id_tree;
+pub mod identity;
+pub mod known;
+pub mod lesson;
+pub mod record;
+pub(crate) mod sketch;
+pub mod tally;
+pub mod time;
+pub(crate) mod version;

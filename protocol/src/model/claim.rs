@@ -1,0 +1,238 @@
+//! Claims: an author's statements about lessons, and an owner's statements about a bank.
+
+use std::{fmt, str::FromStr};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    bank::Policy,
+    canonical::{self, DecodeError, Lines},
+    identity::{AuthorId, ParseIdError},
+    lesson::LessonId,
+};
+
+/// Size limit in bytes for the reason in a claim.
+pub const MAX_REASON_BYTES: usize = 1024;
+/// Size limit in bytes for the name of an agent, judge or induction backend.
+pub const MAX_NAME_BYTES: usize = 128;
+/// Maximum length of [`Evidence::injected`].
+pub const MAX_INJECTED: usize = 32;
+
+/// The BLAKE3 hash of a run. Links a claim to its source run without revealing the run.
+pub type RunDigest = [u8; 32];
+
+/// How a run ended. The order of the variants is part of the format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Outcome {
+    /// The task was completed.
+    Success,
+    /// The task was not completed.
+    Failure,
+    /// The task was partly completed, or only some of several runs succeeded.
+    Partial,
+    /// The run is unlabelled.
+    Unknown,
+}
+
+impl Outcome {
+    /// The word used in JSON and on the command line.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Success => "success",
+            Self::Failure => "failure",
+            Self::Partial => "partial",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+impl FromStr for Outcome {
+    type Err = ParseIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIdError> {
+        [Self::Success, Self::Failure, Self::Partial, Self::Unknown]
+            .into_iter()
+            .find(|o| o.as_str() == text)
+            .ok_or_else(|| ParseIdError::new("outcome", text))
+    }
+}
+
+/// A lesson's effect on a run that used it. Variant order is part of the format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Verdict {
+    /// The lesson improved the run.
+    Helped,
+    /// The lesson made the run worse.
+    Hurt,
+}
+
+impl FromStr for Verdict {
+    type Err = ParseIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIdError> {
+        match text {
+            "helped" => Ok(Self::Helped),
+            "hurt" => Ok(Self::Hurt),
+            _ => Err(ParseIdError::new("verdict (helped or hurt)", text)),
+        }
+    }
+}
+
+/// The provenance of a lesson. Field order is part of the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Evidence {
+    /// How the run ended, or [`Outcome::Partial`] for runs of one task with both outcomes.
+    pub outcome: Outcome,
+    /// Mean reward over the attempts, in thousandths (1000 is full success), if known.
+    pub reward_milli: Option<i32>,
+    /// Number of runs that the lesson was extracted from.
+    pub attempts: u32,
+    /// Source of the outcome label: a file, benchmark, person or model. May be empty.
+    pub judged_by: String,
+    /// The extractor: `extractive`, a model's name, `agent` or `person`.
+    pub induced_by: String,
+    /// The run whose steps the lesson quotes. For a contrast, or runs of several tasks, the digest of their sorted
+    /// digests.
+    pub run_digest: Option<RunDigest>,
+    /// Which agent ran. May be empty.
+    pub agent: String,
+    /// Lessons the run had been given, sorted, so that a lesson is not learned again from its own injection.
+    pub injected: Vec<LessonId>,
+}
+
+impl Evidence {
+    /// Evidence for a lesson that `by` wrote directly, without a source run.
+    pub fn told(by: &str) -> Self {
+        Self {
+            outcome: Outcome::Unknown,
+            reward_milli: None,
+            attempts: 0,
+            judged_by: String::new(),
+            induced_by: canonical::shorten(&canonical::normalise(by, Lines::One), MAX_NAME_BYTES),
+            run_digest: None,
+            agent: String::new(),
+            injected: Vec::new(),
+        }
+    }
+
+    /// Normalises and truncates the names and `injected`. For locally created evidence only.
+    pub fn normalised(mut self) -> Self {
+        for name in [&mut self.judged_by, &mut self.induced_by, &mut self.agent] {
+            *name = canonical::shorten(&canonical::normalise(name, Lines::One), MAX_NAME_BYTES);
+        }
+        self.injected.sort();
+        self.injected.dedup();
+        self.injected.truncate(MAX_INJECTED);
+        self
+    }
+
+    fn check(&self) -> Result<(), DecodeError> {
+        canonical::check_text("judged_by", &self.judged_by, MAX_NAME_BYTES, Lines::One)?;
+        canonical::check_text("induced_by", &self.induced_by, MAX_NAME_BYTES, Lines::One)?;
+        canonical::check_text("agent", &self.agent, MAX_NAME_BYTES, Lines::One)?;
+        canonical::check_set("injected", &self.injected, MAX_INJECTED)
+    }
+}
+
+/// A statement by an author. Variant order is part of the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Claim {
+    /// Taught a lesson, with evidence.
+    Taught {
+        /// The lesson.
+        lesson_id: LessonId,
+        /// The lesson's provenance.
+        evidence: Evidence,
+    },
+    /// Used a lesson, and it helped or hurt.
+    Rated {
+        /// The lesson.
+        lesson_id: LessonId,
+        /// Helped or hurt.
+        verdict: Verdict,
+        /// The run it was used in, where known.
+        run: Option<RunDigest>,
+    },
+    /// Says a lesson is wrong. Marks it, does not delete it.
+    Disputed {
+        /// The lesson.
+        lesson_id: LessonId,
+        /// A human-readable explanation.
+        reason: String,
+    },
+    /// Retracts the author's `Taught` claim. From the owner or a curator, it withdraws the lesson for all authors.
+    Withdrawn {
+        /// The lesson.
+        lesson_id: LessonId,
+        /// A human-readable explanation.
+        reason: String,
+    },
+    /// Vouches for a lesson. A curator's endorsement makes it visible under [`Policy::endorsed_only`].
+    Endorsed {
+        /// The lesson.
+        lesson_id: LessonId,
+    },
+    /// The owner sets the bank's policy.
+    Policy(Policy),
+    /// The owner revokes an author, whose records after `keep_through_seq` are ignored.
+    Revoked {
+        /// The revoked author.
+        author: AuthorId,
+        /// The last seq that still counts; 0 for none.
+        keep_through_seq: u64,
+        /// A human-readable explanation.
+        reason: String,
+    },
+    /// The author moves to a new key. The new key must confirm with [`Claim::Succeeds`], so that an author cannot claim
+    /// another's key.
+    Rotated {
+        /// The new key.
+        new_author: AuthorId,
+    },
+    /// Confirms a [`Claim::Rotated`] that names this author as the new key.
+    Succeeds {
+        /// The old key.
+        old_author: AuthorId,
+    },
+}
+
+impl Claim {
+    /// The lesson the claim is about, if it is about one.
+    pub fn lesson_id(&self) -> Option<LessonId> {
+        match self {
+            Self::Taught { lesson_id, .. }
+            | Self::Rated { lesson_id, .. }
+            | Self::Disputed { lesson_id, .. }
+            | Self::Withdrawn { lesson_id, .. }
+            | Self::Endorsed { lesson_id } => Some(*lesson_id),
+            Self::Policy(_) | Self::Revoked { .. } | Self::Rotated { .. } | Self::Succeeds { .. } => None,
+        }
+    }
+
+    /// The body that must travel with the record, if any.
+    pub fn body(&self) -> Option<LessonId> {
+        match self {
+            Self::Taught { lesson_id, .. } => Some(*lesson_id),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), DecodeError> {
+        match self {
+            Self::Taught { evidence, .. } => evidence.check(),
+            Self::Disputed { reason, .. } | Self::Withdrawn { reason, .. } | Self::Revoked { reason, .. } => {
+                canonical::check_text("reason", reason, MAX_REASON_BYTES, Lines::Many)
+            }
+            Self::Policy(policy) => policy.check(),
+            Self::Rated { .. } | Self::Endorsed { .. } | Self::Rotated { .. } | Self::Succeeds { .. } => Ok(()),
+        }
+    }
+}

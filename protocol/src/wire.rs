@@ -1,0 +1,7 @@
+//! Messages and their limits, as specified in `docs/wire-format.md`. Contains no protocol state.
+
+pub mod attempts;
+mod limits;
+pub mod message;
+pub mod run_log;
+pub(crate) mod validate;
