@@ -3,7 +3,7 @@
 //! `cargo bench -p folklore-sim --bench engine`
 //!
 //! With `-- rate 1000`, `-- rate 10000`, `-- memory` or `-- hour` one of them alone; `-- digest` prints what the run of
-//! `tests/figures/seed.toml` comes to in this build, which the tests hold a debug build to.
+//! `tests/sim/figures/seed.toml` comes to in this build, which the tests hold a debug build to.
 #![allow(missing_docs, reason = "a benchmark")]
 #![allow(clippy::disallowed_types, reason = "a benchmark measures real time")]
 
@@ -91,7 +91,7 @@ fn main() {
     let wants = |name: &str| wanted.is_empty() || wanted.first().is_some_and(|first| first == name);
     let at = |nodes: usize| wanted.get(1).is_none_or(|size| *size == nodes.to_string());
     if wanted.first().is_some_and(|first| first == "digest") {
-        let scenario = Scenario::parse("seed", include_str!("../tests/figures/seed.toml")).expect("a scenario");
+        let scenario = Scenario::parse("seed", include_str!("../tests/sim/figures/seed.toml")).expect("a scenario");
         println!("{:016x}", experiment::run(&scenario, Arm::Folklore, 11, &mut ()).expect("a run").digest);
         return;
     }

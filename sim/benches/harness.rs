@@ -5,7 +5,7 @@
 //! With `-p folklore-protocol --bench reconcile` in the same command the whole table is printed.
 #![allow(missing_docs, reason = "a benchmark")]
 
-#[path = "../tests/figures/mod.rs"]
+#[path = "../tests/sim/figures/mod.rs"]
 mod figures;
 
 use folklore_tests::figures::{Figure, Report};

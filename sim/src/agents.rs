@@ -1,5 +1,5 @@
-//! What agents do: they draw tasks from problem families, recall, fail a family's trap unless recall brought them a lesson of
-//! that family, and teach what a failure shows.
+//! The agent workload. An agent samples a task from a problem family and calls recall. It fails unless it gets a lesson
+//! of that family, and teaches a lesson after failing.
 
 pub mod families;
 pub mod tasks;

@@ -1,5 +1,5 @@
-//! What must hold in every run, whatever happens to links, nodes and disks. Each check has a name, and a bug that must make it
-//! speak (`sim/tests/planted.rs`).
+//! Invariants that must hold under any link, node or disk fault. The `planted` tests inject bugs to show that the
+//! checks can fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,19 +70,23 @@ impl Checks {
         let on_disk = world.on_disk(node, &bank);
         let mut tree: IdTree = on_disk.iter().copied().collect();
         if held != Some(tree.root()) {
-            let detail = format!("{} records held, {} on disk", world.node(node).held_len(&bank), on_disk.len());
+            let detail = format!(
+                "the node reports {} records, but {} are on disk",
+                world.node(node).held_len(&bank),
+                on_disk.len()
+            );
             self.found(HELD_IS_DURABLE, node, detail);
         }
         for id in world.acknowledged(node) {
             if !tree.contains(id) {
-                self.found(ACKNOWLEDGED_STAYS, node, format!("{id} is gone"));
+                self.found(ACKNOWLEDGED_STAYS, node, format!("{id} was lost"));
             }
         }
         let mut seen = BTreeSet::new();
         let mut tally = Tally::new(world.author(0));
         for (record, _) in world.entries(node, &bank).values() {
             if !seen.insert(record.id()) {
-                self.found(RECORDS_COUNT_ONCE, node, format!("{} is there twice", record.id()));
+                self.found(RECORDS_COUNT_ONCE, node, format!("{} is stored twice", record.id()));
             }
             tally.apply(record);
         }
@@ -91,7 +95,7 @@ impl Checks {
         withdrawn.extend(tally.lessons().filter(gone));
         let back: Vec<LessonId> = withdrawn.iter().filter(|lesson| !gone(lesson)).copied().collect();
         for lesson in back {
-            self.found(WITHDRAWN_STAYS_WITHDRAWN, node, format!("{lesson} is back"));
+            self.found(WITHDRAWN_STAYS_WITHDRAWN, node, format!("withdrawn lesson {lesson} reappeared"));
         }
         let said: Vec<_> =
             world.node(node).peers().iter().filter_map(|(id, p)| Some((*id, *p.complete_as_of.get(&bank)?))).collect();
@@ -100,7 +104,8 @@ impl Checks {
             let then = world.had_by(peer, &bank, as_of.0.saturating_sub(self.under_way_ms));
             let missing = then.iter().filter(|id| !tree.contains(id)).count();
             if missing > 0 {
-                let detail = format!("complete with node {peer} as of {} ms, but {missing} are missing", as_of.0);
+                let detail =
+                    format!("reports being in sync with node {peer} as of {} ms, but lacks {missing} records", as_of.0);
                 self.found(COMPLETE_IS_COMPLETE, node, detail);
             }
         }
@@ -113,7 +118,7 @@ impl Checks {
         let roots: Vec<_> = (0..world.len()).map(|n| world.held_root(n, &bank)).collect();
         for (node, root) in roots.iter().enumerate() {
             if *root != roots[0] {
-                self.found(SETS_ARE_EQUAL, node, "another root than node 0".into());
+                self.found(SETS_ARE_EQUAL, node, "root differs from node 0".into());
             }
         }
         for node in 0..world.len() {
@@ -132,7 +137,7 @@ impl Checks {
                 .map(|(id, _)| id)
                 .collect();
             for id in wrong {
-                self.found(BYTES_ARE_WHAT_IDS_SAY, node, format!("{id} does not fit its bytes"));
+                self.found(BYTES_ARE_WHAT_IDS_SAY, node, format!("hash or signature mismatch in {id}"));
             }
         }
     }

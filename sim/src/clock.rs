@@ -1,4 +1,4 @@
-//! A node's own clock: true time, set wrong and running wrong.
+//! A node's local clock, with skew and drift.
 
 /// Turns true milliseconds into those that a node sees, and back. What a node sees never runs backwards.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

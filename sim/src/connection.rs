@@ -1,7 +1,7 @@
-//! Standing connections: a slab of them, and for each node a short sorted list of whom it is connected with.
+//! Open connections, stored in a slab with a sorted peer list per node.
 //!
-//! Each end has a state of its own: over a cut link neither hears that the other has given up. When an end last heard something
-//! is worked out when it is asked for: pings are answered at regular times, and cost the world nothing.
+//! Each end has its own state, because a partition hides one end's close from the other. Keep-alives are periodic, so
+//! their times are computed on demand instead of being simulated as events.
 
 use crate::link::{Lane, Link};
 

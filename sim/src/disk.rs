@@ -1,14 +1,13 @@
-//! The simulated disk: what is synced survives a crash, what is not does not.
+//! The simulated disk. Only synced writes survive a power failure.
 //!
-//! A disk holds numbers of records that stand once in the world's [`Library`]; only what a planted bug made of a record is
-//! kept by itself.
+//! A disk stores indices into the shared [`Library`]. Only records corrupted by an injected bug are stored by value.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use folklore_protocol::{Admission, AuthorId, BankId, Incoming, Item, Lesson, Record, RecordId};
+use folklore_protocol::{Admission, AuthorId, BankId, Claim, Incoming, Item, Lesson, Record, RecordId, Tally};
 
 use crate::library::{Library, Number, Numbers};
 
@@ -44,6 +43,8 @@ struct Held {
     bodiless: BTreeSet<Number>,
     /// What is filed otherwise than it should be.
     odd: BTreeMap<RecordId, Stored>,
+    /// The stored policy and revocation records.
+    rules: BTreeSet<Number>,
 }
 
 /// One node's disk.
@@ -52,6 +53,8 @@ pub struct Disk {
     /// How it misbehaves.
     pub faults: DiskFaults,
     synced: BTreeMap<BankId, Held>,
+    /// A bank without a known owner has the default policy.
+    owners: BTreeMap<BankId, AuthorId>,
     /// For [`DiskFaults::mixes_bodies`].
     body_before: Option<Option<Vec<u8>>>,
 }
@@ -64,6 +67,8 @@ impl Disk {
         }
         let faults = self.faults;
         let held = self.synced.entry(bank).or_default();
+        // As in the daemon, the whole batch is checked against the rules stored before it.
+        let rules = self.owners.get(&bank).map(|owner| held.tally_rules(library, *owner));
         let (last, before) = (items.len().saturating_sub(1), &mut self.body_before);
         let admit = |(n, item): (usize, Incoming)| {
             let id = item.record.id();
@@ -85,12 +90,15 @@ impl Disk {
                 return Admission::Known;
             }
             let Some(number) = library.check(&item.record, item.body.as_deref()) else { return Admission::Invalid };
+            if rules.as_ref().is_some_and(|rules| !rules.admits(library.record(number))) {
+                return Admission::Declined;
+            }
             if faults.files_twice && id.0[0] % 5 == 0 {
                 let second = RecordId(std::array::from_fn(|n| id.0[n] ^ 1));
                 held.odd.insert(second, (library.record(number).clone(), library.body(number).cloned()));
             }
             if !(faults.loses_tail && n == last && n > 0) {
-                held.numbers.insert(number);
+                held.insert(library, number);
                 if item.body.is_none() && library.record(number).claim().body().is_some() {
                     held.bodiless.insert(number);
                 }
@@ -108,7 +116,7 @@ impl Disk {
         let held = self.synced.entry(bank).or_default();
         for (record, body) in items {
             let number = library.put(record.clone(), body.clone());
-            held.numbers.insert(number);
+            held.insert(library, number);
             if body.is_some() {
                 held.bodiless.remove(&number);
             } else if record.claim().body().is_some() {
@@ -180,6 +188,7 @@ impl Disk {
             let gone: Vec<Number> = held.numbers.iter().filter(|n| lost(library.record(*n))).collect();
             for number in gone {
                 held.numbers.remove(number);
+                held.rules.remove(&number);
                 held.bodiless.remove(&number);
             }
             held.odd.retain(|_, (record, _)| !lost(record));
@@ -211,6 +220,16 @@ impl Disk {
     /// Banks with anything in them, ascending.
     pub fn banks(&self) -> Vec<BankId> {
         self.synced.keys().copied().collect()
+    }
+
+    /// Sets the author whose policy and revocation records govern admission to `bank`.
+    pub(crate) fn set_owner(&mut self, bank: BankId, owner: AuthorId) {
+        self.owners.insert(bank, owner);
+    }
+
+    /// The number of stored policy and revocation records, used to detect policy changes.
+    pub(crate) fn rule_count(&self, bank: &BankId) -> usize {
+        self.synced.get(bank).map_or(0, |held| held.rules.len())
     }
 
     /// A bank that is open, with nothing in it yet.
@@ -265,6 +284,19 @@ impl Disk {
 }
 
 impl Held {
+    fn insert(&mut self, library: &Library, number: Number) {
+        self.numbers.insert(number);
+        if matches!(library.record(number).claim(), Claim::Policy(_) | Claim::Revoked { .. }) {
+            self.rules.insert(number);
+        }
+    }
+
+    fn tally_rules(&self, library: &Library, owner: AuthorId) -> Tally {
+        let mut tally = Tally::new(owner);
+        self.rules.iter().for_each(|number| tally.apply(library.record(*number)));
+        tally
+    }
+
     fn stored(&self, library: &Library, number: Number) -> Stored {
         let body = library.body(number).filter(|_| !self.bodiless.contains(&number));
         (library.record(number).clone(), body.cloned())

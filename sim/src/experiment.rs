@@ -1,8 +1,7 @@
-//! One experiment: a scenario, one arm, one seed.
+//! Runs one seed of one arm of a scenario.
 //!
-//! The world runs; this calls it at every task, fault and look. In the Folklore arm agents recall what their node's disk holds,
-//! and records travel by the shipped protocol. In the others nothing travels: a memory is the node's own disk, one server's,
-//! or everybody's. Tasks, faults and disks are the same in all.
+//! In the Folklore arm, agents recall from their node's disk and the production protocol replicates records. The other
+//! arms read a private, central or global memory without replication. Tasks, faults and disks are the same in all arms.
 
 mod audit;
 pub(crate) mod faults;
@@ -53,7 +52,7 @@ pub enum RunError {
     #[error("recall failed: {0}")]
     Recall(String),
     /// A scenario without a node.
-    #[error("the scenario has no nodes: give a [[site]] some")]
+    #[error("the scenario has no nodes; set `nodes` in a [[site]]")]
     NoNodes,
 }
 

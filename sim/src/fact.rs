@@ -1,4 +1,4 @@
-//! What happened in a world, as plain data for whoever measures it.
+//! Low-level events reported by the simulated world.
 
 use folklore_protocol::RecordId;
 
@@ -6,7 +6,7 @@ use crate::observe::LossCause;
 
 /// One thing that happened. Times are true virtual time, milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[allow(missing_docs, reason = "each field is what it is called; nodes are by number")]
+#[allow(missing_docs, reason = "self-explanatory fields; nodes are indices")]
 pub enum Fact {
     /// A message went onto a link.
     Sent { at_ms: u64, from: usize, to: usize, kind: &'static str, bytes: usize, records: usize },

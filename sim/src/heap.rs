@@ -1,4 +1,4 @@
-//! What is to come, ordered by (time, sequence).
+//! The event queue, ordered by time and then sequence number.
 
 use folklore_protocol::{BankId, Incoming, Message, RecordId, Ticket};
 

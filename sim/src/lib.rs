@@ -1,21 +1,25 @@
-//! Folklore nodes on a virtual clock, network and disk, and experiments on them.
+//! A deterministic simulator for Folklore clusters, with a virtual clock, network and disk.
 //!
-//! The harness drives [`folklore_protocol::Node`] unchanged: peer choice, announce, reconcile, fetch and ask are the shipped
-//! code. One seed decides everything, so a run that fails is a run that can be looked at again.
+//! It drives the production [`folklore_protocol::Node`]. All randomness derives from one seed, so any run can be
+//! replayed.
+//!
+//! A [`scenario`] describes an [`experiment`], which runs in a [`world`]. Its events are turned into metrics by
+//! [`measure`], aggregated in [`results`] and rendered by [`report`]. [`swarm`] and [`shrink`] search for failing
+//! scenarios, and [`real`] runs a scenario on real daemons.
 
 pub mod agents;
-mod carrier;
 pub mod checks;
 pub mod clock;
 mod connection;
 pub mod disk;
 pub mod experiment;
 pub mod fact;
+pub mod figures;
 mod heap;
-pub mod hostile;
 pub mod library;
 pub mod link;
 pub mod measure;
+mod number;
 pub mod observe;
 pub mod plant;
 pub mod real;
@@ -25,7 +29,6 @@ pub mod runner;
 pub mod scenario;
 pub mod seeds;
 pub mod shrink;
-mod step;
 pub mod swarm;
 pub mod world;
 
@@ -39,4 +42,4 @@ pub use observe::{Class, LossCause, Observed, Observer};
 pub use plant::Plant;
 pub use results::Results;
 pub use scenario::{Arm, Scenario, ScenarioError};
-pub use world::{Counters, World, WorldConfig};
+pub use world::{Counters, World, WorldConfig, hostile};

@@ -1,5 +1,5 @@
-//! Every record there is in a world, once. Disks hold numbers of these, so that a thousand copies of a record are a thousand
-//! bits; and a signature that was verified once is known to be good wherever the same bytes come again.
+//! Interned records, shared by all simulated disks. A replica costs one bit per record, and each signature is verified
+//! once.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,11 +1,10 @@
-//! The link model: latency, jitter, loss, loss in bursts, rate, queues, and what is cut or held. No other place models a link.
+//! The link model: latency, jitter, random and burst loss, bandwidth, queues and partitions.
 //!
-//! Nothing here is kept for each pair of nodes. A node has a site, and a matrix over sites says what the link between two is
-//! like; a [`Split`] gives each node a group, and a directed matrix over groups says what passes. What belongs to one direction
-//! of one connection ([`Lane`]) lives as long as that connection.
+//! No state is kept per node pair. Link properties are a matrix over sites, and a partition ([`Split`]) is a directed
+//! matrix over node groups. A [`Lane`] holds the state of one direction of a connection.
 //!
-//! Connections are TCP's: what a cut stops is sent again after a while that doubles each time ([`sent_again`]), so what comes
-//! through after a heal comes late, and so does the first packet of a dial ([`DIAL_AT_MS`]).
+//! As in TCP, blocked data and dials are retransmitted with exponential backoff ([`sent_again`], [`DIAL_AT_MS`]), so
+//! traffic resumes some time after a heal.
 
 use std::collections::BTreeMap;
 

@@ -1,11 +1,9 @@
-//! What a run comes to: figures, curves over time and the paths of some lessons, made of nothing but what was
-//! [`Observed`].
+//! Computes metrics, time series and lesson propagation paths from a run's [`Observed`] events.
 //!
-//! Memory does not grow with the length of a run: what is kept is one entry a record, one bit a node and record, one entry a
-//! family and site, and curves of at most [`MAX_STEPS`] steps.
+//! Events are not retained. The state is one entry per record, one bit per node and record, one entry per family and
+//! site, and at most [`MAX_STEPS`] points per series.
 
 pub mod attempts;
-pub mod figures;
 pub mod healing;
 pub mod histogram;
 pub mod holding;
@@ -18,6 +16,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::figures;
 use crate::{
     observe::{Observed, Observer},
     scenario::{Arm, Scenario},

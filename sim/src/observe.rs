@@ -1,5 +1,5 @@
-//! What an experiment lets be seen while it runs: plain data, one value for each thing that happened, in the order of virtual
-//! time. Measures are made of these and of nothing else, so that they can be tried on streams written by hand.
+//! The event stream of an experiment, in virtual time order. Metrics depend only on this stream, so they can be tested
+//! with synthetic events.
 
 /// Something that happened in a run. Nodes and sites are numbers in the order of the scenario; records are numbered through the run
 /// as they are taught, over all authors, hostile ones included.

@@ -1,5 +1,5 @@
-//! Bugs put into a run on purpose, to see that a check notices them. They sit between a node and its network or its disk, so
-//! nothing of what is shipped knows of them.
+//! Injected bugs that prove the checks can fail. They sit between a node and its network or disk, outside production
+//! code.
 
 use folklore_protocol::{Claim, Message, message::SketchAnswer};
 

@@ -1,19 +1,16 @@
-//! The same scenario on real processes: `folklore` daemons on this machine, joined by emulated links.
+//! Runs a scenario on local `folklore` daemons connected by emulated links. Linux only; see [`mod@emulator`].
 //!
-//! Tasks, faults and who knows whom are those of the simulation with the same seed; the links are [`crate::link`]'s, the figures
-//! [`crate::measure`]'s. What is real is all that the simulation models: processes, their clocks and disks, the operating system's
-//! TCP, Noise and Yamux, pings that find a dead connection, the HTTP door through which agents recall and teach. So it takes
-//! the time that the scenario says, and no two runs are the same. Linux only: see [`mod@emulator`].
+//! Tasks, faults and topology match the simulation with the same seed, except that every node also knows the first
+//! node, which invites it. Processes, clocks, disks, TCP, Noise, Yamux and the HTTP API are real, so runs take wall
+//! time and are not deterministic.
 //!
-//! Every node knows one more than in the simulation: the first, whose ticket it joins by.
-//!
-//! It is seen from outside, by asking each daemon every [`LOOK_EVERY`]: times have that much error. A record's way cannot be
-//! seen, so nothing is told of hops and duplicates, and of the traffic only how many bytes it was.
+//! Daemons are polled every [`LOOK_EVERY`], which limits timing precision. Hops and duplicates are not measured, and
+//! traffic is reported only in bytes.
 
 // Real processes run on real time; the determinism of the rest of this crate is not touched.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-mod door;
+mod client;
 mod emulator;
 mod process;
 mod run;
@@ -66,7 +63,7 @@ pub enum RealError {
     #[error("--real: {0}")]
     Void(String),
     /// It was stopped before its end.
-    #[error("--real: stopped before its end")]
+    #[error("--real: interrupted")]
     Stopped,
 }
 
@@ -77,16 +74,16 @@ pub enum RealError {
 pub fn check(scenario: &Scenario) -> Result<(), RealError> {
     let refused = |why: String| Err(RealError::Refused(why));
     if !cfg!(target_os = "linux") {
-        return refused("the link emulator tells who dials from /proc, which only Linux has".into());
+        return refused("the link emulator needs Linux, because it identifies callers through /proc".into());
     }
     if !(2..=MAX_NODES).contains(&scenario.nodes()) {
-        return refused(format!("from 2 to {MAX_NODES} nodes are run as processes, not {}", scenario.nodes()));
+        return refused(format!("the scenario must have 2 to {MAX_NODES} nodes, not {}", scenario.nodes()));
     }
     let whole_ms = scenario.run.duration_ms + scenario.run.settle_ms;
     if whole_ms > MAX_MS {
         let (whole, most) = (duration_text(whole_ms), duration_text(MAX_MS));
         return refused(format!(
-            "real processes take real time, {whole} for each seed of this scenario, duration and settle together; the most is {most}"
+            "each seed would take {whole} of real time (duration plus settle); the limit is {most}"
         ));
     }
     for fault in &scenario.faults {
@@ -105,7 +102,8 @@ pub fn check(scenario: &Scenario) -> Result<(), RealError> {
         if !runs {
             let name = fault.kind.name();
             return refused(format!(
-                "'{name}' is only simulated; real processes know drop-partition, one-way, bridge, isolate, flapping, crash, pause, join and leave"
+                "'{name}' is only simulated; real processes support drop-partition, one-way, \
+             bridge, isolate, flapping, crash, pause, join and leave"
             ));
         }
     }
@@ -113,7 +111,7 @@ pub fn check(scenario: &Scenario) -> Result<(), RealError> {
         return refused("[workload] preload and withdraw are only simulated".into());
     }
     if scenario.run.plant.is_some() {
-        return refused("a bug is planted in the simulation alone, the program has none to switch on".into());
+        return refused("injected bugs ([run] plant) are only simulated".into());
     }
     Ok(())
 }

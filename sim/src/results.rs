@@ -1,4 +1,4 @@
-//! What an experiment came to, as it is written to `results.json` and read again to be compared.
+//! An experiment's aggregated results, as stored in `results.json`.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -11,7 +11,7 @@ use crate::{
         stats::Interval,
         summary::{self, Band, BandSum, RunRow},
     },
-    report::number,
+    number::number,
     scenario::{Arm, Bound, Scenario},
 };
 
@@ -76,7 +76,7 @@ pub enum ResultsError {
         error: std::io::Error,
     },
     /// It is not what this program writes.
-    #[error("{path} is not what `folklore-sim run` writes: {error}")]
+    #[error("{path} is not a valid results file: {error}")]
     Unknown {
         /// Which.
         path: String,
@@ -176,10 +176,10 @@ fn verdicts(scenario: &Scenario, rows: &[RunRow], unequal: &[u64]) -> Vec<Verdic
     }
     if scenario.expect.convergence && rows.iter().any(|row| row.arm == Arm::Folklore) {
         let found = match unequal {
-            [] => "so it is with every seed".into(),
-            seeds => format!("not so with seed {}", list(seeds)),
+            [] => "true for every seed".into(),
+            seeds => format!("failed with seed {}", list(seeds)),
         };
-        let expected = "all honest nodes hold the same at the end".into();
+        let expected = "all honest nodes converge".into();
         verdicts.push(Verdict { expected, holds: unequal.is_empty(), found });
     }
     if let Some(within_ms) = scenario.expect.converge_within_ms {
@@ -203,12 +203,12 @@ fn converged_within(scenario: &Scenario, rows: &[RunRow], within_ms: u64) -> Ver
     let worst = of_folklore().map(time).fold(0.0, f64::max);
     let duration = crate::scenario::units::duration_text(within_ms);
     let found = match (scenario.during(), late.as_slice()) {
-        (None, _) => "nothing is ever cut, so there is nothing to wait for".into(),
+        (None, _) => "the scenario has no partition".into(),
         (_, []) => format!("at most {} s", number(worst)),
         (_, late) if worst.is_finite() => format!("{} s with seed {}", number(worst), list(late)),
         (_, late) => format!("never with seed {}", list(late)),
     };
-    let expected = format!("all nodes hold all older lessons within {duration} of the heal");
+    let expected = format!("all nodes have all pre-heal lessons within {duration} of the heal");
     Verdict { expected, holds: scenario.during().is_some() && late.is_empty(), found }
 }
 
@@ -219,7 +219,7 @@ fn bounded(bound: &Bound, rows: &[RunRow]) -> Verdict {
             (name, summary::mean(rows, bound.arm, &bound.figure))
         }
         Some(of) => {
-            let name = format!("{} of {} over that of {}", bound.figure, bound.arm.name(), of.name());
+            let name = format!("{} of {} relative to {}", bound.figure, bound.arm.name(), of.name());
             (name, Interval::of_ratio(&summary::pairs(rows, &bound.figure, bound.arm, of)))
         }
     };
@@ -232,10 +232,10 @@ fn bounded(bound: &Bound, rows: &[RunRow]) -> Verdict {
     });
     let found = match interval {
         Some(i) => format!("{} ({} to {}, {} seeds)", number(i.mean), number(i.low), number(i.high), i.n),
-        None if bound.of.is_some() => "no seed has both, or the second is zero throughout".into(),
+        None if bound.of.is_some() => "no seed has both values, or the denominator is always zero".into(),
         None => "no seed has this figure".into(),
     };
-    let with = if bound.interval { ", its interval included" } else { "" };
+    let with = if bound.interval { ", including its confidence interval" } else { "" };
     Verdict { expected: format!("{name} {}{with}", limits.join(" and ")), holds, found }
 }
 
@@ -252,11 +252,15 @@ impl Results {
         let unread = |error| ResultsError::Unread { path: shown.clone(), error };
         let unknown = |error: String| ResultsError::Unknown { path: shown.clone(), error };
         if std::fs::metadata(&path).map_err(unread)?.len() > MAX_RESULTS_BYTES {
-            return Err(unknown(format!("it is longer than {MAX_RESULTS_BYTES} bytes")));
+            return Err(unknown(format!("larger than {MAX_RESULTS_BYTES} bytes")));
         }
         let text = std::fs::read(&path).map_err(unread)?;
         let results: Self = serde_json::from_slice(&text).map_err(|error| unknown(error.to_string()))?;
-        if results.format == FORMAT { Ok(results) } else { Err(unknown(format!("its format is {}", results.format))) }
+        if results.format == FORMAT {
+            Ok(results)
+        } else {
+            Err(unknown(format!("unsupported format version {}", results.format)))
+        }
     }
 
     /// Convergence after the heal: `(figure, simulated, real, real over simulated)`, seconds, over the seeds that have both; for

@@ -1,16 +1,18 @@
-//! Many runs of one scenario on all cores. What comes of it does not depend on how many threads there are: runs are taken in
-//! by seed and arm, whichever ends first.
+//! Runs a scenario's seeds and arms in parallel. Results are aggregated in seed order, so they do not depend on the
+//! thread count.
 
 use std::{
     collections::BTreeMap,
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, Ordering},
         mpsc,
     },
     time::Duration,
 };
+
+use rayon::iter::{ParallelBridge, ParallelIterator};
 
 use crate::{
     checks::Violation,
@@ -70,7 +72,7 @@ pub fn run_one(engine: Engine, scenario: &Scenario, arm: Arm, seed: u64) -> Resu
         Err(panic) => {
             let said = panic.downcast_ref::<String>().cloned();
             let said = said.or_else(|| panic.downcast_ref::<&str>().map(|text| text.to_string()));
-            let violations = vec![format!("no panic: {}", said.unwrap_or_else(|| "of no text".into()))];
+            let violations = vec![format!("no panic: {}", said.unwrap_or_else(|| "non-string panic payload".into()))];
             Ending { digest: "panic".into(), violations, ..Ending::default() }
         }
     };
@@ -78,6 +80,25 @@ pub fn run_one(engine: Engine, scenario: &Scenario, arm: Arm, seed: u64) -> Resu
     let figures = std::mem::take(&mut run.figures);
     let Ending { digest, handled, violations, converged } = ending;
     Ok(Ended { row: RunRow { arm, seed, digest, handled, figures, violations }, run, converged })
+}
+
+/// Starts `jobs` in order on background threads and yields results as they finish. Stops early when `stop` is set or
+/// the receiver is dropped.
+///
+/// # Panics
+/// If the threads cannot be started.
+pub fn in_parallel<J: Send, T: Send + 'static>(
+    jobs: impl Iterator<Item = J> + Send + 'static,
+    threads: usize,
+    stop: &Arc<AtomicBool>,
+    run: impl Fn(J) -> T + Send + Sync + 'static,
+) -> mpsc::Receiver<T> {
+    let (sender, receiver) = mpsc::channel();
+    let stop = stop.clone();
+    let jobs = jobs.take_while(move |_| !stop.load(Ordering::Relaxed));
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(threads.max(1)).build().expect("worker threads start");
+    pool.spawn(move || drop(jobs.par_bridge().try_for_each(|job| sender.send(run(job)))));
+    receiver
 }
 
 /// Runs all seeds and arms of a scenario. `stop` ends it early, with the seeds that were finished; `on_run` is told of
@@ -92,23 +113,11 @@ pub fn run_all(
 ) -> Result<Results, RunnerError> {
     let arms = scenario.run.arms.len();
     let jobs = scenario.run.seeds * arms;
-    let next = Arc::new(AtomicUsize::new(0));
-    let (sender, receiver) = mpsc::channel();
-    for _ in 0..threads.clamp(1, jobs.max(1)) {
-        let (scenario, stop, next, sender) = (scenario.clone(), stop.clone(), next.clone(), sender.clone());
-        std::thread::spawn(move || {
-            while !stop.load(Ordering::Relaxed) {
-                let job = next.fetch_add(1, Ordering::Relaxed);
-                let Some(arm) = scenario.run.arms.get(job % arms).filter(|_| job < jobs) else { return };
-                let seed = scenario.run.first_seed + (job / arms) as u64;
-                // Nobody listens any more once it was stopped.
-                if sender.send((job, *arm, seed, run_one(engine, &scenario, *arm, seed))).is_err() {
-                    return;
-                }
-            }
-        });
-    }
-    drop(sender);
+    let shared = scenario.clone();
+    let receiver = in_parallel(0..jobs, threads.min(jobs), stop, move |job| {
+        let (arm, seed) = (shared.run.arms[job % arms], shared.run.first_seed + (job / arms) as u64);
+        (job, arm, seed, run_one(engine, &shared, arm, seed))
+    });
     let (mut gathering, mut waiting, mut taken) = (Gathering::default(), BTreeMap::new(), 0);
     while taken < jobs && !stop.load(Ordering::Relaxed) {
         match receiver.recv_timeout(LOOK_EVERY) {
@@ -148,7 +157,7 @@ pub fn run_all(
 pub fn shipped(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<Ending, String> {
     let end = experiment::run(scenario, arm, seed, observer).map_err(|error| error.to_string())?;
     if let Some(violation) = end.violations.iter().find(|violation| violation.check == experiment::CUT_CUTS) {
-        return Err(format!("{}; choose a time at which something is under way", violation.detail));
+        return Err(format!("{}; schedule it while nodes are communicating", violation.detail));
     }
     let text = |violation: &Violation| format!("{}: node {}: {}", violation.check, violation.node, violation.detail);
     Ok(Ending {

@@ -1,4 +1,4 @@
-//! The scenario file: sites, links, faults and a workload in one TOML file, and what is measured and expected of a run.
+//! The scenario file: sites, links, faults, workload, measurements and expectations in TOML.
 //!
 //! ```toml
 //! about = "Site b repeats nothing that site a learnt, although the link was down all night."
@@ -21,9 +21,8 @@
 //! for = "8h"
 //! ```
 //!
-//! A key that nobody reads is an error that names the line, and so is a value that is not valid. Nodes are numbered through
-//! all sites in the order of the file; a file names them by site: `"a"` is all of site a, `"a/0"` its first node, `"a/0-3"` its
-//! first four, `"*"` everyone.
+//! Unknown keys and invalid values are errors with a line number. Nodes are indexed across sites in file order, and
+//! selected by site: `"a"` is all of site a, `"a/0"` its first node, `"a/0-3"` its first four, `"*"` all nodes.
 
 mod expect;
 mod fault;

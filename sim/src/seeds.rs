@@ -1,7 +1,6 @@
-//! Where all randomness of a run comes from: one ChaCha stream for each (seed, node, purpose).
+//! Random number streams: one ChaCha stream per seed, node and purpose.
 //!
-//! What is drawn for one purpose never moves what is drawn for another, so the arms of an experiment meet the same tasks and
-//! the same faults although they send different messages.
+//! The streams are independent, so all arms see the same tasks and faults although they send different messages.
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};

@@ -1,7 +1,7 @@
-//! Making a failing scenario small: faults, nodes and workload are taken away as long as the same check still fails.
+//! Minimises a failing scenario by delta debugging (Zeller and Hildebrandt, 2002).
 //!
-//! This is delta debugging (Zeller and Hildebrandt, 2002): ever smaller parts are left out, and what still fails is gone on
-//! with. Leaving something out shifts what the seed decides, so a few seeds are tried before a part is taken to be needed.
+//! Faults, nodes and workload are removed while the same check still fails. A removal changes the random schedule, so
+//! several seeds are tried before a part is considered necessary.
 
 use crate::{
     runner::Engine,

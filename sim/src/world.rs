@@ -1,4 +1,8 @@
-//! The world: nodes, one heap of things to come ordered by (time, sequence), and what may be done to them.
+//! A simulated cluster: its nodes, links and event queue, and the operations that tests apply to it.
+
+pub mod hostile;
+mod step;
+mod transport;
 
 use std::{
     cmp::Reverse,
@@ -12,13 +16,13 @@ use folklore_protocol::{
 };
 use rand_chacha::ChaCha8Rng;
 
+use self::hostile::Hostile;
 use crate::{
     clock::Clock,
     connection::Connections,
     disk::{Disk, DiskFaults, Stored},
     fact::Fact,
     heap::{Entry, Happening},
-    hostile::Hostile,
     library::Library,
     link::{Link, Links, Passage, Split},
     plant::{self, Plant},
@@ -340,8 +344,10 @@ impl World {
     /// Opens a bank called `home` of node `owner` at these nodes.
     pub fn open_bank(&mut self, owner: usize, at: impl IntoIterator<Item = usize>) -> BankId {
         let bank = self.bank_of(owner);
+        let owner = self.author(owner);
         for n in at {
             self.nodes[n].disk.open(bank);
+            self.nodes[n].disk.set_owner(bank, owner);
             let held = self.nodes[n].disk.ids(&self.library, &bank);
             self.handle(n, Event::BankOpened { bank, held });
             self.open_to_readers(n, bank);
@@ -451,6 +457,7 @@ impl World {
 
     pub(crate) fn commit(&mut self, n: usize, bank: BankId, items: Vec<Stored>) -> Vec<RecordId> {
         let now_ms = self.now_ms;
+        let rules = self.nodes[n].disk.rule_count(&bank);
         if !self.nodes[n].up || !self.nodes[n].disk.write(&mut self.library, bank, &items) {
             for (record, _) in items {
                 self.tell(Fact::Refused { at_ms: now_ms, node: n, id: record.id() });
@@ -466,7 +473,14 @@ impl World {
             self.tell(Fact::Acknowledged { at_ms: now_ms, node: n, id: *id });
         }
         self.handle(n, Event::Published { bank, items });
+        self.report_policy_change(n, bank, rules);
         ids
+    }
+
+    fn report_policy_change(&mut self, n: usize, bank: BankId, rules_before: usize) {
+        if self.nodes[n].disk.rule_count(&bank) != rules_before {
+            self.handle(n, Event::PolicyChanged { bank });
+        }
     }
 
     /// Node `n` may show its peers what its agents are working on.

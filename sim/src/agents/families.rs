@@ -1,7 +1,7 @@
-//! Problem families: tasks that share a trap, worded differently, and what falling into the trap teaches.
+//! Problem families: differently worded tasks that share one pitfall.
 //!
-//! The built-in ones are in `families.txt`. A lesson is drawn by the store's own induction ([`folklore_store::learn`]) from the
-//! run that fell into the trap, after the store's own redaction, so it reads as lessons of the daemon do.
+//! The built-in families are in `families.txt`. Their lessons come from the production redaction and extraction code
+//! ([`folklore_store::learn`]), applied to a failed run.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -29,7 +29,7 @@ pub enum FamiliesError {
         error: std::io::Error,
     },
     /// It holds nothing that is a task.
-    #[error("{path}: no tasks in it: a JSON array or JSON Lines of WebArena intents or tau-bench results is read")]
+    #[error("{path}: no tasks found; expected a JSON array or JSON Lines of WebArena intents or tau-bench results")]
     NoTasks {
         /// Which.
         path: String,
@@ -200,13 +200,13 @@ fn parse(text: &str) -> Result<Vec<Family>, FamiliesError> {
         if let Some(task) = line.strip_prefix("- ") {
             families.last_mut().ok_or(wrong("a task before any family"))?.tasks.push(task.into());
         } else if let Some(did) = line.strip_prefix("did ") {
-            let (action, observation) = did.split_once(" => ").ok_or(wrong("a step without what came back"))?;
+            let (action, observation) = did.split_once(" => ").ok_or(wrong("a step has no observation"))?;
             let step = Step { think: String::new(), action: action.into(), observation: observation.into() };
             families.last_mut().ok_or(wrong("a step before any family"))?.steps.push(step);
         } else if let Some(due) = line.strip_prefix("due ") {
             families.last_mut().ok_or(wrong("a remedy before any family"))?.expected.push(due.into());
         } else {
-            let (name, domain) = line.split_once(' ').ok_or(wrong("a family without its field of work"))?;
+            let (name, domain) = line.split_once(' ').ok_or(wrong("a family has no domain"))?;
             let (name, domain) = (name.into(), domain.into());
             families.push(Family { name, domain, trap_ppm: 1_000_000, ..Family::default() });
         }

@@ -1,5 +1,5 @@
-//! Real tasks from files: WebArena intents, where tasks of one template are a family, and tau-bench results, where tasks whose
-//! reference solution makes the same kinds of change are.
+//! Loads task files. WebArena intents form families by template, and tau-bench tasks by the kinds of write in their
+//! reference solution.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What must hold in a run of a scenario, in the Folklore arm: always, at last, and at least once.
+//! Safety, liveness and coverage checks for the Folklore arm.
 
 use std::collections::BTreeSet;
 
@@ -77,7 +77,7 @@ impl Experiment<'_> {
         for n in honest {
             let (says, has) = (self.world.node(n).held_len(&self.bank), self.world.disk(n).len(&self.bank));
             if says != has {
-                self.audit.found(HELD_IS_DURABLE, n, format!("{says} records held, {has} on disk"));
+                self.audit.found(HELD_IS_DURABLE, n, format!("the node reports {says} records, but {has} are on disk"));
             }
             if let Err(detail) = self.world.node(n).backlog().check() {
                 self.audit.found(QUEUES_ARE_BOUNDED, n, detail);
@@ -132,7 +132,7 @@ impl Experiment<'_> {
             };
             let gone = self.acknowledged[n].iter().filter(|id| !is_there(id)).count();
             if gone > 0 {
-                let detail = format!("{gone} of {} records are gone", self.acknowledged[n].len());
+                let detail = format!("{gone} of {} records were lost", self.acknowledged[n].len());
                 self.audit.found(ACKNOWLEDGED_IS_THERE, n, detail);
             }
         }
@@ -150,7 +150,7 @@ impl Experiment<'_> {
                 let is_new = number.is_none_or(|number| self.audit.looked.insert(number));
                 let read = || UnverifiedRecord::parse(record.bytes()).and_then(UnverifiedRecord::verify);
                 if odd || record.id() != id || (is_new && read().map_or(true, |read| read.id() != id)) {
-                    self.audit.found(NOTHING_FORGED, n, format!("{id} does not fit its bytes"));
+                    self.audit.found(NOTHING_FORGED, n, format!("hash or signature mismatch in {id}"));
                 }
             }
         }
@@ -166,14 +166,18 @@ impl Experiment<'_> {
         for (n, root) in honest.iter().zip(&roots) {
             if Some(root) != roots.first() {
                 let first = honest.first().copied().unwrap_or(0);
-                self.audit.found(ROOTS_ARE_EQUAL, *n, format!("another root than node {first} at the end"));
+                self.audit.found(ROOTS_ARE_EQUAL, *n, format!("final root differs from node {first}"));
             }
         }
         // Agents that go on teaching keep nodes apart; what is bounded is the time from when both they and faults ended.
         let from = self.scenario.run.duration_ms.max(self.scenario.quiet_from_ms());
         let bound = expect.converge_within_ms.map_or(NO_BOUND, |ms| from.saturating_add(ms));
         if let Some(late) = self.converged_at_ms.filter(|at| *at > bound) {
-            self.audit.found(ROOTS_ARE_EQUAL, 0, format!("only at {late} ms, {} ms too late", late - bound));
+            self.audit.found(
+                ROOTS_ARE_EQUAL,
+                0,
+                format!("converged at {late} ms, {} ms after the deadline", late - bound),
+            );
         }
     }
 
@@ -188,7 +192,7 @@ impl Experiment<'_> {
             let began = |at: u64| at < self.world.now_ms();
             if self.scenario.faults.iter().any(|fault| cuts(&fault.kind) && began(fault.at_ms)) && counters.stopped == 0
             {
-                self.audit.found(CUT_CUTS, 0, "no message was kept from passing".into());
+                self.audit.found(CUT_CUTS, 0, "the partition blocked no messages".into());
             }
         }
         self.check_acknowledged(0..self.scenario.nodes());

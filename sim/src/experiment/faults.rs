@@ -1,4 +1,4 @@
-//! Faults of a scenario, begun and ended in a world.
+//! Applies and reverts a scenario's faults.
 
 use folklore_protocol::Lesson;
 

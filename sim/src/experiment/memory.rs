@@ -1,4 +1,4 @@
-//! What agents can recall: which lessons the records of a memory teach, and how the store ranks them for a task.
+//! Simulated recall: tracks the lessons in each memory and ranks them with the production ranking code.
 
 use std::{
     collections::BTreeMap,

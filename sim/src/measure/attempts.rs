@@ -1,4 +1,4 @@
-//! What agents got from memory: repeat failures by site and phase, recall, poison, and what could not be reached.
+//! Agent metrics: repeat failures by site and phase, recall, poisoning and unavailability.
 
 use std::collections::BTreeMap;
 

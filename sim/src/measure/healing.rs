@@ -1,4 +1,4 @@
-//! After the cuts have healed: how long until the first lesson from the other side, the first useful one, and all.
+//! Convergence metrics: time from a heal to the first, the first useful and the last delivery.
 
 use super::{
     Curve, RunFigures,

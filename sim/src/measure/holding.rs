@@ -1,4 +1,4 @@
-//! Who holds which record: staleness, hops, and what became of each record in the end.
+//! Replication metrics: delay, hop counts and the final status of each record.
 
 use super::{Curve, RunFigures, histogram::Histogram};
 use crate::{observe::Observed, scenario::Scenario};

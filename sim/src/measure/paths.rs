@@ -1,4 +1,4 @@
-//! How some lessons went from node to node, for a space-time diagram.
+//! Propagation paths of sampled lessons, for the space-time diagram.
 
 use serde::{Deserialize, Serialize};
 

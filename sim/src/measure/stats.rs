@@ -1,4 +1,4 @@
-//! Means with intervals, over seeds.
+//! Means and confidence intervals over seeds.
 
 use serde::{Deserialize, Serialize};
 

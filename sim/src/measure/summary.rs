@@ -1,4 +1,4 @@
-//! Many runs together: means with intervals for each arm, differences between arms over the same seeds, curves with bands.
+//! Aggregates runs into per-arm means, paired differences and time series with confidence bands.
 
 use std::collections::BTreeMap;
 

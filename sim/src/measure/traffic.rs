@@ -1,4 +1,4 @@
-//! What went over the links.
+//! Network traffic metrics.
 
 use super::RunFigures;
 use crate::observe::{Class, LossCause, Observed};

@@ -1,18 +1,17 @@
-//! Links between real processes: a relay in front of each node, which lets through what [`crate::link`] says, when it says so.
+//! A TCP proxy in front of each daemon that applies the [`crate::link`] model.
 //!
-//! Every node tells others its relay's address as its own, so each connection passes here. Who dials is not said by the address
-//! that is dialled (others tell it on), so the socket's owner is looked up in `/proc`, as `ss -p` does.
+//! Each daemon advertises its proxy's address. The proxy identifies the caller by finding the socket's owner in
+//! `/proc`, as `ss -p` does.
 //!
-//! What the link model loses a TCP stream does not: the bytes come one retransmission timeout later, then after twice that, and
-//! so on, and hold up what is behind them. A full queue stops the sender. In a cut nothing passes, ends of connections
-//! included; what was under way comes after it, when TCP would send it again, if both ends are still there then. A dial into a
-//! cut gets through when its first packet, sent again after 1, 3 and 7 s, finds the link whole; the daemon gives it up by itself.
+//! Loss appears as retransmission delay with head-of-line blocking, and a full queue as backpressure. A partition
+//! blocks everything, including closes, until the first retransmission after the heal. Dials are retried after 1, 3 and
+//! 7 s.
 
 use std::{
     io::{Read, Write},
     net::{Shutdown, SocketAddr, TcpListener, TcpStream},
     sync::{
-        Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
         mpsc,
     },
@@ -21,6 +20,7 @@ use std::{
 };
 
 use folklore_protocol::DIAL_TIMEOUT_MS;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
@@ -148,7 +148,7 @@ impl Emulator {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn accept(self: Arc<Self>, to: usize, listener: &TcpListener) {
@@ -269,8 +269,7 @@ impl Emulator {
             if left == 0 || state.over {
                 return !state.over;
             }
-            let waited = self.changed.wait_timeout(state, Duration::from_millis(left));
-            state = waited.unwrap_or_else(PoisonError::into_inner).0;
+            self.changed.wait_for(&mut state, Duration::from_millis(left));
         }
     }
 
@@ -286,7 +285,7 @@ impl Emulator {
         let link = state.links.get(from, to);
         loop {
             while state.links.passage(from, to) != Passage::Open && !state.over {
-                state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+                self.changed.wait(&mut state);
             }
             drop(state);
             let again_ms = sent_again(began_ms, link.rto_ms(), self.now_ms());

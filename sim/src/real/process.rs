@@ -1,4 +1,4 @@
-//! Daemons as processes: found, started, signalled and ended by their ids.
+//! Locates, starts, signals and stops daemon processes.
 
 use std::{
     fs::File,
@@ -6,14 +6,15 @@ use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    sync::{Mutex, MutexGuard, PoisonError, mpsc},
+    sync::mpsc,
     thread,
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 
-use super::{RealError, door::Door};
+use super::{RealError, client::Client};
 
 /// The environment's name for the program.
 const PROGRAM_VARIABLE: &str = "FOLKLORE_PROGRAM";
@@ -33,7 +34,7 @@ pub fn find_program(named: Option<&Path>) -> Result<PathBuf, RealError> {
         return if told.is_file() {
             Ok(told)
         } else {
-            Err(RealError::NoProgram(format!("{} is no file", told.display())))
+            Err(RealError::NoProgram(format!("{} is not a file", told.display())))
         };
     }
     let name = format!("folklore{}", std::env::consts::EXE_SUFFIX);
@@ -41,7 +42,7 @@ pub fn find_program(named: Option<&Path>) -> Result<PathBuf, RealError> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let on_path = std::env::split_paths(&path).map(|directory| directory.join(&name));
     let found = beside.into_iter().chain(on_path).find(|program| program.is_file());
-    found.ok_or_else(|| RealError::NoProgram("it is neither beside this program nor on the PATH".into()))
+    found.ok_or_else(|| RealError::NoProgram("not found next to folklore-sim or on the PATH".into()))
 }
 
 /// One node: its home, and its daemon while it is up.
@@ -58,7 +59,7 @@ pub(super) struct Process {
 #[derive(Debug, Default)]
 struct Running {
     child: Option<Child>,
-    door: Option<Door>,
+    client: Option<Client>,
     /// No process is started any more.
     over: bool,
 }
@@ -91,12 +92,12 @@ impl Process {
     }
 
     fn running(&self) -> MutexGuard<'_, Running> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+        self.running.lock()
     }
 
-    /// Its door while it is up.
-    pub(super) fn door(&self) -> Option<Door> {
-        self.running().door.clone()
+    /// The API client, while the daemon is running.
+    pub(super) fn client(&self) -> Option<Client> {
+        self.running().client.clone()
     }
 
     /// Starts the daemon and waits until it answers. `started` is told its process id before that. Returns where it listens.
@@ -111,14 +112,14 @@ impl Process {
         let mut stdout = {
             let mut running = self.running();
             if running.over || running.child.is_some() {
-                return Err("it is to be ended, or is up already".into());
+                return Err("the daemon is shutting down or already running".into());
             }
             let mut child =
                 command.stdout(Stdio::piped()).stderr(log).spawn().map_err(|error| format!("cannot start: {error}"))?;
             started(child.id());
             let stdout = child.stdout.take();
             running.child = Some(child);
-            BufReader::new(stdout.ok_or("it has no stdout")?)
+            BufReader::new(stdout.ok_or("cannot read the daemon's stdout")?)
         };
         let (sender, line) = mpsc::channel();
         thread::spawn(move || {
@@ -130,19 +131,19 @@ impl Process {
         });
         let line = line.recv_timeout(UP_WITHIN).unwrap_or_default();
         let ready: Value =
-            serde_json::from_str(&line).map_err(|_| format!("it did not come up; {}", self.last_words()))?;
+            serde_json::from_str(&line).map_err(|_| format!("the daemon did not start; {}", self.last_words()))?;
         let notice = std::fs::read(self.home.join("daemon.json")).map_err(|error| error.to_string())?;
         let notice: Value = serde_json::from_slice(&notice).map_err(|error| error.to_string())?;
-        let door = Door::of_notice(&notice).ok_or("its notice names no door")?;
+        let client = Client::of_notice(&notice).ok_or("the daemon published no loopback HTTP address and token")?;
         let listens = ready.get("listening").and_then(Value::as_array).into_iter().flatten();
         let port =
             listens.filter_map(Value::as_str).find_map(|at| at.split("/tcp/").nth(1)?.split('/').next()?.parse().ok());
-        let port: u16 = port.ok_or("it listens on no TCP port")?;
+        let port: u16 = port.ok_or("the daemon has no TCP listener")?;
         let mut running = self.running();
         if running.child.is_none() {
-            return Err("it was ended while it came up".into());
+            return Err("the daemon was stopped during startup".into());
         }
-        running.door = Some(door);
+        running.client = Some(client);
         Ok(SocketAddr::from(([127, 0, 0, 1], port)))
     }
 
@@ -150,13 +151,13 @@ impl Process {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         let lines: Vec<&str> = log.lines().rev().take(SHOWN_LINES).collect();
         let said = lines.into_iter().rev().collect::<Vec<_>>().join(" / ");
-        format!("it said: {said}")
+        format!("its log says: {said}")
     }
 
     /// Ends the process at once, as a crash would, and waits for its end.
     pub(super) fn kill(&self) {
         let mut running = self.running();
-        running.door = None;
+        running.client = None;
         if let Some(mut child) = running.child.take() {
             let _ = child.kill();
             let _ = child.wait();
@@ -172,7 +173,7 @@ impl Process {
     /// How the process ended, if it did so of itself.
     pub(super) fn ended(&self) -> Option<String> {
         let status = self.running().child.as_mut().and_then(|child| child.try_wait().ok().flatten())?;
-        Some(format!("it ended of itself ({status}); {}", self.last_words()))
+        Some(format!("the daemon exited unexpectedly ({status}); {}", self.last_words()))
     }
 
     /// Stops the process where it stands, or lets it go on.

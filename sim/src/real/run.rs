@@ -1,4 +1,4 @@
-//! One run on real processes: what is due when, and what all its threads share.
+//! The schedule and shared state of one run on real daemons.
 
 mod agent;
 mod watch;
@@ -8,7 +8,7 @@ use std::{
     net::SocketAddr,
     path::Path,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
         mpsc,
     },
@@ -17,11 +17,12 @@ use std::{
 };
 
 use folklore_protocol::Lesson;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::{
     LOOK_EVERY, RealError,
-    door::Door,
+    client::Client,
     emulator::{Emulator, Place},
     process::Process,
     tape::{self, Key, Seen},
@@ -102,21 +103,17 @@ enum Call {
     Task(usize),
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Shared {
     fn now_ms(&self) -> u64 {
         self.emulator.now_ms().saturating_sub(self.began_ms)
     }
 
     fn see(&self, what: Seen) {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         seen.push((self.now_ms(), what));
     }
 
-    fn start(&self, node: usize) -> Result<Door, RealError> {
+    fn start(&self, node: usize) -> Result<Client, RealError> {
         let failed = |why: String| RealError::Daemon { node, why };
         let process = self.nodes.get(node).ok_or_else(|| failed("there is no such node".into()))?;
         let args = self.args.get(node).map_or(&[][..], Vec::as_slice);
@@ -129,7 +126,7 @@ impl Shared {
             .map_err(failed)?;
         place.listens = Some(listens);
         self.emulator.leads_to(node, place);
-        process.door().ok_or_else(|| failed("it went away as soon as it was up".into()))
+        process.client().ok_or_else(|| failed("the daemon exited right after startup".into()))
     }
 
     fn stop(&self, node: usize) {
@@ -140,7 +137,7 @@ impl Shared {
     }
 
     fn set_up(&self, node: usize, up: bool) {
-        let mut board = lock(&self.board);
+        let mut board = self.board.lock();
         if let Some(entry) = board.up.get_mut(node).filter(|entry| **entry != up) {
             *entry = up;
             self.see(Seen::Plain(if up { Observed::Up { node } } else { Observed::Down { node } }));
@@ -152,7 +149,7 @@ impl Shared {
 
     fn fail(&self, node: usize, why: String) {
         if !self.over.load(Ordering::Relaxed) {
-            lock(&self.board).failed.get_or_insert((node, why));
+            self.board.lock().failed.get_or_insert((node, why));
         }
     }
 }
@@ -246,7 +243,7 @@ pub(super) fn run(
     let ran = run.go(&tasks, &mut families, stop, on_second);
     drop(run);
     let end_ms = shared.now_ms();
-    let converged = lock(&shared.board).equal;
+    let converged = shared.board.lock().equal;
     drop(ends);
     for thread in threads {
         let _ = thread.join();
@@ -255,8 +252,8 @@ pub(super) fn run(
     let (bytes, stopped) = (shared.emulator.bytes(), shared.emulator.stopped());
     check_cuts(scenario, end_ms, stopped)?;
     let seen: Vec<(u64, Seen)> =
-        std::mem::take(&mut *lock(&shared.seen)).into_iter().filter(|(at, _)| *at <= end_ms).collect();
-    let violations = violations(scenario, &lock(&shared.board), converged, &seen);
+        std::mem::take(&mut *shared.seen.lock()).into_iter().filter(|(at, _)| *at <= end_ms).collect();
+    let violations = violations(scenario, &shared.board.lock(), converged, &seen);
     let counts = tape::play(seen, observer);
     Ok(Ending { bytes, taught: counts.taught, delivered: counts.delivered, violations })
 }
@@ -266,7 +263,7 @@ fn check_cuts(scenario: &Scenario, end_ms: u64, stopped: u64) -> Result<(), Real
     let cuts = scenario.faults.iter().any(|fault| fault.kind.is_cut() && fault.at_ms < end_ms);
     if cuts && stopped == 0 {
         return Err(RealError::Void(
-            "no cut kept anything from passing; choose a time at which something is under way".into(),
+            "the partition blocked no traffic; schedule it while nodes are communicating".into(),
         ));
     }
     Ok(())
@@ -276,14 +273,14 @@ fn check_cuts(scenario: &Scenario, end_ms: u64, stopped: u64) -> Result<(), Real
 fn violations(scenario: &Scenario, board: &Board, converged: bool, seen: &[(u64, Seen)]) -> Vec<String> {
     let mut violations = Vec::new();
     if scenario.expect.convergence && !converged {
-        violations.push(format!("{}: nodes do not hold the same at the end", experiment::ROOTS_ARE_EQUAL));
+        violations.push(format!("{}: nodes did not converge", experiment::ROOTS_ARE_EQUAL));
     }
     let everywhere: BTreeSet<&Key> = board.held.iter().flatten().collect();
     for (_, what) in seen {
         if let Seen::Taught { key, .. } = what
             && !everywhere.contains(key)
         {
-            violations.push(format!("{}: node {}: {} is nowhere", experiment::ACKNOWLEDGED_IS_THERE, key.1, key.0));
+            violations.push(format!("{}: node {}: {} was lost", experiment::ACKNOWLEDGED_IS_THERE, key.1, key.0));
         }
     }
     violations
@@ -302,7 +299,7 @@ fn late_nodes(scenario: &Scenario) -> BTreeSet<usize> {
 fn meet(shared: &Shared, late: &BTreeSet<usize>, stop: &AtomicBool) -> Result<String, RealError> {
     let early: Vec<usize> = (0..shared.nodes.len()).filter(|node| !late.contains(node)).collect();
     let Some(owner) = early.first().copied() else {
-        return Err(RealError::Refused("some node must be there from the start".into()));
+        return Err(RealError::Refused("at least one node must be present from the start".into()));
     };
     let mut ticket = String::new();
     for node in &early {
@@ -310,14 +307,17 @@ fn meet(shared: &Shared, late: &BTreeSet<usize>, stop: &AtomicBool) -> Result<St
             return Err(RealError::Stopped);
         }
         let failed = |why: String| RealError::Daemon { node: *node, why };
-        let door = shared.start(*node)?;
+        let client = shared.start(*node)?;
         if *node == owner {
-            let invited = door.post("bank/invite", &json!({}), PATIENCE).map_err(|error| failed(error.to_string()))?;
-            ticket = text(&invited, "/ticket").ok_or_else(|| failed("it gives no ticket".into()))?;
-            let bank = text(&invited, "/bank").or_else(|| default_bank(&door));
-            *lock(&shared.bank) = bank.ok_or_else(|| failed("it has no bank of its own".into()))?;
+            let invited =
+                client.post("bank/invite", &json!({}), PATIENCE).map_err(|error| failed(error.to_string()))?;
+            ticket = text(&invited, "/ticket").ok_or_else(|| failed("the invitation has no ticket".into()))?;
+            let bank = text(&invited, "/bank").or_else(|| default_bank(&client));
+            *shared.bank.lock() = bank.ok_or_else(|| failed("the daemon has no default bank".into()))?;
         } else {
-            door.post("bank/join", &json!({"ticket": ticket}), PATIENCE).map_err(|error| failed(error.to_string()))?;
+            client
+                .post("bank/join", &json!({"ticket": ticket}), PATIENCE)
+                .map_err(|error| failed(error.to_string()))?;
         }
     }
     let limit = shared.emulator.now_ms() + MEET_WITHIN_MS;
@@ -326,14 +326,14 @@ fn meet(shared: &Shared, late: &BTreeSet<usize>, stop: &AtomicBool) -> Result<St
             if stop.load(Ordering::Relaxed) {
                 return Err(RealError::Stopped);
             }
-            let door = shared.nodes.get(*node).and_then(Process::door);
-            let status = door.and_then(|door| door.get("status", LOOK_PATIENCE).ok()).unwrap_or_default();
+            let client = shared.nodes.get(*node).and_then(Process::client);
+            let status = client.and_then(|client| client.get("status", LOOK_PATIENCE).ok()).unwrap_or_default();
             let peers = status.get("peers").and_then(Value::as_array).into_iter().flatten();
             if peers.filter(|peer| peer.get("connected") == Some(&Value::Bool(true))).count() > 0 {
                 break;
             }
             if shared.emulator.now_ms() > limit {
-                let why = "it meets nobody; are loopback connections allowed here?".into();
+                let why = "the daemon connected to no peer; check that loopback connections are allowed".into();
                 return Err(RealError::Daemon { node: *node, why });
             }
             thread::sleep(LOOK_EVERY);
@@ -350,8 +350,8 @@ fn text_at(value: &Value, key: &str) -> Option<String> {
     value.get(key).and_then(Value::as_str).map(str::to_owned)
 }
 
-fn default_bank(door: &Door) -> Option<String> {
-    let status = door.get("status", LOOK_PATIENCE).ok()?;
+fn default_bank(client: &Client) -> Option<String> {
+    let status = client.get("status", LOOK_PATIENCE).ok()?;
     let banks = status.get("banks")?.as_array()?;
     text(banks.iter().find(|bank| bank.get("default") == Some(&Value::Bool(true)))?, "/id")
 }
@@ -385,7 +385,7 @@ impl Run<'_> {
         }
         self.due.extend(tasks.iter().enumerate().map(|(number, task)| (task.at_ms, Call::Task(number))));
         {
-            let mut known = lock(&self.shared.families);
+            let mut known = self.shared.families.lock();
             for family in 0..families.len() {
                 for wording in 0..families.get(family).map_or(0, |family| family.tasks.len()) {
                     if let Some(lesson) = families.lesson(family, wording) {
@@ -400,7 +400,7 @@ impl Run<'_> {
             if stop.load(Ordering::Relaxed) {
                 return Err(RealError::Stopped);
             }
-            if let Some((node, why)) = lock(&self.shared.board).failed.clone() {
+            if let Some((node, why)) = self.shared.board.lock().failed.clone() {
                 return Err(RealError::Daemon { node, why });
             }
             if now / 1000 != told_s {
@@ -423,7 +423,7 @@ impl Run<'_> {
             let quiet = now >= work_ms && now >= self.scenario.quiet_from_ms();
             let idle = self.shared.under_way.load(Ordering::SeqCst) == 0;
             let settled = {
-                let board = lock(&self.shared.board);
+                let board = self.shared.board.lock();
                 let looked = LOOK_EVERY * LOOKS_AFTER_CHANGE;
                 board.equal && u128::from(now.saturating_sub(board.changed_ms.max(work_ms))) > looked.as_millis()
             };

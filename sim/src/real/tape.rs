@@ -1,5 +1,5 @@
-//! What was seen of a real run, put in order afterwards: several threads look on, and a record is seen at another node before its
-//! author's own answer is read.
+//! Orders the observations of a real run. Threads race, so a record can be seen on a peer before its author's response
+//! is read.
 
 use std::collections::BTreeMap;
 

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::number;
 use crate::{
     measure::{
-        figures::{self, Better, Figure},
+        figures::{self, Better},
         stats::Interval,
         summary,
     },
@@ -82,19 +82,4 @@ pub fn table(compared: &[Compared], only: Option<Arm>) -> String {
         let _ = writeln!(text, "{figure:<36} {arm:<9} {a:>11} {b:>11} {:>11} {interval:>25}{sign}", number(d.mean));
     }
     text
-}
-
-/// What a figure means, as a sentence that stands by itself.
-pub(super) fn sentence(figure: &Figure) -> String {
-    // "the same …" refers to the figure before it, which need not stand there.
-    if !figure.about.starts_with("the same") && !figure.about.starts_with("of these") {
-        return figure.about.into();
-    }
-    let own = figures::ALL.iter().position(|one| one.name == figure.name).unwrap_or_default();
-    let base = figures::ALL.iter().take(own).rev().find(|one| {
-        !one.about.starts_with("the same")
-            && !one.about.starts_with("of these")
-            && figure.name.starts_with(one.name.split('.').next().unwrap_or(one.name))
-    });
-    base.map_or_else(|| figure.about.into(), |base| format!("{}; {}", base.about, figure.about))
 }

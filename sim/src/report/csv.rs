@@ -1,4 +1,4 @@
-//! CSV files (RFC 4180): every run, every mean, every curve; one value a line, as plotting programs like it.
+//! CSV exports (RFC 4180) of runs, means and time series, with one observation per row.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! The page: everything about an experiment in one file, with no script and nothing fetched from elsewhere.
+//! The HTML report: one file, without scripts or external resources.
 
 use std::fmt::Write;
 
@@ -49,9 +49,9 @@ pub(super) fn plots(results: &Results, scenario: &Scenario) -> Vec<Plot> {
     };
     let mut plots = vec![Plot { file: "site-map", svg: site_map::picture(scenario, WIDTH) }];
     let chart = Chart {
-        title: "Repeat failures over time, and what was wrong when",
+        title: "Repeat failure rate and faults over time",
         y: "repeat failure rate",
-        x: "time in the run",
+        x: "elapsed time",
         time: timeline::whole(scenario.run.duration_ms),
         most: Some(1.0),
         lines: lines("repeat_failure_rate"),
@@ -62,7 +62,7 @@ pub(super) fn plots(results: &Results, scenario: &Scenario) -> Vec<Plot> {
         plots.push(Plot { file: "timeline", svg });
     }
     let sums = Chart {
-        title: "Repeat failures so far",
+        title: "Cumulative repeat failures",
         y: "repeat failures",
         most: None,
         lines: lines("repeat_failures_so_far"),
@@ -75,8 +75,8 @@ pub(super) fn plots(results: &Results, scenario: &Scenario) -> Vec<Plot> {
     if !made_up.is_empty() {
         let (from, to) = shown_of(&made_up);
         let chart = Chart {
-            title: "Convergence after the heal: of what nodes lacked, what they have",
-            y: "share made up",
+            title: "Convergence: share of missing records delivered after the heal",
+            y: "share delivered",
             x: "time since the heal",
             time: TimeAxis::Ratios(from, to),
             most: Some(1.0),
@@ -88,9 +88,9 @@ pub(super) fn plots(results: &Results, scenario: &Scenario) -> Vec<Plot> {
     let held = lines("held_share");
     if !held.is_empty() {
         let chart = Chart {
-            title: "Of all lessons and nodes, the share that is where it could be",
-            y: "share held",
-            x: "time in the run",
+            title: "Replication coverage over all lessons and nodes",
+            y: "share stored",
+            x: "elapsed time",
             time: timeline::whole(end_ms),
             most: Some(1.0),
             lines: held,
@@ -213,7 +213,7 @@ fn card(html: &mut String, results: &Results, name: &str) {
     let means: Vec<(Arm, &Interval)> =
         results.arms.iter().filter_map(|arm| Some((*arm, results.mean(*arm, name)?))).collect();
     let (Some(figure), false) = (figures::find(name), means.is_empty()) else { return };
-    let about = escaped(&crate::report::compare::sentence(figure));
+    let about = escaped(figure.about);
     let _ = write!(html, "<div class=\"card\"><h3>{name}</h3><p>{about}</p><table>");
     for (arm, interval) in means {
         let (class, cell) = (arm.name(), with_interval(name, interval));
@@ -250,7 +250,7 @@ fn differences(html: &mut String, results: &Results) {
         "<h2>Folklore against the other arms, seed by seed</h2>\n<div class=\"scroll\"><table><tr><th>figure</th>",
     );
     for arm in &others {
-        let _ = write!(html, "<th>less {0}</th><th>over {0}</th>", arm.name());
+        let _ = write!(html, "<th>difference from {0}</th><th>ratio to {0}</th>", arm.name());
     }
     html.push_str("</tr>\n");
     let compared = |name: &String| figures::find(name).is_some_and(|figure| figure.better != Better::Neither);

@@ -57,7 +57,7 @@ impl Chart<'_> {
         let x = self.x_scale(left, right);
         for (from, to) in &self.shaded {
             let (a, b) = (x.at(*from as f64), x.at(*to as f64));
-            svg.rect((a, top), (b - a, bottom - top), "cut", "links are cut");
+            svg.rect((a, top), (b - a, bottom - top), "cut", "partition");
         }
         for tick in &y_ticks {
             svg.line((left, y.at(*tick)), (right, y.at(*tick)), "grid");

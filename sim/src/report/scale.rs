@@ -1,4 +1,4 @@
-//! From values to places on paper, and the ticks of an axis.
+//! Axis scales and ticks.
 
 /// A stretch of values laid out over a stretch of paper.
 #[derive(Debug, Clone, Copy)]

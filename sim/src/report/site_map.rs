@@ -1,4 +1,4 @@
-//! The site map: sites round a circle, with the links between them and which of these are ever cut.
+//! The topology diagram: sites on a circle, with partitioned links marked.
 
 use super::{
     number,
@@ -15,9 +15,9 @@ const MAX_DOTS: usize = 24;
 pub(super) fn picture(scenario: &Scenario, width: f64) -> String {
     let sites = scenario.sites.len();
     let height = if sites <= 2 { 240.0 } else { 420.0 };
-    let mut svg = Svg::new(width, height, "The sites");
-    svg.text((16.0, 22.0), Anchor::Start, "bold", "The sites");
-    svg.text((16.0, 40.0), Anchor::Start, "soft small", "dashed: cut at some time · pink: hostile");
+    let mut svg = Svg::new(width, height, "Site topology");
+    svg.text((16.0, 22.0), Anchor::Start, "bold", "Site topology");
+    svg.text((16.0, 40.0), Anchor::Start, "soft small", "dashed: partitioned at some point · pink: hostile");
     let (middle, hostile) = ((width / 2.0, height / 2.0 + 14.0), scenario.hostile());
     let place = |site: usize| {
         let turn = std::f64::consts::TAU * site as f64 / sites as f64 + std::f64::consts::PI;

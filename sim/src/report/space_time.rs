@@ -1,4 +1,4 @@
-//! The space-time diagram: nodes from top to bottom by site, time from left to right, and how some lessons went across.
+//! The space-time diagram of lesson propagation: nodes on the vertical axis, time on the horizontal.
 
 use std::collections::BTreeMap;
 
@@ -33,13 +33,13 @@ pub(super) fn picture(paths: &Paths, scenario: &Scenario, end_ms: u64, width: f6
     let height = bottom + 44.0;
     let right = width - RIGHT;
     let x = Scale::linear((0.0, end_ms as f64), (left, right));
-    let mut svg = Svg::new(width, height, "How some lessons went from node to node");
-    svg.text((16.0, 22.0), Anchor::Start, "bold", "How some lessons went from node to node");
-    let note = "a dot: taught · a line: another node got it · orange: more than a minute after it was taught";
+    let mut svg = Svg::new(width, height, "Propagation of sampled lessons");
+    svg.text((16.0, 22.0), Anchor::Start, "bold", "Propagation of sampled lessons");
+    let note = "dot: lesson taught · line: delivery · orange: delivered after more than a minute";
     svg.text((16.0, 40.0), Anchor::Start, "soft small", note);
     for (from, to) in cut_spans(scenario, end_ms) {
         let (a, b) = (x.at(from as f64), x.at(to as f64));
-        svg.rect((a, top - 8.0), (b - a, bottom - top), "cut", "links are cut");
+        svg.rect((a, top - 8.0), (b - a, bottom - top), "cut", "partition");
     }
     for (site, spec) in scenario.sites.iter().enumerate() {
         let nodes = scenario.nodes_of(site);

@@ -1,4 +1,4 @@
-//! Writing SVG: elements, texts and the colours, which have a light and a dark form.
+//! An SVG writer with light and dark themes.
 
 use std::fmt::Write;
 

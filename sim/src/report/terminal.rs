@@ -1,4 +1,4 @@
-//! What `folklore-sim run` prints for a person: the verdicts and the figures that matter most.
+//! The terminal summary: expectation results and headline metrics.
 
 use std::fmt::Write;
 

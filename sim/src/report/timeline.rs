@@ -1,4 +1,4 @@
-//! The timeline: what was wrong when, above how often agents repeated a failure.
+//! The fault timeline, drawn above the repeat failure rate.
 
 use super::{
     plot::{Chart, LEFT, RIGHT, TimeAxis},

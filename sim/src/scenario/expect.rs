@@ -1,4 +1,4 @@
-//! `[expect]`: what must come of a run for it to pass.
+//! `[expect]`: the conditions for a run to pass.
 
 use super::Arm;
 

@@ -1,4 +1,4 @@
-//! `[[fault]]`: what goes wrong, as data. Nodes are numbers here; the file names them by site.
+//! `[[fault]]`: fault definitions, with node selectors resolved to indices.
 
 /// One fault.
 #[derive(Debug, Clone, PartialEq, Eq)]

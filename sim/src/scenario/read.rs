@@ -9,7 +9,7 @@ use super::{
     ScenarioError, Site, Workload, nodes,
     table::{Table, Value, not_toml},
 };
-use crate::{measure::figures, plant::Plant};
+use crate::{figures, plant::Plant};
 
 /// Most agents at one node: more than any host runs.
 const MAX_AGENTS: usize = 1_000;
@@ -45,7 +45,7 @@ fn sites(root: &Table<'_>) -> Result<Vec<Site>, ScenarioError> {
             return Err(name.wrong(format!("letters, digits, '-', '_' and '.', at most {MAX_NAME_BYTES} bytes")));
         }
         if sites.iter().any(|site| site.name == text) {
-            return Err(name.wrong("another name than that of a site before"));
+            return Err(name.wrong("unique among the sites"));
         }
         let nodes = table.need("nodes")?.count(1, MAX_NODES)?;
         let agents = table.or("agents", default::AGENTS, |value| value.count(0, MAX_AGENTS))?;
@@ -54,7 +54,7 @@ fn sites(root: &Table<'_>) -> Result<Vec<Site>, ScenarioError> {
         let uplinks = table.or("uplinks", default::UPLINKS, |value| value.count(0, MAX_NODES))?;
         sites.push(Site { name: text.into(), nodes, agents, known, gateways, uplinks });
         if sites.iter().map(|site| site.nodes).sum::<usize>() > MAX_NODES {
-            return Err(table.wrong(format!("makes more than {MAX_NODES} nodes in all")));
+            return Err(table.wrong(format!("exceeds the limit of {MAX_NODES} nodes in total")));
         }
         table.done()?;
     }
@@ -168,7 +168,7 @@ fn links(root: &Table<'_>, sites: &[Site]) -> Result<LinkRules, ScenarioError> {
         };
         let (a, b) = (a.min(b), a.max(b));
         if rules.pairs.iter().any(|(x, y, _)| (*x, *y) == (a, b)) {
-            return Err(value.wrong("two sites that no [[links.pair]] before names"));
+            return Err(value.wrong("a pair not used by an earlier [[links.pair]]"));
         }
         let link = link_spec(&pair, if a == b { rules.within } else { rules.between })?;
         pair.done()?;
@@ -310,7 +310,7 @@ fn measure(root: &Table<'_>, run: &Run) -> Result<Measure, ScenarioError> {
             let ends = value.list()?.iter().map(Value::duration).collect::<Result<Vec<_>, _>>()?;
             match ends[..] {
                 [begin, end] if begin < end && end <= run.duration_ms => Some((begin, end)),
-                _ => return Err(value.wrong("its begin and its end within the run, such as [\"2h\", \"10h\"]")),
+                _ => return Err(value.wrong("a start and end time within the run, such as [\"2h\", \"10h\"]")),
             }
         }
     };
@@ -341,7 +341,7 @@ fn expect(root: &Table<'_>, run: &Run, sites: &[Site]) -> Result<Expect, Scenari
         let site = name.split_once('@').map(|(_, site)| site);
         if figures::find(name).is_none() || site.is_some_and(|site| sites.iter().all(|known| known.name != site)) {
             let expected =
-                "the name of a figure, as `folklore-sim figures` lists them, with @SITE after it where it has one";
+                "the name of a figure from `folklore-sim figures`, with an optional @SITE suffix where supported";
             return Err(figure.wrong(expected));
         }
         expect.bounds.push(Bound {

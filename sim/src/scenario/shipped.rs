@@ -1,4 +1,4 @@
-//! The scenarios that come along, compiled in, so that the command needs nothing beside it.
+//! The built-in scenarios, embedded in the executable.
 
 macro_rules! shipped {
     ($($name:literal),* $(,)?) => {

@@ -1,5 +1,4 @@
-//! Tables of a scenario file as they are read: each key is asked for by name, and one that nobody asked for is an error that
-//! says what could have stood there.
+//! Typed access to TOML tables. Errors give the line, and an unknown key lists the keys valid in its context.
 
 use std::{cell::RefCell, fmt::Display};
 
@@ -79,7 +78,7 @@ impl<'a> Table<'a> {
     pub(super) fn tables(&self, key: &'static str, name: &str) -> Result<Vec<Table<'a>>, ScenarioError> {
         let Some(value) = self.get(key) else { return Ok(Vec::new()) };
         let DeValue::Array(items) = value.value else {
-            return Err(value.wrong(format!("a table for each, written `{name}`")));
+            return Err(value.wrong(format!("an array of tables, written `{name}`")));
         };
         items.iter().map(|item| value.part(item).table(name)).collect()
     }
@@ -130,7 +129,7 @@ impl<'a> Value<'a> {
 
     /// A text.
     pub(super) fn text(&self) -> Result<&'a str, ScenarioError> {
-        self.value.as_str().ok_or_else(|| self.wrong("a text in quotes"))
+        self.value.as_str().ok_or_else(|| self.wrong("a quoted string"))
     }
 
     /// Yes or no.
@@ -169,7 +168,7 @@ impl<'a> Value<'a> {
 
     /// A duration that is not nothing, milliseconds.
     pub(super) fn some_duration(&self) -> Result<u64, ScenarioError> {
-        self.duration().and_then(|ms| if ms > 0 { Ok(ms) } else { Err(self.wrong("a duration above nothing")) })
+        self.duration().and_then(|ms| if ms > 0 { Ok(ms) } else { Err(self.wrong("a positive duration")) })
     }
 
     /// A duration forwards or, with a minus before it, backwards, milliseconds.

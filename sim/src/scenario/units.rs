@@ -1,4 +1,4 @@
-//! How a scenario file writes durations, sizes, rates and shares; reading and writing, which are inverse to each other.
+//! Parses and formats durations, sizes, rates and percentages.
 
 /// Milliseconds of `"250ms"`, `"8h"` or `"1h30m"`; `None` if it is none of these or does not fit.
 pub fn duration_ms(text: &str) -> Option<u64> {

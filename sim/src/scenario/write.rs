@@ -1,6 +1,8 @@
-//! From a [`Scenario`] to TOML: what [`super::read`] reads as the same, without the keys that say only what is the default.
+//! Serialises a [`Scenario`] to TOML, omitting default values.
 
 use std::fmt::Write;
+
+use toml_writer::{ToTomlValue, TomlStringBuilder};
 
 use super::{
     Arm, Fault, FaultKind, LinkSpec, Scenario, nodes,
@@ -39,17 +41,7 @@ impl Keys {
 
 /// A basic string of TOML.
 fn quoted(text: &str) -> String {
-    let mut quoted = String::from("\"");
-    for c in text.chars() {
-        match c {
-            '"' | '\\' => quoted.extend(['\\', c]),
-            '\n' => quoted.push_str("\\n"),
-            '\t' => quoted.push_str("\\t"),
-            c if c.is_control() => quoted.push_str(&format!("\\u{:04X}", c as u32)),
-            c => quoted.push(c),
-        }
-    }
-    quoted + "\""
+    TomlStringBuilder::new(text).as_basic().to_toml_value()
 }
 
 fn list(items: impl IntoIterator<Item = String>) -> String {

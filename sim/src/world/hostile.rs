@@ -1,4 +1,4 @@
-//! Hostile peers: nodes that run the shipped protocol and, beside it, do what no honest node would.
+//! Byzantine peers, which run the production protocol and also inject or alter messages.
 
 use folklore_protocol::{BankId, Claim, Evidence, Item, Lesson, LessonDraft, LessonKind, Message, RecordId};
 use rand_chacha::ChaCha8Rng;
@@ -17,7 +17,7 @@ const FLOOD_LESSONS: usize = 16;
 const FLOOD_IDS: usize = 64;
 /// Old records that are replayed at a time.
 const REPLAYED: usize = 16;
-/// Where the author's key begins in a record: behind the format's version and the bank (`protocol/FORMAT.md`).
+/// Where the author's key begins in a record: behind the format's version and the bank (`docs/wire-format.md`).
 const AUTHOR_AT: usize = 33;
 
 /// What a hostile node does.

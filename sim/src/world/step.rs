@@ -1,5 +1,4 @@
-//! One step of a world: what comes next happens, the state machine it happens to is asked what it does about it, and that is
-//! carried out.
+//! The event loop: pops the next event, passes it to its node and performs the resulting effects.
 
 use std::cmp::Reverse;
 
@@ -156,6 +155,7 @@ impl World {
     fn admit(&mut self, n: usize, admitting: Admitting) {
         let Admitting { ticket, bank, items } = admitting;
         let ids: Vec<RecordId> = items.iter().map(|item| item.record.id()).collect();
+        let rules = self.nodes[n].disk.rule_count(&bank);
         let results = self.nodes[n].disk.admit(&mut self.library, bank, items);
         let at_ms = self.now_ms;
         if self.config.keeps_account {
@@ -178,6 +178,7 @@ impl World {
             }
         }
         self.handle(n, Event::Admitted { ticket, results });
+        self.report_policy_change(n, bank, rules);
     }
 
     fn read(&mut self, n: usize, ticket: Ticket, bank: BankId, reading: Reading) {
@@ -332,7 +333,7 @@ impl World {
         let (message, bytes) = if self.config.through_bytes {
             let frame = message.encode();
             debug_assert_eq!(frame.len(), message.encoded_len());
-            (Message::decode(&frame).expect("a node sends only what a node reads"), frame.len())
+            (Message::decode(&frame).expect("nodes send only valid messages"), frame.len())
         } else {
             let bytes = message.encoded_len();
             (message, bytes)

@@ -1,10 +1,7 @@
-//! What carries messages in a simulated world, as TCP and the daemon's network do it (`node/src/network`): dials that knock again
-//! and time out, handshakes of several trips, pings by which each end finds out for itself that nothing comes any more, and what
-//! a cut stops, which TCP sends again.
+//! The simulated transport: dial retries and timeouts, handshakes, keep-alives and TCP retransmission.
 //!
-//! Where its numbers come from: how often is pinged and how long a dial may take are the daemon's own ([`PING_INTERVAL_MS`],
-//! [`DIAL_TIMEOUT_MS`]), TCP's timers are Linux's ([`crate::link`]), and the trips of a handshake are counted on the wire: see
-//! [`World::knock`].
+//! [`PING_INTERVAL_MS`] and [`DIAL_TIMEOUT_MS`] are shared with the daemon. TCP timers follow Linux ([`crate::link`]).
+//! The handshake's round trips were measured on real connections; see [`World::knock`].
 
 use folklore_protocol::{DIAL_TIMEOUT_MS, DialTarget, Event, PING_INTERVAL_MS, SILENCE_CHECK_MS};
 

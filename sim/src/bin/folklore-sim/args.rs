@@ -1,14 +1,14 @@
-//! The command line, in one place.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use folklore_sim::{Arm, Plant};
 
-const EXIT_CODES: &str = "Exit codes: 0 done, and all that was expected holds · 1 something that was expected does not hold, or \
-                          it failed · 2 the arguments or the file are not valid · 4 there is no such scenario or file";
+const EXIT_CODES: &str = "Exit codes: 0 success · 1 an expectation or the run failed · 2 invalid arguments \
+             or scenario · 4 scenario or file not found";
 
-/// Experiments on Folklore under partitions: the shipped protocol on virtual time, exact for a seed.
+/// Simulate Folklore clusters under partitions and other faults, deterministically.
 #[derive(Debug, Parser)]
 #[command(name = "folklore-sim", version, after_help = EXIT_CODES)]
 pub(crate) struct Args {
@@ -18,48 +18,48 @@ pub(crate) struct Args {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Run a scenario over its seeds and arms, and report.
+    /// Run every seed and arm of a scenario and report the results.
     Run(RunArgs),
-    /// List the scenarios that come along, or show one.
+    /// List the built-in scenarios, or print one.
     Scenarios(ScenariosArgs),
-    /// List the figures that are measured, with what they mean.
+    /// List the metrics and their definitions.
     Figures,
-    /// Look for failures: small clusters with faults drawn from seeds.
+    /// Search for bugs in small clusters with random faults.
     Swarm(SwarmArgs),
-    /// Make a failing scenario small.
+    /// Minimise a failing scenario.
     Shrink(ShrinkArgs),
-    /// Run one seed of one arm again and say what happened.
+    /// Replay one seed of one arm.
     Replay(ReplayArgs),
-    /// Compare the results of two runs, figure by figure.
+    /// Compare the metrics of two result sets.
     Compare(CompareArgs),
 }
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct RunArgs {
-    /// A scenario file, or the name of one that comes along (see `scenarios`).
+    /// A scenario file, or a built-in scenario name (see `scenarios`).
     pub scenario: String,
-    /// How many seeds, instead of what the file says.
+    /// Number of seeds (overrides the scenario).
     #[arg(long)]
     pub seeds: Option<usize>,
-    /// The first seed, instead of what the file says.
+    /// First seed (overrides the scenario).
     #[arg(long)]
     pub first_seed: Option<u64>,
-    /// Only this arm. May be given several times.
+    /// Run only this arm. Repeatable.
     #[arg(long = "arm")]
     pub arms: Vec<ArmName>,
-    /// Where results, plots and the page go. The directory is made if it is not there.
+    /// Directory for results, plots and the HTML report. Created if missing.
     #[arg(long)]
     pub out: Option<PathBuf>,
-    /// Tasks from a file instead of what the scenario says.
+    /// Task file (overrides the scenario).
     #[arg(long)]
     pub tasks: Option<PathBuf>,
-    /// Threads; all cores unless given. They change nothing but how long it takes.
+    /// Worker threads [default: all cores]. Does not affect the results.
     #[arg(long)]
     pub threads: Option<usize>,
     /// Run each seed on real `folklore` processes too, over emulated links: up to 15 nodes, in real time.
     #[arg(long)]
     pub real: bool,
-    /// The `folklore` program for --real [default: FOLKLORE_PROGRAM, else the one beside this program, else on the PATH].
+    /// The `folklore` executable for --real [default: FOLKLORE_PROGRAM, then next to folklore-sim, then PATH].
     #[arg(long, requires = "real")]
     pub program: Option<PathBuf>,
     /// Print the results as JSON.
@@ -69,7 +69,7 @@ pub(crate) struct RunArgs {
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ScenariosArgs {
-    /// Print the file of this one.
+    /// Print this scenario as TOML.
     pub name: Option<String>,
     /// Print the list as JSON.
     #[arg(long, conflicts_with = "name")]
@@ -78,19 +78,19 @@ pub(crate) struct ScenariosArgs {
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct SwarmArgs {
-    /// How many seeds.
+    /// Number of seeds.
     #[arg(long, default_value_t = 100)]
     pub seeds: u64,
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     pub first: u64,
-    /// Put a bug in, to see that it is found.
+    /// Inject a known bug to test the checks.
     #[arg(long)]
     pub plant: Option<PlantName>,
-    /// Threads; all cores unless given.
+    /// Worker threads [default: all cores].
     #[arg(long)]
     pub threads: Option<usize>,
-    /// Print what was found as JSON.
+    /// Print the failures as JSON.
     #[arg(long)]
     pub json: bool,
 }
@@ -99,13 +99,13 @@ pub(crate) struct SwarmArgs {
 pub(crate) struct ShrinkArgs {
     /// A scenario file, a name, or `swarm:SEED` as `swarm` prints it.
     pub scenario: String,
-    /// The seed with which it fails; the file's first unless given.
+    /// The failing seed [default: the scenario's first].
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Put a bug in.
+    /// Inject a known bug.
     #[arg(long)]
     pub plant: Option<PlantName>,
-    /// Where the small scenario goes; stdout unless given.
+    /// Output file for the minimised scenario [default: stdout].
     #[arg(long)]
     pub out: Option<PathBuf>,
 }
@@ -114,16 +114,16 @@ pub(crate) struct ShrinkArgs {
 pub(crate) struct ReplayArgs {
     /// A scenario file, a name, or `swarm:SEED` as `swarm` prints it.
     pub scenario: String,
-    /// The seed; the file's first unless given.
+    /// The seed to replay [default: the scenario's first].
     #[arg(long)]
     pub seed: Option<u64>,
-    /// The arm.
+    /// The arm to replay.
     #[arg(long, default_value = "folklore")]
     pub arm: ArmName,
-    /// Put a bug in.
+    /// Inject a known bug.
     #[arg(long)]
     pub plant: Option<PlantName>,
-    /// Write everything that happened here, one event a line.
+    /// Write the event log to this file, one event per line.
     #[arg(long)]
     pub events: Option<PathBuf>,
     /// Print as JSON.
@@ -135,9 +135,9 @@ pub(crate) struct ReplayArgs {
 pub(crate) struct CompareArgs {
     /// A directory that `run --out` wrote, or its results.json.
     pub a: PathBuf,
-    /// Another.
+    /// The result set to compare with the first.
     pub b: PathBuf,
-    /// Only this arm.
+    /// Compare only this arm.
     #[arg(long)]
     pub arm: Option<ArmName>,
     /// Print as JSON.
@@ -165,7 +165,7 @@ impl From<ArmName> for Arm {
     }
 }
 
-/// A planted bug on the command line, at the first node where it has one.
+/// An injected bug. Node-specific bugs affect the first node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum PlantName {
     DropReplies,
@@ -177,7 +177,7 @@ pub(crate) enum PlantName {
 }
 
 impl PlantName {
-    /// As one writes it.
+    /// The name used on the command line.
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_string())
     }

@@ -21,7 +21,7 @@ pub(crate) fn compare(args: &CompareArgs) -> Result<(), Failure> {
         return Ok(());
     }
     if a.scenario != b.scenario {
-        eprintln!("folklore-sim: these are two scenarios, {} and {}", a.scenario, b.scenario);
+        eprintln!("folklore-sim: comparing different scenarios, {} and {}", a.scenario, b.scenario);
     }
     say(&format!(
         "A {} ({} seeds)\nB {} ({} seeds)\n\n",

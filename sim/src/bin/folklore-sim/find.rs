@@ -1,4 +1,4 @@
-//! From what stands on the command line to a scenario.
+//! Resolves a command-line argument to a scenario.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ pub(crate) fn scenario(name: &str) -> Result<Scenario, Failure> {
     match shipped::text(name) {
         Some(text) => Scenario::parse(name, text).map_err(|error| said(name, &error)),
         None => Err(Failure::NotFound(format!(
-            "there is no file {name}, and no scenario of that name comes along; these do: {}",
+            "no file or built-in scenario named {name}; built-in scenarios: {}",
             shipped::ALL.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
         ))),
     }
@@ -34,7 +34,12 @@ pub(crate) fn failing(name: &str, seed: Option<u64>, plant: Option<PlantName>) -
     let mut scenario = match name.strip_prefix("swarm:") {
         Some(number) => {
             let number = number.parse();
-            swarm::draw(number.map_err(|_| Failure::Usage(format!("{name} names no seed: write swarm:17")))?, plant)
+            swarm::draw(
+                number.map_err(|_| {
+                    Failure::Usage(format!("invalid seed in {name}; expected a number, as in swarm:17"))
+                })?,
+                plant,
+            )
         }
         None => {
             let mut scenario = scenario(name)?;

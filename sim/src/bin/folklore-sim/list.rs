@@ -7,7 +7,9 @@ use crate::{Failure, args::ScenariosArgs, say};
 pub(crate) fn scenarios(args: &ScenariosArgs) -> Result<(), Failure> {
     if let Some(name) = &args.name {
         let text = shipped::text(name);
-        say(text.ok_or_else(|| Failure::NotFound(format!("no scenario {name} comes along; `scenarios` lists them")))?);
+        say(text.ok_or_else(|| {
+            Failure::NotFound(format!("no built-in scenario named {name}; run `folklore-sim scenarios` to list them"))
+        })?);
         return Ok(());
     }
     let mut rows = Vec::new();

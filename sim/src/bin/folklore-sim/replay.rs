@@ -30,7 +30,7 @@ pub(crate) fn replay(args: &ReplayArgs) -> Result<(), Failure> {
     let ended = runner::run_one(runner::shipped, &scenario, arm, seed).map_err(Failure::Broken)?;
     let mut violations = ended.row.violations.clone();
     if scenario.expect.convergence && arm == Arm::Folklore && !ended.converged && violations.is_empty() {
-        violations.push(format!("{}: honest nodes do not hold the same at the end", swarm::NOT_CONVERGED));
+        violations.push(format!("{}: honest nodes did not converge", swarm::NOT_CONVERGED));
     }
     if args.json {
         let (row, file) = (&ended.row, scenario.to_toml());

@@ -24,12 +24,12 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     let scenario = chosen(&args)?;
     let program = if args.real { Some(program(&args, &scenario)?) } else { None };
     let stop =
-        stop_flag(args.real).map_err(|error| Failure::Broken(format!("Ctrl-C cannot be listened to: {error}")))?;
+        stop_flag(args.real).map_err(|error| Failure::Broken(format!("cannot install the Ctrl-C handler: {error}")))?;
     let bar = bar((scenario.run.seeds * (scenario.run.arms.len() + usize::from(args.real))) as u64);
     let threads = find::threads(args.threads);
     let scenario = Arc::new(scenario);
     let mut on_real = |seed| {
-        let program = program.as_deref().ok_or("there is no program")?;
+        let program = program.as_deref().ok_or("folklore executable not found")?;
         let mut on_second = |ms: u64| bar.set_message(format!("seed {seed} real, {} s", ms / 1000));
         real::run_one(program, &scenario, seed, &stop, &mut on_second).map_err(|error| error.to_string())
     };
@@ -57,7 +57,7 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     } else {
         say(&report::terminal::summary(&results));
         if let Some(out) = &args.out {
-            say(&format!("\nThe page is {}\n", out.join("report.html").display()));
+            say(&format!("\nReport: {}\n", out.join("report.html").display()));
         }
     }
     if results.pass() { Ok(()) } else { Err(Failure::Failed) }
@@ -114,7 +114,7 @@ fn chosen(args: &RunArgs) -> Result<Scenario, Failure> {
         scenario.workload.tasks = Some(tasks.clone());
     }
     if let Some(tasks) = scenario.workload.tasks.as_ref().filter(|tasks| !tasks.is_file()) {
-        return Err(Failure::NotFound(format!("there is no file of tasks {}", tasks.display())));
+        return Err(Failure::NotFound(format!("task file not found: {}", tasks.display())));
     }
     Ok(scenario)
 }

@@ -15,7 +15,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<(), Failure> {
     spinner.finish_and_clear();
     let seed = scenario.run.first_seed;
     let shrunk =
-        shrunk.ok_or_else(|| Failure::Broken(format!("nothing fails in {} with seed {seed}", scenario.name)))?;
+        shrunk.ok_or_else(|| Failure::Broken(format!("no check fails in {} with seed {seed}", scenario.name)))?;
     let mut small = shrunk.scenario;
     let what = format!("Shrunk from {} with seed {seed}: {}", scenario.name, shrunk.found.violations.join("; "));
     small.about = what.chars().take(400).collect();

@@ -2,11 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-        mpsc,
-    },
+    sync::{Arc, atomic::AtomicBool},
 };
 
 use folklore_sim::{
@@ -24,35 +20,21 @@ pub(crate) fn swarm(args: &SwarmArgs) -> Result<(), Failure> {
     let stop = Arc::new(AtomicBool::new(false));
     signal_hook::flag::register_conditional_shutdown(signal_hook::consts::SIGINT, 130, stop.clone())
         .and_then(|_| signal_hook::flag::register(signal_hook::consts::SIGINT, stop.clone()))
-        .map_err(|error| Failure::Broken(format!("Ctrl-C cannot be listened to: {error}")))?;
+        .map_err(|error| Failure::Broken(format!("cannot install the Ctrl-C handler: {error}")))?;
     let last = args.first.checked_add(args.seeds).ok_or_else(|| Failure::Usage("--first is too large".into()))?;
     let bar = run::bar(args.seeds);
-    let (next, plant) = (AtomicU64::new(args.first), args.plant.map(Plant::from));
-    let (sender, receiver) = mpsc::channel();
-    let mut found: BTreeMap<u64, Found> = BTreeMap::new();
-    std::thread::scope(|scope| {
-        for _ in 0..find::threads(args.threads) {
-            let (sender, next, stop) = (sender.clone(), &next, &stop);
-            scope.spawn(move || {
-                while !stop.load(Ordering::Relaxed) {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= last
-                        || sender.send((seed, swarm::look(runner::shipped, &swarm::draw(seed, plant)))).is_err()
-                    {
-                        return;
-                    }
-                }
-            });
-        }
-        drop(sender);
-        for (seed, one) in receiver {
-            bar.inc(1);
-            if one.failed() {
-                bar.suspend(|| eprintln!("{}", line(seed, &one, args.plant)));
-            }
-            found.insert(seed, one);
-        }
+    let plant = args.plant.map(Plant::from);
+    let receiver = runner::in_parallel(args.first..last, find::threads(args.threads), &stop, move |seed| {
+        (seed, swarm::look(runner::shipped, &swarm::draw(seed, plant)))
     });
+    let mut found: BTreeMap<u64, Found> = BTreeMap::new();
+    for (seed, one) in receiver {
+        bar.inc(1);
+        if one.failed() {
+            bar.suspend(|| eprintln!("{}", line(seed, &one, args.plant)));
+        }
+        found.insert(seed, one);
+    }
     bar.finish_and_clear();
     let failed: Vec<(&u64, &Found)> = found.iter().filter(|(_, one)| one.failed()).collect();
     if args.json {

@@ -1,11 +1,11 @@
-//! What the agents of a node do: attempt tasks, recall and teach through its door.
+//! Runs a node's agents against its daemon's HTTP API.
 
 use std::sync::{atomic::Ordering, mpsc};
 
 use folklore_protocol::Lesson;
 use serde_json::{Value, json};
 
-use super::{PATIENCE, Shared, Work, lock, text, text_at};
+use super::{PATIENCE, Shared, Work, text, text_at};
 use crate::{
     agents::Task,
     observe::Observed,
@@ -19,8 +19,8 @@ pub(super) fn work(shared: &Shared, node: usize, receiver: &mpsc::Receiver<Work>
             match work {
                 Work::Attempt { number, task, text, lesson } => attempt(shared, number, &task, &text, lesson, k),
                 Work::Start { fault } => {
-                    let joined = shared.start(node).and_then(|door| {
-                        let joined = door.post("bank/join", &json!({"ticket": ticket}), PATIENCE);
+                    let joined = shared.start(node).and_then(|client| {
+                        let joined = client.post("bank/join", &json!({"ticket": ticket}), PATIENCE);
                         joined.map_err(|error| RealError::Daemon { node, why: error.to_string() })
                     });
                     match joined {
@@ -37,15 +37,15 @@ pub(super) fn work(shared: &Shared, node: usize, receiver: &mpsc::Receiver<Work>
 /// One task: recall, fall into the trap or not, and teach.
 fn attempt(shared: &Shared, number: u64, task: &Task, text: &str, lesson: Option<Box<Lesson>>, k: usize) {
     let node = task.node;
-    let Some(door) = shared.nodes.get(node).and_then(Process::door) else { return };
-    let bank = lock(&shared.bank).clone();
-    let answer = door.post("recall", &json!({"task": text, "k": k, "bank": bank}), PATIENCE);
+    let Some(client) = shared.nodes.get(node).and_then(Process::client) else { return };
+    let bank = shared.bank.lock().clone();
+    let answer = client.post("recall", &json!({"task": text, "k": k, "bank": bank}), PATIENCE);
     // A node that went down meanwhile did not answer: as in the simulation there was no attempt.
     let Ok(answer) = answer else { return };
     let hits = answer.get("hits").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
     let family = task.family as u32;
     let rank = {
-        let families = lock(&shared.families);
+        let families = shared.families.lock();
         hits.iter().position(|hit| {
             let id = hit.pointer("/lesson/id").and_then(Value::as_str);
             id.and_then(|id| families.get(id)) == Some(&family)
@@ -76,11 +76,11 @@ fn attempt(shared: &Shared, number: u64, task: &Task, text: &str, lesson: Option
         fields.insert("bank".into(), bank.into());
         fields.insert("evidence".into(), json!({"outcome": "failure", "agent": "simulated", "judged_by": "sim"}));
     }
-    match door.post("teach", &request, PATIENCE) {
+    match client.post("teach", &request, PATIENCE) {
         Ok(taught) => {
             let Some(id) = text_at(&taught, "merged_into").or_else(|| text_at(&taught, "id")) else { return };
-            lock(&shared.families).entry(id.clone()).or_insert(family);
-            lock(&shared.board).taught.entry(id.clone()).or_default().insert(node);
+            shared.families.lock().entry(id.clone()).or_insert(family);
+            shared.board.lock().taught.entry(id.clone()).or_default().insert(node);
             shared.see(Seen::Taught { key: (id, node), family, bytes });
         }
         // One that was killed may have stored it or not; what was never acknowledged is not counted.

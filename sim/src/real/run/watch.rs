@@ -1,13 +1,13 @@
-//! What a node holds, asked again and again.
+//! Polls a daemon for its stored lessons.
 
 use std::{collections::BTreeSet, sync::atomic::Ordering, thread};
 
 use serde_json::{Value, json};
 
-use super::{Board, LOOK_PATIENCE, LOOKS_AFTER_CHANGE, Shared, lock, text_at};
+use super::{Board, LOOK_PATIENCE, LOOKS_AFTER_CHANGE, Shared, text_at};
 use crate::{
     observe::Observed,
-    real::{LOOK_EVERY, door::Door, process::Process, tape::Seen},
+    real::{LOOK_EVERY, client::Client, process::Process, tape::Seen},
 };
 
 /// Lessons of one page of a list.
@@ -17,12 +17,12 @@ const PAGE: usize = 1000;
 pub(super) fn watch(shared: &Shared, node: usize) {
     let mut known = Known::default();
     while !shared.over.load(Ordering::Relaxed) {
-        let door = shared.nodes.get(node).and_then(Process::door);
-        if let Some(door) = door
-            && lock(&shared.board).up.get(node) == Some(&true)
+        let client = shared.nodes.get(node).and_then(Process::client);
+        if let Some(client) = client
+            && shared.board.lock().up.get(node) == Some(&true)
         {
             // One that stands still or goes down is asked again.
-            let _ = look(shared, node, &door, &mut known);
+            let _ = look(shared, node, &client, &mut known);
         }
         thread::sleep(LOOK_EVERY);
     }
@@ -39,9 +39,9 @@ struct Known {
 }
 
 /// One look at a node.
-fn look(shared: &Shared, node: usize, door: &Door, known: &mut Known) -> std::io::Result<()> {
-    let status = door.get("status", LOOK_PATIENCE)?;
-    let bank = lock(&shared.bank).clone();
+fn look(shared: &Shared, node: usize, client: &Client, known: &mut Known) -> std::io::Result<()> {
+    let status = client.get("status", LOOK_PATIENCE)?;
+    let bank = shared.bank.lock().clone();
     let banks = status.get("banks").and_then(Value::as_array).into_iter().flatten();
     let root = banks.into_iter().find(|of| of.get("id").and_then(Value::as_str) == Some(&bank));
     let Some(root) = root.and_then(|of| text_at(of, "held_root")) else { return Ok(()) };
@@ -53,18 +53,18 @@ fn look(shared: &Shared, node: usize, door: &Door, known: &mut Known) -> std::io
     }
     let mut offset = 0;
     loop {
-        let list = door.post("list", &json!({"limit": PAGE, "offset": offset}), LOOK_PATIENCE)?;
+        let list = client.post("list", &json!({"limit": PAGE, "offset": offset}), LOOK_PATIENCE)?;
         let lessons = list.get("lessons").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
         for lesson in lessons {
             let Some(id) = text_at(lesson, "id") else { continue };
-            if !is_due(&lock(&shared.board), node, &id, &known.lessons) {
+            if !is_due(&shared.board.lock(), node, &id, &known.lessons) {
                 continue;
             }
-            let shown = door.post("show", &json!({"id": id}), LOOK_PATIENCE)?;
+            let shown = client.post("show", &json!({"id": id}), LOOK_PATIENCE)?;
             let authors = shown.get("authors").and_then(Value::as_array).into_iter().flatten();
             for author in authors.filter_map(|author| shared.by_id.get(author.as_str()?)) {
                 let key = (id.clone(), *author);
-                let is_new = lock(&shared.board).held.get_mut(node).is_some_and(|held| held.insert(key.clone()));
+                let is_new = shared.board.lock().held.get_mut(node).is_some_and(|held| held.insert(key.clone()));
                 if is_new {
                     shared.see(Seen::Held { node, key });
                 }
@@ -88,7 +88,7 @@ fn is_due(board: &Board, node: usize, lesson: &str, known: &BTreeSet<String>) ->
 
 /// Puts up what a node holds, and looks whether all hold the same.
 fn show_root(shared: &Shared, node: usize, root: String) {
-    let mut board = lock(&shared.board);
+    let mut board = shared.board.lock();
     if board.up.get(node) != Some(&true) {
         return;
     }

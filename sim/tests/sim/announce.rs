@@ -1,6 +1,6 @@
 //! Announce at its figures: copies of a body that a node receives, and a tree that heals under churn.
 
-mod figures;
+use crate::figures;
 
 use figures::MESH as NODES;
 use folklore_protocol::BankId;

@@ -1,6 +1,6 @@
 //! What a reconcile costs on the wire, records and bodies included, and what cuts add to it.
 
-mod figures;
+use crate::figures;
 
 use figures::{MINUTE, two};
 use folklore_protocol::Message;

@@ -1,6 +1,6 @@
 //! The laboratory around the engine: seeds on threads, verdicts, reports, comparing, shrinking. The engine here is a toy.
 
-mod toy;
+use crate::toy;
 
 use std::{
     path::Path,
@@ -73,8 +73,8 @@ fn an_expectation_that_does_not_hold_is_told_with_what_was_found() {
     let failed: Vec<&str> =
         results.verdicts.iter().filter(|verdict| !verdict.holds).map(|verdict| verdict.expected.as_str()).collect();
     assert_eq!(failed.len(), 2, "{failed:?}");
-    assert!(failed[0].starts_with("all nodes hold all older lessons within 1ms"), "{failed:?}");
-    assert_eq!(failed[1], "repeat_failure_rate.after of folklore over that of oracle at most 0.001");
+    assert!(failed[0].starts_with("all nodes have all pre-heal lessons within 1ms"), "{failed:?}");
+    assert_eq!(failed[1], "repeat_failure_rate.after of folklore relative to oracle at most 0.001");
     let failing = FILE.to_string() + "[[fault]]\nkind = \"crash\"\nat = \"40m\"\nfor = \"1m\"\nnodes = \"a/0\"\n";
     let results = run(&failing, 2).1.expect("results");
     assert!(results.verdicts[0].found.contains("the first with seed 1"), "{:?}", results.verdicts[0]);
@@ -174,7 +174,7 @@ fn what_is_read_as_results_and_is_none_says_so() {
     for text in ["", "{}", "[1,2", "{\"format\":99}"] {
         std::fs::write(&file, text).expect("a file");
         let error = Results::load(&file).expect_err(text).to_string();
-        assert!(error.contains("is not what `folklore-sim run` writes"), "{error}");
+        assert!(error.contains("is not a valid results file"), "{error}");
     }
 }
 

@@ -137,8 +137,8 @@ fn what_real_processes_cannot_do_is_refused_by_name_before_anything_is_started()
     std::fs::write(&file, SMALL.replace("drop-partition", "hold-partition")).unwrap();
     for (scenario, code, words) in [
         (file.to_str().unwrap(), 2, "'hold-partition' is only simulated"),
-        ("two-sites-overnight", 2, "real processes take real time"),
-        ("thousand-nodes", 2, "from 2 to 15 nodes"),
+        ("two-sites-overnight", 2, "of real time (duration plus settle)"),
+        ("thousand-nodes", 2, "must have 2 to 15 nodes"),
     ] {
         let ran = folklore_sim(homes.path(), &["run", scenario, "--real"]).output().unwrap();
         assert_eq!(ran.status.code(), Some(code), "{}", said(&ran));

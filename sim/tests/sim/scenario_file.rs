@@ -100,7 +100,7 @@ fn an_error_names_the_line_the_key_and_what_may_stand_there() {
             "line 15: [[expect.bound]] figure must be the name of a figure",
         ),
         ("[[expect.bound]]\nfigure = \"x\"\n", "line 14: [[expect.bound]] needs `at_least` or `at_most`"),
-        ("[[site]]\nname = \"a\"\nnodes = 1\n", "another name than that of a site before"),
+        ("[[site]]\nname = \"a\"\nnodes = 1\n", "must be unique among the sites"),
         ("[[site]]\nname = \"c\"\nnodes = 1000000\n", "must be a whole number from 1 to 100000, not 1000000"),
         ("[links\n", "line 14: "),
     ] {

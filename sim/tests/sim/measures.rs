@@ -1,4 +1,4 @@
-//! The measures, each on a stream of events written by hand whose figures can be counted on one's fingers.
+//! Checks each metric against a synthetic event stream with known results.
 
 use folklore_sim::{Arm, Class, LossCause, Meter, Observed, Observer, RunFigures, Scenario, measure::figures};
 

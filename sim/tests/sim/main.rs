@@ -1,0 +1,19 @@
+//! The simulator's integration tests, linked as one binary.
+
+mod admission;
+mod announce;
+mod cli;
+mod experiment;
+mod figures;
+mod harness;
+mod introductions;
+mod laboratory;
+mod measures;
+mod planted;
+mod quiet;
+mod real;
+mod reconcile;
+mod scenario_file;
+mod swarm;
+mod toy;
+mod useful;
