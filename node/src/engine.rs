@@ -1,21 +1,19 @@
 //! The engine: runs [`folklore_protocol::Node`] on the real network, the real store and the wall clock.
 //!
-//! One task owns the state machine and does nothing slow. What verifies, hashes or writes runs on blocking threads and comes
-//! back as an event; what is sent goes to the network's queues. Everybody else talks to it through [`EngineHandle`]. `book` is
-//! the address book on disk, `neighbours` what the engine itself sees to among peers, `carrier` what the network tells, and
-//! `storage` what is asked of the bank.
+//! One task owns the state machine and never blocks. Verification and disk access run on blocking threads and return as
+//! events; outgoing messages go to the network's queues. Other modules use [`EngineHandle`].
 
-mod asks;
-mod attempts;
-mod book;
-mod carrier;
+mod address_book;
 mod clock;
+mod fetch_order;
+mod finished_runs;
 mod handle;
 mod neighbours;
-mod runs;
+mod requests;
+mod run_access;
 mod snapshot;
 mod storage;
-mod useful;
+mod transport;
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +23,7 @@ use std::{
 };
 
 use folklore_protocol::{Admission, AuthorId, Config, Effect, Event, Node};
-use folklore_store::{bank::Store, catalogue::Catalogue, runs::log::RunId};
+use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
 use tokio::sync::mpsc;
 
 use crate::{
@@ -33,49 +31,49 @@ use crate::{
     metrics::{Direction, Metrics},
     network::{Network, NetworkEvent, NetworkHandle},
 };
-use asks::Asker;
-pub use asks::{Answers, TaskAnswers};
-use attempts::GivenRuns;
-pub use attempts::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames};
-use book::Book;
-pub use carrier::split_address;
+use address_book::AddressBook;
 pub use clock::Clock;
+use fetch_order::FetchOrder;
+use finished_runs::RunTransfers;
+pub use finished_runs::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames};
 use handle::Command;
 pub use handle::{EngineHandle, Stopped, published};
 use neighbours::Neighbours;
 pub use neighbours::dht_key;
+use requests::Waiter;
+pub use requests::{Answers, TaskAnswers};
 pub use snapshot::{BankView, DialView, PeerView, Snapshot};
-use storage::{admit, load, search, whole_records};
-use useful::Useful;
+use storage::{complete_records, load, search};
+pub use transport::split_address;
 
-/// Commands that may wait for the engine.
+/// Capacity of the command channel.
 const COMMAND_QUEUE: usize = 256;
-/// The address book is written at most this often, and the neighbourhood looked at.
-const BOOK_PAUSE: Duration = Duration::from_secs(2);
-/// Without a deadline the engine looks round this often.
+/// Interval for saving the address book and pruning idle peers and transfers.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(2);
+/// Tick interval when the state machine has no deadline.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// What the engine runs on.
+/// The engine's dependencies and settings.
 pub struct Parts {
-    /// Who this node is.
+    /// This node's id.
     pub me: AuthorId,
-    /// Decides the node's jitter and numbers.
+    /// Seeds the state machine's random numbers.
     pub seed: [u8; 32],
-    /// The bank.
+    /// Durable storage of all banks.
     pub store: Store,
-    /// Recall over it.
+    /// The search index over the store.
     pub catalogue: Arc<Catalogue>,
-    /// The carrier.
+    /// The peer-to-peer transport.
     pub network: Network,
-    /// Delays and bounds.
+    /// Protocol timeouts and limits.
     pub config: Config,
     /// Addresses given on the command line or in the configuration, dialled for ever.
     pub dial: Vec<String>,
-    /// Peers connected at which the engine begins to let go of those it has nothing to do with.
+    /// The connection count above which peers that share no bank are disconnected.
     pub enough_peers: usize,
-    /// Where it counts.
+    /// The metrics registry.
     pub metrics: Arc<Metrics>,
-    /// Whether peers may be shown the latest tasks that agents here recalled lessons for.
+    /// Whether recent recall queries may be sent to peers, to fetch related lessons first.
     pub shows_work: bool,
 }
 
@@ -93,20 +91,20 @@ pub fn start(parts: Parts) -> EngineHandle {
         catalogue: parts.catalogue,
         network: parts.network.handle,
         done,
-        asks: BTreeMap::new(),
-        next_ask: 0,
-        book: Book::default(),
-        book_edition: 0,
+        waiters: BTreeMap::new(),
+        next_request: 0,
+        book: AddressBook::default(),
+        book_version: 0,
         book_written: Arc::default(),
         neighbours: Neighbours::new(parts.enough_peers),
         metrics: parts.metrics,
-        useful: Arc::default(),
+        fetch_order: Arc::default(),
         task_names: Arc::clone(&task_names),
-        given: Arc::default(),
+        transfers: Arc::default(),
     };
-    let shown = parts.shows_work.then(Arc::default);
+    let recent_tasks = parts.shows_work.then(Arc::default);
     tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
-    EngineHandle { commands, clock, shown, task_names }
+    EngineHandle { commands, clock, recent_tasks, task_names }
 }
 
 struct Engine {
@@ -115,22 +113,21 @@ struct Engine {
     store: Store,
     catalogue: Arc<Catalogue>,
     network: NetworkHandle,
-    /// Blocking work hands its result in here. Bounded by what the state machine lets be under way.
+    /// Results of blocking tasks. Bounded by the state machine's limit on requests in flight.
     done: mpsc::UnboundedSender<Event>,
-    asks: BTreeMap<u64, Asker>,
-    next_ask: u64,
-    book: Book,
-    /// Counts the editions of the address book handed to be written.
-    book_edition: u64,
-    /// The latest edition on disk.
+    waiters: BTreeMap<u64, Waiter>,
+    next_request: u64,
+    book: AddressBook,
+    /// The latest version of the address book submitted for writing.
+    book_version: u64,
+    /// The latest version on disk.
     book_written: Arc<Mutex<u64>>,
     neighbours: Neighbours,
     metrics: Arc<Metrics>,
-    /// The order in which peers fetch.
-    useful: Arc<Useful>,
+    fetch_order: Arc<FetchOrder>,
     task_names: Arc<TaskNames>,
     /// Finished runs that peers are fetching.
-    given: Arc<GivenRuns>,
+    transfers: Arc<RunTransfers>,
 }
 
 impl Engine {
@@ -142,7 +139,7 @@ impl Engine {
         dial: Vec<String>,
     ) {
         for info in self.store.banks().iter().filter(|bank| !is_local(bank)) {
-            let held = whole_records(&self.store, &self.catalogue, &info.id);
+            let held = complete_records(&self.store, &self.catalogue, &info.id);
             self.handle(Event::BankOpened { bank: info.id, held });
         }
         self.apply_policies();
@@ -150,13 +147,13 @@ impl Engine {
             self.handle(Event::RunShared { bank, head, about });
         }
         self.publish_banks();
-        self.read_book();
+        self.load_address_book();
         for address in dial {
             let (peer, address) = split_address(&address);
             self.handle(Event::AddressLearned { peer, address, keep: true });
         }
-        let mut book_due = tokio::time::interval(BOOK_PAUSE);
-        book_due.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut maintenance = tokio::time::interval(MAINTENANCE_INTERVAL);
+        maintenance.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let wait = self.node.next_deadline().map_or(IDLE, |at| Duration::from_millis(at - self.clock.now()));
             tokio::select! {
@@ -172,18 +169,18 @@ impl Engine {
                     if let Event::Admitted { results, .. } = &event {
                         self.metrics.admitted(results);
                     }
-                    let ruled = matches!(event, Event::PolicyChanged { .. });
+                    let policy_changed = matches!(event, Event::PolicyChanged { .. });
                     self.handle(event);
-                    if ruled {
+                    if policy_changed {
                         self.apply_policies();
                         self.publish_banks();
                     }
                 }
                 () = tokio::time::sleep(wait) => self.handle(Event::Tick),
-                _ = book_due.tick() => {
-                    self.write_book(None);
-                    self.let_go();
-                    self.given.let_go();
+                _ = maintenance.tick() => {
+                    self.save_address_book(None);
+                    self.prune_idle_peers();
+                    self.transfers.evict_idle();
                 }
             }
         }
@@ -201,33 +198,33 @@ impl Engine {
                 }
             }
             Command::Ask { bank, query, hits, within_ms, reply } => {
-                let (ask, deadline) = self.expect(Asker::Lessons(reply), within_ms);
+                let (ask, deadline) = self.register(Waiter::Lessons(reply), within_ms);
                 self.handle(Event::Ask { ask, bank, query, hits, deadline });
             }
             Command::AskAttempts { bank, names, within_ms, reply } => {
-                let (ask, deadline) = self.expect(Asker::Tasks(reply), within_ms);
+                let (ask, deadline) = self.register(Waiter::Tasks(reply), within_ms);
                 self.handle(Event::AskAttempts { ask, bank, names, deadline });
             }
             Command::FetchAttempt { peer, bank, run, within_ms, reply } => {
-                let (ask, deadline) = self.expect(Asker::Run(reply), within_ms);
+                let (ask, deadline) = self.register(Waiter::Run(reply), within_ms);
                 self.handle(Event::FetchAttempt { ask, peer, bank, run, deadline });
             }
             Command::Snapshot(reply) => {
-                // The asker may have gone; nobody else misses the answer.
+                // The caller may have been cancelled.
                 let _ = reply.send(self.snapshot());
             }
-            Command::Remember(reply) => self.write_book(Some(reply)),
+            Command::SaveAddressBook(reply) => self.save_address_book(Some(reply)),
         }
     }
 
     fn handle(&mut self, event: Event) {
         self.node.handle(event, self.clock.now());
         while let Some(effect) = self.node.next_effect() {
-            self.carry_out(effect);
+            self.execute(effect);
         }
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    fn execute(&mut self, effect: Effect) {
         match effect {
             Effect::Send { peer, message } => {
                 let frame = message.encode();
@@ -245,32 +242,33 @@ impl Engine {
                 tracing::info!(%peer, reason, "disconnecting");
                 self.network.close(peer.0);
             }
-            Effect::Admit { ticket, bank, items } => self.work(
+            Effect::Admit { ticket, bank, items } => self.spawn_blocking(
                 Some(Event::Admitted { ticket, results: vec![Admission::Failed; items.len()] }),
                 move |store, catalogue| {
-                    let (results, ruled) = admit(store, catalogue, bank, items);
-                    let mut events = vec![Event::Admitted { ticket, results }];
-                    if ruled {
+                    let commit = Replica::new(store, catalogue).commit_remote(bank, items);
+                    let mut events = vec![Event::Admitted { ticket, results: commit.outcome }];
+                    if commit.policy_changed {
                         events.push(Event::PolicyChanged { bank });
                     }
                     events
                 },
             ),
-            Effect::Load { ticket, bank, ids, budget_bytes } => {
-                self.work(Some(Event::Loaded { ticket, items: Vec::new(), absent: ids.clone() }), move |store, _| {
+            Effect::Load { ticket, bank, ids, budget_bytes } => self.spawn_blocking(
+                Some(Event::Loaded { ticket, items: Vec::new(), absent: ids.clone() }),
+                move |store, _| {
                     let (items, absent) = load(store, &bank, ids, budget_bytes);
                     vec![Event::Loaded { ticket, items, absent }]
-                })
-            }
+                },
+            ),
             Effect::Search { ticket, bank, query, hits } => self
-                .work(Some(Event::Found { ticket, items: Vec::new() }), move |_, catalogue| {
+                .spawn_blocking(Some(Event::Found { ticket, items: Vec::new() }), move |_, catalogue| {
                     vec![Event::Found { ticket, items: search(catalogue, &bank, &query, hits) }]
                 }),
             Effect::Suggest { ticket, bank, near, from, count } => {
-                let useful = Arc::clone(&self.useful);
-                self.work(Some(Event::Suggested { ticket, ids: Vec::new() }), move |store, catalogue| {
-                    let ids = useful.first((store, catalogue), &bank, &near, from, count).unwrap_or_else(|error| {
-                        tracing::error!(%error, "a peer is given no order");
+                let fetch_order = Arc::clone(&self.fetch_order);
+                self.spawn_blocking(Some(Event::Suggested { ticket, ids: Vec::new() }), move |store, catalogue| {
+                    let ids = fetch_order.page((store, catalogue), &bank, &near, from, count).unwrap_or_else(|error| {
+                        tracing::error!(%error, "cannot compute the fetch order for a peer");
                         Vec::new()
                     });
                     vec![Event::Suggested { ticket, ids }]
@@ -279,36 +277,38 @@ impl Engine {
             Effect::RunHeard { peer, bank, head, about } => {
                 let (run, now, me) = (head.run, self.clock.now().0, self.node.id());
                 let failed = Event::RunHeld { peer, bank, run, have: None };
-                self.work(Some(failed), move |store, catalogue| {
-                    // That a run has ended is heard whoever says so: its copy goes.
-                    let may = !head.open || runs::copies(store, catalogue, &me, &bank, &peer);
-                    let have = may.then(|| store.hear_run(peer, bank, &head, about.as_ref(), now));
-                    vec![Event::RunHeld { peer, bank, run, have: runs::held(have) }]
+                self.spawn_blocking(Some(failed), move |store, catalogue| {
+                    // Accept the end of a run regardless of policy: it only deletes the copy.
+                    let allowed = !head.open || run_access::accepts_copies(store, catalogue, &me, &bank, &peer);
+                    let have = allowed.then(|| store.hear_run(peer, bank, &head, about.as_ref(), now));
+                    vec![Event::RunHeld { peer, bank, run, have: run_access::stored_steps(have) }]
                 });
             }
             Effect::StoreSteps { peer, bank, head, from, steps } => {
                 let (run, now) = (head.run, self.clock.now().0);
                 let failed = Event::RunHeld { peer, bank, run, have: None };
-                self.work(Some(failed), move |store, _| {
+                self.spawn_blocking(Some(failed), move |store, _| {
                     let have = store.copy_steps(peer, bank, &head, from, &steps, now);
-                    vec![Event::RunHeld { peer, bank, run, have: runs::held(Some(have)) }]
+                    vec![Event::RunHeld { peer, bank, run, have: run_access::stored_steps(Some(have)) }]
                 });
             }
             Effect::LoadSteps { ticket, peer, bank, run, from, offset, budget_bytes } => {
                 let failed = Event::StepsLoaded { ticket, pieces: Vec::new() };
-                self.work(Some(failed), move |store, catalogue| {
-                    let may = runs::may(store, catalogue, &bank, |policy, owner| policy.may_read(owner, &peer));
-                    let pieces = may.then(|| store.step_pieces(bank, &RunId(run.0), from, offset, budget_bytes));
+                self.spawn_blocking(Some(failed), move |store, catalogue| {
+                    let allowed = run_access::policy_allows(store, catalogue, &bank, |policy, owner| {
+                        policy.may_read(owner, &peer)
+                    });
+                    let pieces = allowed.then(|| store.step_pieces(bank, &RunId(run.0), from, offset, budget_bytes));
                     let pieces = pieces.transpose().unwrap_or_else(|error| {
-                        tracing::warn!(%error, "steps of a run are not given to a peer");
+                        tracing::warn!(%error, "cannot load run steps for a peer");
                         None
                     });
                     vec![Event::StepsLoaded { ticket, pieces: pieces.unwrap_or_default() }]
                 });
             }
-            Effect::FindAttempts { ticket, peer, bank, names } => self.tell_attempts(ticket, peer, bank, names),
+            Effect::FindAttempts { ticket, peer, bank, names } => self.serve_listing(ticket, peer, bank, names),
             Effect::LoadAttempt { ticket, peer, bank, run, offset, budget_bytes } => {
-                self.give_attempt(ticket, peer, (bank, run), offset, budget_bytes);
+                self.serve_run(ticket, peer, (bank, run), offset, budget_bytes);
             }
             Effect::Answered { ask, answers, silent } => self.answered(ask, answers, silent),
             Effect::AttemptsAnswered { ask, answers, silent } => self.attempts_answered(ask, answers, silent),
@@ -316,9 +316,12 @@ impl Engine {
         }
     }
 
-    /// Runs something slow on a blocking thread. Should it panic, `failed` is what the state machine hears, so that nothing
-    /// waits for ever.
-    fn work(&self, failed: Option<Event>, work: impl FnOnce(&Store, &Catalogue) -> Vec<Event> + Send + 'static) {
+    /// Runs `work` on a blocking thread. If it panics, the state machine receives `failed` so that no request hangs.
+    fn spawn_blocking(
+        &self,
+        failed: Option<Event>,
+        work: impl FnOnce(&Store, &Catalogue) -> Vec<Event> + Send + 'static,
+    ) {
         let (store, catalogue, done) = (self.store.clone(), self.catalogue.clone(), self.done.clone());
         tokio::task::spawn_blocking(move || {
             let events = std::panic::catch_unwind(AssertUnwindSafe(|| work(&store, &catalogue)));

@@ -235,6 +235,7 @@ impl Relayed {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::network::{DialError, LimitHits};
 
     #[test]
     fn the_page_of_this_module_is_a_file_that_reads() {
@@ -284,5 +285,22 @@ mod tests {
         assert!(options.relay && !options.quic && options.use_relays && !options.introduces);
         let hidden = UpOptions { no_listen: true, ..UpOptions::default() };
         assert!(settings.under(hidden, std::path::Path::new("/h")).listen.is_empty());
+    }
+
+    #[test]
+    fn advice_to_raise_a_limit_names_an_existing_setting() {
+        let counted = LimitHits::default().snapshot();
+        for (bound, setting) in RAISED_BY {
+            assert!(counted.contains_key(bound), "{bound}");
+            let text = match setting.split_once('.') {
+                Some((group, field)) => format!(r#"{{"{group}": {{"{field}": 7}}}}"#),
+                None => format!(r#"{{"{setting}": {{}}}}"#),
+            };
+            assert!(NetworkSettings::parse(text.as_bytes()).is_ok(), "{text}");
+        }
+        for (bound, error) in [("peers", DialError::Full), ("memory", DialError::OutOfMemory)] {
+            let setting = RAISED_BY.iter().find(|(name, _)| *name == bound).expect("it can be raised").1;
+            assert!(error.to_string().contains(&format!("raise {setting} ")), "{error}");
+        }
     }
 }

@@ -1,9 +1,9 @@
 //! The commit path shared by local and remote writes: make records durable, then index them.
 
-use folklore_protocol::{BankId, Lesson, Record};
+use folklore_protocol::{Admission, BankId, Incoming, Lesson, Record};
 
 use crate::{
-    bank::{Batch, ClaimOutcome, Store, Written},
+    bank::{self, Batch, ClaimOutcome, Store, Written},
     catalogue::Catalogue,
 };
 
@@ -59,6 +59,54 @@ impl<'a> Replica<'a> {
             }
         }
         Ok(self.index(bank, written, records, orphans))
+    }
+
+    /// Verifies a peer's records and commits those that [`folklore_protocol::Policy::admits`].
+    pub fn commit_remote(self, bank: BankId, items: Vec<Incoming>) -> Commit<Vec<Admission>> {
+        let unchanged = |outcome| Commit { outcome, records: Vec::new(), policy_changed: false };
+        let mut results = vec![Admission::Failed; items.len()];
+        let (policy_version, policy) = (self.catalogue.edition(&bank), self.catalogue.policy(&bank));
+        let Some(info) = self.catalogue.banks().into_iter().find(|info| info.id == bank) else {
+            return unchanged(results);
+        };
+        let admits =
+            |record: &Record| policy.admits(&info.owner, record, self.catalogue.revoked_after(&bank, &record.author()));
+        let items: Vec<_> = items.into_iter().map(|item| (item.record, item.body)).collect();
+        let mut admitted = Vec::new();
+        for (result, checked) in results.iter_mut().zip(bank::check(&items)) {
+            match checked {
+                Ok(item) if admits(&item.record) => admitted.push((result, item)),
+                Ok(_) => *result = Admission::Declined,
+                Err(error) => {
+                    tracing::warn!(%error, "invalid record from a peer");
+                    *result = Admission::Invalid;
+                }
+            }
+        }
+        let stored = self.store.admit(bank, admitted.iter().map(|(_, item)| item.clone()).collect());
+        let Ok(stored) = stored.inspect_err(|error| tracing::error!(%error, "cannot store records from a peer")) else {
+            return unchanged(results);
+        };
+        let mut records = Vec::new();
+        for ((result, item), outcome) in admitted.into_iter().zip(stored) {
+            *result = match outcome {
+                bank::Admission::Stored => Admission::Stored,
+                bank::Admission::Known => Admission::Known,
+                bank::Admission::Declined { reason } => {
+                    tracing::info!(reason, "declined a record from a peer");
+                    Admission::Declined
+                }
+            };
+            if *result != Admission::Declined {
+                records.push((item.record, item.body));
+            }
+        }
+        let mut commit = self.index(&bank, results, records, Vec::new());
+        // A refusal is remembered, so it must not outlive the policy behind it. A failed record is fetched again.
+        if self.catalogue.edition(&bank) != policy_version {
+            commit.outcome.iter_mut().filter(|it| **it == Admission::Declined).for_each(|it| *it = Admission::Failed);
+        }
+        commit
     }
 
     /// Indexes durable records, and `orphans`: bodies whose record is unreadable.

@@ -131,6 +131,26 @@ fn relabelling_a_run_keeps_its_recovery() {
 }
 
 #[test]
+fn a_privately_imported_run_stays_hidden_from_peers_when_it_gets_a_label() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    let request = json!({"paths": [transcript(&a).to_str()], "bank": bank, "tags": ["project:report"]});
+    assert_eq!(post(&a, "import/private", request)["runs"], 1);
+    same_root(&a, &b, &bank);
+    assert!(b.show(&b.lesson_ids()[0]).to_string().contains("project:report"));
+    let task = text(&a.json(["attempts", "Build the report"])["tasks"][0]["key"]);
+    let listed_at_peer = || b.door().post("attempts", &json!({"task": task, "scope": "network"})).0;
+    assert_eq!(listed_at_peer(), 404);
+    let table = write(a.scratch(), "labels.json", json!({&task: true}).to_string().as_bytes());
+    assert_eq!(a.json(["import".into(), transcript(&a), "--outcomes".into(), table.into()])["runs"], 1);
+    assert_eq!(listed_at_peer(), 404);
+
+    let shared = post(&a, "begin", json!({"task": "Build the report", "task_key": task, "bank": bank}));
+    post(&a, "end", json!({"run": shared["run"], "outcome": "unknown"}));
+    assert_eq!(listed_at_peer(), 200, "a shared run of the same task is listed");
+}
+
+#[test]
 fn injected_blocks_are_not_part_of_a_finished_run() {
     let node = Node::started("ingest");
     let block = |suffix| format!("BEGIN FOLKLORE{suffix}\n> Error: the zebra escaped\nEND FOLKLORE{suffix}");
@@ -172,7 +192,10 @@ fn an_imported_lesson_and_its_opposite_are_both_kept() {
     };
     let file = write(node.scratch(), "bank.jsonl", ["Use", "Never use"].map(line).concat().as_bytes());
     for lessons in [2, 0] {
-        assert_eq!(node.json([OsString::from("import"), file.clone().into()])["lessons"], lessons);
+        assert_eq!(
+            node.json([OsString::from("import"), file.clone().into(), "--format=reasoning-bank".into()])["lessons"],
+            lessons
+        );
     }
 }
 

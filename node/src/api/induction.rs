@@ -4,7 +4,20 @@ use folklore_protocol::Outcome;
 use serde::{Deserialize, Serialize};
 
 use super::{AskedPeers, NoLesson, Replaced, Scope, TimeMs};
-use crate::induction::Ask;
+
+/// What is asked of the model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum Ask {
+    /// What one run teaches: strategies of a success, pitfalls of a failure.
+    Lessons,
+    /// What made the difference between runs of one task.
+    Contrast,
+    /// The subquestions that a run answered, each with the routine that answered it.
+    Procedures,
+    /// Whether the run solved its task, for a run that nobody has judged.
+    Judge,
+}
 
 /// Runs that one request may name.
 pub const MAX_INDUCED_RUNS: usize = 16;

@@ -1,10 +1,10 @@
-//! The clock that all of the engine's times are of.
+//! The engine's monotonic clock.
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use folklore_protocol::Time;
 
-/// Milliseconds since 1970 that never go back while this process lives.
+/// Unix time in milliseconds, monotonic within this process.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     started: Instant,
@@ -18,7 +18,7 @@ impl Clock {
         Self { started: Instant::now(), started_ms: u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX) }
     }
 
-    /// Now.
+    /// The current time.
     pub fn now(&self) -> Time {
         Time(self.started_ms) + u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }

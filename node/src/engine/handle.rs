@@ -1,4 +1,4 @@
-//! How everybody else talks to the engine.
+//! The handle through which other modules use the engine.
 
 use std::{
     collections::VecDeque,
@@ -12,7 +12,6 @@ use tokio::sync::{mpsc, oneshot};
 use super::{Answers, Clock, Snapshot, TaskAnswers, TaskNames};
 use crate::api::ApiError;
 
-/// What the engine is asked for.
 pub(super) enum Command {
     Event(Box<Event>),
     Ask {
@@ -36,7 +35,7 @@ pub(super) enum Command {
         reply: oneshot::Sender<Option<Vec<u8>>>,
     },
     Snapshot(oneshot::Sender<Snapshot>),
-    Remember(oneshot::Sender<Result<(), WriteError>>),
+    SaveAddressBook(oneshot::Sender<Result<(), WriteError>>),
 }
 
 /// The engine has stopped: the daemon is going down.
@@ -54,11 +53,11 @@ impl From<Stopped> for ApiError {
 #[derive(Clone)]
 pub struct EngineHandle {
     pub(super) commands: mpsc::Sender<Command>,
-    /// The clock that all of the engine's times are of.
+    /// The engine's monotonic clock.
     pub clock: Clock,
-    /// The latest tasks of agents here, if peers may be shown them.
-    pub(super) shown: Option<Arc<Mutex<VecDeque<String>>>>,
-    /// What the tasks of the runs here are called.
+    /// Recent recall queries; `None` unless they may be sent to peers.
+    pub(super) recent_tasks: Option<Arc<Mutex<VecDeque<String>>>>,
+    /// An index of local tasks by the hash of their text.
     pub task_names: Arc<TaskNames>,
 }
 
@@ -73,24 +72,23 @@ impl EngineHandle {
         self.commands.blocking_send(Command::Event(Box::new(event))).map_err(|_| Stopped)
     }
 
-    /// Writes the address book, with everything handed over before; durable when it returns. From a blocking thread.
+    /// Durably saves the address book, including all events submitted so far. Blocks.
     pub fn remember_peers_blocking(&self) -> Result<Result<(), WriteError>, Stopped> {
         let (reply, answer) = oneshot::channel();
-        self.commands.blocking_send(Command::Remember(reply)).map_err(|_| Stopped)?;
+        self.commands.blocking_send(Command::SaveAddressBook(reply)).map_err(|_| Stopped)?;
         answer.blocking_recv().map_err(|_| Stopped)
     }
 
-    /// Whether peers may be shown what agents here are working on.
+    /// Whether recent recall queries may be sent to peers, to fetch related lessons first.
     pub fn shows_work(&self) -> bool {
-        self.shown.is_some()
+        self.recent_tasks.is_some()
     }
 
-    /// Notes a task of an agent here, without what must not leave this node: what is near to it is fetched first. Nothing
-    /// happens unless peers may be shown it.
+    /// Records a redacted task so that related lessons are fetched first. Does nothing unless [`Self::shows_work`].
     pub async fn working_on(&self, task: String) -> Result<(), Stopped> {
-        let Some(shown) = &self.shown else { return Ok(()) };
+        let Some(recent_tasks) = &self.recent_tasks else { return Ok(()) };
         let texts = {
-            let mut latest = shown.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut latest = recent_tasks.lock().unwrap_or_else(PoisonError::into_inner);
             latest.retain(|known| *known != task);
             latest.push_front(task);
             latest.truncate(MAX_NEAR);
@@ -99,11 +97,9 @@ impl EngineHandle {
         self.event(Event::WorkingOn { texts }).await
     }
 
-    /// How things stand.
+    /// Takes a snapshot of the engine's state.
     pub async fn snapshot(&self) -> Result<Snapshot, Stopped> {
-        let (reply, answer) = oneshot::channel();
-        self.commands.send(Command::Snapshot(reply)).await.map_err(|_| Stopped)?;
-        answer.await.map_err(|_| Stopped)
+        self.request(Command::Snapshot).await
     }
 }
 
@@ -113,7 +109,7 @@ impl std::fmt::Debug for EngineHandle {
     }
 }
 
-/// Hands the state machine records that this node wrote itself and that are durable.
+/// The event that announces durable local records to the state machine.
 pub fn published(bank: BankId, written: impl IntoIterator<Item = (Record, Option<Lesson>)>) -> Event {
     let items = written.into_iter().map(|(record, lesson)| (record, lesson.map(|l| l.bytes().clone())));
     Event::Published { bank, items: items.collect() }

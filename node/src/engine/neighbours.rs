@@ -1,5 +1,4 @@
-//! What the engine itself sees to among peers: why dials failed, which banks the DHT may know of, and letting go of peers that
-//! nothing is shared with.
+//! Connection housekeeping: dial errors, DHT announcements and pruning of idle peers.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +7,22 @@ use folklore_protocol::{AuthorId, BankId, DialTarget, Time, bank::Access};
 use super::Engine;
 use crate::network::{DhtKey, DialError, DisconnectReason};
 
-/// Failed dials whose reason is remembered: as many as there are peers in the address book.
+/// Dial errors remembered; matches the size of the peer table.
 const MAX_ERRORS: usize = 4096;
-/// A peer with which nothing is shared is let go only after this, so that its greeting, a relay's place and a search of the
-/// DHT have had their time.
-const LONELY_MS: u64 = 120_000;
+/// Time for a handshake, relay reservation or DHT lookup before a peer without a shared bank may be pruned.
+const IDLE_GRACE_MS: u64 = 120_000;
 
-/// What is kept of each peer beside the state machine.
+/// Per-peer connection state that the state machine does not track.
 #[derive(Debug)]
 pub(super) struct Neighbours {
-    enough: usize,
+    target_count: usize,
     since: BTreeMap<AuthorId, Time>,
     errors: BTreeMap<DialTarget, DialError>,
 }
 
 impl Neighbours {
-    pub(super) fn new(enough: usize) -> Self {
-        Self { enough, since: BTreeMap::new(), errors: BTreeMap::new() }
+    pub(super) fn new(target_count: usize) -> Self {
+        Self { target_count, since: BTreeMap::new(), errors: BTreeMap::new() }
     }
 
     pub(super) fn connected(&mut self, peer: AuthorId, dialled: Option<&str>, now: Time) {
@@ -39,18 +37,18 @@ impl Neighbours {
         self.since.remove(peer);
     }
 
-    /// Those that are connected beyond what is enough, idle ones only, the longest known first.
-    fn too_many(&self, now: Time, idle: impl Fn(&AuthorId) -> bool) -> Vec<AuthorId> {
-        let long = |since: &Time| now - *since >= LONELY_MS;
-        let lonely = self.since.iter().filter(|(peer, since)| long(since) && idle(peer));
-        let mut lonely: Vec<(Time, AuthorId)> = lonely.map(|(peer, since)| (*since, *peer)).collect();
-        lonely.sort_unstable();
-        lonely.truncate(self.since.len().saturating_sub(self.enough));
-        lonely.into_iter().map(|(_, peer)| peer).collect()
+    /// Idle peers in excess of the target count, oldest connection first.
+    fn excess(&self, now: Time, idle: impl Fn(&AuthorId) -> bool) -> Vec<AuthorId> {
+        let long = |since: &Time| now - *since >= IDLE_GRACE_MS;
+        let candidates = self.since.iter().filter(|(peer, since)| long(since) && idle(peer));
+        let mut candidates: Vec<(Time, AuthorId)> = candidates.map(|(peer, since)| (*since, *peer)).collect();
+        candidates.sort_unstable();
+        candidates.truncate(self.since.len().saturating_sub(self.target_count));
+        candidates.into_iter().map(|(_, peer)| peer).collect()
     }
 
     pub(super) fn dial_failed(&mut self, target: &DialTarget, error: &DialError) {
-        // No fault of the peer's, and nothing to be done about.
+        // Not real failures.
         if matches!(error, DialError::AlreadyConnected(_) | DialError::AlreadyDialing) {
             return;
         }
@@ -69,13 +67,13 @@ impl Neighbours {
     }
 }
 
-/// What a public bank is called in the DHT: a hash of its id, so that whoever listens there learns of no bank it does not know.
+/// A public bank's DHT key. It is a hash, so DHT nodes do not learn bank ids.
 pub fn dht_key(bank: &BankId) -> DhtKey {
     blake3::derive_key("folklore 2026 dht key of a public bank v1", &bank.0)
 }
 
-/// Why a session ended, as a word of a fixed set.
-pub(super) fn why(reason: &DisconnectReason) -> &'static str {
+/// The metrics label for a disconnect reason.
+pub(super) fn disconnect_label(reason: &DisconnectReason) -> &'static str {
     match reason {
         DisconnectReason::ConnectionClosed => "closed",
         DisconnectReason::ClosedHere => "closed-here",
@@ -90,8 +88,7 @@ pub(super) fn why(reason: &DisconnectReason) -> &'static str {
 }
 
 impl Engine {
-    /// Tells the network which banks are public: made to be found by whoever knows owner and name, and by their policy open to
-    /// every reader. Of others the DHT hears nothing.
+    /// Announces public banks that anyone may read in the DHT. No other bank is announced.
     pub(super) fn publish_banks(&self) {
         let public = |info: &folklore_store::bank::BankInfo| {
             info.is_public() && self.catalogue.policy(&info.id).readers == Access::Anyone
@@ -100,10 +97,9 @@ impl Engine {
         self.network.publish(keys);
     }
 
-    /// Lets go of peers with which no bank is shared and that nobody named, the longest known first, while more are connected
-    /// than are of use. They came by the DHT, by a relay, or by themselves.
-    pub(super) fn let_go(&self) {
-        if self.neighbours.since.len() <= self.neighbours.enough {
+    /// Disconnects excess peers that share no bank, were not named and do not relay for this node.
+    pub(super) fn prune_idle_peers(&self) {
+        if self.neighbours.since.len() <= self.neighbours.target_count {
             return;
         }
         let relays = self.network.reach().relays;
@@ -111,8 +107,8 @@ impl Engine {
             let shares_nothing = self.node.peers().get(peer).is_none_or(|p| p.banks.is_empty() && !p.is_kept());
             shares_nothing && !relays.contains(&peer.0)
         };
-        for peer in self.neighbours.too_many(self.clock.now(), idle) {
-            tracing::debug!(%peer, "nothing is shared with it, letting it go");
+        for peer in self.neighbours.excess(self.clock.now(), idle) {
+            tracing::debug!(%peer, "disconnecting idle peer with no shared bank");
             self.network.close(peer.0);
         }
     }
@@ -133,15 +129,15 @@ mod tests {
             neighbours.connected(peer(n), None, Time(u64::from(10 - n)));
         }
         let idle = |p: &AuthorId| *p != peer(7);
-        assert!(neighbours.too_many(Time(1000), idle).is_empty(), "each has its time first");
-        let later = Time(LONELY_MS + 100);
-        // Eight are connected and three are enough: five go, of those that may, the longest known first.
-        assert_eq!(neighbours.too_many(later, idle), [6, 5, 4, 3, 2].map(peer));
-        assert!(neighbours.too_many(later, |_| false).is_empty());
+        assert!(neighbours.excess(Time(1000), idle).is_empty(), "each has its time first");
+        let later = Time(IDLE_GRACE_MS + 100);
+        // Eight connections with a target of three: the five oldest idle ones are pruned.
+        assert_eq!(neighbours.excess(later, idle), [6, 5, 4, 3, 2].map(peer));
+        assert!(neighbours.excess(later, |_| false).is_empty());
         for n in 2..7 {
             neighbours.disconnected(&peer(n));
         }
-        assert!(neighbours.too_many(later, idle).is_empty(), "three are enough");
+        assert!(neighbours.excess(later, idle).is_empty(), "three are enough");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! How things stand, at one moment: what `status`, `peers` and `doctor` tell of the network.
+//! A snapshot of the engine's state for `status`, `peers` and `doctor`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,32 +7,32 @@ use folklore_protocol::{AuthorId, BankId, Known, Root, Time};
 use super::Engine;
 use crate::{local_bank::is_local, network};
 
-/// What is known of a peer, at one moment.
+/// A snapshot of one peer.
 #[derive(Debug, Clone)]
 pub struct PeerView {
-    /// Who.
+    /// The peer's node id.
     pub id: AuthorId,
-    /// Where, best first.
+    /// Known addresses, best first.
     pub addresses: Vec<String>,
     /// Whether a person, a ticket or the configuration named it.
     pub named: bool,
-    /// Whether it is not dialled for now, since the neighbourhood has no place for it.
+    /// Whether dialling is paused because all neighbour slots are taken.
     pub waits_for_place: bool,
-    /// Whether a peer's word is all that is known of it.
+    /// Whether the peer is known only from another peer's unverified introduction.
     pub is_hearsay: bool,
-    /// Whether a connection stands.
+    /// Whether the peer is connected.
     pub connected: bool,
     /// When it is dialled next.
     pub next_dial: Option<Time>,
-    /// Dials that came to nothing since it was last connected.
+    /// Consecutive failed dials.
     pub failures: u32,
-    /// Why the last of them did.
+    /// The latest dial error.
     pub last_error: Option<network::DialError>,
-    /// Until when it is shut out for breaking the protocol.
+    /// The end of its ban for a protocol violation.
     pub barred_until: Option<Time>,
-    /// Whether it greeted, so that it is known which banks it shares.
+    /// Whether the handshake is complete, so that its banks are known.
     pub greeted: bool,
-    /// Records that came from it and were new.
+    /// New records received from the peer.
     pub records_in: u64,
     /// Records sent to it.
     pub records_out: u64,
@@ -44,29 +44,29 @@ pub struct PeerView {
     pub complete_as_of: BTreeMap<BankId, Time>,
 }
 
-/// One bank, at one moment.
+/// A snapshot of one bank.
 #[derive(Debug, Clone)]
 pub struct BankView {
-    /// Root over every id known.
+    /// Root hash of all known record ids.
     pub known_root: Root,
-    /// Root over what is held.
+    /// Root hash of the stored record ids.
     pub held_root: Root,
-    /// Records held.
+    /// The number of stored records.
     pub records: usize,
     /// Records known to be missing.
     pub missing: usize,
 }
 
-/// An address that is dialled, and nobody has answered there yet.
+/// A dialled address whose peer id is not known yet.
 #[derive(Debug, Clone)]
 pub struct DialView {
-    /// Where.
+    /// The dialled address.
     pub address: String,
     /// When it is dialled next.
     pub next_dial: Option<Time>,
-    /// Dials that came to nothing.
+    /// Consecutive failed dials.
     pub failures: u32,
-    /// Why the last of them did.
+    /// The latest dial error.
     pub last_error: Option<network::DialError>,
 }
 
@@ -77,7 +77,7 @@ pub struct Snapshot {
     pub banks: BTreeMap<BankId, BankView>,
     /// Every peer known, ascending by id.
     pub peers: Vec<PeerView>,
-    /// Addresses where nobody has answered yet.
+    /// Dialled addresses whose peer id is not known yet.
     pub dialing: Vec<DialView>,
 }
 

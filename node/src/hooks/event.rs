@@ -7,7 +7,7 @@ use folklore_store::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::ingest::strip_injected;
+use crate::sanitize::strip_injected;
 
 /// The longest text that a client sends.
 const MAX_SENT_BYTES: usize = 1024 * 1024;

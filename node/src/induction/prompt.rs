@@ -7,6 +7,7 @@
 use folklore_store::run::{Run, RunOutcome, RunStatus};
 
 use super::render;
+pub use crate::api::Ask;
 use crate::service::chat::Prompt;
 
 /// Lessons drawn from one run.
@@ -17,20 +18,6 @@ pub const MAX_CONTRASTS: usize = folklore_store::learn::MAX_CONTRASTS;
 pub const MAX_PROCEDURES: usize = 8;
 /// Runs of one task that are put side by side.
 pub const MAX_GROUP: usize = 6;
-
-/// What is asked of the model.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize, clap::ValueEnum)]
-#[serde(rename_all = "lowercase")]
-pub enum Ask {
-    /// What one run teaches: strategies of a success, pitfalls of a failure.
-    Lessons,
-    /// What made the difference between runs of one task.
-    Contrast,
-    /// The subquestions that a run answered, each with the routine that answered it.
-    Procedures,
-    /// Whether the run solved its task, for a run that nobody has judged.
-    Judge,
-}
 
 impl Ask {
     /// Lessons that an answer may have.

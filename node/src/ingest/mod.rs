@@ -34,7 +34,6 @@ pub(crate) use self::{
     pipeline::{Pipeline, Report},
 };
 use self::{error::Result, sightings::Sightings, writer::Writer};
-pub(crate) use crate::sanitize::strip_injected;
 use crate::{
     api, archive,
     engine::EngineHandle,

@@ -52,5 +52,7 @@ pub use frame::{FRAME_HEADER_BYTES, MAX_FRAME_BYTES};
 pub use handle::{Network, NetworkHandle};
 pub use identity::{PeerIdError, PeerKey, parse_peer_id, peer_id_text, peer_of_secret};
 pub use link::Queued;
+#[cfg(test)]
+pub(crate) use reach::LimitHits;
 pub use reach::{Nat, Reach, Serving};
 pub use traffic::{Counters, TrafficCount};

@@ -81,7 +81,7 @@ pub struct Reach {
 
 /// How often each bound was hit since the start.
 #[derive(Debug, Default)]
-pub(super) struct LimitHits {
+pub(crate) struct LimitHits {
     peers: AtomicU64,
     connections_per_peer: AtomicU64,
     handshakes: AtomicU64,
@@ -111,7 +111,7 @@ impl LimitHits {
     }
 
     /// Each count by its name; the names are fixed.
-    pub(super) fn snapshot(&self) -> BTreeMap<&'static str, u64> {
+    pub(crate) fn snapshot(&self) -> BTreeMap<&'static str, u64> {
         [
             ("peers", &self.peers),
             ("connections_per_peer", &self.connections_per_peer),
@@ -375,31 +375,5 @@ impl Driver {
             reach.relays = relays;
             reach.serving = serving;
         });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::LimitHits;
-    use crate::{
-        network::DialError,
-        settings::{NetworkSettings, RAISED_BY},
-    };
-
-    #[test]
-    fn whoever_is_told_to_raise_a_bound_is_told_a_setting_that_there_is() {
-        let counted = LimitHits::default().snapshot();
-        for (bound, setting) in RAISED_BY {
-            assert!(counted.contains_key(bound), "{bound}");
-            let text = match setting.split_once('.') {
-                Some((group, field)) => format!(r#"{{"{group}": {{"{field}": 7}}}}"#),
-                None => format!(r#"{{"{setting}": {{}}}}"#),
-            };
-            assert!(NetworkSettings::parse(text.as_bytes()).is_ok(), "{text}");
-        }
-        for (bound, error) in [("peers", DialError::Full), ("memory", DialError::OutOfMemory)] {
-            let setting = RAISED_BY.iter().find(|(name, _)| *name == bound).expect("it can be raised").1;
-            assert!(error.to_string().contains(&format!("raise {setting} ")), "{error}");
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! Between the state machine and the carrier: what the network tells, and dials.
+//! Translates network events into state machine events, and starts dials.
 
 use folklore_protocol::{AuthorId, DialTarget, Event, Item, Message, Reach, UnverifiedRecord};
 
@@ -27,7 +27,7 @@ impl Engine {
             NetworkEvent::Disconnected { peer, reason } => {
                 let peer = AuthorId(peer);
                 tracing::info!(%peer, %reason, "disconnected");
-                self.metrics.session_ended(neighbours::why(&reason));
+                self.metrics.session_ended(neighbours::disconnect_label(&reason));
                 self.neighbours.disconnected(&peer);
                 self.handle(Event::Disconnected { peer });
             }
@@ -40,12 +40,12 @@ impl Engine {
                         self.handle(Event::Received { peer, message });
                     }
                     Err(error) => {
-                        tracing::warn!(%peer, %error, "a frame is not a message");
+                        tracing::warn!(%peer, %error, "cannot decode frame");
                         self.handle(Event::Malformed { peer, error });
                     }
                 }
             }
-            NetworkEvent::Discovered { peer, addresses } => self.learn(AuthorId(peer), addresses, true),
+            NetworkEvent::Discovered { peer, addresses } => self.add_addresses(AuthorId(peer), addresses, true),
             NetworkEvent::Found { peer, addresses } => {
                 for address in addresses {
                     self.handle(Event::PeerFound { peer: AuthorId(peer), address });
@@ -56,14 +56,14 @@ impl Engine {
                 // Only from a peer on this machine are loopback addresses of use here.
                 let near = is_loopback(&address);
                 let usable = listen_addresses.into_iter().filter(|a| near || !is_loopback(a)).collect();
-                self.learn(peer, usable, false);
+                self.add_addresses(peer, usable, false);
             }
             NetworkEvent::Listening { address } => tracing::info!(address, "listening"),
             NetworkEvent::ListenFailed { address, error } => tracing::error!(address, error, "cannot listen"),
         }
     }
 
-    pub(super) fn learn(&mut self, peer: AuthorId, addresses: Vec<String>, keep: bool) {
+    pub(super) fn add_addresses(&mut self, peer: AuthorId, addresses: Vec<String>, keep: bool) {
         for address in addresses {
             self.handle(Event::AddressLearned { peer: Some(peer), address, keep });
         }
@@ -79,7 +79,7 @@ impl Engine {
     }
 
     fn dial_failed(&mut self, target: network::DialTarget, error: &network::DialError) {
-        tracing::debug!(%error, "a dial came to nothing");
+        tracing::debug!(%error, "dial failed");
         self.metrics.dial_failed();
         let own = matches!(error, network::DialError::OwnIdentity);
         let target = match (target.peer, target.addresses.into_iter().next()) {
@@ -88,7 +88,7 @@ impl Engine {
             (None, None) => return,
         };
         if let (network::DialError::AlreadyConnected(peer), DialTarget::Address(address)) = (error, &target) {
-            // Now it is known whose address that is: it is one more of that peer's.
+            // The address belongs to a connected peer; add it to that peer's addresses.
             let (peer, address) = (Some(AuthorId(*peer)), address.clone());
             self.handle(Event::AddressLearned { peer, address, keep: true });
             self.handle(Event::DialFailed { target, own: true });
@@ -105,15 +105,15 @@ impl Engine {
         };
         if let Err(error) = self.network.dial(network::DialTarget { peer, addresses }) {
             let own = matches!(error, network::DialError::OwnIdentity);
-            tracing::debug!(%error, "a dial was not begun");
+            tracing::debug!(%error, "cannot start dial");
             self.neighbours.dial_failed(&target, &error);
-            // Through the queue: the state machine is in the middle of its effects.
+            // Queued, because the state machine's effects are still being drained.
             let _ = self.done.send(Event::DialFailed { target, own });
         }
     }
 }
 
-/// An address as typed, and the peer it names, if it names one.
+/// Splits an optional `/p2p/` peer id from an address.
 pub fn split_address(text: &str) -> (Option<AuthorId>, String) {
     match Address::parse(text) {
         Ok(address) => match address.peer() {

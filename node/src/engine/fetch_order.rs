@@ -1,4 +1,4 @@
-//! Which records of a bank are worth fetching first, for a peer that lacks many of them.
+//! Suggests which records a peer that is far behind should fetch first.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,20 +8,20 @@ use std::{
 use folklore_protocol::{AuthorId, BankId, RecordId};
 use folklore_store::{bank::Store, catalogue::Catalogue, error::ReadError};
 
-/// Records of one bank, the latest that came, whose order is kept: 50 bytes each.
+/// Most recent records indexed per bank, at about 50 bytes each.
 const MAX_ORDERED: usize = 100_000;
-/// Records near to a text that come before the others.
+/// Records prioritised for matching the peer's tasks.
 const MAX_NEAR_HITS: usize = 256;
 
-/// Who wrote which record under which number: read once, then kept up as records come. Nothing is read before a peer asks.
+/// An index of records by author and sequence number, updated lazily when a peer asks.
 #[derive(Debug, Default)]
-pub(super) struct Useful {
+pub(super) struct FetchOrder {
     banks: Mutex<BTreeMap<BankId, Order>>,
 }
 
 #[derive(Debug, Default)]
 struct Order {
-    /// How many of the bank's records, in the order they came, are in it or are passed over.
+    /// The number of records, in arrival order, already indexed or skipped.
     read: usize,
     by_author: BTreeMap<AuthorId, BTreeSet<(u64, RecordId)>>,
 }
@@ -36,7 +36,7 @@ impl Order {
             }
         }
         self.read = ids.len();
-        // What was the latest once is not for ever: of whoever has most, the lowest numbers go.
+        // Bound memory by dropping the older half of the largest author's records.
         while self.by_author.values().map(BTreeSet::len).sum::<usize>() > 2 * MAX_ORDERED {
             let Some(most) = self.by_author.values_mut().max_by_key(|own| own.len()) else { break };
             let drop = most.len() / 2;
@@ -48,10 +48,10 @@ impl Order {
     }
 
     /// The highest seq of each author, then the second highest of each, and so on.
-    fn in_turn(&self) -> impl Iterator<Item = RecordId> + '_ {
+    fn round_robin(&self) -> impl Iterator<Item = RecordId> + '_ {
         let mut turns: Vec<_> = self.by_author.values().map(|own| own.iter().rev()).collect();
         std::iter::from_fn(move || {
-            // One round: who has none left drops out.
+            // Exhausted authors drop out after each round.
             let round: Vec<RecordId> = turns.iter_mut().filter_map(|own| own.next().map(|(_, id)| *id)).collect();
             turns.retain(|own| own.len() > 0);
             (!round.is_empty()).then_some(round)
@@ -60,9 +60,9 @@ impl Order {
     }
 }
 
-impl Useful {
-    /// Records `from..from + count` of the order: those near to the texts, by recall, then by turns.
-    pub(super) fn first(
+impl FetchOrder {
+    /// A page of the order: records that match `near` first, then the authors in round-robin order.
+    pub(super) fn page(
         &self,
         (store, catalogue): (&Store, &Catalogue),
         bank: &BankId,
@@ -79,7 +79,7 @@ impl Useful {
         let ours = banks.entry(*bank).or_default();
         ours.catch_up(store, bank)?;
         let mut seen = BTreeSet::new();
-        let all = order.into_iter().chain(ours.in_turn()).filter(|id| seen.insert(*id));
+        let all = order.into_iter().chain(ours.round_robin()).filter(|id| seen.insert(*id));
         Ok(all.skip(from).take(count).collect())
     }
 }
@@ -118,7 +118,7 @@ mod tests {
             let claim = Claim::Taught { lesson_id: body.id(), evidence: Evidence::told("test") };
             bank::Incoming { record: Record::sign(key, id, seq, 0, claim).unwrap(), body: Some(body) }
         };
-        // By one author sixty, the tenth of them about something else; by another three.
+        // Sixty records by one author, the tenth on another topic, and three by a second author.
         let mut all: Vec<_> = (1..=60)
             .map(|seq| record(&many, seq, if seq == 10 { "refund an invoice twice" } else { "deploy the web server" }))
             .collect();
@@ -127,10 +127,11 @@ mod tests {
         let (at, few_at) = (all.iter().map(of).collect::<Vec<_>>(), 60);
         store.admit(id, all).unwrap();
         let catalogue = Catalogue::load(store.clone(), many.author()).unwrap();
-        let useful = Useful::default();
+        let fetch_order = FetchOrder::default();
         let mut authors = [(many.author(), at[59]), (few.author(), at[few_at + 2])];
         authors.sort();
-        let first = |near: &[String], from, count| useful.first((&store, &catalogue), &id, near, from, count).unwrap();
+        let first =
+            |near: &[String], from, count| fetch_order.page((&store, &catalogue), &id, near, from, count).unwrap();
         assert_eq!(first(&[], 0, 2), authors.map(|(_, id)| id));
         let pages: Vec<RecordId> = (0..4).flat_map(|page| first(&[], page * 20, 20)).collect();
         assert_eq!(pages.len(), 63);
@@ -149,7 +150,7 @@ mod tests {
         let own = |numbers: &[u8]| numbers.iter().map(|n| (u64::from(*n), id(*n))).collect();
         let by_author = BTreeMap::from([(AuthorId([1; 32]), own(&[1, 2, 3])), (AuthorId([2; 32]), own(&[7]))]);
         let order = Order { read: 4, by_author };
-        assert_eq!(order.in_turn().collect::<Vec<_>>(), [id(3), id(7), id(2), id(1)]);
-        assert_eq!(Order::default().in_turn().count(), 0);
+        assert_eq!(order.round_robin().collect::<Vec<_>>(), [id(3), id(7), id(2), id(1)]);
+        assert_eq!(Order::default().round_robin().count(), 0);
     }
 }

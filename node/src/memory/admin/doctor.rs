@@ -1,28 +1,29 @@
-//! The doctor: what is looked at, and what it says.
+//! The checks of `folklore doctor`.
 
 use std::collections::BTreeMap;
 
-use folklore_store::{index::dense::SpaceOnDisk, runs::log::MAX_OPEN_RUNS};
+use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_OPEN_RUNS};
 
-use super::{Memory, read_failed, teach::brief};
+use super::{Admin, recovery, secrets};
 use crate::{
     api::{self, Answer, Check, NatKind},
     embedding::EmbedderOptions,
     engine::Snapshot,
     network::DialError,
+    sanitize::brief,
     settings::RAISED_BY,
 };
 
-impl Memory {
-    pub(super) fn examine(&self, request: api::DoctorRequest, snapshot: &Snapshot) -> Answer<api::DoctorResponse> {
+impl Admin {
+    pub fn doctor(&self, request: api::DoctorRequest, snapshot: &Snapshot) -> Answer<api::DoctorResponse> {
         let mut checks = Vec::new();
         if request.secrets {
-            checks.extend(self.look_for_secrets()?);
+            checks.extend(secrets::scan(&self.store)?);
         }
         checks.push(self.check_identity()?);
         checks.extend(self.check_storage(snapshot));
         checks.extend(self.check_banks());
-        let info = self.network_info(snapshot);
+        let info = self.peers.network_info(snapshot);
         checks.push(self.check_listening());
         checks.push(check_reachable(&info));
         checks.extend(check_pre_shared_key(&info, snapshot));
@@ -39,48 +40,48 @@ impl Memory {
     }
 
     fn check_identity(&self) -> Answer<Check> {
-        let private = self.0.home.identity_exposure()? == 0;
+        let private = self.home.identity_exposure()? == 0;
         let detail = if private {
-            format!("node {}, key private", self.me())
+            format!("node {}, key private", self.me)
         } else {
             "others on this machine can read the key: chmod 600 identity.key".into()
         };
         Ok(Check::new("identity", private, detail))
     }
 
-    /// Whether the bank can be written, its file, what of it cannot be read, and how it was opened.
+    /// Checks writability, the database file, unreadable values and startup recovery.
     fn check_storage(&self, snapshot: &Snapshot) -> Vec<Check> {
         let storage = self.storage();
         let mut checks: Vec<Check> =
             storage.stopped.iter().map(|reason| Check::new("writing", false, reason)).collect();
         checks.push(Check::new("database", storage.rewrite_failed.is_none(), database_line(&storage)));
         if !storage.unreadable.is_empty() {
-            let detail = format!("{}: restart to recover what can be", storage.unreadable.join("; "));
+            let detail = format!("{}: restart the daemon to attempt recovery", storage.unreadable.join("; "));
             checks.push(Check::new("unreadable", false, detail));
         }
-        let recovery = self.recovery(snapshot);
-        let opened = recovery.as_ref().map_or_else(|| "opened as it was left".to_owned(), |r| r.lines.join("; "));
-        checks.push(Check::new("bank", recovery.is_none_or(|r| r.mended), opened));
+        let recovery = recovery::report(&self.store, &self.opening, snapshot);
+        let opened = recovery.as_ref().map_or_else(|| "opened cleanly".to_owned(), |r| r.lines.join("; "));
+        checks.push(Check::new("bank", recovery.is_none_or(|r| r.complete), opened));
         checks
     }
 
     fn check_banks(&self) -> Vec<Check> {
-        let check = |bank: folklore_store::bank::BankInfo| {
-            let missing = self.0.store.missing_bodies(&bank.id).len();
-            let records = self.0.store.record_count(&bank.id);
+        let check = |bank: BankInfo| {
+            let missing = self.store.missing_bodies(&bank.id).len();
+            let records = self.store.record_count(&bank.id);
             let detail = if missing == 0 {
-                format!("{records} records, every body there")
+                format!("{records} records, no lesson bodies missing")
             } else {
-                format!("{records} records, {missing} bodies missing: they are asked for at every contact")
+                format!("{records} records, {missing} bodies missing: they are requested at every sync")
             };
             Check::new(format!("bank {}", brief(&bank.name)), missing == 0, detail)
         };
-        self.0.store.banks().into_iter().map(check).collect()
+        self.store.banks().into_iter().map(check).collect()
     }
 
     /// Fails when so many runs are open that `begin` is refused.
     fn check_open_runs(&self) -> Option<Check> {
-        let mut open = self.0.store.runs_here();
+        let mut open = self.store.runs_here();
         open.retain(|run| run.ended.is_none() && run.copy_of.is_none());
         let idlest = open.iter().min_by_key(|run| run.touched_ms).filter(|_| open.len() >= MAX_OPEN_RUNS)?;
         let detail = format!(
@@ -92,37 +93,37 @@ impl Memory {
     }
 
     fn check_listening(&self) -> Check {
-        let listening = self.0.network.listening();
+        let listening = self.network.listening();
         let detail =
             if listening.is_empty() { "nowhere: peers cannot reach this node".into() } else { listening.join(", ") };
         Check::new("listening", !listening.is_empty(), detail)
     }
 
     fn check_embedder(&self) -> Option<Check> {
-        let embedding = self.embedding()?;
+        let embedding = self.embedders.external()?;
         let detail = match (&embedding.error, embedding.answers) {
             (Some(error), _) => format!("{}: {error}", embedding.service),
             (None, true) => format!("{} answers", embedding.service),
-            (None, false) => format!("{} is at work; {} answers", embedding.service, embedding.stand_in()),
+            (None, false) => format!("{} is still indexing; {} answers", embedding.service, embedding.stand_in()),
         };
         Some(Check::new("embedder", embedding.error.is_none(), detail))
     }
 
-    /// Nothing where no model was ever asked in vain.
+    /// Reported only if a job has failed.
     fn check_jobs(&self) -> Option<Check> {
-        let (waiting, failed) = self.0.induction.jobs.counts();
+        let (waiting, failed) = self.induction.jobs.counts();
         let detail =
-            format!("{failed} given up, {waiting} waiting: 'folklore jobs' says why, and takes them up or drops them");
+            format!("{failed} given up, {waiting} waiting: 'folklore jobs' shows why, and can retry or drop them");
         (failed > 0).then(|| Check::new("models", false, detail))
     }
 
-    /// What the vectors of each embedder take on disk.
+    /// Disk usage of each embedder's vectors.
     fn check_vectors(&self) -> Check {
-        let spaces = match self.0.catalogue.vectors_on_disk() {
+        let spaces = match self.catalogue.vectors_on_disk() {
             Ok(spaces) => spaces,
             Err(error) => return Check::new("vectors", false, error.to_string()),
         };
-        let used = self.0.catalogue.embedders();
+        let used = self.catalogue.embedders();
         let awaited = self.awaited_embedder();
         let line = |space: &SpaceOnDisk| {
             let of = space.embedder.as_ref().map_or("an unknown embedder", |embedder| &embedder.name);
@@ -132,7 +133,7 @@ impl Memory {
                 Some(service) => format!(", kept until {service} has taken over"),
                 None => {
                     let dir = space.dir.display();
-                    format!(", not in use: unless it is to answer again, stop the node and remove {dir} to free it")
+                    format!(", not in use: to free the space, stop the node and remove {dir}")
                 }
             };
             format!("{of} {}{unused}", mb(space.disk_bytes))
@@ -140,24 +141,23 @@ impl Memory {
         Check::new("vectors", true, spaces.iter().map(line).collect::<Vec<_>>().join("; "))
     }
 
-    /// The service that may still need vectors which nobody uses now, its own or those of the one before it: making them again
-    /// costs as much as the first time.
+    /// An embedding service that may still need currently unused vectors, which are expensive to recompute.
     fn awaited_embedder(&self) -> Option<String> {
-        match &self.0.embedding {
+        match &self.embedders.embedding {
             Some(embedding) => Some(embedding.progress()).filter(|p| !p.has_taken_over).map(|p| p.service),
-            // This start may do without the one that the home names.
-            None if self.0.home.embedder_options().is_ok_and(|named| named == EmbedderOptions::default()) => None,
+            // The daemon may have been started without the configured embedder.
+            None if self.home.embedder_options().is_ok_and(|named| named == EmbedderOptions::default()) => None,
             None => Some("the embedding service that the home names".into()),
         }
     }
 
-    /// Reads everything and checks it. Takes as long as the bank is large; `status` tells how far it is.
+    /// Verifies all stored data. `status` shows the progress.
     fn check_hashes(&self) -> Answer<Check> {
-        let _told = Told(self);
-        let report = self.0.store.verify(|at| {
+        let _guard = ProgressGuard(self);
+        let report = self.store.verify(|at| {
             *self.verifying() = Some(api::Verifying { done: at.done as u64, total: at.total as u64 });
         });
-        let report = report.map_err(read_failed)?;
+        let report = report?;
         Ok(Check::new("hashes and signatures", report.ok(), report.to_string()))
     }
 }
@@ -165,7 +165,7 @@ impl Memory {
 fn check_reachable(info: &api::NetworkInfo) -> Check {
     let by_relay = info.relays.len();
     let detail = match (info.nat, by_relay) {
-        (NatKind::Public, _) => "others dialled this node and got through".to_owned(),
+        (NatKind::Public, _) => "publicly reachable".to_owned(),
         (NatKind::Private, 0) => "behind a NAT, and no relay known: name one with 'folklore up --via ADDR'".into(),
         (NatKind::Private, n) => format!("behind a NAT, reachable through {n} relays"),
         (NatKind::Unknown, 0) => "not tested: no node that tests it ('up --relay') is connected".into(),
@@ -174,21 +174,21 @@ fn check_reachable(info: &api::NetworkInfo) -> Check {
     Check::new("reachable", info.nat != NatKind::Private || by_relay > 0, detail)
 }
 
-/// Nothing where this node has no such key and nobody answered under one.
+/// Reported only if this node or a dialled peer uses a pre-shared key.
 fn check_pre_shared_key(info: &api::NetworkInfo, snapshot: &Snapshot) -> Option<Check> {
     let dials = snapshot.dialing.iter().map(|dial| &dial.last_error);
-    // What answers at an address that a peer told of says nothing of the key here.
+    // A failure at an unverified address says nothing about the local key.
     let peers = snapshot.peers.iter().filter(|peer| !peer.is_hearsay);
     let mut errors = dials.chain(peers.map(|peer| &peer.last_error)).flatten();
     if let Some(error) = errors.find(|error| matches!(error, DialError::PreSharedKey(_))) {
         return Some(Check::new("pre-shared key", false, error.to_string()));
     }
-    let strangers = info.limit_hits.get("failed_handshakes").copied().unwrap_or(0);
-    let detail = format!("in use, QUIC is off with it; {strangers} inbound connections had another key or none");
+    let rejected = info.limit_hits.get("failed_handshakes").copied().unwrap_or(0);
+    let detail = format!("in use, QUIC is off with it; {rejected} inbound connections had another key or none");
     info.private.then(|| Check::new("pre-shared key", true, detail))
 }
 
-/// Nothing where no bound was hit that a person can raise.
+/// Reported only if a configurable limit was hit.
 fn check_limits(hits: &BTreeMap<String, u64>) -> Option<Check> {
     let hit = |(name, setting): &(&str, &str)| {
         let count = hits.get(*name).filter(|count| **count > 0)?;
@@ -203,35 +203,34 @@ fn check_peers(snapshot: &Snapshot) -> Check {
     let (known, connected) = (snapshot.peers.len(), snapshot.peers.iter().filter(|p| p.connected).count());
     let detail = match (known, connected) {
         (0, _) => "none known: 'folklore bank invite' and 'folklore bank join' connect nodes".into(),
-        (_, 0) => format!("none of {known} known peers is connected; they are dialled again and again"),
+        (_, 0) => format!("none of {known} known peers is connected; dialling continues"),
         _ => format!("{connected} of {known} known peers connected"),
     };
     Check::new("peers", known == 0 || connected > 0, detail)
 }
 
-/// Ends the word on how far a check has come, however it ends.
-struct Told<'a>(&'a Memory);
+/// Clears the verification progress on drop.
+struct ProgressGuard<'a>(&'a Admin);
 
-impl Drop for Told<'_> {
+impl Drop for ProgressGuard<'_> {
     fn drop(&mut self) {
         *self.0.verifying() = None;
     }
 }
 
-/// The database file in words.
 fn database_line(storage: &api::StorageInfo) -> String {
     let mut line = format!("{} for {} of values", mb(storage.file_bytes), mb(storage.live_bytes));
     if storage.rewrites > 0 {
         line.push_str(&format!(", rewritten {} times", storage.rewrites));
     }
     if storage.resumed > 0 {
-        line.push_str(&format!(", writing was taken up again {} times", storage.resumed));
+        line.push_str(&format!(", writes resumed {} times", storage.resumed));
     }
     if storage.rewriting {
         line.push_str(", being rewritten");
     }
     if let Some(reason) = &storage.rewrite_failed {
-        line.push_str(&format!("; the last rewrite came to nothing: {reason}"));
+        line.push_str(&format!("; the last compaction failed: {reason}"));
     }
     line
 }
@@ -251,7 +250,8 @@ mod tests {
         let check = check_limits(&hits).expect("two were hit");
         assert_eq!(
             check.detail,
-            "hit limits.pending_inbound 3 times, limits.memory_mib 1 times: raise it in network.json if that was no attack"
+            "hit limits.pending_inbound 3 times, limits.memory_mib 1 times: raise it in network.json \
+             if that was no attack"
         );
         assert_eq!(check_limits(&BTreeMap::from([("blocked".to_owned(), 9)])), None);
     }

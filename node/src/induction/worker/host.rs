@@ -1,0 +1,46 @@
+//! The interface between the worker and the rest of the node.
+
+use folklore_protocol::{BankId, LessonDraft, Outcome};
+use folklore_store::{jobs::JobId, learn::Draft, run::Run};
+
+use crate::{api::Answer, induction::Work};
+
+/// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.
+#[derive(Clone)]
+pub(crate) struct JobOutput {
+    pub work: Work,
+    pub drafts: Vec<Draft>,
+    pub judged: Option<Run>,
+    /// The runs' outcomes at the time of the model call.
+    pub outcomes: Vec<Outcome>,
+}
+
+/// A job's next state after its output was submitted.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Completion {
+    Done,
+    /// A run's label is new or changed, so the job must run again.
+    Requeue,
+    /// The job fails for this reason.
+    Fail(String),
+}
+
+/// Storage and network access for the worker.
+pub(crate) trait JobHost: Send + Sync + 'static {
+    fn check_may_write(&self, bank: BankId) -> impl Future<Output = Answer<()>> + Send;
+
+    /// A job's runs in order, and whether any came from a peer. Only an `Unavailable` error is worth retrying.
+    fn load_runs(&self, work: &Work) -> impl Future<Output = Answer<(Vec<Run>, bool)>> + Send;
+
+    /// Looks up an entry of a run's `injected` list.
+    fn injected_lesson(&self, id: &str) -> Option<LessonDraft>;
+
+    /// Commits a job's output atomically with its removal from the queue.
+    fn complete(&self, id: JobId, output: JobOutput) -> impl Future<Output = Answer<Completion>> + Send;
+
+    /// Marks a job as failed until a user retries it.
+    fn fail(&self, id: JobId, reason: String) -> impl Future<Output = Answer<()>> + Send;
+
+    /// Persists model usage. A failure is only logged.
+    fn save_budget(&self) -> impl Future<Output = ()> + Send;
+}

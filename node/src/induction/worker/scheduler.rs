@@ -1,0 +1,320 @@
+//! The worker loop: picks jobs, backs off from failing services, and commits results.
+
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use folklore_protocol::Outcome;
+use folklore_store::{
+    jobs::{Job, JobId},
+    run::{Run, RunStatus},
+};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    Backoff, BackoffKey, Induction,
+    conversation::{Conversation, ConversationError},
+    host::{Completion, JobHost, JobOutput},
+};
+use crate::{
+    api::ErrorCode,
+    induction::{Ask, Work, check::Checked},
+    service::{CallError, call::half_random},
+};
+
+/// Kept low: local models serve few requests at once, and hosted ones limit the rate.
+const MAX_CONCURRENT_JOBS: usize = 4;
+/// Backoff range for a failing service, and for a job whose remote runs are unavailable.
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(300);
+const INITIAL_COMMIT_BACKOFF: Duration = Duration::from_secs(10);
+/// After this many failed commits the job itself is suspected and marked as failed.
+const MAX_COMMIT_ATTEMPTS: u32 = 3;
+/// How long a job waits for remote runs before it fails.
+const MAX_REMOTE_WAIT: Duration = Duration::from_secs(7 * 24 * 3600);
+/// How long an expired backoff still lengthens the next one. A call may fail only after long timeouts.
+const BACKOFF_MEMORY: Duration = Duration::from_secs(3600);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// Malformed responses tolerated per job. A single one may come from a captive portal.
+const MAX_BAD_ANSWERS: u32 = 3;
+
+/// The result of one attempt at a job.
+enum JobResult {
+    Output(Box<JobOutput>),
+    Deferred(Deferred),
+    /// Not retried automatically.
+    Failed(String),
+}
+
+enum Deferred {
+    /// A service or peer is unavailable, for this reason.
+    Backoff(BackoffKey, String),
+    Budget,
+}
+
+/// Processes the queue until `stop` is cancelled. Interrupted jobs stay queued.
+pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: CancellationToken) {
+    let scheduler = Arc::new(Scheduler { induction, host });
+    let mut running = JoinSet::new();
+    loop {
+        while running.len() < MAX_CONCURRENT_JOBS
+            && let Some(job) = scheduler.next()
+        {
+            let scheduler = Arc::clone(&scheduler);
+            running.spawn(async move { scheduler.process(&job).await });
+        }
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => break,
+            Some(_) = running.join_next(), if !running.is_empty() => {}
+            () = scheduler.induction.wake.notified() => {}
+            () = tokio::time::sleep(scheduler.idle_time()) => {}
+        }
+    }
+    running.shutdown().await;
+    scheduler.host.save_budget().await;
+}
+
+struct Scheduler<H> {
+    induction: Arc<Induction>,
+    host: H,
+}
+
+impl<H: JobHost> Scheduler<H> {
+    /// Takes the next job that is neither in backoff nor over budget.
+    fn next(&self) -> Option<Job> {
+        let now = Instant::now();
+        let (delayed, full) = {
+            let mut state = self.induction.state();
+            state.fetched.forget_old(now);
+            state.backoffs.retain(|_, backoff| backoff.until + BACKOFF_MEMORY > now);
+            if state.budget.is_closed() {
+                return None;
+            }
+            let backoffs = state.backoffs.iter().filter(|(_, backoff)| backoff.until > now);
+            let delayed: BTreeSet<BackoffKey> = backoffs.map(|(key, _)| key.clone()).collect();
+            (delayed, state.budget.full_imports())
+        };
+        let is_held = |work: Work| {
+            work.import.is_some_and(|id| full.contains(&id)) || delayed.contains(&BackoffKey::Service(work.target))
+        };
+        let all = delayed.is_empty() && full.is_empty();
+        let is_delayed = |job: &Job| delayed.contains(&BackoffKey::Job(job.id()));
+        self.induction.jobs.take(|job| all || !(Work::from_bytes(&job.work).is_ok_and(is_held) || is_delayed(job)))
+    }
+
+    /// The time until the next backoff expires.
+    fn idle_time(&self) -> Duration {
+        let now = Instant::now();
+        let state = self.induction.state();
+        let ends = state.backoffs.values().map(|backoff| backoff.until).filter(|until| *until > now);
+        let next = ends.min().map_or(POLL_INTERVAL, |until| until.duration_since(now));
+        next.clamp(Duration::from_millis(10), POLL_INTERVAL)
+    }
+
+    async fn process(&self, job: &Job) {
+        let id = job.id();
+        match self.perform(job).await {
+            JobResult::Output(output) => self.commit(id, Some(*output), None).await,
+            JobResult::Failed(reason) => self.commit(id, None, Some(reason)).await,
+            JobResult::Deferred(why) => {
+                match why {
+                    Deferred::Backoff(key, error) => self.back_off(key, error),
+                    // The hourly budget resets by itself; a user lifts an import's budget.
+                    Deferred::Budget => {}
+                }
+                // Requeue after setting the backoff, or the job would be taken again at once.
+                self.induction.jobs.put_back(&id);
+                self.host.save_budget().await;
+            }
+        }
+    }
+
+    /// Commits a job's output or failure, retrying until one succeeds. The job stays taken meanwhile, so the model is
+    /// not called again.
+    async fn commit(&self, id: JobId, mut output: Option<JobOutput>, mut reason: Option<String>) {
+        let mut pause = INITIAL_COMMIT_BACKOFF;
+        let mut writes = 0_u32;
+        loop {
+            let mut error = None;
+            if let Some(pending) = &output {
+                match self.host.complete(id, pending.clone()).await {
+                    Ok(Completion::Done) => {
+                        self.induction.state().used.done += 1;
+                        break;
+                    }
+                    Ok(Completion::Requeue) => {
+                        self.induction.jobs.put_back(&id);
+                        break;
+                    }
+                    Ok(Completion::Fail(refused)) => (output, reason) = (None, Some(refused)),
+                    Err(failed) => error = Some(failed.message),
+                }
+                writes = writes.saturating_add(1);
+                if writes >= MAX_COMMIT_ATTEMPTS {
+                    let commit_error =
+                        error.as_deref().map(|error| format!("the job's output cannot be written: {error}"));
+                    reason = reason.or(commit_error);
+                }
+            }
+            if let Some(reason) = &reason {
+                match self.host.fail(id, reason.clone()).await {
+                    Ok(()) => {
+                        tracing::warn!(job = %id, reason, "job given up; see 'folklore jobs'");
+                        self.induction.state().used.given_up += 1;
+                        break;
+                    }
+                    Err(failed) => error = Some(failed.message),
+                }
+            }
+            let error = error.unwrap_or_default();
+            tracing::error!(job = %id, error, "a job's result cannot be written; retrying");
+            self.induction.state().commit_errors.insert(id, format!("a job's result cannot be written: {error}"));
+            tokio::select! {
+                () = tokio::time::sleep(half_random(pause)) => {}
+                () = self.induction.retry_commits.notified() => {}
+            }
+            pause = (pause * 2).min(MAX_BACKOFF);
+        }
+        let mut state = self.induction.state();
+        state.bad_answers.remove(&id);
+        state.commit_errors.remove(&id);
+        state.backoffs.remove(&BackoffKey::Job(id));
+    }
+
+    /// Starts or doubles a backoff.
+    fn back_off(&self, key: BackoffKey, error: String) {
+        let now = Instant::now();
+        let mut state = self.induction.state();
+        let before = state.backoffs.get(&key);
+        // Concurrent failures count once.
+        if before.is_some_and(|backoff| backoff.until > now) {
+            return;
+        }
+        let pause = before.map_or(INITIAL_BACKOFF, |backoff| (backoff.pause * 2).min(MAX_BACKOFF));
+        let since = before.map_or(now, |backoff| backoff.since);
+        match &key {
+            BackoffKey::Service(_) => {
+                tracing::warn!(error, retry_s = pause.as_secs(), "a model cannot be asked; its jobs wait");
+            }
+            BackoffKey::Job(id) => tracing::info!(job = %id, error, retry_s = pause.as_secs(), "a job waits for runs"),
+        }
+        state.backoffs.insert(key, Backoff { since, until: now + half_random(pause), pause, error });
+    }
+
+    async fn perform(&self, job: &Job) -> JobResult {
+        let work = match Work::from_bytes(&job.work) {
+            Ok(work) => work,
+            Err(error) => return JobResult::Failed(format!("the job cannot be decoded: {error}")),
+        };
+        // The policy may have changed while the job waited. A verdict is local and needs no write access.
+        if work.ask != Ask::Judge
+            && let Err(refused) = self.host.check_may_write(work.bank).await
+        {
+            return JobResult::Failed(refused.message);
+        }
+        let kept = self.induction.state().fetched.take(&job.id());
+        let (mut runs, fetched) = match kept {
+            Some((runs, since)) => (runs, Some(since)),
+            None => match self.host.load_runs(&work).await {
+                Ok((runs, fetched)) => (runs, fetched.then(Instant::now)),
+                Err(error) if error.code == ErrorCode::Unavailable => {
+                    return self.await_remote_runs(job.id(), error.message);
+                }
+                Err(error) => return JobResult::Failed(error.message),
+            },
+        };
+        self.induction.state().backoffs.remove(&BackoffKey::Job(job.id()));
+        let ended = self.ask(job, work, &mut runs).await;
+        if let (JobResult::Deferred(_), Some(since)) = (&ended, fetched) {
+            self.induction.state().fetched.keep(job.id(), runs, since);
+        }
+        ended
+    }
+
+    /// Defers a job whose remote runs are unavailable, or fails it after [`MAX_REMOTE_WAIT`].
+    fn await_remote_runs(&self, job: JobId, error: String) -> JobResult {
+        let key = BackoffKey::Job(job);
+        if self.induction.state().backoffs.get(&key).is_some_and(|backoff| backoff.since.elapsed() > MAX_REMOTE_WAIT) {
+            return JobResult::Failed(format!("{error}, for days: 'folklore jobs retry' when that has changed"));
+        }
+        JobResult::Deferred(Deferred::Backoff(key, error))
+    }
+
+    /// Makes the model calls for a job.
+    async fn ask(&self, job: &Job, work: Work, runs: &mut [Run]) -> JobResult {
+        let variable = |name: &str| std::env::var(name).ok();
+        let model = match work.target.open(&self.induction.configured, variable) {
+            Ok(model) => model.sharing(self.induction.manner(&work.target)),
+            Err(error) => return JobResult::Deferred(Deferred::Backoff(BackoffKey::Service(work.target), error)),
+        };
+        let (mut drafts, mut judged) = (Vec::new(), None);
+        let outcomes = runs.iter().map(|run| Outcome::from(run.outcome.status)).collect();
+        // Relabelling may have made the job pointless.
+        let has = |status: RunStatus| runs.iter().any(|run| run.outcome.status == status);
+        let is_obsolete = match work.ask {
+            Ask::Procedures => !has(RunStatus::Success),
+            Ask::Contrast => !has(RunStatus::Success) || !(has(RunStatus::Failure) || has(RunStatus::Partial)),
+            Ask::Lessons | Ask::Judge => false,
+        };
+        if is_obsolete {
+            tracing::info!(job = %job.id(), ask = work.ask.as_str(), "job is obsolete after relabelling");
+            return JobResult::Output(Box::new(JobOutput { work, drafts, judged, outcomes }));
+        }
+        let conversation = Conversation { induction: &self.induction, model: &model, work: &work };
+        let wants_verdict = work.ask == Ask::Judge || work.ask == Ask::Lessons;
+        if let Some(run) = runs.first_mut()
+            && wants_verdict
+            && run.outcome.status == RunStatus::Unknown
+        {
+            if work.ask == Ask::Lessons && !work.judge {
+                return JobResult::Failed("the run has no outcome label and judging is off".into());
+            }
+            match conversation.verdict(run).await {
+                Ok(true) => judged = Some(run.clone()),
+                // The model cannot judge the run, so the job completes without lessons.
+                Ok(false) => {}
+                Err(failure) => return self.classify(job, &work, failure),
+            }
+        } else if work.ask != Ask::Judge && runs.iter().all(|run| run.outcome.status != RunStatus::Unknown) {
+            match conversation.lessons(runs, &self.host).await {
+                Ok(Checked { drafts: extracted, none, relearned, .. }) => {
+                    if extracted.is_empty() {
+                        tracing::info!(job = %job.id(), none, relearned, "no lesson");
+                    }
+                    drafts = extracted;
+                }
+                Err(failure) => return self.classify(job, &work, failure),
+            }
+        }
+        self.induction.state().backoffs.remove(&BackoffKey::Service(work.target.clone()));
+        JobResult::Output(Box::new(JobOutput { work, drafts, judged, outcomes }))
+    }
+
+    fn classify(&self, job: &Job, work: &Work, failure: ConversationError) -> JobResult {
+        let error = match failure {
+            ConversationError::OverBudget => return JobResult::Deferred(Deferred::Budget),
+            ConversationError::NoVerdict(_) | ConversationError::NoLesson(_) => {
+                return JobResult::Failed(failure.to_string());
+            }
+            ConversationError::Call(error) => error,
+        };
+        let service = || BackoffKey::Service(work.target.clone());
+        let later = |error: &CallError| JobResult::Deferred(Deferred::Backoff(service(), error.to_string()));
+        match &error {
+            // A wrong key or model name affects all jobs, so they wait until it is fixed.
+            CallError::Unreachable { .. } | CallError::Busy { .. } => later(&error),
+            CallError::Refused { status: 401..=404, .. } => later(&error),
+            CallError::Refused { .. } => JobResult::Failed(error.to_string()),
+            CallError::BadAnswer { .. } => {
+                let mut state = self.induction.state();
+                let times = state.bad_answers.entry(job.id()).or_default();
+                *times += 1;
+                if *times >= MAX_BAD_ANSWERS { JobResult::Failed(error.to_string()) } else { later(&error) }
+            }
+        }
+    }
+}

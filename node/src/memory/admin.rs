@@ -1,0 +1,144 @@
+//! The admin service: status, metrics and health checks. It only reads.
+
+mod doctor;
+mod recovery;
+mod secrets;
+
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use folklore_protocol::AuthorId;
+use folklore_store::{bank::Store, catalogue::Catalogue, redact::RULES_VERSION};
+
+pub use self::recovery::Opening;
+use super::{banks::Banks, embedders::Embedders, jobs::Jobs, peers::Peers};
+use crate::{
+    api::{self, Answer, ApiError},
+    engine::Snapshot,
+    home::Home,
+    induction::Induction,
+    metrics::{self, MAX_BANK_LABELS, Metrics, bank_label},
+    network::{NetworkHandle, Route},
+};
+
+pub(super) struct Admin {
+    pub me: AuthorId,
+    pub home: Home,
+    pub store: Store,
+    pub catalogue: Arc<Catalogue>,
+    pub network: NetworkHandle,
+    pub metrics: Arc<Metrics>,
+    pub induction: Arc<Induction>,
+    pub banks: Arc<Banks>,
+    pub peers: Arc<Peers>,
+    pub embedders: Arc<Embedders>,
+    pub jobs: Arc<Jobs>,
+    pub http: SocketAddr,
+    pub opening: Opening,
+    pub verifying: Mutex<Option<api::Verifying>>,
+}
+
+impl Admin {
+    pub fn status(&self, snapshot: &Snapshot) -> api::Status {
+        let counters = self.network.counters();
+        api::Status {
+            node: self.me.to_string(),
+            version: env!("CARGO_PKG_VERSION").into(),
+            data: self.home.dir().display().to_string(),
+            pid: std::process::id(),
+            http: self.http.to_string(),
+            listening: self.network.listening(),
+            banks: self.banks.list(snapshot),
+            peers: self.peers.peer_infos(snapshot, &counters),
+            embedder: self.embedders.active(),
+            jobs: self.job_counts(),
+            embedding: self.embedders.external(),
+            induction: self.jobs.induction_info(),
+            recovery: recovery::report(&self.store, &self.opening, snapshot).map(|recovery| recovery.lines),
+            storage: self.storage(),
+            redaction: api::RedactionInfo { rules_version: RULES_VERSION },
+            traffic: api::Traffic { bytes_in: counters.total.bytes_in, bytes_out: counters.total.bytes_out },
+            network: self.peers.network_info(snapshot),
+        }
+    }
+
+    /// Waiting and failed jobs, for embedding and induction together.
+    fn job_counts(&self) -> api::JobCounts {
+        let (waiting, failed) = self.induction.jobs.counts();
+        let embedding = self.embedders.external();
+        let of = |count: fn(&api::EmbeddingInfo) -> u64| embedding.as_ref().map_or(0, count);
+        api::JobCounts {
+            waiting: waiting as u64 + of(|e| e.waiting.unwrap_or(0).saturating_sub(e.failed)),
+            failed: failed as u64 + of(|e| e.failed),
+        }
+    }
+
+    fn verifying(&self) -> MutexGuard<'_, Option<api::Verifying>> {
+        self.verifying.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn storage(&self) -> api::StorageInfo {
+        let upkeep = self.store.upkeep();
+        let stopped = self.store.writable().err().map(|error| match &upkeep.resume_failed {
+            Some(again) => format!("{error} (tried again: {again})"),
+            None => error.to_string(),
+        });
+        api::StorageInfo {
+            file_bytes: upkeep.file_bytes,
+            live_bytes: upkeep.live_bytes,
+            rewrites: upkeep.rewrites,
+            rewriting: upkeep.rewriting,
+            rewrite_failed: upkeep.rewrite_failed,
+            stopped,
+            resumed: upkeep.resumed,
+            unreadable: self.store.unreadable(),
+            verifying: *self.verifying(),
+        }
+    }
+
+    pub fn metrics(&self, snapshot: &Snapshot) -> Answer<String> {
+        let mut peers = BTreeMap::from([("connected", 0), ("away", 0), ("barred", 0)]);
+        for peer in &snapshot.peers {
+            let barred = peer.barred_until.is_some_and(|until| until.0 > self.peers.engine.clock.now().0);
+            let state = if peer.connected {
+                "connected"
+            } else if barred {
+                "barred"
+            } else {
+                "away"
+            };
+            *peers.entry(state).or_default() += 1;
+        }
+        let mut routes = BTreeMap::from([("direct", 0), ("relayed", 0), ("hole-punched", 0)]);
+        for route in self.network.routes().values() {
+            let name = match route {
+                Route::Direct => "direct",
+                Route::HolePunched => "hole-punched",
+                Route::Relayed { .. } => "relayed",
+            };
+            *routes.entry(name).or_default() += 1;
+        }
+        let mut banks: Vec<(String, u64, u64)> = Vec::new();
+        let mut others = (0, 0);
+        for bank in self.store.banks() {
+            let Some(view) = snapshot.banks.get(&bank.id) else { continue };
+            let (records, missing) = (view.records as u64, view.missing as u64);
+            if banks.len() < MAX_BANK_LABELS {
+                banks.push((bank_label(&bank.name, &bank.id), records, missing));
+            } else {
+                others = (others.0 + records, others.1 + missing);
+            }
+        }
+        if others != (0, 0) {
+            banks.push(("(others)".to_owned(), others.0, others.1));
+        }
+        let total = self.network.counters().total;
+        let limits = self.network.limit_hits();
+        let (traffic, induction) = ((total.bytes_in, total.bytes_out), self.induction.meter());
+        let state = metrics::State { peers, routes, banks, limits, traffic, induction };
+        self.metrics.encode(state).map_err(|_| ApiError::failed("cannot encode the metrics"))
+    }
+}

@@ -1,0 +1,217 @@
+//! The job service: lists, retries and drops model jobs, and gives the worker access to runs and ingest.
+
+use std::sync::Arc;
+
+use folklore_protocol::{BankId, LessonDraft, RunDigest};
+use folklore_store::{
+    bank::Store,
+    jobs::{Job, JobId},
+    run::{Run, digest_hex},
+};
+
+use super::{
+    banks::Banks,
+    blocking::BlockingPool,
+    remote_runs::{BankRun, RemoteRuns},
+};
+use crate::{
+    api::{self, Answer, ApiError, MIN_ID_PREFIX},
+    archive,
+    induction::{
+        Induction, Plan, Work,
+        worker::{Completion, JobHost, JobOutput},
+    },
+    ingest::{Backend, Ingest},
+    sanitize::brief,
+};
+
+pub(super) struct Jobs {
+    pub store: Store,
+    pub ingest: Ingest,
+    pub induction: Arc<Induction>,
+    pub banks: Arc<Banks>,
+    pub remote: Arc<RemoteRuns>,
+    pub pool: BlockingPool,
+}
+
+impl Jobs {
+    pub fn list(&self) -> api::JobsResponse {
+        let progress = self.induction.progress();
+        let held = self.induction.held_imports();
+        let jobs = self.induction.jobs.list().into_iter().map(|(job, running)| to_job(&job, running, &held)).collect();
+        api::JobsResponse {
+            jobs,
+            waiting: progress.waiting as u64,
+            failed: progress.failed as u64,
+            error: progress.error,
+            retry_in_s: progress.rests_s,
+        }
+    }
+
+    pub fn induction_info(&self) -> Option<api::InductionInfo> {
+        let induction = &self.induction;
+        let progress = induction.progress();
+        let service = Plan::of(&induction.configured).ok().map(|plan| plan.target.describe());
+        if service.is_none() && progress.waiting + progress.failed == 0 {
+            return None;
+        }
+        Some(api::InductionInfo {
+            ended: Backend::for_ended_runs(induction) != Backend::Extractive,
+            service,
+            waiting: progress.waiting as u64,
+            failed: progress.failed as u64,
+            error: progress.error,
+            retry_in_s: progress.rests_s,
+        })
+    }
+
+    /// Resolves a job id prefix, or `all` for every failed or held job.
+    fn resolve(&self, text: &str) -> Answer<Vec<JobId>> {
+        let jobs = self.induction.jobs.list();
+        if text == "all" {
+            let held = self.induction.held_imports();
+            let stuck = jobs.iter().filter(|(job, _)| job.has_failed() || is_held(job, &held));
+            return Ok(stuck.map(|(job, _)| job.id()).collect());
+        }
+        if text.len() < MIN_ID_PREFIX {
+            return Err(ApiError::bad_request(format!(
+                "'{}' is too short for a job id: give at least {MIN_ID_PREFIX} digits, or 'all' for failed jobs",
+                brief(text)
+            )));
+        }
+        let begins = |id: &JobId| id.to_string().starts_with(&text.to_ascii_lowercase());
+        let found: Vec<JobId> = jobs.iter().map(|(job, _)| job.id()).filter(begins).collect();
+        match found.len() {
+            0 => Err(ApiError::not_found(format!("no job has an id that begins with {}", brief(text)))),
+            1 => Ok(found),
+            _ => Err(ApiError::bad_request(format!("several jobs begin with {}: give more digits", brief(text)))),
+        }
+    }
+
+    pub fn retry(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
+        let mut ids = self.resolve(&request.id)?;
+        let held = self.induction.held_imports();
+        if request.id == "all" {
+            self.induction.lift(&held)?;
+        } else if let [id] = &mut ids[..] {
+            self.release(id, &held)?;
+        }
+        for id in &ids {
+            self.induction.jobs.retry(id)?;
+        }
+        self.induction.hurry();
+        Ok(api::JobResponse { jobs: ids.iter().map(ToString::to_string).collect() })
+    }
+
+    /// Requeues one held job outside its import's budget. This changes the job's id.
+    fn release(&self, id: &mut JobId, held: &[u64]) -> Answer<()> {
+        let jobs = &self.induction.jobs;
+        let found = jobs.list().into_iter().find(|(job, _)| job.id() == *id && is_held(job, held));
+        let Some(work) = found.and_then(|(job, _)| Work::from_bytes(&job.work).ok()) else { return Ok(()) };
+        let free = Work { import: None, ..work };
+        let mut pipeline = self.ingest.pipeline(free.bank);
+        pipeline.add_job(free.clone(), &[]);
+        pipeline.finish()?;
+        jobs.drop_job(id)?;
+        *id = JobId::of(&free.to_bytes());
+        Ok(())
+    }
+
+    pub fn remove(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
+        let ids = self.resolve(&request.id)?;
+        for id in &ids {
+            if !self.induction.jobs.drop_job(id)? {
+                return Err(ApiError::failed(format!("job {id} cannot be dropped while it is being committed")));
+            }
+        }
+        Ok(api::JobResponse { jobs: ids.iter().map(ToString::to_string).collect() })
+    }
+}
+
+impl JobHost for Arc<Jobs> {
+    async fn check_may_write(&self, bank: BankId) -> Answer<()> {
+        self.pool.run(self, move |this| Ok(this.ingest.check_may_write(&bank)?)).await
+    }
+
+    async fn load_runs(&self, work: &Work) -> Answer<(Vec<Run>, bool)> {
+        let (bank, digests) = (work.bank, work.runs.clone());
+        let mut runs: Vec<Option<Run>> = self
+            .pool
+            .run(self, move |this| {
+                let load = |digest: &RunDigest| {
+                    this.store.run_outcome(digest).map(|_| Ok(archive::load(&this.store, digest)?.0))
+                };
+                digests.iter().map(|digest| load(digest).transpose()).collect()
+            })
+            .await?;
+        let any_remote = runs.contains(&None);
+        if any_remote {
+            let bank = self.pool.run(self, move |this| this.banks.resolve(Some(&bank.to_string()))).await?;
+            let missing = work.runs.iter().zip(&runs).filter(|(_, run)| run.is_none());
+            let missing = missing.map(|(digest, _)| (*digest, Vec::new())).collect();
+            for BankRun { digest, run, .. } in self.remote.fetch_runs(&bank, missing).await? {
+                let slot = work.runs.iter().position(|wanted| *wanted == digest);
+                if let Some(slot) = slot.and_then(|at| runs.get_mut(at)) {
+                    *slot = Some(run);
+                }
+            }
+        }
+        let require = |(run, digest): (Option<Run>, &RunDigest)| {
+            run.ok_or_else(|| {
+                let id = digest_hex(digest);
+                ApiError::unavailable(format!("run {id} is at another node, which is not serving it now"))
+            })
+        };
+        let runs = runs.into_iter().zip(&work.runs).map(require).collect::<Answer<_>>()?;
+        Ok((runs, any_remote))
+    }
+
+    fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
+        self.ingest.injected_lesson(id)
+    }
+
+    async fn complete(&self, id: JobId, output: JobOutput) -> Answer<Completion> {
+        self.pool.run(self, move |this| Ok(this.ingest.complete_job(&id, output)?)).await
+    }
+
+    async fn fail(&self, id: JobId, reason: String) -> Answer<()> {
+        self.pool.run(self, move |this| Ok(this.induction.jobs.fail(&id, &reason)?)).await?;
+        self.save_budget().await;
+        Ok(())
+    }
+
+    async fn save_budget(&self) {
+        if let Err(error) = self.pool.run(self, |this| Ok(this.induction.keep_spending()?)).await {
+            tracing::warn!(%error, "cannot save this hour's model usage");
+        }
+    }
+}
+
+/// Whether a job is waiting because its import's budget is exhausted.
+fn is_held(job: &Job, held: &[u64]) -> bool {
+    let import = || Work::from_bytes(&job.work).ok()?.import;
+    !job.has_failed() && !held.is_empty() && import().is_some_and(|id| held.contains(&id))
+}
+
+fn to_job(job: &Job, running: bool, held: &[u64]) -> api::JobView {
+    let work = Work::from_bytes(&job.work);
+    let state = match (job.has_failed(), running) {
+        (true, _) => api::JobState::Failed,
+        (false, true) => api::JobState::Running,
+        _ if is_held(job, held) => api::JobState::Held,
+        (false, false) => api::JobState::Waiting,
+    };
+    let (ask, runs, service) = match &work {
+        Ok(work) => (work.ask.as_str().to_owned(), work.runs.iter().map(digest_hex).collect(), work.target.describe()),
+        Err(_) => ("unreadable".to_owned(), Vec::new(), String::new()),
+    };
+    api::JobView {
+        id: job.id().to_string(),
+        state,
+        ask,
+        runs,
+        service,
+        queued: api::TimeMs(job.queued_ms),
+        reason: job.has_failed().then(|| job.failure.clone()),
+    }
+}

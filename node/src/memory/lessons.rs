@@ -1,0 +1,198 @@
+//! The lesson service: teach, rate, withdraw, forget, show and list.
+
+use std::sync::Arc;
+
+use folklore_protocol::{
+    AuthorId, Claim, Evidence, LessonId, Outcome, Verdict, canonical::Lines, claim::MAX_REASON_BYTES,
+};
+use folklore_store::{
+    bank::{BankInfo, Store},
+    catalogue::{Catalogue, FindError, Wish},
+};
+
+use super::{
+    banks::Banks,
+    views::{to_claim, to_standing, to_view},
+};
+use crate::{
+    api::{self, Answer, ApiError, MIN_ID_PREFIX},
+    archive,
+    ingest::Ingest,
+    sanitize::{Redactions, redacted},
+};
+
+pub(super) struct Lessons {
+    pub me: AuthorId,
+    pub store: Store,
+    pub catalogue: Arc<Catalogue>,
+    pub ingest: Ingest,
+    pub banks: Arc<Banks>,
+}
+
+impl Lessons {
+    fn resolve(&self, text: &str) -> Answer<LessonId> {
+        if text.len() < MIN_ID_PREFIX {
+            return Err(ApiError::bad_request(format!(
+                "'{text}' is too short for a lesson id: give at least {MIN_ID_PREFIX} characters of it"
+            )));
+        }
+        self.catalogue.find(text).map_err(|error| match error {
+            FindError::None(_) => ApiError::not_found(error.to_string()),
+            FindError::Several(..) => ApiError::bad_request(error.to_string()),
+        })
+    }
+
+    pub fn teach(&self, request: api::TeachRequest) -> Answer<api::TeachResponse> {
+        let bank = self.banks.resolve(request.bank.as_deref())?;
+        self.ingest.check_may_write(&bank.id)?;
+        let draft = request.draft();
+        let mut evidence = Evidence::told("person");
+        if let Some(given) = request.evidence {
+            evidence.outcome = given.outcome.unwrap_or(Outcome::Unknown);
+            evidence.attempts = u32::from(evidence.outcome != Outcome::Unknown);
+            evidence.reward_milli = given.reward_milli;
+            evidence.agent = given.agent;
+            evidence.judged_by = given.judged_by;
+        }
+        Ok(self.ingest.teach(&bank.id, draft, evidence)?)
+    }
+
+    /// The first bank with a claim on the lesson. Ratings and withdrawals go there.
+    fn bank_of(&self, id: &LessonId) -> Answer<BankInfo> {
+        let first = self.catalogue.standing(id, None).map(|(bank, ..)| bank);
+        let bank = first.and_then(|id| self.store.banks().into_iter().find(|b| b.id == id));
+        bank.ok_or_else(|| ApiError::not_found(format!("no bank has a record of lesson {id}")))
+    }
+
+    pub fn rate(&self, request: api::RateRequest) -> Answer<api::StandingResponse> {
+        let id = self.resolve(&request.id)?;
+        let run =
+            match &request.run {
+                None => None,
+                Some(text) => Some(archive::parse_digest(text).ok_or_else(|| {
+                    ApiError::bad_request(format!("'{text}' is not a run digest: it has 64 hex digits"))
+                })?),
+            };
+        let bank = self.bank_of(&id)?;
+        self.ingest.check_may_write(&bank.id)?;
+        let verdict: Verdict = request.verdict;
+        self.ingest.claim(&bank.id, vec![Claim::Rated { lesson_id: id, verdict, run }])?;
+        self.standing_of(id, &bank)
+    }
+
+    pub fn withdraw(&self, request: api::WithdrawRequest) -> Answer<api::StandingResponse> {
+        let id = self.resolve(&request.id)?;
+        let bank = self.bank_of(&id)?;
+        let (_, _, standing) =
+            self.catalogue.standing(&id, Some(&bank.id)).ok_or_else(|| ApiError::not_found("no such lesson"))?;
+        let policy = self.catalogue.policy(&bank.id);
+        let me = self.me;
+        // A lesson retracted by relabelling could be learned again; an explicit withdrawal prevents that.
+        let retracted = self.ingest.was_retracted(&bank.id, &id);
+        let allowed = retracted || bank.owner == me || policy.curators.contains(&me) || standing.authors.contains(&me);
+        if standing.withdrawn && !standing.authors.contains(&me) && !retracted {
+            return self.standing_of(id, &bank); // Already withdrawn.
+        }
+        if !allowed {
+            return Err(ApiError::refused(
+                "only a lesson's author, the bank's owner or a curator can withdraw it; 'folklore rate ID hurt' \
+                 tells others that it misleads",
+            ));
+        }
+        let mut reason = request.reason.unwrap_or_default();
+        let mut redactions = Redactions::default();
+        redactions.sanitize(&mut reason, Lines::Many);
+        if reason.len() > MAX_REASON_BYTES {
+            return Err(ApiError::bad_request(format!(
+                "the reason has {} bytes, the limit is {MAX_REASON_BYTES}",
+                reason.len()
+            )));
+        }
+        self.ingest.claim(&bank.id, vec![Claim::Withdrawn { lesson_id: id, reason }])?;
+        Ok(api::StandingResponse { redacted: redactions.report(), ..self.standing_of(id, &bank)? })
+    }
+
+    /// Erases a lesson's text. Its records stay, so the bank still converges with peers.
+    pub fn forget(&self, request: &api::ForgetRequest) -> Answer<api::ForgetResponse> {
+        let id = self.resolve(&request.id)?;
+        let again = self.store.is_forgotten(&id);
+        let forgotten = self.store.forget(&[id])?;
+        let mut left = Vec::new();
+        if let Some(error) = forgotten.not_rewritten {
+            left.push(format!("the text stays in the database file until the next compaction: {error}"));
+        }
+        if let Err(traces) = self.catalogue.forget(&[id]) {
+            left.extend(traces.lines());
+        }
+        let aside = |name: String| {
+            format!("{name} in the store is left from a recovery or compaction and may contain the text: delete it")
+        };
+        left.extend(forgotten.copies.into_iter().map(aside));
+        Ok(api::ForgetResponse { id: id.to_string(), erased: forgotten.erased > 0, again, left })
+    }
+
+    fn standing_of(&self, id: LessonId, bank: &BankInfo) -> Answer<api::StandingResponse> {
+        let (_, state, standing) = self
+            .catalogue
+            .standing(&id, Some(&bank.id))
+            .ok_or_else(|| ApiError::not_found(format!("no lesson {id} in bank '{}'", bank.name)))?;
+        Ok(api::StandingResponse { id: id.to_string(), standing: to_standing(state, &standing), redacted: Vec::new() })
+    }
+
+    pub fn show(&self, request: &api::ShowRequest) -> Answer<api::ShowResponse> {
+        if request.limit > api::MAX_CLAIMS_LIMIT {
+            return Err(ApiError::bad_request(format!("limit is 0 to {}", api::MAX_CLAIMS_LIMIT)));
+        }
+        let id = self.resolve(&request.id)?;
+        let bank = self.bank_of(&id)?;
+        if let Some(rule) = self.catalogue.kept_back_by(&id) {
+            return Err(ApiError::refused(format!(
+                "lesson {id} is quarantined: part of it looks like a secret ({rule}). Its author can withdraw it"
+            )));
+        }
+        if self.store.is_forgotten(&id) {
+            return Err(ApiError::not_found(format!(
+                "lesson {id} was forgotten here; 'folklore teach' would bring it back"
+            )));
+        }
+        let lesson = self.store.lesson(&id)?.ok_or_else(|| {
+            ApiError::not_found(format!("no peer has sent the text of lesson {id} yet; it is requested at every sync"))
+        })?;
+        let (_, state, standing) = self
+            .catalogue
+            .standing(&id, Some(&bank.id))
+            .ok_or_else(|| ApiError::not_found(format!("no bank has a record of lesson {id}")))?;
+        let (claims, total) = self.catalogue.claims_page(&bank.id, &id, request.offset, request.limit)?;
+        let end = request.offset.saturating_add(claims.len());
+        Ok(api::ShowResponse {
+            lesson: to_view(&lesson),
+            standing: to_standing(state, &standing),
+            authors: standing.authors.iter().map(ToString::to_string).collect(),
+            claims: claims.iter().map(to_claim).collect(),
+            total: total as u64,
+            next: (end < total && !claims.is_empty()).then_some(end),
+            bank: bank.id.to_string(),
+        })
+    }
+
+    pub fn list(&self, request: api::ListRequest) -> Answer<api::ListResponse> {
+        if request.limit == 0 || request.limit > api::MAX_LIST_LIMIT {
+            return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
+        }
+        let bank = request.bank.as_deref().map(|name| self.banks.resolve(Some(name))).transpose()?.map(|b| b.id);
+        let kinds = request.kind.into_iter().collect();
+        let wish = Wish { bank, kinds, domain: request.domain, ..Wish::default() };
+        let (page, total) = self.catalogue.list(&wish, request.offset, request.limit)?;
+        let lessons = page.into_iter().map(|listed| api::LessonSummary {
+            id: listed.lesson.id().to_string(),
+            kind: listed.lesson.kind,
+            title: redacted(&listed.lesson.title),
+            task: redacted(&listed.lesson.task),
+            domain: redacted(&listed.lesson.domain),
+            state: listed.state,
+            taught_by: listed.standing.taught_by,
+        });
+        let end = request.offset.saturating_add(request.limit);
+        Ok(api::ListResponse { lessons: lessons.collect(), total: total as u64, next: (end < total).then_some(end) })
+    }
+}

@@ -1,0 +1,197 @@
+//! Constructs the services. Each may use only those constructed before it.
+
+use std::{
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+};
+
+use folklore_protocol::Keypair;
+use folklore_store::{bank::Store, catalogue::Catalogue};
+
+use super::admin::Opening;
+use super::{
+    admin::Admin, attempts::Attempts, banks::Banks, blocking::BlockingPool, deliveries::Deliveries,
+    embedders::Embedders, import::Importer, induce::Inducer, jobs::Jobs, lessons::Lessons, peers::Peers,
+    recall::Recall, remote_runs::RemoteRuns, run_finder::RunFinder, runs::Runs,
+};
+use crate::{
+    embedding::Embedding,
+    engine::EngineHandle,
+    home::{Home, HomeLock},
+    induction::Induction,
+    ingest::Ingest,
+    metrics::Metrics,
+    network::NetworkHandle,
+};
+
+/// The running components that a [`Memory`](super::Memory) is built from.
+pub struct Parts {
+    /// The data directory.
+    pub home: Home,
+    /// This process's exclusive lock on the home.
+    pub lock: Arc<HomeLock>,
+    /// The node's key.
+    pub key: Keypair,
+    /// Durable storage of all banks.
+    pub store: Store,
+    /// The search index over the store.
+    pub catalogue: Arc<Catalogue>,
+    /// The running state machine.
+    pub engine: EngineHandle,
+    /// The peer-to-peer transport.
+    pub network: NetworkHandle,
+    /// The metrics registry.
+    pub metrics: Arc<Metrics>,
+    /// The external embedder, if configured.
+    pub embedding: Option<Arc<Embedding>>,
+    /// The queue of model jobs.
+    pub induction: Arc<Induction>,
+    /// The address of the HTTP API.
+    pub http: SocketAddr,
+    /// Recovery messages from startup.
+    pub opening: Opening,
+}
+
+pub(super) struct Services {
+    pub banks: Arc<Banks>,
+    pub peers: Arc<Peers>,
+    pub recall: Arc<Recall>,
+    pub attempts: Arc<Attempts>,
+    pub inducer: Arc<Inducer>,
+    pub jobs: Arc<Jobs>,
+    pub lessons: Lessons,
+    pub runs: Runs,
+    pub importer: Importer,
+    pub admin: Admin,
+    pub ingest: Ingest,
+    pub engine: EngineHandle,
+    pub metrics: Arc<Metrics>,
+    pub pool: BlockingPool,
+}
+
+impl Services {
+    pub fn new(parts: Parts) -> Self {
+        let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
+            parts;
+        let (me, pool) = (key.author(), BlockingPool::default());
+        let ingest = Ingest::new(
+            key.clone(),
+            store.clone(),
+            catalogue.clone(),
+            engine.clone(),
+            metrics.clone(),
+            induction.clone(),
+        );
+        let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
+        let banks = Arc::new(Banks {
+            me,
+            home: home.clone(),
+            lock,
+            store: store.clone(),
+            catalogue: catalogue.clone(),
+            engine: engine.clone(),
+            network: network.clone(),
+            key: key.clone(),
+        });
+        let peers = Arc::new(Peers { engine: engine.clone(), network: network.clone() });
+        let embedders = Arc::new(Embedders { catalogue: catalogue.clone(), embedding });
+        let recall = Arc::new(Recall {
+            store: store.clone(),
+            catalogue: catalogue.clone(),
+            engine: engine.clone(),
+            banks: banks.clone(),
+            embedders: embedders.clone(),
+            deliveries: deliveries.clone(),
+            pool: pool.clone(),
+        });
+        let remote = Arc::new(RemoteRuns {
+            store: store.clone(),
+            catalogue: catalogue.clone(),
+            engine: engine.clone(),
+            pool: pool.clone(),
+        });
+        let finder = Arc::new(RunFinder {
+            store: store.clone(),
+            task_names: engine.task_names.clone(),
+            ingest: ingest.clone(),
+            banks: banks.clone(),
+            remote: remote.clone(),
+            pool: pool.clone(),
+        });
+        let attempts = Arc::new(Attempts {
+            me,
+            store: store.clone(),
+            catalogue: catalogue.clone(),
+            banks: banks.clone(),
+            finder: finder.clone(),
+            remote: remote.clone(),
+            recall: recall.clone(),
+            pool: pool.clone(),
+            prompt_bytes: induction.configured.prompt_bytes(),
+        });
+        let inducer = Arc::new(Inducer {
+            ingest: ingest.clone(),
+            induction: induction.clone(),
+            finder: finder.clone(),
+            pool: pool.clone(),
+        });
+        let jobs = Arc::new(Jobs {
+            store: store.clone(),
+            ingest: ingest.clone(),
+            induction: induction.clone(),
+            banks: banks.clone(),
+            remote: remote.clone(),
+            pool: pool.clone(),
+        });
+        let lessons = Lessons {
+            me,
+            store: store.clone(),
+            catalogue: catalogue.clone(),
+            ingest: ingest.clone(),
+            banks: banks.clone(),
+        };
+        let runs = Runs {
+            me,
+            store: store.clone(),
+            catalogue: catalogue.clone(),
+            engine: engine.clone(),
+            ingest: ingest.clone(),
+            banks: banks.clone(),
+            recall: recall.clone(),
+            deliveries: deliveries.clone(),
+        };
+        let importer = Importer { ingest: ingest.clone(), induction: induction.clone() };
+        let admin = Admin {
+            me,
+            home: home.clone(),
+            store: store.clone(),
+            catalogue: catalogue.clone(),
+            network: network.clone(),
+            metrics: metrics.clone(),
+            induction: induction.clone(),
+            banks: banks.clone(),
+            peers: peers.clone(),
+            embedders: embedders.clone(),
+            jobs: jobs.clone(),
+            http,
+            opening,
+            verifying: Mutex::default(),
+        };
+        Self {
+            banks,
+            peers,
+            recall,
+            attempts,
+            inducer,
+            jobs,
+            lessons,
+            runs,
+            importer,
+            admin,
+            ingest,
+            engine,
+            metrics,
+            pool,
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Converts lessons and claims to their API form, redacting them for display.
+
+use folklore_protocol::{Claim, Lesson, LessonDraft, Record, Standing, State, Verdict};
+
+use crate::{api, sanitize::redacted};
+
+pub(super) fn to_view(lesson: &Lesson) -> api::LessonView {
+    let LessonDraft { kind, title, applies_when, not_when, content, task, domain, tags } = lesson.fields();
+    let fields = LessonDraft {
+        kind: *kind,
+        title: redacted(title),
+        applies_when: redacted(applies_when),
+        not_when: redacted(not_when),
+        content: redacted(content),
+        task: redacted(task),
+        domain: redacted(domain),
+        tags: tags.iter().map(|tag| redacted(tag)).collect(),
+    };
+    api::LessonView { id: lesson.id().to_string(), fields }
+}
+
+pub(super) fn to_standing(state: State, s: &Standing) -> api::Standing {
+    let (taught_by, helped, hurt, disputed) = (s.taught_by, s.helped, s.hurt, s.disputed);
+    api::Standing { state, taught_by, helped, hurt, disputed }
+}
+
+pub(super) fn to_claim(record: &Record) -> api::ClaimView {
+    let mut evidence = None;
+    let mut why = None;
+    let claim = match record.claim() {
+        Claim::Taught { evidence: e, .. } => {
+            evidence = Some(api::EvidenceView {
+                outcome: e.outcome,
+                reward_milli: e.reward_milli,
+                attempts: e.attempts,
+                judged_by: redacted(&e.judged_by),
+                induced_by: redacted(&e.induced_by),
+                agent: redacted(&e.agent),
+            });
+            "taught"
+        }
+        Claim::Rated { verdict: Verdict::Helped, .. } => "helped",
+        Claim::Rated { verdict: Verdict::Hurt, .. } => "hurt",
+        Claim::Disputed { reason, .. } => {
+            why = Some(redacted(reason));
+            "disputed"
+        }
+        Claim::Withdrawn { reason, .. } => {
+            why = Some(redacted(reason));
+            "withdrawn"
+        }
+        Claim::Endorsed { .. } => "endorsed",
+        Claim::Policy(_) => "policy",
+        Claim::Revoked { .. } => "revoked",
+        Claim::Rotated { .. } => "rotated",
+        Claim::Succeeds { .. } => "succeeds",
+    };
+    api::ClaimView {
+        author: record.author().to_string(),
+        seq: record.seq(),
+        at: api::TimeMs(record.fields().at_ms),
+        claim: claim.into(),
+        reason: why.filter(|r| !r.is_empty()),
+        evidence,
+    }
+}
