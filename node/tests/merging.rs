@@ -1,4 +1,4 @@
-//! Near-duplicates are merged: on pairs of real reflections labelled by hand, and through a daemon.
+//! Near-duplicates are merged: on model-labelled pairs of real reflections, and through a daemon.
 
 mod common;
 
@@ -114,7 +114,7 @@ impl Told {
 }
 
 #[test]
-fn pairs_labelled_by_hand_are_told_apart() {
+fn model_labelled_pairs_are_told_apart() {
     let Some(data) = shared_data("reflexion") else { return };
     let texts: BTreeMap<String, String> =
         reflections(&data).1.into_iter().map(|reflection| (reflection.name, reflection.text)).collect();

@@ -1,18 +1,15 @@
-//! Whether two lessons say the same in nearly the same words, so that the later one is a further claim on the earlier.
+//! Near-duplicate detection for lessons.
 //!
-//! Agents that reflect after every attempt write the same text again, longer by a sentence or with a clause moved. Texts of
-//! one template, on the other hand, share most of their words and differ in the few that matter: the product, the file, the
-//! number. A mean of word vectors puts both at the same distance, so words decide, by three rules on each text:
+//! Embeddings cannot tell a reworded text from a template with one important word changed, so texts are compared by
+//! their words. The shorter text duplicates the longer if:
 //!
-//! - every word of the shorter that carries meaning stands in the longer too, by its stem;
-//! - nearly every run of [`SHINGLE`] words of the shorter stands in the longer, so nothing was swapped or turned round;
-//! - where anything was changed, both deny as often as each other, since one inserted "not" changes few runs of words, and
-//!   what the shorter quotes stands in the longer between the same marks, since a search for three words is not one for two.
+//! - the stem of each of its content words occurs in the longer;
+//! - nearly all of its word shingles occur in the longer, so nothing was swapped;
+//! - after any change, both have equally many negations, and its quoted phrases are quoted in the longer too.
 //!
-//! One sentence in which the shorter only tells what it did ("I clicked on …") may be missing in the longer, unless the longer
-//! tells something else in its place: what is to be done is the lesson.
+//! The longer text may lack one narrative sentence ("I clicked on …") if it has no other in its place.
 //!
-//! Measured on pairs of Reflexion reflections labelled by hand: see `node/tests/merging.rs`.
+//! The thresholds were tuned on model-labelled pairs of Reflexion reflections: see `node/tests/merging.rs`.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -35,7 +32,7 @@ const LENGTH_MIN_PERCENT: usize = 55;
 /// And this where all of it stands in the longer as it is.
 const WHOLE_LENGTH_MIN_PERCENT: usize = 40;
 /// Words of a sentence that may be missing.
-const TOLD_WORDS_MAX: usize = 30;
+const MAX_NARRATIVE_WORDS: usize = 30;
 
 /// Words that carry no meaning of their own. Words that deny are none of them.
 const FUNCTION_WORDS: &[&str] = &[
@@ -47,14 +44,13 @@ const FUNCTION_WORDS: &[&str] = &[
     "while", "who", "will", "with", "would", "you", "your",
 ];
 /// Words that turn what they stand beside into its opposite.
-const DENYING: &[&str] = &["not", "no", "never", "without", "cannot", "none", "nor", "neither", "except", "t"];
+const NEGATIONS: &[&str] = &["not", "no", "never", "without", "cannot", "none", "nor", "neither", "except", "t"];
 
 /// Words by which a sentence says what is to be done and not what was.
-const DIRECTING: &[&str] =
+const DIRECTIVES: &[&str] =
     &["will", "should", "must", "need", "always", "next", "try", "would", "shall", "can", "could"];
 
-/// A lesson's texts for many comparisons, each taken apart once, when the first comparison gets to it: most pairs differ in the
-/// first that is looked at.
+/// A lesson prepared for repeated comparison. Each text is tokenised on first use.
 #[derive(Debug, Clone)]
 pub struct Gist {
     kind: LessonKind,
@@ -97,7 +93,7 @@ impl Text {
     }
 
     /// Whether the other quotes all that this does.
-    fn quotes_no_more(&self, other: &Self) -> bool {
+    fn quotes_occur_in(&self, other: &Self) -> bool {
         self.quoted().iter().all(|quoted| other.quoted().binary_search(quoted).is_ok())
     }
 
@@ -108,7 +104,7 @@ impl Text {
         // Other marks may be single ones, which words have inside them, too.
         let both_quote = !self.quoted().is_empty() && !other.quoted().is_empty();
         // Whichever is the shorter, it quotes what the other does not. Most pairs of one template end here.
-        let each_quotes_more = both_quote && !self.quotes_no_more(other) && !other.quotes_no_more(self);
+        let each_quotes_more = both_quote && !self.quotes_occur_in(other) && !other.quotes_occur_in(self);
         if each_quotes_more && !same_letters(&self.text, &other.text) {
             return false;
         }
@@ -117,7 +113,7 @@ impl Text {
             return true;
         }
         let (short, long) = if ours.words.len() <= theirs.words.len() { (self, other) } else { (other, self) };
-        (!both_quote || short.quotes_no_more(long)) && short.words().said_in(long.words())
+        (!both_quote || short.quotes_occur_in(long)) && short.words().is_duplicate_of(long.words())
     }
 }
 
@@ -129,8 +125,7 @@ fn same_letters(a: &str, b: &str) -> bool {
     spelled(a).eq(spelled(b))
 }
 
-/// A word by its hash under a key of this process: words are compared far more often than they are read, and nobody can
-/// choose two that are taken for one.
+/// A word's hash under a per-process key, so that collisions cannot be crafted.
 type WordHash = u64;
 
 #[derive(Debug, Clone)]
@@ -142,27 +137,27 @@ struct Words {
     text: String,
     /// Stems of those that carry meaning. Most comparisons can do without.
     stems: OnceLock<HashSet<String>>,
-    denials: usize,
+    negations: usize,
     /// Where sentences that only tell what the writer did begin and end among the words.
-    told: Vec<(usize, usize)>,
+    narrative: Vec<(usize, usize)>,
 }
 
 impl Words {
     fn of(text: &str) -> Self {
-        let (mut words, mut told) = (Split::default(), Vec::new());
+        let (mut words, mut narrative) = (Split::default(), Vec::new());
         for sentence in sentences(text) {
             let from = words.len();
             words.add(sentence);
-            if only_tells(words.iter().skip(from)) {
-                told.push((from, words.len()));
+            if is_narrative(words.iter().skip(from)) {
+                narrative.push((from, words.len()));
             }
         }
-        Self { told, ..Self::plain(words) }
+        Self { narrative, ..Self::plain(words) }
     }
 
     fn plain(Split { text, ends }: Split) -> Self {
         let mut words = Vec::with_capacity(ends.len());
-        let (mut meaning, mut denials, mut from) = (Vec::with_capacity(ends.len()), 0, 0);
+        let (mut meaning, mut negations, mut from) = (Vec::with_capacity(ends.len()), 0, 0);
         for to in ends {
             let word = text.get(from..to).unwrap_or_default();
             let hash = hashed(word);
@@ -170,22 +165,24 @@ impl Words {
             if FUNCTION_WORDS.binary_search(&word).is_err() {
                 meaning.push((hash, from..to));
             }
-            denials += usize::from(DENYING.contains(&word));
+            negations += usize::from(NEGATIONS.contains(&word));
             from = to;
         }
         meaning.sort_unstable_by_key(|(hash, _)| *hash);
         meaning.dedup_by_key(|(hash, _)| *hash);
-        Self { words, meaning, text, stems: OnceLock::new(), denials, told: Vec::new() }
+        Self { words, meaning, text, stems: OnceLock::new(), negations, narrative: Vec::new() }
     }
 
     /// Whether a text that is as long or longer says this.
-    fn said_in(&self, long: &Self) -> bool {
+    fn is_duplicate_of(&self, long: &Self) -> bool {
         if self.words.is_empty() || 100 * self.words.len() < WHOLE_LENGTH_MIN_PERCENT * long.words.len() {
             return false;
         }
         let all = 0..self.words.len();
-        self.stands_in(long, all.clone(), 0..0)
-            || self.told_alone(long).is_some_and(|told| self.stands_in(long, 0..told.start, told.end..all.end))
+        self.is_covered_by(long, all.clone(), 0..0)
+            || self
+                .extra_narrative(long)
+                .is_some_and(|narrative| self.is_covered_by(long, 0..narrative.start, narrative.end..all.end))
     }
 
     /// The text of a word that carries meaning.
@@ -194,7 +191,7 @@ impl Words {
     }
 
     /// Whether every word of these parts that carries meaning stands in the other too, by its stem.
-    fn means_no_more(&self, long: &Self, parts: &[&[WordHash]], is_all: bool) -> bool {
+    fn stems_occur_in(&self, long: &Self, parts: &[&[WordHash]], is_all: bool) -> bool {
         let is_in = |(word, _): &&(WordHash, Range<usize>)| is_all || parts.iter().any(|part| part.contains(word));
         let mut theirs = long.meaning.iter().map(|(word, _)| *word).peekable();
         let mut is_missing = |(word, _): &&(WordHash, Range<usize>)| {
@@ -207,7 +204,7 @@ impl Words {
             let stemmer = Stemmer::create(Algorithm::English);
             let stem = stemmer.stem(word);
             let first = stem.chars().next();
-            // A stem begins as its word does, so the first that is missing, which mostly is the last that is asked for, needs few.
+            // Most comparisons end at the first missing word: stem only words with its initial for that one.
             let alike = |(_, place): &&(WordHash, Range<usize>)| long.text(place).chars().next() == first;
             match at {
                 0 => long.meaning.iter().filter(alike).any(|(_, place)| stemmer.stem(long.text(place)) == stem),
@@ -224,48 +221,49 @@ impl Words {
     }
 
     /// Whether the other says all that these two parts of this one do, one behind the other.
-    fn stands_in(&self, long: &Self, before: Range<usize>, behind: Range<usize>) -> bool {
+    fn is_covered_by(&self, long: &Self, before: Range<usize>, behind: Range<usize>) -> bool {
         let is_all = before.len() + behind.len() == self.words.len();
         let parts = [before, behind].map(|part| self.words.get(part).unwrap_or_default());
-        if !self.means_no_more(long, &parts, is_all) {
+        if !self.stems_occur_in(long, &parts, is_all) {
             return false;
         }
         let words = parts.concat();
-        let (ours, theirs) = (runs(&words), runs(&long.words));
+        let (ours, theirs) = (shingles(&words), shingles(&long.words));
         // Too short to say anything by runs of words, and not equal.
         if ours.is_empty() {
             return false;
         }
         let lost = ours.iter().filter(|run| theirs.binary_search(run).is_err()).count();
         let length_min = if lost == 0 { WHOLE_LENGTH_MIN_PERCENT } else { LENGTH_MIN_PERCENT };
-        let denials = || if is_all { self.denials } else { self.denials_in(&parts) };
+        let negations = || if is_all { self.negations } else { self.negations_in(&parts) };
         100 * words.len() >= length_min * long.words.len()
             && lost <= MAX_LOST.min(ours.len() / LOST_ONE_IN)
-            && (lost == 0 || denials() == long.denials)
+            && (lost == 0 || negations() == long.negations)
     }
 
-    fn denials_in(&self, parts: &[&[WordHash]]) -> usize {
-        let denying: Vec<WordHash> = DENYING.iter().map(|word| hashed(word)).collect();
+    fn negations_in(&self, parts: &[&[WordHash]]) -> usize {
+        let denying: Vec<WordHash> = NEGATIONS.iter().map(|word| hashed(word)).collect();
         parts.iter().flat_map(|part| part.iter()).filter(|word| denying.contains(word)).count()
     }
 
-    /// The place of the one sentence that this text has and `long` lacks. `None` if there is no such sentence or more than one,
-    /// or if `long` has a sentence that this text lacks.
-    fn told_alone(&self, long: &Self) -> Option<Range<usize>> {
+    /// The only narrative sentence that `long` lacks, provided that `long` has none that this text lacks.
+    fn extra_narrative(&self, long: &Self) -> Option<Range<usize>> {
         let tells = |of: &Self, at: &(usize, usize)| of.words.get(at.0..at.1).map(<[WordHash]>::to_vec);
-        let all = |of: &Self| -> BTreeSet<Vec<WordHash>> { of.told.iter().filter_map(|at| tells(of, at)).collect() };
+        let all =
+            |of: &Self| -> BTreeSet<Vec<WordHash>> { of.narrative.iter().filter_map(|at| tells(of, at)).collect() };
         let (ours, theirs) = (all(self), all(long));
         if !theirs.is_subset(&ours) {
             return None;
         }
-        let mut missing = self.told.iter().filter(|at| tells(self, at).is_some_and(|told| !theirs.contains(&told)));
+        let mut missing =
+            self.narrative.iter().filter(|at| tells(self, at).is_some_and(|narrative| !theirs.contains(&narrative)));
         let (Some((from, to)), None) = (missing.next(), missing.next()) else { return None };
         Some(*from..*to)
     }
 }
 
 /// Each run of [`SHINGLE`] words once, ascending.
-fn runs(words: &[WordHash]) -> Vec<&[WordHash]> {
+fn shingles(words: &[WordHash]) -> Vec<&[WordHash]> {
     let mut runs: Vec<&[WordHash]> = words.windows(SHINGLE).collect();
     runs.sort_unstable();
     runs.dedup();
@@ -305,8 +303,8 @@ fn sentences(text: &str) -> Vec<&str> {
 }
 
 /// Whether a sentence tells what its writer did, and directs nobody.
-fn only_tells<'w>(mut words: impl ExactSizeIterator<Item = &'w str>) -> bool {
-    words.len() <= TOLD_WORDS_MAX && words.next() == Some("i") && !words.any(|word| DIRECTING.contains(&word))
+fn is_narrative<'w>(mut words: impl ExactSizeIterator<Item = &'w str>) -> bool {
+    words.len() <= MAX_NARRATIVE_WORDS && words.next() == Some("i") && !words.any(|word| DIRECTIVES.contains(&word))
 }
 
 /// Lower-case words, one after the other, and where each ends.
@@ -381,9 +379,9 @@ impl Gist {
     }
 }
 
-/// Whether `held` says nothing that `ours` does not, so that whoever wrote `ours` may put their name to it: each text, title and
-/// tags included, is ours but for white space, or whole sentences of ours in a row with no denial left out. Much stricter than
-/// [`Gist::same`]: a stranger who knows what will be taught here could otherwise have words of theirs signed in its place.
+/// Whether every field of `held` equals that of `ours`, or is consecutive sentences of it with no negation dropped.
+///
+/// Stricter than [`Gist::same`], because this node signs `held` in place of `ours` and a peer may have written it.
 #[must_use]
 pub fn adds_nothing(held: &LessonDraft, ours: &LessonDraft) -> bool {
     let texts = |l: &LessonDraft| {
@@ -400,7 +398,7 @@ pub fn adds_nothing(held: &LessonDraft, ours: &LessonDraft) -> bool {
 fn is_part(part: &str, whole: &str) -> bool {
     const ENDS: [char; 7] = ['.', '!', '?', '…', '。', '！', '？'];
     const ENDS_WITHOUT_SPACE: [char; 3] = ['。', '！', '？'];
-    let denials = |text: &str| split(text).iter().filter(|word| DENYING.contains(word)).count();
+    let negations = |text: &str| split(text).iter().filter(|word| NEGATIONS.contains(word)).count();
     let ends = |text: &str, then: &str| {
         text.ends_with(ENDS_WITHOUT_SPACE) || (text.ends_with(ENDS) && then.starts_with(char::is_whitespace))
     };
@@ -411,7 +409,7 @@ fn is_part(part: &str, whole: &str) -> bool {
         // What comes straight after it without a space would be another word.
         begins && (after.is_empty() || ends(said, after))
     };
-    !part.is_empty() && denials(part) == denials(whole) && whole.match_indices(part).any(|(at, _)| stands_alone(at))
+    !part.is_empty() && negations(part) == negations(whole) && whole.match_indices(part).any(|(at, _)| stands_alone(at))
 }
 
 #[cfg(test)]
@@ -465,7 +463,7 @@ mod tests {
     #[test]
     fn the_list_of_function_words_is_in_order() {
         assert!(FUNCTION_WORDS.is_sorted());
-        assert!(DENYING.iter().all(|word| FUNCTION_WORDS.binary_search(word).is_err()));
+        assert!(NEGATIONS.iter().all(|word| FUNCTION_WORDS.binary_search(word).is_err()));
     }
 
     #[test]
@@ -478,15 +476,18 @@ mod tests {
 
     #[test]
     fn a_sentence_that_only_tells_what_was_done_may_be_left_out_and_no_other() {
-        let told = "I clicked on the parcel that looked right, but it was another one.";
+        let narrative = "I clicked on the parcel that looked right, but it was another one.";
         let longer = format!(
             "{TEXT} I will also look at the stamp and read what the customer wrote before, then ask a colleague who knows \
              the street."
         );
-        assert!(same(&format!("{told} {TEXT}"), &longer));
+        assert!(same(&format!("{narrative} {TEXT}"), &longer));
         assert!(!same(&format!("Click the parcel that looks right, then the other one. {TEXT}"), &longer));
         assert!(!same(&format!("I will click the parcel that looks right. {TEXT}"), &longer));
-        assert!(!same(&format!("{told} {TEXT}"), &format!("I bought a stamp. {longer}")), "it tells of something else");
+        assert!(
+            !same(&format!("{narrative} {TEXT}"), &format!("I bought a stamp. {longer}")),
+            "it tells of something else"
+        );
     }
 
     #[test]

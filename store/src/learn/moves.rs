@@ -1,10 +1,7 @@
-//! Reads a step's action: a tool call, a message, or a shell command of some kind.
-//!
-//! Everything here is a reading of text and may be wrong about an exotic command; then the command counts as
-//! [`Work::Other`] and no lesson is built on it.
+//! Classifies a step's action as a tool call, a message or a shell command.
 
-use super::passed::WellFormed;
 use crate::run::Step;
+use folklore_fixes::ToolKind;
 use serde_json::{Map, Value};
 
 /// What an action is.
@@ -36,7 +33,7 @@ impl<'a> Move<'a> {
         if let Some(words) = action.strip_prefix("respond:") {
             return Self::Say(words.trim());
         }
-        if let Some((name, arguments)) = like_a_call(action)
+        if let Some((name, arguments)) = split_call(action)
             && let Ok(Value::Object(arguments)) = serde_json::from_str(arguments)
         {
             return Self::Call { name, arguments };
@@ -45,29 +42,22 @@ impl<'a> Move<'a> {
     }
 }
 
-/// The words of an action that are for the user, `None` when it is something else: as [`Move::of`] says it.
-pub(super) fn words_said(action: &str) -> Option<&str> {
+/// The text of a `respond:` action.
+pub(super) fn message(action: &str) -> Option<&str> {
     action.trim().strip_prefix("respond:").map(str::trim)
 }
 
-/// The call of an action that changes something: as [`Move::of`] and [`effect`] say it, without taking other calls apart.
+/// The tool and arguments of a call that changes something. Other calls are not parsed.
 pub(super) fn change(action: &str) -> Option<(&str, Map<String, Value>)> {
-    like_a_call(action.trim()).filter(|(name, _)| effect(name) == Effect::Writes)?;
+    split_call(action.trim()).filter(|(name, _)| effect(name) == Effect::Writes)?;
     match Move::of(action) {
         Move::Call { name, arguments } => Some((name, arguments)),
         _ => None,
     }
 }
 
-/// The tool that an action calls, `None` when it is no call: as [`Move::of`] says it, without taking its arguments apart.
-pub(super) fn tool_called(action: &str) -> Option<&str> {
-    let action = action.trim();
-    let (name, arguments) = like_a_call(action).filter(|_| !action.starts_with("respond:"))?;
-    (arguments.starts_with('{') && serde_json::from_str::<WellFormed>(arguments).is_ok()).then_some(name)
-}
-
-/// What may be the tool and the arguments of an action.
-fn like_a_call(action: &str) -> Option<(&str, &str)> {
+/// Splits an action that looks like `name {json}`.
+fn split_call(action: &str) -> Option<(&str, &str)> {
     let (name, rest) = action.split_once([' ', '{'])?;
     let is_like = is_tool_name(name) && rest.ends_with('}');
     is_like.then(|| (name, action.get(name.len()..).map(str::trim).unwrap_or_default()))
@@ -80,62 +70,28 @@ fn is_tool_name(name: &str) -> bool {
         && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-' | ':' | '/'))
 }
 
-/// What a tool call does to the world, told from the verb that its name begins with.
+/// The side effect of a tool call, inferred from the tool's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
     /// It looks, computes or notes.
     Reads,
     /// It changes something.
     Writes,
-    /// It gives the task to somebody else.
+    /// It hands the task over to a person or another agent.
     HandsOff,
 }
 
-/// The effect of a tool of this name. A verb that is not known to read counts as a change, because a change that is
-/// overlooked is the worse mistake.
+/// The effect of a tool. An unknown verb counts as a change, because overlooking a change is the worse mistake.
 #[must_use]
 pub fn effect(tool: &str) -> Effect {
-    const READS: &[&str] = &[
-        "get",
-        "list",
-        "find",
-        "search",
-        "read",
-        "view",
-        "show",
-        "look",
-        "lookup",
-        "check",
-        "calculate",
-        "compute",
-        "think",
-        "plan",
-        "query",
-        "fetch",
-        "open",
-        "browse",
-        "count",
-        "describe",
-        "verify",
-        "inspect",
-        "log",
-        "ask",
-        "track",
-        "estimate",
-        "quote",
-        "compare",
-        "preview",
-    ];
-    const HANDS_OFF: &[&str] = &["escalate", "handoff"];
-    const TRANSFERS: &[&str] = &["transfer"];
-    let last = tool.rsplit(['.', ':', '/']).next().unwrap_or(tool);
-    let verb = last.split(['_', '-']).next().unwrap_or_default();
-    let is_among = |verbs: &[&str]| verbs.iter().any(|known| known.eq_ignore_ascii_case(verb));
-    // A change to money is called "transfer" too.
-    let to_people = || ["human", "agent", "person", "operator", "support"].iter().any(|word| last.contains(word));
-    if is_among(READS) {
-        Effect::Reads
-    } else if is_among(HANDS_OFF) || is_among(TRANSFERS) && to_people() {
+    if matches!(ToolKind::of_tool(tool), ToolKind::Read | ToolKind::Search | ToolKind::Wait) {
+        return Effect::Reads;
+    }
+    let name = tool.rsplit("__").next().and_then(|name| name.rsplit(['.', ':', '/']).next()).unwrap_or(tool);
+    let name = name.to_ascii_lowercase();
+    // Money is transferred too.
+    let to_people = ["human", "agent", "person", "operator", "support"].iter().any(|word| name.contains(word));
+    if name.starts_with("escalate") || name.starts_with("handoff") || (name.starts_with("transfer") && to_people) {
         Effect::HandsOff
     } else {
         Effect::Writes
@@ -161,8 +117,8 @@ pub fn error_line(observation: &str) -> Option<&str> {
             .or_else(|| body.clone().rfind(|line| says_error(line)))
             .or_else(|| body.clone().next_back().filter(|_| failed));
     }
-    let is_amiss = |text: &str| text.contains("command not found") || text.contains("No module named");
-    if is_amiss(text) { body.clone().rfind(|line| is_amiss(line)) } else { None }
+    let is_missing = |text: &str| text.contains("command not found") || text.contains("No module named");
+    if is_missing(text) { body.clone().rfind(|line| is_missing(line)) } else { None }
 }
 
 /// `ValueError: words`, `pkg.SomeException: words`, `error[E0308]: words`.
@@ -179,11 +135,11 @@ fn says_error(line: &str) -> bool {
 }
 
 /// The number between `<returncode>` tags at the front.
-pub(super) fn return_code(observation: &str) -> Option<i64> {
+fn return_code(observation: &str) -> Option<i64> {
     observation.strip_prefix("<returncode>")?.split_once('<')?.0.trim().parse().ok()
 }
 
-/// What a shell command works at.
+/// The purpose of a shell command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Work<'a> {
     /// Looks for files or words.
@@ -198,7 +154,7 @@ pub enum Work<'a> {
     Run,
     /// Takes back an edit, or removes files.
     Undo,
-    /// Hands in.
+    /// Submits the result.
     Submit,
     /// Anything else.
     Other,
@@ -239,7 +195,7 @@ pub fn work(command: &str) -> Work<'_> {
     let is_setting = |word: &&str| word.split_once('=').is_some_and(|(name, _)| is_tool_name(name));
     let program = first.split_whitespace().find(|word| !is_setting(word)).unwrap_or_default();
     let program = program.rsplit('/').next().unwrap_or(program);
-    if first.contains("COMPLETE_TASK_AND_SUBMIT") || program == "submit" {
+    if program == "submit" || (program == "echo" && first.split([' ', '_']).any(|word| word == "SUBMIT")) {
         return Work::Submit;
     }
     if let Some(path) = heredoc_target(first) {
@@ -306,34 +262,18 @@ pub fn is_path(word: &str) -> bool {
 /// Whether a step is a call that came back without an error.
 #[must_use]
 pub fn went_through(step: &Step) -> bool {
-    error_line(&step.observation).is_none()
+    let output = &step.observation;
+    return_code(output).is_none_or(|code| code == 0)
+        && !output.starts_with("[still running]")
+        && error_line(output).is_none()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    proptest::proptest! {
-        #[test]
-        fn the_tool_of_a_call_is_told_without_its_arguments_as_with_them(
-            action in "(respond: )?[a-z_]{0,4} ?\\{(\"[a\\\\u0d8]{0,6}\":(1|-0.5e9|1e999|null|\\[1,\\{\\}\\]|\"é\")[,} ]{0,2}){0,3}\\}? ?",
-        ) {
-            let named = match Move::of(&action) {
-                Move::Call { name, .. } => Some(name),
-                _ => None,
-            };
-            proptest::prop_assert_eq!(tool_called(&action), named);
-        }
-    }
-
     #[test]
     fn actions_are_told_apart() {
-        assert_eq!(tool_called("get_order {\"id\":\"#W1\",\"n\":[1.5,null,true]}"), Some("get_order"));
-        for none in
-            ["respond: hello {}", "click('12')", "awk '{print $1}'", "get {\"n\":1e999}", "get {\"n\":\"\\ud800\"}"]
-        {
-            assert_eq!(tool_called(none), None, "{none}");
-        }
         assert!(matches!(Move::of("get_order {\"id\":\"#W1\"}"), Move::Call { name: "get_order", .. }));
         assert!(matches!(Move::of("get_order {}"), Move::Call { .. }));
         assert_eq!(Move::of("respond: hello {}"), Move::Say("hello {}"));
@@ -345,7 +285,9 @@ mod tests {
 
     #[test]
     fn effects_follow_the_verb() {
-        assert_eq!(effect("get_user_details"), Effect::Reads);
+        for tool in ["get_user_details", "getOrder", "Grep", "web_search", "mcp__github__get_issue", "write_stdin"] {
+            assert_eq!(effect(tool), Effect::Reads, "{tool}");
+        }
         assert_eq!(effect("update_reservation_flights"), Effect::Writes);
         assert_eq!(effect("transfer_to_human_agents"), Effect::HandsOff);
         assert_eq!(effect("transfer_funds"), Effect::Writes);

@@ -1,10 +1,8 @@
-//! Quotes: verbatim pieces of a run with a pointer to the step they stand in, and the check that they do.
+//! Verbatim quotes with pointers to their source, and their verification.
 //!
-//! A lesson's content is made of clauses: what stands between ends of sentences and semicolons, outside of quotes. Each
-//! ends with a pointer: `[step 4]`, in a contrast `[ok step 4]` or `[failed step 2]`, else `[judge]` for what the judge said
-//! or expected and `[task]` for the task's own words. Backquoted pieces belong to the next pointer in their clause and are
-//! found there letter for letter; a pointer without one proves nothing, nor do words behind the last pointer. Steps are
-//! counted from 1.
+//! An evidence line consists of clauses, separated by sentence ends and semicolons. Each clause ends with a pointer:
+//! `[step 4]` (counted from 1), `[ok step 4]` or `[failed step 2]` in a contrast, `[judge]` for the label, or
+//! `[task]`. A backquoted span must occur verbatim at the next pointer in its clause.
 
 use crate::run::{Run, Step};
 use serde_json::Value;
@@ -52,7 +50,7 @@ pub fn piece(text: &str, max: usize) -> Option<&str> {
     cut.get(..word).map(str::trim_end).filter(|part| !part.is_empty())
 }
 
-/// The sentences of a text, line by line. A full stop ends one only before white space: `62.50` and `a.py` are whole.
+/// Splits a text into sentences. A full stop ends one only before white space, so `62.50` and `a.py` stay whole.
 pub(super) fn sentences(text: &str) -> impl Iterator<Item = &str> + Clone {
     text.lines().flat_map(|line| {
         let mut rest = line.trim();
@@ -97,8 +95,7 @@ pub struct Sources<'a> {
     pub second: Option<&'a Run>,
 }
 
-/// Checks that every clause points somewhere and that every quote stands where its clause says; the error names the first
-/// that does not. A lesson that fails here is not made.
+/// Checks that every clause has a pointer and that every quote occurs there. The error names the first violation.
 pub fn check(content: &str, sources: Sources<'_>) -> Result<(), String> {
     content.lines().flat_map(clauses).try_for_each(|clause| check_clause(clause, sources))
 }

@@ -35,7 +35,7 @@ pub fn name(run: &Run) -> String {
 }
 
 /// As [`name`], of a run whose task is this in [`general`] terms.
-pub(super) fn name_of(run: &Run, general: &str) -> String {
+fn name_of(run: &Run, general: &str) -> String {
     let first = run.task.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
     let first = first.trim_start_matches(['#', '*', ' ']);
     if is_issue(&run.task) {
@@ -105,6 +105,7 @@ fn words(text: &str) -> String {
 /// An instruction to play a customer becomes a description of that customer, without ids, names and dates.
 fn third_person(task: &str) -> String {
     let joined = task.split_whitespace().collect::<Vec<_>>().join(" ");
+    let joined = without_id_remarks(&joined);
     let played = ["You ", "Your name is ", "Your user id "];
     let is_role = played.iter().any(|start| joined.starts_with(start));
     let mut out = String::new();
@@ -129,6 +130,19 @@ fn third_person(task: &str) -> String {
     out
 }
 
+/// Removes parenthesised remarks that give an id, such as "(user id is ana_lo_3668)".
+fn without_id_remarks(text: &str) -> String {
+    let (mut kept, mut rest) = (String::new(), text);
+    while let Some((before, inside)) = rest.split_once(" (")
+        && let Some((remark, after)) = inside.split_once(')')
+    {
+        let gives_id = remark.rsplit(' ').next().is_some_and(is_instance_word);
+        kept.push_str(if gives_id { before } else { &rest[..rest.len() - after.len()] });
+        rest = after;
+    }
+    kept + rest
+}
+
 /// Splits after `. `, `! ` and `? `.
 fn sentences(text: &str) -> Vec<&str> {
     let mut out = Vec::new();
@@ -143,8 +157,7 @@ fn sentences(text: &str) -> Vec<&str> {
     out.into_iter().filter(|sentence| !sentence.is_empty()).collect()
 }
 
-/// A sentence without the words that say who plays: "You are ana_lo_3668, and you want" becomes "you want". `None` when
-/// nothing else is in it, `Some` unchanged when it says nothing of the kind.
+/// Strips a role introduction: "You are ana_lo_3668, and you want" becomes "You want". `None` if nothing remains.
 fn without_introduction(sentence: &str) -> Option<String> {
     const NAMED: &[&str] = &["Your name is ", "Your user id is ", "Your zip", "Your email", "Your birthday"];
     let starts = ["You are ", "You "].iter().chain(NAMED).find_map(|start| sentence.strip_prefix(start));
@@ -313,6 +326,7 @@ mod tests {
             ("Your user id is ana_lo_2305 and you want to leave.", "The user wants to leave."),
             ("You are an angry customer. You want to leave.", "The user is an angry customer. They want to leave."),
             ("You are ana_lo_1. You accept if the agent tells you so.", "The user accept if the agent tells them so."),
+            ("You are Ana Lo (user id is ana_lo_2305). You want to leave.", "The user wants to leave."),
             ("Book a table for two.", "Book a table for two."),
         ] {
             assert_eq!(of(task), want, "{task}");

@@ -1,0 +1,77 @@
+//! From a success: which lookups supply the arguments of the calls that change something.
+
+use super::trace::{Call, Origin, Trace, ids};
+use super::{MAX_LISTED, distinct, listed};
+use crate::learn::draft::Advice;
+use folklore_protocol::lesson::LessonKind;
+
+/// Arguments of one call that are traced.
+const MAX_ARGUMENTS: usize = 16;
+
+/// The procedure of a successful run; `None` if no change depended on a lookup.
+pub(super) fn advice(trace: &Trace<'_>) -> Option<Advice> {
+    let (mut lines, mut writes, mut lookups) = (Vec::new(), Vec::new(), Vec::new());
+    for tool in distinct(trace.writes().map(|call| call.tool)) {
+        let call = trace.writes().find(|call| call.tool == tool)?;
+        if let Some((line, needed)) = preparation(trace, call) {
+            lines.push(line);
+            writes.push(call);
+            lookups.extend(needed);
+        }
+    }
+    writes.first()?;
+    lookups.sort_by_key(|call| call.step);
+    let tools = listed(writes.iter().map(|call| call.tool), " or ");
+    Some(Advice {
+        kind: LessonKind::Strategy,
+        title: format!("Before {tools}, call {}", listed(lookups.iter().map(|call| call.tool), ", ")),
+        condition: format!("A request needs {tools}."),
+        lines,
+        evidence: lookups.iter().chain(&writes).map(|call| call.citation.clone()).collect(),
+        tags: writes.iter().map(|call| call.tool.to_owned()).collect(),
+        topic: None,
+    })
+}
+
+/// How to prepare `call`, and the lookups that this takes.
+pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(String, Vec<&'t Call<'t>>)> {
+    let (sources, mut lookups) = argument_sources(trace, call);
+    let record = trace.record_of(call);
+    let state = record.and_then(|record| record.categories().find(|(name, _)| ["status", "state"].contains(name)));
+    if sources.is_empty() && state.is_none() {
+        return None;
+    }
+    lookups.extend(record);
+    // The lookups need ids of their own.
+    let mut chain: Vec<&Call<'_>> = Vec::new();
+    while !lookups.is_empty() && chain.len() < MAX_LISTED {
+        let lookup = lookups.remove(0);
+        if chain.iter().all(|known| known.tool != lookup.tool) {
+            chain.push(lookup);
+            lookups.extend(argument_sources(trace, lookup).1);
+        }
+    }
+    chain.sort_by_key(|lookup| lookup.step);
+    let mut line = format!("Before `{}`, call {}.", call.tool, listed(chain.iter().map(|call| call.tool), ", then "));
+    if !sources.is_empty() {
+        line += &format!(" Take {}.", sources.join("; "));
+    }
+    if let Some((name, value)) = state {
+        line += &format!(" Check the record's `{name}`: the call works when it is `{value}`.");
+    }
+    Some((line, chain))
+}
+
+/// A phrase for each argument whose ids came from lookups, and those lookups.
+fn argument_sources<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> (Vec<String>, Vec<&'t Call<'t>>) {
+    let (mut phrases, mut lookups) = (Vec::new(), Vec::new());
+    for (name, value) in call.arguments.iter().take(MAX_ARGUMENTS) {
+        let looked_up = ids(name, value).into_iter().filter(|id| !trace.user_gave(id));
+        let origins: Vec<_> = looked_up.filter_map(|id| trace.origin(id, call.step)).collect();
+        if !origins.is_empty() {
+            phrases.push(format!("`{name}` from {}", distinct(origins.iter().map(Origin::describe)).join(" or ")));
+            lookups.extend(origins.iter().map(|origin| origin.call));
+        }
+    }
+    (phrases, lookups)
+}

@@ -1,0 +1,127 @@
+//! Restrictions of a domain: those a tool enforced, and those the agent upheld in a run judged correct.
+
+use super::mistakes::{Reference, pitfall};
+use super::trace::{Call, Trace};
+use super::{distinct, listed};
+use crate::learn::draft::Advice;
+use crate::learn::moves::{Effect, error_line};
+use crate::learn::quote::sentences;
+use crate::learn::verdict::differences;
+use folklore_protocol::lesson::LessonKind;
+
+/// Length of a quoted restriction.
+const MAX_RULE_BYTES: usize = 200;
+/// Words that an error needs to state a rule.
+const MIN_RULE_WORDS: usize = 3;
+/// Errors about one wrong id or a passing fault, which state no rule.
+const INCIDENTAL: [&str; 9] = [
+    "not found",
+    "no such",
+    "does not exist",
+    "timed out",
+    "timeout",
+    "try again",
+    "temporar",
+    "internal",
+    "connection",
+];
+/// Phrases that state a restriction.
+const RESTRICTIONS: [&str; 10] = [
+    "cannot be",
+    "can't be",
+    "can only",
+    "not allow",
+    "not permit",
+    "not eligible",
+    "only allow",
+    "only possible",
+    "only available",
+    "only eligible",
+];
+
+/// A pitfall for each tool whose last call was rejected. Errors that the run overcame give recovery lessons instead.
+pub(super) fn rejected(trace: &Trace<'_>, reference: Option<&Reference<'_>>) -> Vec<Advice> {
+    // Without a reference there is no remedy for a failed lookup, and trying one costs nothing.
+    let matters = |call: &&Call<'_>| !call.succeeded && (call.effect == Effect::Writes || reference.is_some());
+    let tools = distinct(trace.calls.iter().filter(matters).map(|call| call.tool));
+    let last_calls = tools.into_iter().filter_map(|tool| trace.calls.iter().rfind(|call| call.tool == tool));
+    last_calls.filter_map(|call| rejection(call, reference)).collect()
+}
+
+fn rejection(call: &Call<'_>, reference: Option<&Reference<'_>>) -> Option<Advice> {
+    let error = error_line(call.output)?.trim_start_matches("Error:").trim();
+    let rule = without_values(error);
+    let words = rule.split(' ').filter(|word| *word != "…").count();
+    if words < MIN_RULE_WORDS || rule.len() > MAX_RULE_BYTES || contains_any(error, &INCIDENTAL) {
+        return None;
+    }
+    let tool = call.tool;
+    let title = format!("Before `{tool}`, rule out \"{rule}\"");
+    let mut line =
+        format!("`{tool}` can be rejected with \"{rule}\". Check for that before calling it or promising a result.");
+    let mut calls = vec![call];
+    if let Some(reference) = reference {
+        if let Some(due) = reference.calls_of(tool).next() {
+            // With several differences, the one that the error is about is unknown.
+            if let [difference] = differences(&call.arguments, &due.arguments).as_slice() {
+                line += &format!(" If it occurs, review `{}`.", difference.argument);
+                calls.push(due);
+            }
+        } else if reference.missing().any(|due| due.shares_id(call)) {
+            line += &format!(" If it applies, consider {}.", listed(reference.missing().map(|due| due.tool), " then "));
+            calls.extend(reference.missing());
+        }
+    }
+    Some(pitfall(title, line, &calls))
+}
+
+/// Replaces ids, amounts, dates, addresses and paths with an ellipsis.
+fn without_values(text: &str) -> String {
+    let mut words: Vec<_> = text.split_whitespace().map(|word| if is_value(word) { "…" } else { word }).collect();
+    words.dedup();
+    words.join(" ")
+}
+
+fn is_value(word: &str) -> bool {
+    word.contains(|c: char| c.is_numeric() || "@/`".contains(c))
+}
+
+/// A success that changed nothing, in which the agent cited a restriction on a category of the record it looked up.
+pub(super) fn declined(trace: &Trace<'_>) -> Option<Advice> {
+    if trace.writes().next().is_some() {
+        return None;
+    }
+    let said = trace.messages().flat_map(|(at, text)| sentences(text).map(move |sentence| (at, sentence)));
+    let rules = said.filter(|(_, text)| text.len() <= MAX_RULE_BYTES && contains_any(text, &RESTRICTIONS));
+    distinct(rules.filter(|(_, text)| is_general(text))).into_iter().find_map(|(at, rule)| {
+        let (lookup, (name, value)) = trace.lookups(at).find_map(|lookup| {
+            // Short values such as `no` occur in any sentence.
+            let is_cited = |value: &str| value.len() > 3 && contains_any(rule, &[&value.replace('_', " ")]);
+            Some((lookup, lookup.categories().find(|(_, value)| is_cited(value))?))
+        })?;
+        let condition = format!("`{}` shows `{name}` is `{value}`", lookup.tool);
+        Some(Advice {
+            kind: LessonKind::Strategy,
+            title: format!("When {condition}, check the policy before changing anything"),
+            lines: vec![format!(
+                "When {condition}, check the policy before changing anything. Declining was correct, with this reason: \
+                 \"{rule}\""
+            )],
+            condition: format!("{condition}."),
+            evidence: vec![lookup.citation.clone(), format!("`respond` {}", trace.side.at(at))],
+            tags: vec![lookup.tool.to_owned()],
+            topic: None,
+        })
+    })
+}
+
+/// Whether a sentence is free of ids, amounts and proper names. Small numbers, as in "24 hours", belong to rules.
+fn is_general(sentence: &str) -> bool {
+    let is_name = |word: &str| word.starts_with(char::is_uppercase) && word != "I" && !word.starts_with("I'");
+    sentence.split_whitespace().skip(1).all(|word| word.parse::<u8>().is_ok() || !(is_value(word) || is_name(word)))
+}
+
+fn contains_any(text: &str, phrases: &[&str]) -> bool {
+    let text = text.to_lowercase();
+    phrases.iter().any(|phrase| text.contains(phrase))
+}
