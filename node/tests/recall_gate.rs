@@ -60,6 +60,8 @@ fn lessons(data: &Path) -> Vec<Doc> {
             learn::induce(runs, learn::NONE_GIVEN)
                 .lessons
                 .iter()
+                // A recovery lesson is about its error, not about the task of its run.
+                .filter(|draft| !draft.fields.tags.iter().any(|tag| tag == "recovery"))
                 .map(|draft| Doc::of(source, id.to_owned(), &draft.fields)),
         );
     }

@@ -49,8 +49,8 @@ fn assert_advises(run: &Run, advice: &str) {
 
 #[test]
 fn a_procedure_names_only_the_lookups_that_the_change_needed() {
-    let advice =
-        "Before `renewLoan`, call `getMember`, then `getLoan`. Take `loanId` from `getMember` (field `loans`).";
+    let advice = "Before `renewLoan`, call `getMember`, then `getLoan`. Unless the user specifies otherwise, \
+         take `loanId` from `getMember` (field `loans`).";
     assert_advises(&solved(&[MEMBER, COPIES, LOAN, (RENEW, "ok")]), advice);
 }
 
@@ -71,18 +71,6 @@ fn restrictions_are_quoted_without_values() {
     assert_advises(&failed(&[(RENEW, "Error: fee of 7.75 must be paid first")], &[]), "fee of … must be paid first");
     let declined = ("respond: Loan L771 cannot be renewed. Overdue loans cannot be renewed.", "Oh.");
     assert_advises(&solved(&[LOAN, declined]), "\"Overdue loans cannot be renewed.\"");
-}
-
-#[test]
-fn a_test_runner_is_advice_unless_it_failed_or_the_agent_wrote_it() {
-    let coding = |steps| Run { tags: vec!["library".into()], ..solved(steps) };
-    assert_advises(&coding(&[("tools/run-tests.sh case7", "OK")]), "`tools/run-tests.sh`");
-    for steps in [
-        &[("echo true > run_tests.sh", ""), ("sh run_tests.sh case7", "OK")][..],
-        &[("tools/run-tests.sh case7", "<returncode>1</returncode>\n")],
-    ] {
-        assert_eq!(from_run(&coding(steps), NONE_GIVEN).lessons, []);
-    }
 }
 
 #[test]

@@ -48,6 +48,12 @@ impl Gather for Lines {
         match text("type") {
             "" => return Err("it has no type".into()),
             "user" | "assistant" => {}
+            // A message typed while the agent works leaves the queue without becoming a `user` line.
+            "queue-operation" if text("operation") == "remove" => {
+                let session = self.0.of(&format!("session {}", text("sessionId")), bytes.len(), parts);
+                session.chat.user(&user_text(&words(&line["content"])));
+                return Ok(());
+            }
             _ => return Ok(()),
         }
         let message = line.get("message").filter(|message| message.is_object()).ok_or("it has no message")?;

@@ -94,7 +94,11 @@ impl Gather for Rollout {
                 let command = payload.pointer("/action/command").cloned().unwrap_or_default();
                 session.chat.call(text("call_id"), "shell", &json!({ "command": command }));
             }
-            "message" | "function_call" | "custom_tool_call" | "reasoning" => {
+            "custom_tool_call" => match scripted_command(text("input")).filter(|_| text("name") == "exec") {
+                Some(command) => session.chat.call(text("call_id"), "shell", &json!({ "command": command })),
+                None => session.chat.call(text("call_id"), text("name"), &payload["input"]),
+            },
+            "message" | "function_call" | "reasoning" => {
                 session.chat.message(payload);
             }
             _ => {}
@@ -108,6 +112,16 @@ impl Gather for Rollout {
             parts.refuse("", "it holds no message and no call");
         }
     }
+}
+
+/// The command of a script whose only tool call is `tools.exec_command({cmd: "literal"})`.
+fn scripted_command(script: &str) -> Option<String> {
+    let (_, call) = script.split_once("tools.exec_command(").filter(|_| script.matches("await tools.").count() == 1)?;
+    let (key, value) = call.split_once(':')?;
+    let mut literals = serde_json::Deserializer::from_str(value).into_iter::<String>();
+    let command = literals.next()?.ok()?;
+    let is_whole = value[literals.byte_offset()..].trim_start().starts_with([',', '}']);
+    (is_whole && key.trim_matches(|c: char| !c.is_alphabetic()) == "cmd").then_some(command)
 }
 
 fn finish(key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
@@ -149,6 +163,18 @@ mod tests {
         let steps: Vec<_> = run.steps.iter().map(|step| [step.action.as_str(), &step.observation]).collect();
         let failed = "<returncode>2</returncode>\ncc main.c\nno rule";
         assert_eq!(steps, [["make", failed], ["make serve", "[still running]\n"], ["", ""]]);
+    }
+
+    #[test]
+    fn a_script_around_one_command_is_that_command() {
+        let script = r#"text(await tools.exec_command({cmd: "make", yield_time_ms: 9}));"#;
+        let output = "Script completed\nWall time 1 seconds\nOutput:\n{\"exit_code\":2,\"output\":\"no rule\"}";
+        let run = read(&[
+            json!({"type": "custom_tool_call", "call_id": "a", "name": "exec", "input": script}),
+            json!({"type": "custom_tool_call_output", "call_id": "a", "output": output}),
+        ]);
+        assert_eq!([&run.steps[0].action, &run.steps[0].observation], ["make", "<returncode>2</returncode>\nno rule"]);
+        assert_eq!(scripted_command(r#"await tools.exec_command({cmd: "make " + target})"#), None);
     }
 
     #[test]

@@ -147,8 +147,8 @@ impl ToolOutput {
 
     /// Codex: header lines, then `Output:`.
     fn from_header(text: &str) -> Option<Self> {
-        const IGNORED: [&str; 5] =
-            ["Chunk ID:", "Wall time", "Original token count:", "Total output lines:", "Command:"];
+        const IGNORED: [&str; 6] =
+            ["Chunk ID:", "Wall time", "Original token count:", "Total output lines:", "Command:", "Script completed"];
         let (header, body) = text.split_once("\nOutput:")?;
         let mut status = Status::Exited(0);
         for line in header.lines() {
@@ -156,12 +156,18 @@ impl ToolOutput {
                 status = Status::Exited(code.trim().parse().ok()?);
             } else if let Some(process) = line.strip_prefix("Process running with session ID ") {
                 status = Status::Running(process.trim().to_owned());
+            } else if line == "Script failed" {
+                status = Status::Exited(1);
+            } else if line.starts_with("Script running") {
+                status = Status::Running(String::new());
             } else if !IGNORED.iter().any(|start| line.starts_with(start)) {
                 return None;
             }
         }
         let body = body.strip_prefix('\n').or(body.is_empty().then_some(""))?;
-        Some(Self { text: body.to_owned(), status })
+        // A script may print the whole result object of the command that it ran.
+        let printed = header.starts_with("Script").then(|| Self::from_fields(&serde_json::from_str(body).ok()?));
+        Some(printed.flatten().unwrap_or_else(|| Self { text: body.to_owned(), status }))
     }
 
     /// Gemini CLI: `Output: ...`, then trailer lines.

@@ -51,8 +51,6 @@ pub(super) struct Advice {
     /// Quotes with pointers, in the syntax of [`quote`].
     pub evidence: Vec<String>,
     pub tags: Vec<String>,
-    /// The lesson's task, if the advice is independent of the run's.
-    pub topic: Option<String>,
 }
 
 /// Why advice did not become a lesson.
@@ -76,13 +74,10 @@ pub(super) fn assemble(advice: Advice, sources: Sources<'_>, given: Given<'_>) -
         content += &format!("\n{PROOF_LINE}{citations}.");
     }
     let mut applies_when = advice.condition.replace('`', "");
-    let task = advice.topic.unwrap_or_else(|| {
-        let task = task::general(run);
-        if !task.is_empty() {
-            applies_when += &format!(" For example: {}", shorten(&task, EXAMPLE_BYTES));
-        }
-        task
-    });
+    let task = task::general(run);
+    if !task.is_empty() {
+        applies_when += &format!(" For example: {}", shorten(&task, EXAMPLE_BYTES));
+    }
     let tags: BTreeSet<_> = run.tags.iter().chain(&advice.tags).map(|tag| shorten(tag, MAX_TAG_BYTES)).collect();
     let fields = LessonDraft {
         kind: advice.kind,

@@ -134,12 +134,14 @@ pub struct Rates {
 /// The halves, by their place in what [`rates`] gives.
 pub const HALVES: [&str; 3] = ["fitted", "held out", "all"];
 
-/// Rates on the fitted half, the held-out half, and all. On-topic queries about sources that `docs` lack are left out.
+/// Rates on the fitted half, the held-out half, and all. On-topic queries about tasks that `docs` lack are left out.
 pub fn rates(name: &str, docs: &[Doc]) -> [Rates; 3] {
     let ranker = ranker(docs);
     let sources: BTreeSet<&str> = docs.iter().map(|doc| doc.source).collect();
     let mut rates = [Rates::default(); 3];
-    for on in on_topic().iter().filter(|on| sources.contains(on.source.as_str())) {
+    for on in
+        on_topic().iter().filter(|on| docs.iter().any(|doc| doc.source == on.source && on.task_ids.contains(&doc.id)))
+    {
         let best = answer(&ranker, docs, &on.query);
         let right = best.is_some_and(|doc| doc.source == on.source && on.task_ids.contains(&doc.id));
         for half in [usize::from(held_out(&on.query)), 2] {

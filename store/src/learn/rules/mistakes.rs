@@ -71,7 +71,6 @@ pub(super) fn pitfall(title: String, line: String, calls: &[&Call<'_>]) -> Advic
         lines: vec![line],
         evidence: calls.iter().map(|call| call.citation.clone()).collect(),
         tags: calls.iter().map(|call| call.tool.to_owned()).collect(),
-        topic: None,
     }
 }
 
@@ -82,13 +81,13 @@ fn unexpected_change(trace: &Trace<'_>, reference: &Reference<'_>) -> Option<Adv
     let tool = call.tool;
     let unused = |other: &&Call<'_>| trace.writes().all(|made| made.tool != other.tool);
     let instead: Vec<_> = reference.missing().filter(unused).collect();
-    if instead.iter().any(|other| other.shares_id(call)) {
+    if instead.len() == 1 || instead.iter().any(|other| other.shares_id(call)) {
         let others = listed(instead.iter().map(|call| call.tool), " then ");
         let title = format!("Before `{tool}`, check whether the request needs {others} instead");
         let line = format!("{title}. `{tool}` succeeds even when it is the wrong operation for the request.");
         return Some(pitfall(title, line, &[&[call], instead.as_slice()].concat()));
     }
-    let record = trace.record_of(call)?;
+    let record = trace.record_of(call).filter(|_| instead.is_empty())?;
     // One run does not show which field ruled the change out, so the advice gives no values.
     let fields = listed(record.categories().map(|(name, _)| name), ", ");
     if fields.is_empty() {
@@ -185,7 +184,7 @@ fn skipped_lookup(ok: &Trace<'_>, failed: &Trace<'_>, reference: &Reference<'_>)
         let tools = lookups.iter().map(|lookup| lookup.tool);
         let skipped = distinct(tools.filter(|tool| failed.calls.iter().all(|made| made.tool != *tool)));
         skipped.first()?;
-        let title = format!("When a request may need `{}`, do not skip {}", call.tool, listed(skipped, " and "));
+        let title = format!("When a request may need `{}`, do not skip {}", call.tool, listed(skipped, ", "));
         let line = format!("{title}. An attempt that did so failed.");
         Some(pitfall(title, line, &[call]))
     })

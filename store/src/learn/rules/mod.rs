@@ -6,7 +6,6 @@
 mod mistakes;
 mod procedure;
 mod restrictions;
-mod test_command;
 mod trace;
 
 use super::draft::Advice;
@@ -22,7 +21,7 @@ const MAX_LISTED: usize = 4;
 pub(super) fn from_run(run: &Run) -> Vec<Advice> {
     let trace = Trace::new(run, Side::Only);
     if run.outcome.status == RunStatus::Success {
-        let advice = [procedure::advice(&trace), restrictions::declined(&trace), test_command::advice(run)];
+        let advice = [procedure::advice(&trace), restrictions::declined(&trace)];
         return advice.into_iter().flatten().collect();
     }
     let reference = mistakes::Reference::of_judge(run);

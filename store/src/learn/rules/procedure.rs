@@ -29,7 +29,6 @@ pub(super) fn advice(trace: &Trace<'_>) -> Option<Advice> {
         lines,
         evidence: lookups.iter().chain(&writes).map(|call| call.citation.clone()).collect(),
         tags: writes.iter().map(|call| call.tool.to_owned()).collect(),
-        topic: None,
     })
 }
 
@@ -54,7 +53,7 @@ pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(
     chain.sort_by_key(|lookup| lookup.step);
     let mut line = format!("Before `{}`, call {}.", call.tool, listed(chain.iter().map(|call| call.tool), ", then "));
     if !sources.is_empty() {
-        line += &format!(" Take {}.", sources.join("; "));
+        line += &format!(" Unless the user specifies otherwise, take {}.", sources.join("; "));
     }
     if let Some((name, value)) = state {
         line += &format!(" Check the record's `{name}`: the call works when it is `{value}`.");

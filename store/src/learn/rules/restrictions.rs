@@ -75,9 +75,13 @@ fn rejection(call: &Call<'_>, reference: Option<&Reference<'_>>) -> Option<Advic
     Some(pitfall(title, line, &calls))
 }
 
-/// Replaces ids, amounts, dates, addresses and paths with an ellipsis.
+/// Replaces ids, amounts, dates, addresses and paths with an ellipsis. Small limits ("at most 3") are part of the rule.
 fn without_values(text: &str) -> String {
-    let mut words: Vec<_> = text.split_whitespace().map(|word| if is_value(word) { "…" } else { word }).collect();
+    let mut words = Vec::new();
+    for word in text.split_whitespace() {
+        let is_limit = matches!(words.last(), Some(&("most" | "least" | "within"))) && word.parse::<u8>().is_ok();
+        words.push(if is_value(word) && !is_limit { "…" } else { word });
+    }
     words.dedup();
     words.join(" ")
 }
@@ -110,7 +114,6 @@ pub(super) fn declined(trace: &Trace<'_>) -> Option<Advice> {
             condition: format!("{condition}."),
             evidence: vec![lookup.citation.clone(), format!("`respond` {}", trace.side.at(at))],
             tags: vec![lookup.tool.to_owned()],
-            topic: None,
         })
     })
 }

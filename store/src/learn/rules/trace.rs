@@ -114,7 +114,7 @@ impl<'a> Trace<'a> {
     }
 
     /// Successful lookups before a step, latest first.
-    pub(super) fn lookups(&self, before: usize) -> impl Iterator<Item = &Call<'a>> {
+    pub(super) fn lookups(&self, before: usize) -> impl DoubleEndedIterator<Item = &Call<'a>> {
         self.calls.iter().rev().filter(move |call| call.step < before && call.succeeded && call.effect == Effect::Reads)
     }
 
@@ -123,11 +123,11 @@ impl<'a> Trace<'a> {
         self.lookups(call.step).find(|lookup| lookup.shares_id(call))
     }
 
-    /// The latest lookup before a step that returned `value` without having been given it.
+    /// The first lookup before a step that returned `value` without having been given it.
     pub(super) fn origin(&self, value: &Value, before: usize) -> Option<Origin<'_>> {
         let text = plain(value);
         let mut lookups =
-            self.lookups(before).filter(|call| call.output.contains(&text) && !call.action.contains(&text));
+            self.lookups(before).rev().filter(|call| call.output.contains(&text) && !call.action.contains(&text));
         lookups.find_map(|call| {
             let mut origin = Origin { call, path: Vec::new(), entry: None };
             let is_text = call.result().is_null() && value.is_string();
