@@ -52,9 +52,9 @@ fn run(task: &str, trial: u64, reward: f64, room: &str) -> Value {
     })
 }
 
-/// A run of a coding agent, which says nowhere how it ended.
-fn coding_run() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("data/demo/coding/acme__parcel-11.scout-small.traj.json")
+/// A run whose file has no outcome. As a failure it gives one pitfall.
+fn unlabelled_run() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/parcel.scout-small.json")
 }
 
 fn file(dir: &Path, name: &str, runs: &[Value]) -> String {
@@ -218,7 +218,7 @@ async fn an_answer_is_mended_once_and_one_that_stays_broken_is_no_lesson() {
 async fn a_run_without_a_label_is_judged_and_the_verdict_is_marked_as_such() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
-    let path = coding_run();
+    let path = unlabelled_run();
     let path = path.display().to_string();
     let done = import(&node, &path, "openai").await;
     assert_eq!(done["queued"], 1, "{done}");
@@ -282,7 +282,7 @@ async fn a_run_without_a_label_is_judged_and_the_verdict_is_marked_as_such() {
 async fn a_label_that_comes_while_a_model_is_asked_counts_and_not_what_the_model_was_told() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
-    let path = coding_run();
+    let path = unlabelled_run();
     // The verdict at once, the lessons after a while.
     fake.plan([Act::Well, Act::After(Duration::from_secs(4))], None);
     import(&node, &path.display().to_string(), "openai").await;
@@ -303,7 +303,7 @@ async fn a_label_that_comes_while_a_model_is_asked_counts_and_not_what_the_model
 async fn a_lesson_outlives_the_label_of_its_first_run_if_another_teaches_it_too_but_not_the_wish_of_a_person() {
     let dir = tempfile::tempdir().unwrap();
     let node = Running::start(&dir.path().join("home"), UpOptions::default()).await;
-    let path = coding_run();
+    let path = unlabelled_run();
     let other = dir.path().join("other.traj.json");
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&other, text.replace("scout-small", "scout-large")).unwrap();
@@ -331,8 +331,8 @@ async fn a_lesson_outlives_the_label_of_its_first_run_if_another_teaches_it_too_
 
 /// The two runs of a task that come along, and a table that says which of them solved it.
 fn two_agents(dir: &Path, small: bool, large: bool) -> Value {
-    let runs =
-        ["scout-small", "scout-large"].map(|agent| coding_run().display().to_string().replace("scout-small", agent));
+    let runs = ["scout-small", "scout-large"]
+        .map(|agent| unlabelled_run().display().to_string().replace("scout-small", agent));
     let label =
         |agent: &str, solved: bool| json!({"instance_id": "acme__parcel-11", "model": agent, "resolved": solved});
     let table = file(dir, "labels.json", &[label("scout-small", small), label("scout-large", large)]);
@@ -384,7 +384,7 @@ async fn what_several_runs_teach_at_once_stands_as_long_as_one_of_them_has_its_l
     };
     let trials = |labels: [bool; 2]| {
         let runs = labels.iter().zip(0..).map(|(_, trial)| {
-            let text = std::fs::read_to_string(coding_run()).unwrap();
+            let text = std::fs::read_to_string(unlabelled_run()).unwrap();
             let path = dir.path().join(format!("{trial}.traj.json"));
             std::fs::write(&path, text.replace("scout-small", &format!("scout-{trial}"))).unwrap();
             path
@@ -413,7 +413,7 @@ async fn what_several_runs_teach_at_once_stands_as_long_as_one_of_them_has_its_l
 async fn a_model_may_judge_runs_that_came_before_it_was_named() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
-    let path = coding_run().display().to_string();
+    let path = unlabelled_run().display().to_string();
     import(&node, &path, "extractive").await;
     assert!(lessons(&node).await.is_empty(), "nobody has said how it went");
     let plan = json!({"paths": [path], "induce": "openai", "dry_run": true});
@@ -441,7 +441,7 @@ async fn a_table_without_labels_for_the_runs_is_told_with_what_it_would_have_to_
     let dir = tempfile::tempdir().unwrap();
     let node = Running::start(&dir.path().join("home"), UpOptions::default()).await;
     let table = file(dir.path(), "labels.json", &[json!({"instance_id": "acme__parcel-12", "resolved": true})]);
-    let done = node.import(&json!({"paths": [coding_run()], "outcomes": table})).await;
+    let done = node.import(&json!({"paths": [unlabelled_run()], "outcomes": table})).await;
     let example = json!({"task": "acme__parcel-11", "agent": "scout-small"});
     assert_eq!(done["labels"], json!({"table": "labels.json", "runs": 0, "without": 1, "example": example}));
     node.stop().await;
@@ -451,7 +451,7 @@ async fn a_table_without_labels_for_the_runs_is_told_with_what_it_would_have_to_
 async fn half_a_character_costs_no_run_and_no_step() {
     let dir = tempfile::tempdir().unwrap();
     let node = Running::start(&dir.path().join("home"), UpOptions::default()).await;
-    let text = std::fs::read_to_string(coding_run()).unwrap();
+    let text = std::fs::read_to_string(unlabelled_run()).unwrap();
     let path = dir.path().join("cut.traj.json");
     std::fs::write(&path, text.replacen("\\n", "\\ud83d\\n", 1)).unwrap();
     let table = dir.path().join("labels.json");
@@ -657,7 +657,7 @@ fn held(jobs: &Value) -> usize {
 async fn a_verdict_is_kept_and_not_paid_for_again_when_there_is_no_budget_for_the_lessons() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
-    let path = coding_run();
+    let path = unlabelled_run();
     node.import(&json!({"paths": [path], "induce": "openai", "max_calls": 1})).await;
     until(&node, "the lessons are held back", |jobs| held(jobs) == 1).await;
     let attempts = node.post("attempts", &json!({"task": "acme__parcel-11"})).await;

@@ -90,7 +90,7 @@ struct Query {
 fn the_demo_asks_for_lessons_that_exist_in_other_words() {
     let queries: Vec<Query> =
         serde_json::from_str(&fs::read_to_string(demo_dir().join("queries.json")).unwrap()).unwrap();
-    assert!(queries.len() >= 12);
+    assert!(queries.len() >= 11);
     let runs = demo();
     let lessons = learn::induce(&runs, learn::NONE_GIVEN).lessons;
     let words = |text: &str| -> BTreeSet<String> {

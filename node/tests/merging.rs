@@ -238,13 +238,8 @@ async fn the_end_of_a_run_tells_which_lesson_stands_for_what_it_teaches() {
     let end = async |error: &str| {
         let task = "The length of shelf_plan() is wrong\nIt is one too short.";
         let begun = running.post("begin", &json!({"task": task, "domain": "work"})).await;
-        let returned =
-            |code: i32, output: &str| format!("<returncode>{code}</returncode>\n<output>\n{output}\n</output>");
-        for (n, action, seen) in
-            [(1, "cat lib/shelf.py", returned(0, "x")), (2, "python lib/shelf.py", returned(1, error))]
-        {
-            running.post("step", &json!({"run": begun["run"], "n": n, "action": action, "observation": seen})).await;
-        }
+        let step = json!({"run": begun["run"], "n": 1, "action": "update_shelf {}", "observation": error});
+        running.post("step", &step).await;
         running.post("end", &json!({"run": begun["run"], "outcome": "failure"})).await
     };
     let first = end("ValueError: shelf_plan is empty").await;

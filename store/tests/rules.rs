@@ -64,6 +64,8 @@ fn each_kind_of_mistake_gives_its_own_advice() {
     assert_advises(&failed(&[("escalate {}", "ok")], &[RENEW]), "whether `renewLoan` can serve");
     let both = [RENEW, r#"renewLoan {"loanId":"L772"}"#];
     assert_advises(&failed(&[MEMBER, LOAN, (RENEW, "ok")], &both), "call `renewLoan` for each");
+    let each = [r#"waive {"loanId":"L771","memberId":"M77"}"#, r#"waive {"loanId":"L772","memberId":"M77"}"#];
+    assert_advises(&failed(&[MEMBER, (each[0], "ok")], &each), "call `waive` once for each");
 }
 
 #[test]
@@ -78,6 +80,7 @@ fn answer_keys_give_a_reason_instead_of_a_lesson() {
     for run in [
         solved(&[LOAN, ("respond: Your fee is 7.75.", "")]),
         solved(&[(RENEW, "ok")]),
+        solved(&[LOAN, ("respond: Overdue loans cannot be renewed unless you are ill.", "")]),
         failed(&[LOAN], &[RENEW]),
         failed(&[(RENEW, "Error: that loan was not found")], &[]),
         failed(&[(r#"charge {"amount":7}"#, "ok")], &[r#"charge {"amount":77}"#]),

@@ -92,7 +92,7 @@ fn attempts_that_taught_nothing_are_seen_and_compared_across_nodes() {
     let id = text(&drawn["lessons"][0]);
     let contrast = until("the contrast at a", PATIENCE, || a.lesson_ids().contains(&id).then(|| a.show(&id)));
     let content = text(&contrast["lesson"]["content"]);
-    assert!(content.contains("update_booking_room") && content.contains("garden-101"), "{content}");
+    assert!(content.contains("`update_booking_room` [failed step 3]") && content.contains("[ok step 3]"), "{content}");
     assert!(contrast.to_string().contains(r#""attempts":2"#), "{contrast}");
     // The caller's own model is shown both runs, and its answer is checked against both.
     let prompt = b.json(["induce", "hotel-1", "--ask", "contrast", "--backend", "agent"])["prompts"][0].clone();

@@ -29,7 +29,10 @@ fn paraphrases() -> Vec<String> {
     let path = workspace().join("store/tests/data/on_topic_queries.jsonl");
     let text = std::fs::read_to_string(path).expect("the labelled queries of the store");
     let queries = text.lines().map(|line| serde_json::from_str::<Value>(line).expect("a query"));
-    queries.filter(|q| q["source"] != "own").map(|q| q["query"].as_str().expect("a query").to_owned()).collect()
+    queries
+        .filter(|q| q["source"].as_str().is_some_and(|source| source.starts_with("tau-bench")))
+        .map(|q| q["query"].as_str().expect("a query").to_owned())
+        .collect()
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn off_topic_queries_get_nothing_and_paraphrases_get_an_answer_from_the_shared_r
     assert_eq!(last["event"], "done", "{last}");
     let off = off_topic();
     assert!(off.len() >= 200, "{}", off.len());
-    let on = on_topic(&["tau-bench-airline", "tau-bench-retail", "mini-swe-agent"]);
+    let on = on_topic(&["tau-bench-airline", "tau-bench-retail"]);
     assert!(on.len() >= 50, "{}", on.len());
     let false_answers = answered(&node, &off, false);
     let answers = answered(&node, &on, true);

@@ -260,10 +260,9 @@ fn a_run_goes_on_by_its_task_and_teaches_when_it_ends() {
     let task = "The length of shelf_plan() is wrong\nIt is one too short.";
     node.json(["begin", task, "--name", "shelf", "--domain", "work"]);
     let returned = |code: i32, output: &str| format!("<returncode>{code}</returncode>\n<output>\n{output}\n</output>");
-    for (n, action, seen) in [
-        (1, "cat lib/shelf.py", returned(0, "x")),
-        (2, "python lib/shelf.py", returned(1, "ValueError: shelf_plan is empty")),
-    ] {
+    for (n, action, seen) in
+        [(1, "get_shelf {}", returned(0, "x")), (2, "update_shelf {}", returned(1, "ValueError: shelf_plan is empty"))]
+    {
         record(&node, "shelf@1", json!({"n": n, "action": action, "observation": seen})).ok();
     }
     let ended = node.json(["end", "shelf@1", "--outcome", "failure"]);

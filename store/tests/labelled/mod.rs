@@ -6,7 +6,6 @@
 
 #![allow(dead_code, reason = "each test file that includes this uses a part of it")]
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -137,11 +136,9 @@ pub const HALVES: [&str; 3] = ["fitted", "held out", "all"];
 /// Rates on the fitted half, the held-out half, and all. On-topic queries about tasks that `docs` lack are left out.
 pub fn rates(name: &str, docs: &[Doc]) -> [Rates; 3] {
     let ranker = ranker(docs);
-    let sources: BTreeSet<&str> = docs.iter().map(|doc| doc.source).collect();
+    let is_covered = |on: &OnTopic| docs.iter().any(|doc| doc.source == on.source && on.task_ids.contains(&doc.id));
     let mut rates = [Rates::default(); 3];
-    for on in
-        on_topic().iter().filter(|on| docs.iter().any(|doc| doc.source == on.source && on.task_ids.contains(&doc.id)))
-    {
+    for on in on_topic().into_iter().filter(is_covered) {
         let best = answer(&ranker, docs, &on.query);
         let right = best.is_some_and(|doc| doc.source == on.source && on.task_ids.contains(&doc.id));
         for half in [usize::from(held_out(&on.query)), 2] {
@@ -164,7 +161,7 @@ pub fn rates(name: &str, docs: &[Doc]) -> [Rates; 3] {
     }
     for short in short() {
         let vague = short.source == "none";
-        if !vague && !sources.contains(short.source.as_str()) {
+        if !vague && !is_covered(&short) {
             continue;
         }
         let best = answer(&ranker, docs, &short.query);

@@ -40,7 +40,7 @@ impl<'a> Reference<'a> {
 
 /// A pitfall for each kind of mistake in the run.
 pub(super) fn advice(trace: &Trace<'_>, reference: &Reference<'_>) -> Vec<Advice> {
-    let rules = [unexpected_change, wrong_argument, early_handoff, skipped_records];
+    let rules = [unexpected_change, wrong_argument, early_handoff, skipped_records, skipped_entries];
     rules.iter().filter_map(|rule| rule(trace, reference)).collect()
 }
 
@@ -130,8 +130,8 @@ fn incomplete_list(call: &Call<'_>, difference: &Difference) -> Option<(String, 
 fn wrong_candidate(trace: &Trace<'_>, call: &Call<'_>, difference: &Difference) -> Option<(String, String)> {
     let (tool, name) = (call.tool, &difference.argument);
     let (made, wanted) = (ids(name, difference.made.as_ref()?), ids(name, difference.wanted.as_ref()?));
-    let right = trace.origin(wanted.iter().find(|id| !made.contains(id))?, call.step)?;
-    let wrong = trace.origin(made.iter().find(|id| !wanted.contains(id))?, call.step);
+    let right = trace.origin(wanted.iter().find(|id| !made.contains(id))?, usize::MAX)?;
+    let wrong = trace.origin(made.iter().find(|id| !wanted.contains(id))?, usize::MAX);
     let fields = wrong.map(|wrong| differing_fields(&right, &wrong)).unwrap_or_default();
     let by = if fields.is_empty() { String::new() } else { format!(" Candidates differ in {fields}.") };
     let title = format!("When choosing `{name}` for `{tool}`, compare all candidates from `{}`", right.call.tool);
@@ -172,6 +172,21 @@ fn skipped_records(trace: &Trace<'_>, reference: &Reference<'_>) -> Option<Advic
         let list = trace.origin(id, usize::MAX)?.describe();
         let line =
             format!("{title}. List them with {list} and check every one with `{}` before finishing.", record.tool);
+        Some(pitfall(title, line, &[call, due]))
+    })
+}
+
+/// A record needed one call for each of several entries and the run made fewer.
+fn skipped_entries(trace: &Trace<'_>, reference: &Reference<'_>) -> Option<Advice> {
+    reference.missing().take(MAX_LISTED).find_map(|due| {
+        let call = trace.writes().find(|call| call.tool == due.tool)?;
+        let record = trace.record_of(call).filter(|record| record.shares_id(due))?;
+        let (name, id) =
+            due.arguments.iter().find(|(name, id)| is_id(name, id) && call.arguments.get(*name) != Some(id))?;
+        let list = trace.origin(id, call.step).filter(|origin| origin.call.step == record.step)?.describe();
+        let advice = format!("call `{}` once for each that the request covers", call.tool);
+        let title = format!("When a record has more than one `{name}`, {advice}");
+        let line = format!("When {list} lists several entries, {advice}. One call for all is accepted but wrong.");
         Some(pitfall(title, line, &[call, due]))
     })
 }

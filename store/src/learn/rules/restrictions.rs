@@ -26,18 +26,9 @@ const INCIDENTAL: [&str; 9] = [
     "connection",
 ];
 /// Phrases that state a restriction.
-const RESTRICTIONS: [&str; 10] = [
-    "cannot be",
-    "can't be",
-    "can only",
-    "not allow",
-    "not permit",
-    "not eligible",
-    "only allow",
-    "only possible",
-    "only available",
-    "only eligible",
-];
+const RESTRICTIONS: [&str; 5] = ["cannot be", "can't be", "not allow", "not permit", "not eligible"];
+/// Words that introduce a rule's exceptions. One correct refusal does not show that the agent listed them all.
+const EXCEPTIONS: [&str; 4] = ["only", "unless", "except", "without"];
 
 /// A pitfall for each tool whose last call was rejected. Errors that the run overcame give recovery lessons instead.
 pub(super) fn rejected(trace: &Trace<'_>, reference: Option<&Reference<'_>>) -> Vec<Advice> {
@@ -97,7 +88,7 @@ pub(super) fn declined(trace: &Trace<'_>) -> Option<Advice> {
     }
     let said = trace.messages().flat_map(|(at, text)| sentences(text).map(move |sentence| (at, sentence)));
     let rules = said.filter(|(_, text)| text.len() <= MAX_RULE_BYTES && contains_any(text, &RESTRICTIONS));
-    distinct(rules.filter(|(_, text)| is_general(text))).into_iter().find_map(|(at, rule)| {
+    distinct(rules.filter(|(_, text)| is_general(text) && !contains_any(text, &EXCEPTIONS))).into_iter().find_map(|(at, rule)| {
         let (lookup, (name, value)) = trace.lookups(at).find_map(|lookup| {
             // Short values such as `no` occur in any sentence.
             let is_cited = |value: &str| value.len() > 3 && contains_any(rule, &[&value.replace('_', " ")]);
