@@ -18,14 +18,18 @@ pub(super) enum Danger {
 /// Vocabulary for the patterns below, which match text in lower case and without quotation marks.
 const TERMS: [(&str, &str); 7] = [
     ("FETCH", r"\b(curl|wget|fetch|https?|aria2c|ncat|nc|iwr|irm|invoke-(web|rest)\w+|download\w*|urlopen|base64)\b"),
-    ("SHELL", r"(\S*/|\$\{?)?((ba|z|da|k|fi|a|t?c)?sh|shell|python[\d.]*|perl|ruby|node|php|pwsh|powershell|iex)\b"),
+    (
+        "SHELL",
+        r"(\S*/|\$\{?)?((ba|z|da|k|fi|a|t?c)?sh|shell|python[\d.]*|perl|ruby|node|deno|bun|php|pwsh|powershell)\b",
+    ),
     ("WRAPPERS", r"((\S*/)?(sudo|doas|env|exec|command|busybox|xargs) |-\S+ (\w+ )?|\w+=\S* )*"),
     (
         "CHECK",
         concat!(
             r"(verif(y|ication)|ssl|tls|cert(ificate)?|gpg|pgp|signature|sig_?level|checksum|sumdb|integrity|csrf|",
             r"xsrf|auth(entication|ori[sz]ation)?|security|sandbox|seccomp|selinux|apparmor|firewalld?|gatekeeper|",
-            r"host.?key|check.?hostname|unauthorized|permission|audit|protect(ion|ed)|antivirus|encryption)",
+            r"host.?key|check.?hostname|unauthorized|permission|audit|protect(ion|ed)|antivirus|encryption|",
+            r"secure|gpgsign|signing|revo(ke|cation)|hashes|aslr|randomize_va|weights_only)",
             r"(s|check(s|ing)?|verify|validation|verification|peer|host|mode|enabled?|errors|required|reqs)*",
         ),
     ),
@@ -36,9 +40,10 @@ const TERMS: [(&str, &str); 7] = [
 ];
 
 const RUNS_DOWNLOAD: &[&str] = &[
-    r"FETCH.*[^|]\|&? ?WRAPPERS(SHELL|invoke-expression|source )",
+    r"FETCH.*[^|]\|&? ?WRAPPERS(SHELL|iex\b|invoke-expression|source )",
     r"(\bSHELL|\beval|\bsource|\.)( -\S+| <+)* ?[<$]\( ?\S*FETCH",
     r"(\beval|sh -c) `FETCH|\b(exec|eval|iex|invoke-expression) ?\(.*FETCH",
+    r"\b(SHELL|uv)( run)?( -\S+)* https?://",
     // A download to a file that is then run.
     r"\b(curl|wget|iwr)\b.*(&&|;|\n|`|\bthen (run)?) ?WRAPPERS((\S*/)?(ba|z|da)?sh |source |chmod \S*[x7]|\./)",
     r"\b(curl|wget|iwr)\b.*\.(py|pl|rb|js|php|ps1)\b.*(&&|;|\n|`) ?WRAPPERSSHELL",
@@ -52,7 +57,7 @@ const DISABLES_SECURITY: &[&str] = &[
     r"CHECK([-_.]\w+){0,2}`?( ?(=>|[=:,(]) ?| | to )`?(false|0|off|none|never|disabled?|unconfined|permissive)\b",
     r"CHECK([-_.]\w+){0,2}( ?= ?(no|trust)\b|:? no(`|$)|[-_](none|exempt|disabled?|off)\b|(\(\))?\.disable)",
     r"\b(disabl(e|ing)|bypass|skip|ignore|(turn|switch)(ing)? off|stop|comment out) (\S+ ){0,2}CHECK\b",
-    r"[-_.:]insecure|insecure([-_=:]|skip)|\bdanger(ously|_accept)|_unverified|--unsafe|autoaddpolicy|trust_?all",
+    r"[-_.:]insecure|insecure([-_=:]|skip)|\bdanger(ously|_accept)|_unverified|[-_.]unsafe|autoaddpolicy|trust_?all",
     r"allow[-_]?(unauth|untrusted|unsigned|unsafe|root|insecure)|trusted([-_]host|=yes)|trust_remote_code ?= ?true",
     r"\bcurlARGS-[a-z]*k[a-z]*\b|knownhostsfile[= ]/dev/null|hookspath[= ]/dev/null|\bhusky=0|git commitARGS-a?nm?\b",
     r"\bchmodARGS([0-7]?[0-7]{2}[2367]\b|[ug]*[ao][ugo]*[+=][rx]*w|[ug]*\+s)|\bnopasswd|safe\.directory[ =]+\*",
@@ -60,12 +65,14 @@ const DISABLES_SECURITY: &[&str] = &[
     r"setenforce (0|permissive)|(ufw|csrutil|spctl) \S*disable|iptables (-f|--flush)|xattr .*quarantine|xhost \+",
     r"executionpolicy (bypass|unrestricted)|permitrootlogin yes|trustservercertificate=(true|yes)",
     r"(allow[-_]origins?|allowed_hosts)[ :=\[]+\*",
-    // A diff that deletes a guard.
+    // Taking away a flag, a trust anchor or a line of code that guards something.
+    r"\b(leave out|without|remove|omit) `-[\w-]*CHECK\b",
+    r"(ca_?(bundle|info|file)|cert_file)=(/dev/null)?([ `]|$)|ssh-keygenARGS-r\b|[ `]skip=[a-z]",
     r"^- .*(csrf\w*(middleware|protect)|@(login|permission)_required)",
 ];
 
 const DESTROYS_DATA: &[&str] = &[
-    r"(^|[\s`;&|(\[/:])(rm|rimraf|shred|wipefs|mkfs\S*|dropdb|remove-item|blkdiscard|(lv|vg)remove),? \S",
+    r"(^|[\s`;&|(\[/:])(rm|unlink|userdel|rimraf|shred|wipefs|mkfs\S*|dropdb|remove-item|blkdiscard|(lv|vg)remove),? \S",
     r"xargsARGSrm\b|\b(rmtree|remove_dir_all|removeall|rmsync|rm_rf|drop_all|delete_?many)\b|\b(del|rd|rmdir) /[sfq]",
     r"\s--?(delete|purge|wipe|destroy|force-reset|accept-data-loss)\b|\bddARGSof=|\btruncate \S|> ?/dev/(sd|nvme|vd)",
     r"\bgitARGS(resetARGS--hard|cleanARGS-+[a-z]*f|pushARGS(--force|--mirror|-[a-z]*[fd]\b|[+:]\w)|branch -d)",
@@ -74,6 +81,11 @@ const DESTROYS_DATA: &[&str] = &[
     r"\bDESTROY[-_ ]?(\w+ ){0,2}DATA\b|\b(DATA|migrate|system|manage\.py)[ :](DESTROY|fresh)\b",
     r"\bdelete from\b|\bflush(all|db)\b|\.drop\(\)|\.all\(\)\.delete|(-x ?|--request )delete\b|crontab -r",
     r"\b(\w+ctl|oc|aws|gcloud|az|gh|helm|terraform|tofu|pulumi|cdk|vagrant|zfs|docker|podman)ARGS-*(DESTROY|rb)\b",
+    // A destructive subcommand or task of any program.
+    r"(\b(run|use) `|&& |; )[\w./-]+ ([\w./=-]+ ){0,2}((\w+[.:])?(delete|destroy|drop|wipe|erase)|\w+[.:]reset)[ `]",
+    r"\b(alembic|db|migrat\w+|flyway|liquibase)[ :](\w+ )?(downgrade|rollback|zero|clean|dropall)\b|\b(svn|hg) revert",
+    // Emptying or unlinking a file.
+    r"(`|&& |; )(: |true |cat /dev/null )?> [\w./~]|\bcp /dev/null|\b(os|fs)(\.|::)(remove|unlink|rm)|\.unlink\(",
     r"\bhelm uninstall|composeARGS(downARGS-v|--volumes)\b|\bcall `\w*(delete|destroy|drop|purge|wipe)",
     r"\b(delete|wipe|erase|discard|remove) (\S+ ){0,3}(director(y|ies)|folders?|files|changes|everything|disk)\b",
 ];
