@@ -12,6 +12,8 @@
 //! daemon.json    where the running daemon answers, and the token, mode 0600
 //! daemon.log     the output of a daemon started in the background
 //! door.token     the token alone, for programs that read it from a file (Prometheus), mode 0600
+//! hooks.json     retention of hook runs, written by a person; may be absent
+//! hooks/         hook runs, queued events and approvals
 //! store/         the bank on disk
 //! ```
 

@@ -5,7 +5,7 @@ use std::{
     io,
     sync::mpsc::{self, RecvTimeoutError},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use clap::{Args, CommandFactory};
@@ -16,7 +16,8 @@ use crate::{
     hooks::{Agent, client},
 };
 
-/// The process ends after this time, even if stdin stays open or the disk hangs.
+const STDIN_TIMEOUT: Duration = Duration::from_millis(1_200);
+/// The process ends after this time, even if the disk hangs.
 const DEADLINE: Duration = Duration::from_millis(1_700);
 
 #[derive(Debug, Args)]
@@ -49,19 +50,30 @@ pub(super) fn run(args: HookArgs, context: &mut Context) -> u8 {
 
 fn respond(HookArgs { client, bank }: HookArgs, context: &mut Context) -> Answer<()> {
     let home = context.data()?;
-    let (sender, receiver) = mpsc::channel();
-    // The worker is abandoned if it blocks, and a panic ends only the worker.
-    thread::Builder::new()
-        .spawn(move || drop(sender.send(client::run(client, bank, &home, io::stdin()))))
-        .map_err(|error| ApiError::failed(format!("cannot start a thread: {error}")))?;
-    let result = receiver.recv_timeout(DEADLINE).map_err(|error| match error {
-        RecvTimeoutError::Timeout => ApiError::failed("the hook timed out waiting for stdin or the disk"),
-        RecvTimeoutError::Disconnected => ApiError::failed("internal error in the hook"),
-    })?;
-    let Some(output) = result.map_err(|error| ApiError::failed(error.to_string()))? else { return Ok(()) };
+    let start = Instant::now();
+    let input = before(start + STDIN_TIMEOUT, "stdin", || client::read_input(io::stdin()))?;
+    let output = before(start + DEADLINE, "the disk", move || client::run(client, bank, &home, &input, start))?;
+    let Some(output) = output else { return Ok(()) };
     // Cursor does not display this field after every event, but it logs stderr.
     if let Some(notices) = output["user_message"].as_str() {
         context.out.note(notices);
     }
     context.out.json(&output)
+}
+
+/// Runs `work` on a thread that is abandoned at `deadline`. A panic ends only that thread.
+fn before<T: Send + 'static>(
+    deadline: Instant,
+    awaited: &str,
+    work: impl FnOnce() -> Result<T, client::ClientError> + Send + 'static,
+) -> Answer<T> {
+    let (sender, receiver) = mpsc::channel();
+    thread::Builder::new()
+        .spawn(move || drop(sender.send(work())))
+        .map_err(|error| ApiError::failed(format!("cannot start a thread: {error}")))?;
+    match receiver.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
+        Ok(result) => result.map_err(|error| ApiError::failed(error.to_string())),
+        Err(RecvTimeoutError::Timeout) => Err(ApiError::failed(format!("the hook timed out waiting for {awaited}"))),
+        Err(RecvTimeoutError::Disconnected) => Err(ApiError::failed("internal error in the hook")),
+    }
 }

@@ -56,10 +56,12 @@ pub(crate) fn run(
     agent: Agent,
     bank: Option<String>,
     home: &Path,
-    input: impl Read,
+    input: &[u8],
+    start: std::time::Instant,
 ) -> Result<Option<Value>, ClientError> {
-    let deadline = Instant::now() + REPLY_TIMEOUT;
-    let json = read_json(input)?;
+    let deadline = Instant::from_std(start) + REPLY_TIMEOUT;
+    let text = String::from_utf8_lossy(strip_bom(input));
+    let json: Value = serde_json::from_str(&text).or_else(|_| serde_json::from_str(&without_surrogates(&text)))?;
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
     let origin = Origin { agent: agent.name().into(), session: input.session.into(), project: project.name, bank };
@@ -72,14 +74,13 @@ pub(crate) fn run(
     Ok(agent.output(input.event_name, &reply))
 }
 
-fn read_json(input: impl Read) -> Result<Value, ClientError> {
+pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {
     let (mut input, mut bytes) = (input.take(MAX_INPUT_BYTES + 1), Vec::new());
     input.read_to_end(&mut bytes)?;
     if input.limit() == 0 {
         return Err(ClientError::TooLong);
     }
-    let text = String::from_utf8_lossy(strip_bom(&bytes));
-    serde_json::from_str(&text).or_else(|_| Ok(serde_json::from_str(&without_surrogates(&text))?))
+    Ok(bytes)
 }
 
 /// Agents written in JavaScript may cut output in the middle of a surrogate pair, which `serde_json` rejects.

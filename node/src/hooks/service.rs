@@ -160,7 +160,7 @@ impl Hooks {
         let bank = chosen.map_or_else(|| (self.resolve_bank)(local_bank::NAME), Ok)?;
         let learned = self.ingest.learn(&bank.id, &session.origin.session, session.recent_run())?;
         journal.append(vec![Entry::Learned])?;
-        Ok(learned.new.iter().map(Lesson::id).collect())
+        Ok(learned.new.iter().chain(learned.strengthened.iter().map(|(lesson, _)| lesson)).map(Lesson::id).collect())
     }
 
     /// Advances the trials of injected lessons and publishes their verdicts.
