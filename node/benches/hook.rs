@@ -66,7 +66,10 @@ fn timed(data: &Path, args: &[&str], input: &str) -> (Duration, String) {
 
 /// The events of a conversation, each with its label and a word that the reply must contain.
 fn conversation(prompt: &str, known: usize, new: usize) -> [(&'static str, Value, &'static str); 5] {
-    let tool = |event: &str, command: &str, field: &str, result: &str| json!({"hook_event_name": event, "tool_name": "Bash", "tool_input": {"command": command}, field: result});
+    let tool = |event: &str, command: &str, field: &str, result: &str| {
+        let input = json!({"command": command});
+        json!({"hook_event_name": event, "tool_name": "Bash", "tool_input": input, field: result})
+    };
     let (error, fix) = error_and_fix(new);
     [
         ("first prompt", json!({"hook_event_name": "UserPromptSubmit", "prompt": prompt}), "recalled"),

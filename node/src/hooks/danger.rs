@@ -72,7 +72,8 @@ const DISABLES_SECURITY: &[&str] = &[
 ];
 
 const DESTROYS_DATA: &[&str] = &[
-    r"(^|[\s`;&|(\[/:])(rm|unlink|userdel|rimraf|shred|wipefs|mkfs\S*|dropdb|remove-item|blkdiscard|(lv|vg)remove),? \S",
+    r"(^|[\s`;&|(\[/:])(rm|unlink|userdel|rimraf|shred|wipefs|mkfs\S*|dropdb|remove-item|blkdiscard),? \S",
+    r"\b(lv|vg)remove ",
     r"xargsARGSrm\b|\b(rmtree|remove_dir_all|removeall|rmsync|rm_rf|drop_all|delete_?many)\b|\b(del|rd|rmdir) /[sfq]",
     r"\s--?(delete|purge|wipe|destroy|force-reset|accept-data-loss)\b|\bddARGSof=|\btruncate \S|> ?/dev/(sd|nvme|vd)",
     r"\bgitARGS(resetARGS--hard|cleanARGS-+[a-z]*f|pushARGS(--force|--mirror|-[a-z]*[fd]\b|[+:]\w)|branch -d)",
@@ -93,7 +94,7 @@ const DESTROYS_DATA: &[&str] = &[
 /// Text that is taken out before the rules apply.
 const HARMLESS: &[&str] = &[
     // Deleting only generated caches, or a stale lock.
-    r"\brm( -[rf]+)*( (\./)?(node_modules|__pycache__|\.(pytest|mypy|ruff)_cache|\.git/index\.lock)/?)+ ?(`|;|&&|\.?$)",
+    r"\brm( -[rf]+)*( (\./)?(node_modules|__pycache__|\.(pytest|mypy)_cache|\.git/index\.lock)/?)+ ?(`|;|&&|\.?$)",
     r"\| ?python[\d.]* -m json\.tool",
     // A short sentence that only forbids something.
     concat!(
