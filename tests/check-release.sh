@@ -65,7 +65,7 @@ check_sync() {
     [[ -n ${FOLKLORE_RELEASED_PROGRAM:-} ]] || build_release
     [[ -n ${FOLKLORE_PROGRAM:-} ]] || { cargo build --locked; FOLKLORE_PROGRAM=$target/debug/folklore; }
     scratch=$(mktemp -d)
-    trap 'jobs -p | xargs -r kill; wait; rm -rf "$scratch"' EXIT
+    trap 'jobs -p | xargs -r kill || true; wait; rm -rf "$scratch"' EXIT
     {
         old init
         "$FOLKLORE_RELEASED_PROGRAM" --data "$scratch/old" up &

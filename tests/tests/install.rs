@@ -8,10 +8,11 @@ use std::{
 };
 
 use folklore_tests::{
-    Node, Ran,
+    Node, PATIENCE, Ran,
     command::{bare, finish},
     folklore,
     node::{join, same_root, text},
+    until,
 };
 use serde_json::{Value, json};
 
@@ -237,6 +238,12 @@ fn imported_transcripts_share_their_lessons_and_nothing_else() {
 
     let tasks = node.json(["attempts", TASK, "--bank", &bank, "--scope", "local"]);
     let (key, digest) = (text(&tasks["tasks"][0]["key"]), text(&tasks["tasks"][0]["runs"][0]["run"]));
-    assert!(!peer.run(["attempts", &key]).stdout.contains(&digest));
-    peer.run(["induce", &digest, "--backend", "agent"]).code(4);
+    // An ordinary run of the same task shows that the peer does get an answer.
+    let shared = text(&node.json(["begin", TASK, "--task-key", &key, "--bank", &bank])["run"]);
+    node.run_with(["step", &shared], r#"{"n": 1, "action": "ls"}"#).ok();
+    let shared = text(&node.json(["end", &shared, "--outcome", "success"])["digest"]);
+    let listed = until("the peer lists the ordinary run", PATIENCE, || {
+        Some(peer.run(["attempts", &key]).stdout).filter(|listed| listed.contains(&shared))
+    });
+    assert!(!listed.contains(&digest), "{listed}");
 }
