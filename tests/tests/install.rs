@@ -218,6 +218,8 @@ fn imported_transcripts_share_their_lessons_and_nothing_else() {
     write(&node, ".claude/projects/a/1.jsonl", transcript(Some(&node.scratch().join("project")), "tabulate"));
     write(&node, ".claude/projects/b/2.jsonl", transcript(excluded.parent(), "numpy"));
     write(&node, ".claude/projects/c/3.jsonl", transcript(None, "requests"));
+    write(&node, ".claude/projects/a/empty.jsonl", "");
+    write(&node, ".claude/projects/a/metadata.jsonl", r#"{"type": "summary", "summary": "A report"}"#);
     let install = |flags: &[&str]| {
         let args = [&["install", "claude-code", "--json", "--bank", &bank], flags].concat();
         run(&node, &args).ok().json()["transcripts"].take()
@@ -246,4 +248,28 @@ fn imported_transcripts_share_their_lessons_and_nothing_else() {
         Some(peer.run(["attempts", &key]).stdout).filter(|listed| listed.contains(&shared))
     });
     assert!(!listed.contains(&digest), "{listed}");
+}
+
+#[test]
+fn codex_sessions_are_imported_unless_they_entered_an_excluded_folder() {
+    let node = Node::unmade("data");
+    write(&node, "secret/.folklore-ignore", "");
+    for folder in ["project", "secret"] {
+        let message =
+            |role| json!({"type": "message", "role": role, "content": [{"type": "input_text", "text": TASK}]});
+        let lines = [
+            ("session_meta", json!({"id": folder, "cwd": node.scratch()})),
+            ("turn_context", json!({"cwd": node.scratch().join(folder)})),
+            ("response_item", message("user")),
+            ("response_item", message("assistant")),
+        ]
+        .map(|(kind, payload)| {
+            json!({"timestamp": "2026-01-01T00:00:00Z", "type": kind, "payload": payload}).to_string()
+        });
+        write(&node, &format!(".codex/sessions/2026/{folder}.jsonl"), lines.join("\n"));
+    }
+    let damaged = write(&node, ".codex/sessions/2026/damaged.jsonl", "{");
+    let report = &run(&node, &["install", "codex", "--import", "--json"]).code(6).json()["transcripts"];
+    assert_eq!([&report["runs"], &report["opted_out"]], [1, 1], "{report}");
+    assert_eq!(report["skipped"][0]["path"], json!(damaged));
 }

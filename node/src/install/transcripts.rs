@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use walkdir::WalkDir;
 
 use crate::hooks::Project;
@@ -36,7 +36,8 @@ impl Transcripts {
     pub(crate) fn sort(files: Vec<PathBuf>, within: Option<&Path>) -> Self {
         let mut sorted = Self::default();
         for file in files {
-            match working_directories(&file) {
+            let Some(dirs) = working_directories(&file).transpose() else { continue };
+            match dirs {
                 Err(error) => sorted.unreadable.push((file, error)),
                 Ok(dirs) if within.is_some_and(|root| !dirs.first().is_some_and(|dir| is_below(dir, root))) => {}
                 Ok(dirs) if dirs.iter().any(|dir| Project::of(dir).opted_out) => sorted.opted_out += 1,
@@ -59,19 +60,30 @@ fn is_below(dir: &Path, root: &Path) -> bool {
 struct Line {
     cwd: Option<PathBuf>,
     payload: Option<Box<Line>>,
+    message: Option<IgnoredAny>,
+    role: Option<IgnoredAny>,
 }
 
-/// The directories that a session worked in, in order.
-fn working_directories(file: &Path) -> io::Result<Vec<PathBuf>> {
+impl Line {
+    fn is_message(&self) -> bool {
+        self.message.is_some() || self.role.is_some() || self.payload.as_deref().is_some_and(Self::is_message)
+    }
+}
+
+/// The directories that a session worked in, in order. `None` for a file with only metadata, which clients leave
+/// behind when a session ends before its first message.
+fn working_directories(file: &Path) -> io::Result<Option<Vec<PathBuf>>> {
     let mut reader = BufReader::new(File::open(file)?);
     let (mut dirs, mut bytes) = (Vec::new(), Vec::new());
+    let mut only_metadata = true;
     while reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut bytes)? > 0 {
         let line = serde_json::from_str::<Line>(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'));
+        only_metadata &= line.as_ref().is_ok_and(|line| !line.is_message());
         let dir = line.ok().and_then(|line| line.cwd.or_else(|| line.payload?.cwd));
         if let Some(dir) = dir.filter(|dir| dir.is_absolute() && dirs.last() != Some(dir)) {
             dirs.push(dir);
         }
         bytes.clear();
     }
-    Ok(dirs)
+    Ok((!only_metadata).then_some(dirs))
 }
