@@ -1,9 +1,10 @@
-//! The words of every door: requests, responses and errors that the CLI, HTTP and later doors share.
+//! Request, response and error types shared by the CLI and the HTTP API.
 //!
-//! Scripts rely on the JSON of these types: fields may be added, never renamed. Requests refuse fields they do not know,
-//! so that a misspelt option is an error and not silently ignored; responses are read leniently, so that an older client
-//! can talk to a newer node. Ids are text: lesson ids as CIDs, bank ids in hex, nodes as peer ids. Wherever a request
-//! takes a lesson or bank id, a unique prefix of at least [`MIN_ID_PREFIX`] characters will do.
+//! Their JSON is a stable interface: fields may be added but never renamed. Requests reject unknown fields, so a
+//! misspelt option is an error. Responses ignore them, so an older client works with a newer node.
+//!
+//! Ids are strings: CIDs for lessons, hex for banks and peer ids for nodes. Requests accept any unique prefix of a
+//! lesson or bank id that has at least [`MIN_ID_PREFIX`] characters.
 
 use std::future::Future;
 
@@ -29,42 +30,42 @@ pub use runs::*;
 pub use supersede::{SupersedeEffect, SupersedeRequest, SupersedeResponse, SupersededLesson};
 pub use time::{ParseTimeError, TimeMs};
 
-/// Shortest prefix of an id that stands for the whole, characters. The first 7 characters of all lesson ids are the same
-/// (`b` and the CID header), so a shorter one would say nothing.
+/// Minimum length of an id prefix. All lesson ids share their first 7 characters (`b` and the CID header).
 pub const MIN_ID_PREFIX: usize = 8;
-/// Hits of a recall when the request names no number. More than one experience hurts more often than it helps
-/// (ReasoningBank, arXiv 2509.25140: k = 1 solves most).
+/// Default number of recall hits. Additional lessons hurt more often than they help (ReasoningBank, arXiv 2509.25140,
+/// where k = 1 solves the most tasks).
 pub const DEFAULT_K: usize = 1;
-/// Most hits of one recall: an answer is for a prompt, not for an export (`list` is).
+/// Maximum number of recall hits. Use `list` to export lessons.
 pub const MAX_K: usize = 100;
-/// Lessons of one page of `list` when the request names no number.
+/// Default page size of `list`.
 pub const DEFAULT_LIST_LIMIT: usize = 50;
-/// Most lessons of one page of `list`.
+/// Maximum page size of `list`.
 pub const MAX_LIST_LIMIT: usize = 1000;
-/// Claims of one page of `show` when the request names no number.
+/// Default number of claims per page of `show`.
 pub const DEFAULT_CLAIMS_LIMIT: usize = 20;
-/// Most claims of one page of `show`.
+/// Maximum number of claims per page of `show`.
 pub const MAX_CLAIMS_LIMIT: usize = 1000;
-/// Most tasks that one recall excludes.
+/// Maximum number of tasks that one recall can exclude.
 pub const MAX_EXCLUDED_TASKS: usize = 64;
-/// The induction backend when the request names none.
+/// The default induction backend.
 pub const DEFAULT_INDUCE: &str = "extractive";
 
-/// What went wrong, as a word for scripts.
+/// Machine-readable error category.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ErrorCode {
-    /// The request is not valid; asking again will not help.
+    /// The request is invalid. Do not retry it.
     BadRequest,
-    /// Nothing has that id or name.
+    /// The id or name does not exist.
     NotFound,
-    /// The bank's policy, the door's rules or a run's lease forbid it.
+    /// Denied by the bank's policy, HTTP access control or a run's lease.
     Refused,
-    /// It contradicts what is recorded: a name that is taken, another step under a number, a gap between steps.
+    /// The request conflicts with stored state: a name in use, a different step with the same number, or a gap in the
+    /// step numbers.
     Conflict,
-    /// It was tried and did not work.
+    /// The operation failed.
     Failed,
-    /// No daemon, or one that cannot answer just now: try again.
+    /// The daemon is not running or is temporarily unavailable. Retry later.
     Unavailable,
 }
 
@@ -80,7 +81,7 @@ impl ErrorCode {
         }
     }
 
-    /// HTTP status of an answer with this code.
+    /// The corresponding HTTP status.
     pub fn http_status(self) -> u16 {
         match self {
             Self::BadRequest => 400,
@@ -93,13 +94,13 @@ impl ErrorCode {
     }
 }
 
-/// Why a request was not answered. Nothing was changed unless the message says so.
+/// A failed request. Nothing was changed unless the message says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct ApiError {
-    /// The word for scripts.
+    /// Machine-readable category.
     pub code: ErrorCode,
-    /// One line for people: what is wrong and what to do.
+    /// One human-readable line with the problem and its remedy.
     pub message: String,
 }
 
@@ -135,19 +136,19 @@ impl ApiError {
     }
 }
 
-/// The JSON of every error: `{"error":{"code":…,"message":…}}`.
+/// The body of every error response: `{"error":{"code":…,"message":…}}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorBody {
     /// The error.
     pub error: ApiError,
 }
 
-/// What a door answers with.
+/// The result of an API call.
 pub type Answer<T> = Result<T, ApiError>;
 
-/// The agent-facing service as the doors see it. Every method returns after its effect is durable.
+/// The operations behind the HTTP API. Every method returns only after its effect is durable.
 pub trait MemoryApi: Clone + Send + Sync + 'static {
-    /// What this node is and holds.
+    /// Reports the node's identity, banks, peers and health.
     fn status(&self) -> impl Future<Output = Answer<Status>> + Send;
     /// Stores one lesson.
     fn teach(&self, request: TeachRequest) -> impl Future<Output = Answer<TeachResponse>> + Send;
@@ -163,61 +164,61 @@ pub trait MemoryApi: Clone + Send + Sync + 'static {
     }
     /// Begins a run.
     fn begin(&self, request: BeginRequest) -> impl Future<Output = Answer<BeginResponse>> + Send;
-    /// Records a step of a run, or that one is started.
+    /// Records a step of a run, or marks one as started.
     fn step(&self, request: StepRequest) -> impl Future<Output = Answer<StepResponse>> + Send;
     /// Ends a run and learns from it.
     fn end(&self, request: EndRequest) -> impl Future<Output = Answer<EndResponse>> + Send;
-    /// Takes a run over with everything durable of it.
+    /// Takes a new lease on a run and returns its recorded steps.
     fn resume(&self, request: ResumeRequest) -> impl Future<Output = Answer<ResumeResponse>> + Send;
-    /// Runs under way.
+    /// Lists active runs.
     fn runs(&self, request: RunsRequest) -> impl Future<Output = Answer<RunsResponse>> + Send;
-    /// Lets the copy of another node's run go.
+    /// Deletes the local replica of another node's run.
     fn drop_run(&self, request: DropRunRequest) -> impl Future<Output = Answer<DropRunResponse>> + Send;
-    /// One lesson with what is claimed about it, a page at a time.
+    /// Returns a lesson and one page of its claims.
     fn show(&self, request: ShowRequest) -> impl Future<Output = Answer<ShowResponse>> + Send;
-    /// Lessons by page.
+    /// Returns one page of lessons.
     fn list(&self, request: ListRequest) -> impl Future<Output = Answer<ListResponse>> + Send;
-    /// States that a lesson helped or hurt.
+    /// Records that a lesson helped or hurt.
     fn rate(&self, request: RateRequest) -> impl Future<Output = Answer<StandingResponse>> + Send;
-    /// Voids this node's own teaching of a lesson.
+    /// Retracts a lesson that this node taught.
     fn withdraw(&self, request: WithdrawRequest) -> impl Future<Output = Answer<StandingResponse>> + Send;
-    /// Erases the text of a lesson from this node, for good.
+    /// Permanently erases a lesson's text from this node.
     fn forget(&self, request: ForgetRequest) -> impl Future<Output = Answer<ForgetResponse>> + Send;
-    /// The banks this node holds.
+    /// Lists this node's banks.
     fn bank_list(&self) -> impl Future<Output = Answer<BankListResponse>> + Send;
-    /// Makes a bank of this node's own; `public`: one that strangers may find.
+    /// Creates a bank owned by this node. A `public` bank is discoverable through the DHT.
     fn bank_create(&self, name: String, public: bool) -> impl Future<Output = Answer<BankInfo>> + Send;
-    /// A ticket for a bank (name or id; none: the bank this home owns).
+    /// Creates a ticket for the bank with this name or id, by default the home's own bank.
     fn bank_invite(&self, bank: Option<String>) -> impl Future<Output = Answer<BankInviteResponse>> + Send;
     /// Joins the bank of a ticket.
     fn bank_join(&self, ticket: String) -> impl Future<Output = Answer<BankJoinResponse>> + Send;
-    /// The nodes this one knows.
+    /// Lists known peers.
     fn peers(&self) -> impl Future<Output = Answer<PeersResponse>> + Send;
     /// Reconciles with peers now.
     fn sync(&self, request: SyncRequest) -> impl Future<Output = Answer<SyncResponse>> + Send;
-    /// Looks for trouble.
+    /// Runs health checks.
     fn doctor(&self, request: DoctorRequest) -> impl Future<Output = Answer<DoctorResponse>> + Send;
-    /// What is counted, in the Prometheus text format.
+    /// Returns metrics in the Prometheus text format.
     fn metrics(&self) -> impl Future<Output = Answer<String>> + Send;
-    /// Cuts (`true`) or heals (`false`) the link to a peer: while cut, it is neither dialled nor let in.
+    /// Blocks or unblocks a peer. A blocked peer is neither dialled nor accepted.
     fn block(&self, peer: String, blocked: bool) -> impl Future<Output = Answer<BlockResponse>> + Send;
-    /// Draws lessons from runs that the bank holds, or shows the prompt for it.
+    /// Extracts lessons from stored runs, or returns the prompt for doing so.
     fn induce(&self, request: InduceRequest) -> impl Future<Output = Answer<InduceResponse>> + Send;
-    /// Takes what an agent's own model answered to a prompt of [`induce`](Self::induce).
+    /// Accepts the reply of the caller's own model to a prompt from [`induce`](Self::induce).
     fn induce_answer(&self, request: InduceAnswerRequest) -> impl Future<Output = Answer<InduceAnswerResponse>> + Send;
-    /// The queue of what models are asked.
+    /// Lists the induction job queue.
     fn jobs(&self) -> impl Future<Output = Answer<JobsResponse>> + Send;
-    /// Lets jobs that failed wait again.
+    /// Requeues failed or held jobs.
     fn retry_jobs(&self, request: JobRequest) -> impl Future<Output = Answer<JobResponse>> + Send;
-    /// Takes jobs out of the queue.
+    /// Removes jobs from the queue.
     fn drop_jobs(&self, request: JobRequest) -> impl Future<Output = Answer<JobResponse>> + Send;
-    /// The attempts at one task.
+    /// Lists local and remote runs of a task.
     fn attempts(&self, request: AttemptsRequest) -> impl Future<Output = Answer<AttemptsResponse>> + Send;
-    /// The prompt by which an agent looks over its own run.
+    /// Builds a prompt that asks an agent to review its own run.
     fn refine(&self, request: RefineRequest) -> impl Future<Output = Answer<RefineResponse>> + Send;
-    /// Imports files. Sends [`ImportEvent::File`] after each file is durable and [`ImportEvent::Progress`] in between;
-    /// the door adds the last event itself. When `events` is closed the client has gone: the import stops soon,
-    /// with everything it wrote whole; repeating it goes on from there.
+    /// Imports files. Sends [`ImportEvent::File`] once each file is durable and [`ImportEvent::Progress`] in between;
+    /// the caller adds the final event. Closing `events` cancels the import without leaving partial writes, and
+    /// repeating the request resumes it.
     fn import(
         &self,
         request: ImportRequest,

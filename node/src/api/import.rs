@@ -1,4 +1,4 @@
-//! Import: finished runs from files.
+//! Types for importing finished runs and lessons from files.
 
 use std::path::PathBuf;
 
@@ -7,37 +7,37 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApiError, DEFAULT_INDUCE, ModelRequest, PromptView, Redacted, Replaced};
 
-/// Lessons that one answer names as replaced; beyond, they are counted.
+/// Maximum number of merged lessons listed in one response. Further ones are only counted.
 pub const MAX_REPLACED: usize = 1_000;
 
-/// `import`.
+/// Request body of `import`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ImportRequest {
     /// Absolute paths of files or directories, readable by the daemon.
     pub paths: Vec<PathBuf>,
-    /// Format name; none: told from the content.
+    /// Format name. Detected from the content by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<String>,
-    /// Absolute path of a label table.
+    /// Absolute path of a table of outcome labels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcomes: Option<PathBuf>,
     /// Induction backend.
     #[serde(default = "default_induce")]
     pub induce: String,
-    /// Which model, for a backend that has one.
+    /// Model overrides, for backends that use a model.
     #[serde(default, skip_serializing_if = "ModelRequest::is_default")]
     pub model: ModelRequest,
-    /// Name or id of the bank; none: the node's default bank.
+    /// Bank name or id. If omitted, the node's default bank is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
-    /// Most calls that a model may cost for it; none: only the hour's budget counts.
+    /// Maximum number of model calls. If omitted, only the hourly budget applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_calls: Option<u64>,
-    /// Most tokens, prompts and answers together.
+    /// Maximum number of tokens, input and output combined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_tokens: Option<u64>,
-    /// Only say what it would bring and cost; write nothing and ask nobody.
+    /// Report the expected results and cost without writing anything or calling a model.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
 }
@@ -77,125 +77,124 @@ fn default_induce() -> String {
     DEFAULT_INDUCE.to_owned()
 }
 
-/// Something in the input that was left out.
+/// An input file or item that was skipped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Skipped {
-    /// File.
+    /// Path of the file.
     pub path: String,
-    /// Which item of the file, as its format counts them (`item 3`); null for the whole file.
+    /// Position in the file, such as `item 3`. Null if the whole file was skipped.
     pub item: Option<String>,
-    /// Why.
+    /// Why it was skipped.
     pub reason: String,
 }
 
-/// A run that taught nothing.
+/// A run that produced no lesson.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoLesson {
     /// The run: its digest, or file and item.
     pub run: String,
-    /// Why.
+    /// Why no lesson was extracted.
     pub reason: String,
 }
 
-/// Answer of `import`.
+/// Response of `import`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportResponse {
-    /// Files read.
+    /// Number of files read.
     pub files: u64,
-    /// Runs stored for the first time.
+    /// Number of new runs.
     pub runs: u64,
-    /// Lessons that are new to the bank.
+    /// Number of new lessons.
     pub lessons: u64,
-    /// Runs, and lessons of imported banks, that were here already.
+    /// Number of runs and imported lessons that were already stored.
     pub duplicates: u64,
-    /// Lessons that say what another says, which this node claims in their place.
+    /// Number of lessons merged into an equivalent existing lesson.
     #[serde(default)]
     pub merged: u64,
-    /// Which these are and which lessons stand for them, at most [`MAX_REPLACED`].
+    /// The merged lessons, up to [`MAX_REPLACED`].
     #[serde(default)]
     pub replaced: Vec<Replaced>,
-    /// Jobs that wait for a model.
+    /// Number of induction jobs queued.
     #[serde(default)]
     pub queued: u64,
-    /// What these may cost, if the request says so. What is over it waits: such jobs are `held`.
+    /// The budget for those jobs, if the request set one. Jobs that exceed it become `held`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bound: Option<ImportBound>,
-    /// What it would cost; only where nothing was written, since that was all that was wanted.
+    /// Cost estimate. Present only for a dry run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dry_run: Option<DryRun>,
-    /// What was left out.
+    /// Skipped files and items.
     pub skipped: Vec<Skipped>,
-    /// Runs that taught nothing.
+    /// Runs that produced no lesson.
     pub no_lesson: Vec<NoLesson>,
-    /// Runs here that a model had judged, and whose label says otherwise.
+    /// Stored runs whose outcome was changed by an imported label.
     #[serde(default)]
     pub overruled: Vec<Overruled>,
-    /// What the table of labels was good for; null where none was named.
+    /// Coverage of the label table. Null if none was given.
     #[serde(default)]
     pub labels: Option<Labels>,
-    /// Secrets and personal data that were taken out of what was read, by rule. Whoever owns a key that was in there should
-    /// replace it.
+    /// Redacted secrets and personal data, by rule. Credentials found in the input should be rotated.
     #[serde(default)]
     pub redacted: Vec<Redacted>,
 }
 
-/// A run whose label takes the place of what a model had said of it, or an earlier label.
+/// A run whose imported label overrides a model's verdict or an earlier label.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Overruled {
     /// The run's digest, in hex.
     pub run: String,
-    /// What was held before.
+    /// The previous outcome.
     pub verdict: Outcome,
-    /// What the label says.
+    /// The new outcome.
     pub label: Outcome,
-    /// Ids of the lessons that were drawn from the run as that had it. They are taken back.
+    /// Ids of the lessons withdrawn because they depended on the previous outcome.
     pub withdrawn: Vec<String>,
 }
 
-/// How much of what was read a table of labels has labels for.
+/// How many of the imported runs a label table covers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Labels {
-    /// The table's file.
+    /// Path of the table.
     pub table: String,
-    /// Runs that have their label from it.
+    /// Number of runs labelled by the table.
     pub runs: u64,
-    /// Runs that it has none for.
+    /// Number of runs missing from the table.
     pub without: u64,
-    /// The first of those.
+    /// The first missing run.
     pub example: Option<Unlabelled>,
 }
 
-/// What a table of labels has to name for a run to get its label.
+/// The key under which a run was looked up in the label table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unlabelled {
-    /// The task's id, as the table has to spell it.
+    /// The task id that the table must use.
     pub task: String,
-    /// The agent that ran, which counts where a table has several rows for one task; empty where nobody said.
+    /// Agent name, used to choose between rows for the same task. Empty if unknown.
     pub agent: String,
 }
 
-/// What a model may cost for one import; null where only the hour's budget counts.
+/// The model budget of one import. Where a limit is null, only the hourly budget applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportBound {
-    /// Most calls.
+    /// Maximum number of model calls.
     pub calls: Option<u64>,
-    /// Most tokens, prompts and answers together.
+    /// Maximum number of tokens, input and output combined.
     pub tokens: Option<u64>,
 }
 
-/// What an import would ask of a model. The counts beside it say what it would bring.
+/// Estimated model usage of an import.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DryRun {
-    /// Tokens of all prompts, about. The answers come on top, and whatever the model thinks before them.
+    /// Estimated tokens in all prompts. Excludes output and reasoning tokens.
     pub estimated_tokens: u64,
-    /// The first prompt; null where no model is asked.
+    /// The first prompt. Null if no model would be called.
     pub prompt: Option<PromptView>,
-    /// Tasks whose runs were too many to be held and compared without writing them: their contrasts are not counted.
+    /// Number of tasks with too many runs to compare in memory. The estimate excludes their contrasts.
     #[serde(default)]
     pub uncompared: u64,
 }
 
-/// What an import says on its way; over HTTP one JSON object a line.
+/// An import progress event. The HTTP API streams one JSON object per line.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "lowercase")]
 pub enum ImportEvent {
@@ -205,35 +204,35 @@ pub enum ImportEvent {
     Progress {
         /// The file being read.
         path: String,
-        /// Bytes done.
+        /// Bytes read.
         done_bytes: u64,
-        /// Bytes in all.
+        /// Total size of the input in bytes.
         total_bytes: u64,
     },
-    /// The end: everything is durable.
+    /// Final event: the import finished and is durable.
     Done(Box<ImportResponse>),
-    /// The end: it stopped. What earlier events reported is durable.
+    /// Final event: the import failed. Files reported earlier are durable.
     Error(ApiError),
 }
 
-/// What one file gave.
+/// The result of importing one file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportedFile {
-    /// The file.
+    /// Path of the file.
     pub path: String,
-    /// Runs stored for the first time.
+    /// Number of new runs.
     pub runs: u64,
     /// Ids of the lessons that are new to the bank.
     pub lessons: Vec<String>,
-    /// Runs, and lessons of imported banks, that were here already.
+    /// Number of runs and imported lessons that were already stored.
     pub duplicates: u64,
-    /// Jobs that wait for a model.
+    /// Number of induction jobs queued.
     #[serde(default)]
     pub queued: u64,
-    /// What was left out.
+    /// Skipped files and items.
     #[serde(default)]
     pub skipped: Vec<Skipped>,
-    /// Runs that taught nothing.
+    /// Runs that produced no lesson.
     #[serde(default)]
     pub no_lesson: Vec<NoLesson>,
 }

@@ -1,86 +1,86 @@
-//! Lessons from runs that the bank holds, the queue of what models are asked, and attempts at one task.
+//! Types for extracting lessons from stored runs, managing the job queue and comparing attempts at a task.
 
 use folklore_protocol::Outcome;
 use serde::{Deserialize, Serialize};
 
 use super::{AskedPeers, NoLesson, Replaced, Scope, TimeMs};
 
-/// What is asked of the model.
+/// The kind of induction to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Ask {
-    /// What one run teaches: strategies of a success, pitfalls of a failure.
+    /// Extract strategies from a successful run, or pitfalls from a failed one.
     Lessons,
-    /// What made the difference between runs of one task.
+    /// Explain why runs of the same task had different outcomes.
     Contrast,
-    /// The subquestions that a run answered, each with the routine that answered it.
+    /// Split a run into subquestions, each with the procedure that solved it.
     Procedures,
-    /// Whether the run solved its task, for a run that nobody has judged.
+    /// Decide whether an unlabelled run solved its task.
     Judge,
 }
 
-/// Runs that one request may name.
+/// Maximum number of runs in one request.
 pub const MAX_INDUCED_RUNS: usize = 16;
-/// Longest answer of an agent's model that is taken, bytes.
+/// Maximum size of a submitted model reply in bytes.
 pub const MAX_INDUCED_ANSWER_BYTES: usize = 256 * 1024;
-/// Tasks that one request for attempts shows.
+/// Maximum number of tasks in an `attempts` response.
 pub const MAX_SHOWN_TASKS: usize = 20;
-/// Attempts shown of one task.
+/// Maximum number of attempts listed per task.
 pub const MAX_SHOWN_ATTEMPTS: usize = 256;
 
-/// Which model is asked, where a request says something else than the home's configuration. It never holds a key.
+/// Per-request overrides of the configured model. Never contains an API key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ModelRequest {
     /// The model's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
-    /// Base address of its service.
+    /// Base URL of the model service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub base_url: Option<String>,
-    /// Whether runs without a label are judged by the model first.
+    /// Whether the model judges unlabelled runs first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub judge: Option<bool>,
     /// Whether successes are also split into procedures.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub procedures: Option<bool>,
-    /// Bytes of runs in one prompt.
+    /// Maximum bytes of run text per prompt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prompt_bytes: Option<usize>,
 }
 
 impl ModelRequest {
-    /// Whether nothing is said.
+    /// Whether no override is set.
     #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// `induce`: draw lessons from runs that the bank holds.
+/// Request body of `induce`, which extracts lessons from stored runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InduceRequest {
-    /// Ids of runs, or their first digits; or one task key, for all its runs.
+    /// Run ids or id prefixes, or one task key to select all runs of that task.
     pub runs: Vec<String>,
-    /// What is asked of them.
+    /// The kind of induction to perform.
     #[serde(default = "default_ask")]
     pub ask: Ask,
-    /// The backend; none: the one that the home's configuration names, else `extractive`.
+    /// Induction backend. Defaults to the configured one, or `extractive` if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backend: Option<String>,
-    /// Which model, for a backend that has one.
+    /// Model overrides, for backends that use a model.
     #[serde(default, skip_serializing_if = "ModelRequest::is_default")]
     pub model: ModelRequest,
-    /// Only show the prompt.
+    /// Return the prompt without calling a model.
     #[serde(default)]
     pub dry_run: bool,
-    /// How far to look for runs to compare: a contrast is drawn from those of other nodes too, unless this is `local`.
+    /// Whether a contrast also uses peers' runs. Defaults to `network`.
     #[serde(default = "network")]
     pub scope: Scope,
 }
 
-/// Attempts at one task are looked for at every node: whoever has no peers waits for none.
+/// The default scope for finding attempts. It adds no delay on a node without peers.
 fn network() -> Scope {
     Scope::Network
 }
@@ -89,162 +89,162 @@ fn default_ask() -> Ask {
     Ask::Lessons
 }
 
-/// A prompt as it would be sent, or as the agent's own model is to answer it.
+/// An induction prompt, returned for a dry run or for the caller's own model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PromptView {
-    /// What is asked.
+    /// The kind of induction.
     pub ask: Ask,
-    /// The runs that it shows, in order.
+    /// The runs included, in order.
     pub runs: Vec<String>,
-    /// The rules.
+    /// The system message, with the instructions.
     pub system: String,
-    /// The material.
+    /// The user message, with the runs.
     pub user: String,
-    /// Tokens of both, about.
+    /// Estimated tokens in both messages.
     pub estimated_tokens: u64,
-    /// Where it would be sent; null for an agent's own model.
+    /// The service that would receive the prompt. Null for the caller's own model.
     pub service: Option<String>,
 }
 
-/// Answer of `induce`.
+/// Response of `induce`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InduceResponse {
     /// Ids of lessons that are new to the bank.
     pub lessons: Vec<String>,
-    /// What is not kept because a lesson says it already.
+    /// Lessons merged into an equivalent existing lesson.
     #[serde(default)]
     pub replaced: Vec<Replaced>,
-    /// Runs that taught nothing.
+    /// Runs that produced no lesson.
     pub no_lesson: Vec<NoLesson>,
-    /// Jobs that were queued, or were already.
+    /// Ids of the queued jobs, including those already in the queue.
     pub jobs: Vec<String>,
-    /// The prompts, for `agent` and for a dry run.
+    /// The prompts, for the `agent` backend or a dry run.
     pub prompts: Vec<PromptView>,
-    /// Who was asked for runs to compare.
+    /// Peers queried for runs to compare.
     #[serde(default)]
     pub peers: AskedPeers,
 }
 
-/// `induce/answer`: what an agent's own model answered to a prompt.
+/// Request body of `induce/answer`, which submits the reply of the caller's own model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InduceAnswerRequest {
-    /// The runs of the prompt, in its order; for a contrast by their ids.
+    /// The prompt's runs, in the same order. A contrast requires run ids.
     pub runs: Vec<String>,
-    /// What was asked.
+    /// The kind of induction that the prompt requested.
     #[serde(default = "default_ask")]
     pub ask: Ask,
-    /// The answer, as the model gave it.
+    /// The model's verbatim reply.
     pub answer: String,
     /// The model's name, for the lessons' evidence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
 }
 
-/// Answer of `induce/answer`.
+/// Response of `induce/answer`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InduceAnswerResponse {
     /// Ids of lessons that are new to the bank.
     pub lessons: Vec<String>,
-    /// What is not kept because a lesson says it already.
+    /// Lessons merged into an equivalent existing lesson.
     #[serde(default)]
     pub replaced: Vec<Replaced>,
-    /// The verdict that was stored, if one was asked for.
+    /// The stored verdict, if one was requested.
     pub verdict: Option<Outcome>,
-    /// What is wrong with the answer, or with some of its lessons.
+    /// Validation errors in the reply or its lessons.
     pub problems: Vec<String>,
-    /// What to say to the model so that it puts that right; null when nothing is wrong.
+    /// A follow-up message that asks the model to fix the errors. Null if there are none.
     pub objection: Option<String>,
 }
 
-/// How far a job is.
+/// The state of an induction job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum JobState {
-    /// It waits for its turn, or for its service.
+    /// Queued, or waiting for the model service.
     Waiting,
-    /// A model is being asked.
+    /// A model call is in progress.
     Running,
-    /// It was given up, until somebody retries or drops it.
+    /// Failed. The job remains until it is retried or dropped.
     Failed,
-    /// The import that it is of has used up what it may cost. It waits until somebody retries or drops it.
+    /// Paused because its import's budget is exhausted. The job remains until it is retried or dropped.
     Held,
 }
 
 /// A job in the queue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobView {
-    /// Its id.
+    /// Job id.
     pub id: String,
-    /// How far it is.
+    /// Current state.
     pub state: JobState,
-    /// What is asked: `lessons`, `contrast`, `procedures` or `judge`.
+    /// The kind of induction: `lessons`, `contrast`, `procedures` or `judge`.
     pub ask: String,
-    /// The runs.
+    /// Ids of the input runs.
     pub runs: Vec<String>,
-    /// Whom.
+    /// The model service to call.
     pub service: String,
     /// When it was queued.
     pub queued: TimeMs,
-    /// Why it was given up.
+    /// Why the job failed or is held.
     pub reason: Option<String>,
 }
 
-/// Answer of `jobs`.
+/// Response of `jobs`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobsResponse {
     /// The jobs, oldest first.
     pub jobs: Vec<JobView>,
-    /// Jobs that wait or run.
+    /// Number of waiting or running jobs.
     pub waiting: u64,
-    /// Jobs that were given up.
+    /// Number of failed jobs.
     pub failed: u64,
-    /// Why waiting jobs wait, if it is not for their turn.
+    /// The error that is blocking the queue, if any.
     pub error: Option<String>,
-    /// Seconds until that is tried again.
+    /// Seconds until the next retry.
     pub retry_in_s: Option<u64>,
 }
 
-/// `jobs/retry` and `jobs/drop`.
+/// Request body of `jobs/retry` and `jobs/drop`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JobRequest {
-    /// The job's id, or its first digits; `all` for every job that has failed or is held.
+    /// Job id or prefix, or `all` for every failed or held job.
     pub id: String,
 }
 
-/// Answer of `jobs/retry` and `jobs/drop`.
+/// Response of `jobs/retry` and `jobs/drop`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobResponse {
-    /// The jobs it was done to.
+    /// Ids of the affected jobs.
     pub jobs: Vec<String>,
 }
 
-/// `attempts`: the runs of one task.
+/// Request body of `attempts`, which lists the runs of a task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AttemptsRequest {
-    /// A task key, a part of one, or the task in the words an agent was given.
+    /// A task key, part of a key, or the original task text.
     pub task: String,
-    /// Name or id of a bank; none: all.
+    /// Bank name or id. Defaults to all banks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
-    /// How far to look; `network` unless this is said.
+    /// Where to search. Defaults to `network`.
     #[serde(default = "network")]
     pub scope: Scope,
-    /// How long to wait for peers, milliseconds.
+    /// Timeout for peer responses in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// Answer of `attempts`.
+/// Response of `attempts`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptsResponse {
-    /// The tasks that fit.
+    /// The matching tasks.
     pub tasks: Vec<TaskAttempts>,
-    /// Tasks that fit and are not shown.
+    /// Number of matching tasks omitted.
     pub more: u64,
-    /// Who was asked for runs of theirs, in banks that are not public. Silent are those too that share a bank and are away.
+    /// Peers queried for runs in non-public banks. Offline peers that share a bank count as silent.
     #[serde(default)]
     pub peers: AskedPeers,
 }
@@ -258,15 +258,15 @@ pub struct TaskAttempts {
     pub task: String,
     /// Id of the bank.
     pub bank: String,
-    /// Its runs, here and at the nodes that answered, successes first.
+    /// Local and remote runs, successes first.
     pub runs: Vec<AttemptView>,
-    /// Runs that are not shown.
+    /// Number of runs omitted.
     pub more: u64,
-    /// What the lessons of other nodes say of attempts there, also of nodes that are away.
+    /// Remote attempts known from the evidence of peers' lessons. Includes offline peers.
     pub elsewhere: Vec<ElsewhereView>,
-    /// Whether a contrast can be drawn: among the runs is a success and a failure.
+    /// Whether the runs include both a success and a failure, as a contrast requires.
     pub mixed: bool,
-    /// Contrasts of the task that the bank holds.
+    /// Ids of the bank's contrast lessons for this task.
     pub contrasts: Vec<String>,
 }
 
@@ -275,55 +275,55 @@ pub struct TaskAttempts {
 pub struct AttemptView {
     /// The run's id.
     pub run: String,
-    /// How it ended.
+    /// The run's outcome.
     pub outcome: Outcome,
     /// Reward in thousandths.
     pub reward_milli: Option<i32>,
-    /// Who judged.
+    /// Name of the judge that decided the outcome.
     pub judged_by: Option<String>,
-    /// What the judge said.
+    /// The judge's explanation.
     #[serde(default)]
     pub reason: Option<String>,
-    /// Which agent ran.
+    /// Name of the agent.
     pub agent: String,
-    /// Which attempt it was, where its format numbers them.
+    /// Attempt number, if the source format has one.
     pub attempt: Option<u32>,
-    /// Steps.
+    /// Number of steps.
     pub steps: u64,
-    /// Where it came from; empty for another node's.
+    /// Origin of the run. Empty for a remote run.
     pub source: String,
-    /// The node that has it; null if it is here.
+    /// Id of the node that stores the run. Null for a local run.
     #[serde(default)]
     pub node: Option<String>,
 }
 
-/// What another node's lesson says of attempts there.
+/// Remote attempts, as reported by the evidence of a peer's lesson.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ElsewhereView {
-    /// The node.
+    /// Node id of the lesson's author.
     pub author: String,
-    /// The lesson that says so.
+    /// Lesson id.
     pub lesson: String,
-    /// How they ended.
+    /// Outcome of the attempts.
     pub outcome: Outcome,
-    /// How many.
+    /// Number of attempts.
     pub attempts: u32,
-    /// Which agent ran.
+    /// Name of the agent.
     pub agent: String,
-    /// Who judged.
+    /// Name of the judge that decided the outcome.
     pub judged_by: String,
 }
 
-/// `refine`: the prompt by which an agent looks over its own run.
+/// Request body of `refine`, which builds a prompt for an agent to review its own run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RefineRequest {
-    /// Of a run under way its name or a lease on it, `NAME@LEASE`; of one that has ended its id, or the first digits of that.
+    /// The name or `NAME@LEASE` of an active run, or the id or id prefix of a finished run.
     pub run: String,
-    /// Which look it is, from 1.
+    /// Review round, starting at 1.
     #[serde(default = "first_round")]
     pub round: u32,
-    /// Lessons put beside it.
+    /// Maximum number of lessons to include.
     #[serde(default = "default_lessons")]
     pub lessons: usize,
 }
@@ -336,30 +336,30 @@ fn default_lessons() -> usize {
     1
 }
 
-/// Answer of `refine`.
+/// Response of `refine`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefineResponse {
     /// The prompt.
     pub prompt: String,
-    /// Tokens of it, about.
+    /// Estimated tokens in the prompt.
     pub estimated_tokens: u64,
-    /// The lessons that stand in it.
+    /// Ids of the lessons included.
     pub lessons: Vec<String>,
 }
 
-/// How induction by a model fares, in `status`.
+/// Status of model-based induction.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InductionInfo {
-    /// The model that the home's configuration names.
+    /// The configured model service.
     pub service: Option<String>,
-    /// Whether runs that end here are given to it.
+    /// Whether runs that end on this node are sent to the model.
     pub ended: bool,
-    /// Jobs that wait or run.
+    /// Number of waiting or running jobs.
     pub waiting: u64,
-    /// Jobs that were given up.
+    /// Number of failed jobs.
     pub failed: u64,
-    /// Why waiting jobs wait, if it is not for their turn.
+    /// The error that is blocking the queue, if any.
     pub error: Option<String>,
-    /// Seconds until that is tried again.
+    /// Seconds until the next retry.
     pub retry_in_s: Option<u64>,
 }

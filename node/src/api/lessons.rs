@@ -1,4 +1,4 @@
-//! Lessons taught, shown, listed, rated, withdrawn and forgotten.
+//! Types for teaching, showing, listing, rating, withdrawing and forgetting lessons.
 
 pub use folklore_protocol::State as LessonState;
 use folklore_protocol::{
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{DEFAULT_CLAIMS_LIMIT, DEFAULT_LIST_LIMIT, TimeMs};
 
-/// A lesson as shown: its id and its fields side by side.
+/// A lesson and its id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LessonView {
     /// CIDv1 of the canonical bytes.
@@ -19,22 +19,22 @@ pub struct LessonView {
     pub fields: LessonDraft,
 }
 
-/// What is said about a lesson, counted over distinct principals.
+/// A lesson's reputation. Each count is of distinct principals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
-    /// What follows from the counts.
+    /// The state derived from the claims.
     pub state: LessonState,
-    /// Who taught it.
+    /// Number of principals that taught the lesson.
     pub taught_by: u32,
-    /// Who says it helped.
+    /// Number of principals that rated it `helped`.
     pub helped: u32,
-    /// Who says it hurt.
+    /// Number of principals that rated it `hurt`.
     pub hurt: u32,
-    /// Who disputes it.
+    /// Number of principals that dispute it.
     pub disputed: u32,
 }
 
-/// What a taught lesson rests on. All fields may be left out.
+/// Evidence for a taught lesson. All fields are optional.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TeachEvidence {
@@ -44,47 +44,47 @@ pub struct TeachEvidence {
     /// Reward in thousandths; 1000 is a full success.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reward_milli: Option<i32>,
-    /// Which agent ran.
+    /// Name of the agent.
     pub agent: String,
-    /// Who judged.
+    /// Name of the judge that decided the outcome.
     pub judged_by: String,
 }
 
-/// `teach`: a lesson's fields, and where it goes. Limits are those of `folklore_protocol::lesson`.
+/// Request body of `teach`. The size limits of `folklore_protocol::lesson` apply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TeachRequest {
-    /// What kind of lesson.
+    /// The kind of lesson.
     pub kind: LessonKind,
-    /// One line that says it.
+    /// One-line summary.
     pub title: String,
-    /// When to use it.
+    /// When the lesson applies.
     #[serde(default)]
     pub applies_when: String,
-    /// When not to use it.
+    /// When the lesson does not apply.
     #[serde(default)]
     pub not_when: String,
-    /// What to know or do.
+    /// The advice itself.
     pub content: String,
-    /// The task in general terms; for a procedure the subquestion.
+    /// The task in general terms, or the subquestion that a procedure solves.
     #[serde(default)]
     pub task: String,
-    /// Where it belongs; may be empty.
+    /// Subject area. May be empty.
     #[serde(default)]
     pub domain: String,
-    /// Free words.
+    /// Free-form tags.
     #[serde(default)]
     pub tags: Vec<String>,
-    /// Name or id of the bank; none: the node's default bank.
+    /// Bank name or id. If omitted, the node's default bank is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
-    /// What it rests on; none: somebody wrote it down.
+    /// Supporting evidence. Omit it for a lesson that does not come from a run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<TeachEvidence>,
 }
 
 impl TeachRequest {
-    /// The lesson's fields, not yet checked.
+    /// The lesson's fields, not yet validated.
     pub fn draft(&self) -> LessonDraft {
         LessonDraft {
             kind: self.kind,
@@ -99,65 +99,65 @@ impl TeachRequest {
     }
 }
 
-/// A secret rule that struck, and how often.
+/// The matches of one redaction rule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redacted {
     /// Name of the rule.
     pub rule: String,
-    /// Places it struck.
+    /// Number of matches redacted.
     pub count: u64,
 }
 
-/// A lesson that is not kept, because another says the same: the claim is on that one.
+/// A duplicate lesson that was not stored. Its claim was attached to the existing lesson.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replaced {
-    /// Title of what is not kept.
+    /// Title of the duplicate.
     pub title: String,
-    /// Its content, cut.
+    /// Content of the duplicate, truncated.
     pub content: String,
-    /// Id of the lesson that says it.
+    /// Id of the existing lesson.
     pub by: String,
-    /// Title of that lesson.
+    /// Title of the existing lesson.
     pub by_title: String,
 }
 
-/// Answer of `teach`.
+/// Response of `teach`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TeachResponse {
     /// Id of the lesson as stored.
     pub id: String,
-    /// Whether the bank did not hold it before.
+    /// Whether the lesson is new to the bank.
     pub new: bool,
-    /// The lesson that holds the claim instead, when this one says almost the same.
+    /// Id of the existing lesson that received the claim, if this one is a duplicate.
     pub merged_into: Option<String>,
-    /// How the lesson that holds the claim is taken here after that. Whoever may take lessons back in a bank may have done so: it is
-    /// not shown then, whoever teaches it.
+    /// Resulting state of the lesson that received the claim. A lesson withdrawn by the bank's owner or a curator stays
+    /// hidden even if it is taught again.
     #[serde(default)]
     pub state: Option<LessonState>,
-    /// Which text that replaces: one, or none.
+    /// Details of the merge, if any. At most one entry.
     #[serde(default)]
     pub replaced: Vec<Replaced>,
-    /// Secrets removed before it was hashed.
+    /// Secrets redacted before hashing.
     #[serde(default)]
     pub redacted: Vec<Redacted>,
 }
 
-/// `show`.
+/// Request body of `show`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ShowRequest {
     /// Lesson id or prefix.
     pub id: String,
-    /// Most claims wanted, 0 to [`MAX_CLAIMS_LIMIT`](super::MAX_CLAIMS_LIMIT).
+    /// Maximum number of claims, 0 to [`MAX_CLAIMS_LIMIT`](super::MAX_CLAIMS_LIMIT).
     #[serde(default = "default_claims_limit")]
     pub limit: usize,
-    /// Claims to leave out first.
+    /// Number of claims to skip.
     #[serde(default)]
     pub offset: usize,
 }
 
 impl ShowRequest {
-    /// The first page of the lesson whose id is or begins with `id`.
+    /// Requests the first page for a lesson id or prefix.
     pub fn new(id: impl Into<String>) -> Self {
         Self { id: id.into(), limit: DEFAULT_CLAIMS_LIMIT, offset: 0 }
     }
@@ -167,80 +167,80 @@ fn default_claims_limit() -> usize {
     DEFAULT_CLAIMS_LIMIT
 }
 
-/// What a teaching rests on, as shown.
+/// The evidence of a `taught` claim.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvidenceView {
     /// How the run ended.
     pub outcome: Outcome,
     /// Reward in thousandths.
     pub reward_milli: Option<i32>,
-    /// Runs it was drawn from.
+    /// Number of runs that the lesson was extracted from.
     pub attempts: u32,
-    /// Who judged.
+    /// Name of the judge that decided the outcome.
     pub judged_by: String,
-    /// What drew it.
+    /// The rule or model that extracted the lesson.
     pub induced_by: String,
-    /// Which agent ran.
+    /// Name of the agent.
     pub agent: String,
 }
 
 /// One claim about a lesson.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimView {
-    /// Who claims.
+    /// Node id of the author.
     pub author: String,
-    /// The author's number for the record.
+    /// The record's per-author sequence number.
     pub seq: u64,
-    /// The author's clock: shown, never trusted.
+    /// Time by the author's clock. Untrusted and for display only.
     pub at: TimeMs,
     /// `taught`, `helped`, `hurt`, `disputed`, `withdrawn` or `endorsed`.
     pub claim: String,
-    /// Why, where the author says.
+    /// The author's reason, if given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// For `taught`.
+    /// Present for `taught` claims.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<EvidenceView>,
 }
 
-/// Answer of `show`.
+/// Response of `show`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShowResponse {
     /// The lesson.
     pub lesson: LessonView,
-    /// What is said about it, counted.
+    /// The lesson's reputation.
     pub standing: Standing,
-    /// Node ids of those who taught it.
+    /// Node ids of the lesson's authors.
     pub authors: Vec<String>,
-    /// What is said about it, claim by claim, by author and number: a page.
+    /// One page of claims, ordered by author and sequence number.
     pub claims: Vec<ClaimView>,
-    /// Claims in all.
+    /// Total number of claims.
     #[serde(default)]
     pub total: u64,
-    /// Offset of the next page; null on the last.
+    /// Offset of the next page. Null on the last page.
     #[serde(default)]
     pub next: Option<usize>,
-    /// Id of the bank that holds it.
+    /// Id of the lesson's bank.
     pub bank: String,
 }
 
-/// `list`.
+/// Request body of `list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListRequest {
-    /// Name or id of a bank; none: all.
+    /// Bank name or id. Defaults to all banks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
-    /// Only this kind.
+    /// Filter by kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<LessonKind>,
-    /// Only this domain.
+    /// Filter by domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
-    /// Lessons of this page, 1 to [`MAX_LIST_LIMIT`](super::MAX_LIST_LIMIT).
+    /// Page size, 1 to [`MAX_LIST_LIMIT`](super::MAX_LIST_LIMIT).
     #[serde(default = "default_list_limit")]
     pub limit: usize,
-    /// Lessons to pass over.
+    /// Number of lessons to skip.
     #[serde(default)]
     pub offset: usize,
 }
@@ -260,33 +260,33 @@ fn default_list_limit() -> usize {
 pub struct LessonSummary {
     /// Lesson id.
     pub id: String,
-    /// Kind.
+    /// The kind of lesson.
     pub kind: LessonKind,
-    /// Title.
+    /// One-line summary.
     pub title: String,
-    /// Task.
+    /// The task in general terms.
     pub task: String,
-    /// Domain.
+    /// Subject area.
     pub domain: String,
-    /// How far to trust it.
+    /// The state derived from the lesson's claims.
     pub state: LessonState,
-    /// Principals that taught it.
+    /// Number of principals that taught the lesson.
     pub taught_by: u32,
 }
 
-/// Answer of `list`.
+/// Response of `list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListResponse {
-    /// This page.
+    /// The lessons on this page.
     pub lessons: Vec<LessonSummary>,
-    /// Lessons that match, on all pages.
+    /// Total number of matching lessons.
     pub total: u64,
-    /// Offset of the next page; null on the last.
+    /// Offset of the next page. Null on the last page.
     #[serde(default)]
     pub next: Option<usize>,
 }
 
-/// `rate`.
+/// Request body of `rate`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RateRequest {
@@ -294,23 +294,23 @@ pub struct RateRequest {
     pub id: String,
     /// `helped` or `hurt`.
     pub verdict: Verdict,
-    /// Digest of the run it was used in, 64 hex digits, where known.
+    /// Digest of the run that used the lesson, as 64 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
 }
 
-/// `withdraw`.
+/// Request body of `withdraw`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WithdrawRequest {
     /// Lesson id or prefix.
     pub id: String,
-    /// Why.
+    /// Reason for the withdrawal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// `forget`.
+/// Request body of `forget`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ForgetRequest {
@@ -318,28 +318,28 @@ pub struct ForgetRequest {
     pub id: String,
 }
 
-/// Answer of `forget`.
+/// Response of `forget`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetResponse {
-    /// The whole lesson id.
+    /// The full lesson id.
     pub id: String,
-    /// Whether its text was here and is erased; false if there was none. It is remembered as forgotten in both cases.
+    /// Whether stored text was erased. A tombstone is recorded either way.
     pub erased: bool,
-    /// Whether it was forgotten before. What that could not erase then is erased too, but for what is `left`.
+    /// Whether the lesson was already forgotten. Repeating the request retries any incomplete erasure.
     #[serde(default)]
     pub again: bool,
-    /// Where bytes of the text may still lie in this home, and why, in words. Empty: nowhere.
+    /// Places in the home where the text may remain, with reasons. Empty if erasure is complete.
     pub left: Vec<String>,
 }
 
-/// Answer of `rate` and `withdraw`.
+/// Response of `rate` and `withdraw`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StandingResponse {
-    /// The whole lesson id.
+    /// The full lesson id.
     pub id: String,
-    /// What is said about it now.
+    /// The updated reputation.
     pub standing: Standing,
-    /// What was taken out of the reason before it was signed.
+    /// Secrets redacted from the reason before signing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub redacted: Vec<Redacted>,
 }

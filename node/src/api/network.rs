@@ -1,4 +1,4 @@
-//! Status, banks, peers, sync and the doctor.
+//! Types for node status, banks, peers, sync and health checks.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -9,95 +9,95 @@ use super::TimeMs;
 /// The embedder in use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmbedderInfo {
-    /// For example `builtin`.
+    /// Embedder name, such as `builtin`.
     pub name: String,
-    /// Which weights.
+    /// Revision of the weights.
     pub revision: String,
-    /// Numbers in a vector.
+    /// Vector dimension.
     pub dim: usize,
 }
 
-/// How a second embedder fares.
+/// Status of the external embedding service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmbeddingInfo {
-    /// What and where it is.
+    /// Name and address of the service.
     pub service: String,
-    /// What its vectors are kept under; null before it has answered.
+    /// The identity under which its vectors are stored. Null until the service first responds.
     pub identity: Option<EmbedderInfo>,
-    /// Whether it answers queries now; if not, the former embedder does, or the built-in one.
+    /// Whether the service is used for queries. If not, the previous service or the built-in embedder is used.
     pub answers: bool,
-    /// Lessons that wait for their vectors; null before it has answered.
+    /// Number of lessons still to embed. Null until the service first responds.
     pub waiting: Option<u64>,
-    /// Lessons that it gave no usable vectors for; they are tried again.
+    /// Number of lessons that failed to embed and will be retried.
     pub failed: u64,
-    /// What went wrong last, until something goes well.
+    /// The most recent error. Cleared by the next success.
     pub error: Option<String>,
-    /// The service that answered before this one was configured; null once this one has taken over.
+    /// The previously configured service. Null once migration is complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former: Option<FormerEmbedder>,
 }
 
-/// How the service fares that a second embedder takes the place of.
+/// Status of an embedding service that is being replaced.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerEmbedder {
-    /// What and where it is.
+    /// Name and address of the service.
     pub service: String,
-    /// Whether it answers queries now; if not, the built-in embedder does.
+    /// Whether the service is used for queries. If not, the built-in embedder is used.
     pub answers: bool,
-    /// Why it could not be asked, while it could not.
+    /// Why the service is unavailable, if it is.
     pub error: Option<String>,
 }
 
 impl EmbeddingInfo {
-    /// Who answers while this embedder does not.
+    /// Name of the fallback embedder.
     pub fn stand_in(&self) -> &str {
         self.former.as_ref().filter(|former| former.answers).map_or("the built-in embedder", |former| &former.service)
     }
 
-    /// Why the former embedder does not answer either, in words, while it cannot.
+    /// Describes why the previous service is unavailable, if it is.
     pub fn former_trouble(&self) -> Option<String> {
         let former = self.former.as_ref()?;
         Some(format!("{}, which answered before, cannot be asked: {}", former.service, former.error.as_ref()?))
     }
 }
 
-/// A bank this node holds.
+/// A bank stored on this node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BankInfo {
-    /// Bank id, hex.
+    /// Bank id in hex.
     pub id: String,
-    /// The owner's name for it.
+    /// The name given by the bank's owner.
     pub name: String,
     /// The owner's node id.
     pub owner: String,
-    /// Records held.
+    /// Number of stored records.
     pub records: u64,
-    /// Lessons whose bodies are held.
+    /// Number of lessons whose bodies are stored.
     pub lessons: u64,
-    /// Root over every id known, hex; what reconcile compares.
+    /// Root hash of all known ids, in hex. Reconciliation compares this value.
     pub known_root: String,
-    /// Root over what is held, hex. Equal roots, equal sets.
+    /// Root hash of the stored set, in hex. Equal roots mean equal sets.
     pub held_root: String,
-    /// Whether lessons go here when a request names no bank: the bank joined last, else the home's own.
+    /// Whether this is the default bank for writes: the most recently joined bank, or else the home's own.
     #[serde(default)]
     pub default: bool,
-    /// Whether the DHT is told who holds it, so that strangers find it.
+    /// Whether the bank is discoverable through the DHT.
     #[serde(default)]
     pub public: bool,
 }
 
-/// A node that this one knows.
+/// A known peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerInfo {
     /// Node id.
     pub id: String,
-    /// Where it was reached or is said to be, as multiaddresses.
+    /// Observed or advertised multiaddresses.
     pub addresses: Vec<String>,
-    /// Whether a connection stands.
+    /// Whether the peer is connected.
     pub connected: bool,
-    /// When a reconcile with it last ended well.
+    /// Time of the last successful reconciliation.
     pub last_sync: Option<TimeMs>,
-    /// Per bank id: everything that the peer held at this time is here.
+    /// By bank id, the time up to which this node has all of the peer's records.
     #[serde(default)]
     pub complete_as_of: BTreeMap<String, TimeMs>,
     /// Bytes received from it since the daemon started.
@@ -106,181 +106,182 @@ pub struct PeerInfo {
     /// Bytes sent to it since the daemon started.
     #[serde(default)]
     pub bytes_out: u64,
-    /// What the connection goes over.
+    /// The connection's route.
     #[serde(default)]
     pub route: Option<RouteKind>,
-    /// Of a relayed connection: what the relay said its circuit carries before it ends and a new one is made.
+    /// The relay's circuit limits, for a relayed connection. A circuit is replaced when it reaches a limit.
     #[serde(default)]
     pub circuit: Option<CircuitInfo>,
-    /// Whether a person, a ticket or the configuration named it. Others are dialled while more neighbours are wanted.
+    /// Whether the peer was given by a user, a ticket or the configuration. Other peers are dialled only when more
+    /// neighbours are needed.
     #[serde(default)]
     pub named: bool,
-    /// When it is dialled next, if it is away.
+    /// Time of the next dial, if disconnected.
     #[serde(default)]
     pub next_attempt: Option<TimeMs>,
-    /// Attempts that came to nothing since it was last connected.
+    /// Number of failed dials since the last connection.
     #[serde(default)]
     pub failed_attempts: u32,
-    /// Why the last of them did.
+    /// The most recent dial error.
     #[serde(default)]
     pub last_error: Option<String>,
-    /// Until when it is shut out for breaking the protocol.
+    /// End of the peer's ban for a protocol violation.
     #[serde(default)]
     pub barred_until: Option<TimeMs>,
 }
 
-/// What a connection goes over.
+/// The route of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RouteKind {
-    /// From host to host.
+    /// A direct connection.
     Direct,
-    /// From host to host, arranged over a relay: mostly through a NAT that was opened for it.
+    /// A direct connection negotiated over a relay, usually by NAT hole punching.
     HolePunched,
     /// Through a relay.
     Relayed,
 }
 
-/// The bounds of a relayed circuit.
+/// The limits of a relay circuit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CircuitInfo {
-    /// Bytes both ways together; null: the relay named no bound.
+    /// Maximum bytes in both directions combined. Null if the relay reported no limit.
     pub limit_bytes: Option<u64>,
-    /// Seconds; null: the relay named no bound.
+    /// Maximum duration in seconds. Null if the relay reported no limit.
     pub limit_seconds: Option<u64>,
 }
 
-/// An address that is dialled, and where nobody has answered yet.
+/// An address that is being dialled and has not responded yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DialInfo {
-    /// Where.
+    /// The address being dialled.
     pub address: String,
-    /// When it is dialled next.
+    /// Time of the next dial.
     pub next_attempt: Option<TimeMs>,
-    /// Attempts that came to nothing.
+    /// Number of failed dials.
     pub failed_attempts: u32,
-    /// Why the last of them did.
+    /// The most recent dial error.
     pub last_error: Option<String>,
 }
 
-/// Whether others can reach this node.
+/// Whether peers can dial this node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NatKind {
-    /// Nobody has tested it: no node that does so (one with `--relay`) is connected.
+    /// Not tested. The test requires a connected peer that runs with `--relay`.
     #[default]
     Unknown,
-    /// Somebody dialled this node and got through.
+    /// A dial-back test succeeded.
     Public,
-    /// Somebody dialled this node and did not get through.
+    /// A dial-back test failed.
     Private,
 }
 
-/// A relay's work for others.
+/// Load on this node's relay service.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelayInfo {
-    /// Nodes that are reachable through this one.
+    /// Number of nodes reachable through this relay.
     pub reservations: u64,
-    /// Circuits now.
+    /// Number of open circuits.
     pub circuits: u64,
 }
 
-/// A node's part in the DHT of public banks.
+/// This node's participation in the DHT of public banks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DhtInfo {
-    /// Whether it answers others' queries.
+    /// Whether the node serves DHT queries.
     pub serving: bool,
-    /// Nodes it knows there.
+    /// Number of known DHT nodes.
     pub nodes: u64,
-    /// Public banks of its own that it announces.
+    /// Number of public banks that the node announces.
     pub published: u64,
-    /// Banks of which it keeps the names of others that hold them.
+    /// Number of banks for which it stores other nodes' provider records.
     pub kept: u64,
 }
 
-/// How this node is connected.
+/// This node's connectivity.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkInfo {
-    /// Whether others can reach it.
+    /// Whether peers can dial this node.
     pub nat: NatKind,
-    /// Addresses that others confirmed, or that were configured.
+    /// External addresses, configured or confirmed by peers.
     pub external: Vec<String>,
-    /// What others are told, in tickets too.
+    /// Addresses advertised to peers and in tickets.
     pub announced: Vec<String>,
-    /// Relays through which it is reachable, node ids.
+    /// Ids of the relays through which this node is reachable.
     pub relays: Vec<String>,
-    /// Its work as a relay; null: it is none.
+    /// Relay load. Null if this node is not a relay.
     pub relay: Option<RelayInfo>,
-    /// Its part in the DHT.
+    /// DHT participation.
     pub dht: DhtInfo,
     /// Whether only nodes with the same pre-shared key can connect.
     pub private: bool,
-    /// Whether QUIC is on. A pre-shared key switches it off.
+    /// Whether QUIC is enabled. A pre-shared key disables it.
     pub quic: bool,
-    /// How often each bound was hit since the daemon started, by its name.
+    /// How often each named limit was reached since the daemon started.
     pub limit_hits: BTreeMap<String, u64>,
-    /// Addresses where nobody has answered yet.
+    /// Dialled addresses that have not responded yet.
     pub dialing: Vec<DialInfo>,
 }
 
-/// Work waiting in the durable queue.
+/// Size of the durable job queue.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobCounts {
-    /// Not done yet.
+    /// Number of unfinished jobs.
     pub waiting: u64,
-    /// Given up.
+    /// Number of failed jobs.
     pub failed: u64,
 }
 
-/// The rules that keep secrets out.
+/// The redaction rules in use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedactionInfo {
     /// Version of the rule set.
     pub rules_version: u32,
 }
 
-/// Bytes on all links since the daemon started.
+/// Total peer traffic since the daemon started.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
-    /// Received.
+    /// Bytes received.
     pub bytes_in: u64,
-    /// Sent.
+    /// Bytes sent.
     pub bytes_out: u64,
 }
 
-/// How the bank's files are kept.
+/// Status of the database.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageInfo {
-    /// Bytes of the database file.
+    /// Size of the database file in bytes.
     pub file_bytes: u64,
-    /// Bytes of the values in it; the rest is waste until the next rewrite.
+    /// Bytes of live data. Compaction reclaims the remainder.
     pub live_bytes: u64,
-    /// Rewrites into a fresh database since the daemon started.
+    /// Number of compactions since the daemon started.
     pub rewrites: u32,
-    /// Whether one is under way.
+    /// Whether a compaction is in progress.
     pub rewriting: bool,
-    /// Why the last one came to nothing.
+    /// Why the last compaction failed, if it did.
     pub rewrite_failed: Option<String>,
-    /// Why no writes are taken at the moment; null when they are.
+    /// Why writes are suspended. Null if they are accepted.
     pub stopped: Option<String>,
-    /// Times that writing was taken up again by itself.
+    /// Number of times that writes resumed automatically.
     pub resumed: u32,
-    /// Values that could not be read since the daemon started, by name; peers are told that they are absent.
+    /// Names of values found unreadable since the daemon started. They are reported to peers as missing.
     pub unreadable: Vec<String>,
-    /// How far a check of every hash and signature has come; null when none is under way.
+    /// Progress of the running integrity check, if any.
     pub verifying: Option<Verifying>,
 }
 
-/// How far a check of every hash and signature has come.
+/// Progress of a check of all hashes and signatures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verifying {
-    /// Values checked.
+    /// Number of values checked.
     pub done: u64,
-    /// Values to check.
+    /// Total number of values.
     pub total: u64,
 }
 
-/// Answer of `status`.
+/// Response of `status`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     /// This node's id.
@@ -291,88 +292,88 @@ pub struct Status {
     pub data: String,
     /// The daemon's process id.
     pub pid: u32,
-    /// Address of the HTTP door, `host:port`.
+    /// Address of the HTTP API, as `host:port`.
     pub http: String,
     /// Multiaddresses where peers reach this node.
     pub listening: Vec<String>,
-    /// The banks.
+    /// The banks on this node.
     pub banks: Vec<BankInfo>,
-    /// The nodes known.
+    /// Known peers.
     pub peers: Vec<PeerInfo>,
-    /// The embedder that answers queries now.
+    /// The embedder currently used for queries.
     pub embedder: EmbedderInfo,
-    /// The second embedder; null: there is only the built-in one.
+    /// The external embedding service. Null if none is configured.
     #[serde(default)]
     pub embedding: Option<EmbeddingInfo>,
-    /// The queue.
+    /// Size of the job queue.
     pub jobs: JobCounts,
-    /// How induction by a model fares; null where none is configured and nothing waits.
+    /// Status of model-based induction. Null if no model is configured and the queue is empty.
     #[serde(default)]
     pub induction: Option<super::InductionInfo>,
-    /// What was done and lost when the store was opened; null when there is nothing to say.
+    /// Repairs and data loss reported when the store was opened. Null if there were none.
     pub recovery: Option<Vec<String>>,
-    /// The bank's files.
+    /// Status of the database.
     #[serde(default)]
     pub storage: StorageInfo,
-    /// The secret rules.
+    /// The redaction rules in use.
     pub redaction: RedactionInfo,
-    /// The links.
+    /// Total peer traffic.
     pub traffic: Traffic,
-    /// How it is connected.
+    /// Connectivity details.
     #[serde(default)]
     pub network: NetworkInfo,
 }
 
-/// Answer of `bank list`.
+/// Response of `bank list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BankListResponse {
-    /// The banks.
+    /// The banks on this node.
     pub banks: Vec<BankInfo>,
 }
 
-/// `bank create`.
+/// Request body of `bank create`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BankCreateRequest {
-    /// Its name, at most 64 bytes.
+    /// Bank name, at most 64 bytes.
     pub name: String,
-    /// Whether it is public: found by anybody who knows its owner and name, through the DHT. Cannot be changed later.
+    /// Whether anyone who knows the owner and name can find the bank through the DHT. Cannot be changed later.
     #[serde(default)]
     pub public: bool,
 }
 
-/// `bank invite`.
+/// Request body of `bank invite`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BankInviteRequest {
-    /// Name or id; none: the bank this home owns.
+    /// Bank name or id. Defaults to the home's own bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
 }
 
-/// Answer of `bank invite`.
+/// Response of `bank invite`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BankInviteResponse {
-    /// All that another node needs to join.
+    /// The ticket with which another node can join.
     pub ticket: String,
     /// Bank id.
     pub bank: String,
 }
 
-/// `bank join`.
+/// Request body of `bank join`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BankJoinRequest {
-    /// What `bank invite` printed.
+    /// A ticket from `bank invite`, or `OWNER/NAME` of a public bank.
     pub ticket: String,
 }
 
-/// Answer of `bank join`.
+/// Response of `bank join`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BankJoinResponse {
     /// Bank id.
     pub bank: String,
-    /// The owner's name for it.
+    /// The name given by the bank's owner.
     pub name: String,
     /// The owner's node id.
     pub owner: String,
@@ -380,39 +381,39 @@ pub struct BankJoinResponse {
     pub dialing: Vec<String>,
 }
 
-/// Answer of `peers`.
+/// Response of `peers`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeersResponse {
-    /// The nodes known.
+    /// Known peers.
     pub peers: Vec<PeerInfo>,
-    /// Addresses where nobody has answered yet.
+    /// Dialled addresses that have not responded yet.
     #[serde(default)]
     pub dialing: Vec<DialInfo>,
 }
 
-/// `sync`.
+/// Request body of `sync`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SyncRequest {
-    /// Node id; none: every peer known.
+    /// Node id of the peer. Defaults to all known peers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
-    /// Answer only when done, or when the time is over.
+    /// Wait until the sync completes or times out.
     #[serde(default)]
     pub wait: bool,
-    /// How long to wait, milliseconds.
+    /// Timeout in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
 }
 
-/// What a sync did with one peer.
+/// The result of syncing with one peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncedPeer {
     /// Node id.
     pub id: String,
-    /// Whether it could be reached.
+    /// Whether the peer was reachable.
     pub reached: bool,
-    /// Whether everything it held when asked is here.
+    /// Whether this node has everything that the peer had at the time of the request.
     pub complete: bool,
     /// Records received.
     pub received: u64,
@@ -420,86 +421,86 @@ pub struct SyncedPeer {
     pub sent: u64,
 }
 
-/// Answer of `sync`.
+/// Response of `sync`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncResponse {
-    /// Peer by peer.
+    /// The result for each peer.
     pub peers: Vec<SyncedPeer>,
-    /// Whether all of them are complete.
+    /// Whether the sync completed with every peer.
     pub complete: bool,
-    /// Node ids of those that are not.
+    /// Ids of the peers with which it did not complete.
     pub missing: Vec<String>,
 }
 
-/// `doctor`.
+/// Request body of `doctor`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DoctorRequest {
-    /// Also read everything and check every hash and signature.
+    /// Also verify every stored hash and signature.
     #[serde(default)]
     pub verify: bool,
-    /// Also look through every text held for secrets, by the rules of this version.
+    /// Also scan all stored text for secrets with the current rules.
     #[serde(default)]
     pub secrets: bool,
 }
 
-/// One thing that was looked at.
+/// The result of one health check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
-    /// What.
+    /// Name of the check.
     pub name: String,
-    /// Whether it is well.
+    /// Whether the check passed.
     pub ok: bool,
-    /// What was found; where not well, what to do.
+    /// The finding, with a remedy if the check failed.
     pub detail: String,
 }
 
 impl Check {
-    /// Something looked at and found in this state.
+    /// Creates a check result.
     pub fn new(name: impl Into<String>, ok: bool, detail: impl Into<String>) -> Self {
         Self { name: name.into(), ok, detail: detail.into() }
     }
 }
 
-/// Answer of `doctor`.
+/// Response of `doctor`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoctorResponse {
-    /// Whether every check is well.
+    /// Whether all checks passed.
     pub ok: bool,
-    /// The checks, in the order they were made.
+    /// The results in execution order.
     pub checks: Vec<Check>,
 }
 
-/// Cuts or heals a link.
+/// Request body of `block`, which blocks or unblocks a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BlockRequest {
     /// Node id.
     pub peer: String,
-    /// `true` cuts, `false` heals.
+    /// `true` to block, `false` to unblock.
     pub blocked: bool,
 }
 
-/// Answer of the cut.
+/// Response of `block`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockResponse {
     /// Node id.
     pub peer: String,
-    /// How the link is now.
+    /// Whether the peer is now blocked.
     pub blocked: bool,
 }
 
-/// What a daemon says when it answers.
+/// Reported by the daemon once it accepts requests.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpReady {
     /// The node's id.
     pub node: String,
-    /// Where peers reach it, multiaddresses.
+    /// Multiaddresses on which the node listens for peers.
     pub listening: Vec<String>,
-    /// Where the HTTP door is.
+    /// Address of the HTTP API.
     pub http: SocketAddr,
     /// The home directory.
     pub data: String,
-    /// Its process id.
+    /// The daemon's process id.
     pub pid: u32,
 }

@@ -1,4 +1,4 @@
-//! Recall: what an agent is about to do, and what is known about it.
+//! Types for recall queries, hits and score explanations.
 
 use folklore_protocol::lesson::LessonKind;
 pub use folklore_store::recall::EmptyReason;
@@ -9,66 +9,64 @@ use super::{DEFAULT_K, EmbedderInfo, LessonView, Standing, TimeMs};
 /// Maximum size of a recall query in bytes, large enough for raw tool output.
 pub const MAX_RECALL_QUERY_BYTES: usize = 2 * 1024 * 1024;
 
-/// How far a recall looks.
+/// Where to search.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Scope {
     /// This node's banks.
     #[default]
     Local,
-    /// The connected peers too.
+    /// This node and its connected peers.
     Network,
 }
 
-/// `recall`: what an agent is about to do.
+/// Request body of `recall`, which finds lessons for a task or an error.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecallRequest {
-    /// The task in any words, or the raw output of a failed command; at most [`MAX_RECALL_QUERY_BYTES`].
+    /// A task description or the raw output of a failed command, up to [`MAX_RECALL_QUERY_BYTES`].
     pub task: String,
-    /// Most hits wanted, 1 to [`MAX_K`](super::MAX_K).
+    /// Maximum number of hits, 1 to [`MAX_K`](super::MAX_K).
     #[serde(default = "default_k")]
     pub k: usize,
-    /// How far to look.
+    /// Where to search. Defaults to `local`.
     #[serde(default)]
     pub scope: Scope,
-    /// Lowest score of a hit, 0 to 1, beside the calibrated gate that every hit passes; none: the gate alone. 0 opens the
-    /// gate: whatever was found is answered, for lists and evaluations.
+    /// Minimum score, 0 to 1, applied in addition to the relevance gate. 0 disables the gate, which is useful for
+    /// listings and evaluations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min_score: Option<f32>,
-    /// Name or id of a bank; none: all banks of the node.
+    /// Bank name or id. Defaults to all banks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
-    /// Only these kinds; empty: all.
+    /// Filter by kind. Empty means all kinds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kinds: Vec<LessonKind>,
-    /// Only this domain.
+    /// Filter by domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
-    /// How long to wait for peers, milliseconds.
+    /// Timeout for peer responses in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
-    /// How much a hit's difference from those before it counts beside its score, 0 to 1 (maximal marginal relevance);
-    /// none: by score alone.
+    /// Weight of diversity against score, 0 to 1 (maximal marginal relevance). By default only the score counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diverse: Option<f32>,
-    /// Attempts at the task that run side by side: so many different lessons are wanted, the first for the first attempt and so
-    /// on. Takes the place of `k`.
+    /// Number of parallel attempts at the task. Requests a different lesson for each, and overrides `k`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempts: Option<usize>,
-    /// Leave out lessons learned from these tasks: each the whole text an agent was given, or a lesson's `task`. For
-    /// evaluations, so that a task is not helped by its own memory.
+    /// Exclude lessons learned from these tasks, to prevent leakage in evaluations. Each entry is a full original task
+    /// text or a lesson's `task`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exclude_tasks: Vec<String>,
-    /// Tell how each hit was scored, and for an empty answer what came nearest.
+    /// Include score breakdowns, and the closest lesson if there are no hits.
     #[serde(default, skip_serializing_if = "is_false")]
     pub explain: bool,
-    /// The task is a subquestion that an agent is on in the middle of a run: up to `k` procedures come first, then up to
-    /// `k` lessons of other kinds. With `kinds` these alone, as ever.
+    /// Treat the task as a subquestion within a run: return up to `k` procedures, then up to `k` other lessons. If
+    /// `kinds` is set, only those kinds are returned.
     #[serde(default, skip_serializing_if = "is_false")]
     pub step: bool,
-    /// The run that asks, `NAME@LEASE`: what was given under this lease is left out, and what it is given now is noted, durably,
-    /// so that it is not learned again from this run.
+    /// The requesting run, as `NAME@LEASE`. Lessons already delivered under this lease are excluded. New hits are
+    /// recorded durably so that they are not relearned from this run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
 }
@@ -78,7 +76,7 @@ fn is_false(flag: &bool) -> bool {
 }
 
 impl RecallRequest {
-    /// A recall of one local hit with every default.
+    /// Requests one local hit with default options.
     pub fn new(task: impl Into<String>) -> Self {
         Self {
             task: task.into(),
@@ -108,118 +106,118 @@ fn default_k() -> usize {
 pub struct Hit {
     /// The lesson.
     pub lesson: LessonView,
-    /// What it was ranked by.
+    /// The ranking score.
     pub score: f32,
-    /// Cosine of the vectors.
+    /// Cosine similarity to the query.
     pub dense: f32,
-    /// BM25 divided by the query's best.
+    /// BM25 score relative to the best one for this query.
     pub lexical: f32,
-    /// What is said about it.
+    /// The lesson's reputation.
     pub standing: Standing,
-    /// Node ids of those who taught it.
+    /// Node ids of the lesson's authors.
     pub authors: Vec<String>,
     /// `local`, or the id of the peer it came from.
     pub source: String,
     /// Ids of lessons that equal this one after trivial normalisation, best first.
     #[serde(default)]
     pub also: Vec<String>,
-    /// How it was scored, where the request asked.
+    /// Score breakdown, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explain: Option<HitExplanation>,
 }
 
-/// How a lesson was scored: `score = fused × standing_factor`, `fused = 0.75 × dense + 0.25 × lexical` (where the query has
-/// no vector, `lexical` alone), and the gate shows it where `reached` is not below `bar`.
+/// A score breakdown: `score = fused × standing_factor`, where `fused = 0.75 × dense + 0.25 × lexical`, or just
+/// `lexical` if the query has no vector. A lesson passes the relevance gate if `reached` is at least `bar`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct HitExplanation {
-    /// Cosine of the lesson's task with the query; null without vectors.
+    /// Cosine similarity of the lesson's task to the query. Null without vectors.
     pub task_cosine: Option<f32>,
-    /// Cosine of the lesson's text with the query.
+    /// Cosine similarity of the lesson's text to the query.
     pub text_cosine: Option<f32>,
     /// BM25 of the task alone.
     pub task_bm25: f32,
     /// BM25 of the text alone.
     pub text_bm25: f32,
-    /// BM25 of both together, which counts.
+    /// BM25 of task and text combined, which is used for ranking.
     pub bm25: f32,
-    /// The score before standing.
+    /// The score before reputation is applied.
     pub fused: f32,
-    /// What the lesson's standing multiplies it by.
+    /// The reputation multiplier.
     pub standing_factor: f32,
-    /// What the gate saw.
+    /// The relevance gate's decision.
     pub gate: GateExplanation,
 }
 
-/// What the gate saw in a lesson.
+/// Inputs and result of the relevance gate for one lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct GateExplanation {
-    /// The share of the query's idf mass whose words the lesson has.
+    /// IDF-weighted fraction of the query's terms that occur in the lesson.
     pub coverage: f32,
-    /// Cosine and weighted coverage together.
+    /// Cosine similarity combined with weighted coverage.
     pub reached: f32,
-    /// What must be reached.
+    /// The threshold for `reached`.
     pub bar: f32,
-    /// Whether it is.
+    /// Whether the lesson passes the gate.
     pub passes: bool,
 }
 
-/// What was made of the query, and what came nearest where nothing was found.
+/// Query statistics, with the closest lesson if there are no hits.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RecallExplanation {
-    /// Lessons that competed: those held, and those that peers sent.
+    /// Number of lessons searched, including those sent by peers.
     pub lessons: u64,
-    /// How much the query says, counted in words that no lesson has.
+    /// Total IDF of the query, in units of the IDF of an unseen term.
     pub mass: f32,
-    /// The BM25 that all are divided by.
+    /// The BM25 score used for normalisation.
     pub best_bm25: f32,
     /// Whether the query has a vector.
     pub embedded: bool,
-    /// For an empty answer: the lesson that came nearest to being shown.
+    /// The lesson closest to being returned, if there are no hits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nearest: Option<Nearest>,
 }
 
-/// A lesson that was not shown, and why.
+/// The closest rejected lesson.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Nearest {
-    /// Its id.
+    /// Lesson id.
     pub id: String,
-    /// Its title.
+    /// Lesson title.
     pub title: String,
-    /// What it would have been ranked by.
+    /// The ranking score.
     pub score: f32,
-    /// BM25 divided by the query's best.
+    /// BM25 score relative to the best one for this query.
     pub lexical: f32,
-    /// How it was scored.
+    /// Score breakdown.
     pub explain: HitExplanation,
 }
 
-/// Who was asked. Node ids; empty for a local recall.
+/// Node ids of the peers involved in a query. Empty for a local query.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AskedPeers {
-    /// All that were asked.
+    /// All peers queried.
     pub asked: Vec<String>,
-    /// Those that answered in time, also with nothing.
+    /// Peers that responded in time, even with no results.
     pub answered: Vec<String>,
-    /// Those that did not.
+    /// Peers that did not respond in time.
     pub silent: Vec<String>,
 }
 
-/// Answer of `recall`.
+/// Response of `recall`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RecallResponse {
-    /// Best first.
+    /// The hits, best first.
     pub hits: Vec<Hit>,
-    /// Why there are none; null when there are.
+    /// Why there are no hits. Null if there are any.
     pub reason: Option<EmptyReason>,
-    /// What embedded the query; null when nothing could.
+    /// The embedder used for the query. Null if none was available.
     pub embedder: Option<EmbedderInfo>,
-    /// Who was asked.
+    /// The peers queried.
     pub peers: AskedPeers,
-    /// More for people, such as the best score below the threshold.
+    /// Human-readable detail, such as the best score below the threshold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// What was made of the query, where the request asked.
+    /// Query statistics, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explain: Option<RecallExplanation>,
 }
@@ -254,16 +252,16 @@ impl From<Hit> for DetailedHit {
 pub struct DetailedRecall {
     /// The hits, best first.
     pub hits: Vec<DetailedHit>,
-    /// See [`RecallResponse::reason`].
+    /// Why there are no hits. Null if there are any.
     pub reason: Option<EmptyReason>,
-    /// See [`RecallResponse::embedder`].
+    /// The embedder used for the query. Null if none was available.
     pub embedder: Option<EmbedderInfo>,
-    /// See [`RecallResponse::peers`].
+    /// The peers queried.
     pub peers: AskedPeers,
-    /// See [`RecallResponse::note`].
+    /// Human-readable detail, such as the best score below the threshold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// See [`RecallResponse::explain`].
+    /// Query statistics, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explain: Option<RecallExplanation>,
 }

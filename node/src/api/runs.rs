@@ -1,164 +1,164 @@
-//! Runs under way: begun, recorded step by step, resumed and ended.
+//! Types for beginning, recording, resuming and ending runs.
 
 use folklore_protocol::claim::Outcome;
 use serde::{Deserialize, Serialize};
 
 use super::{DEFAULT_K, EmbedderInfo, EmptyReason, Hit, LessonView, NoLesson, Redacted, Replaced, TimeMs};
 
-/// `begin`: an agent starts on a task.
+/// Request body of `begin`, which starts a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BeginRequest {
-    /// The task in words, as the agent was given it.
+    /// The task text given to the agent.
     pub task: String,
-    /// What runs of this task share; none: made of the task's words.
+    /// The key that groups runs of the same task. Derived from the task text by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_key: Option<String>,
-    /// What the run is to be called at this node; none: a random name. One that is taken is refused.
+    /// A name for the run, unique on this node. Random by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Name or id of a bank that gets the run's lessons, and whose readers may take it over. None: the run stays at this
-    /// node, and its lessons go to the default bank.
+    /// Name or id of the bank that receives the run's lessons and whose readers may take the run over. If omitted, the
+    /// run stays local and its lessons go to the default bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
-    /// The field of work.
+    /// Subject area.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub domain: String,
-    /// Who acts: a model or agent name.
+    /// Name of the model or agent.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub agent: String,
-    /// Words to filter by.
+    /// Tags for filtering.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
 }
 
-/// Answer of `begin`.
+/// Response of `begin`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BeginResponse {
-    /// `NAME@LEASE`: what `step` and `end` take.
+    /// The handle for `step` and `end`, as `NAME@LEASE`.
     pub run: String,
-    /// The name alone.
+    /// The run's name.
     pub name: String,
-    /// The lease alone.
+    /// The lease number.
     pub lease: u64,
-    /// Id of the bank that gets its lessons.
+    /// Id of the bank that receives the run's lessons.
     pub bank: String,
-    /// Whether nodes that share the bank get its steps.
+    /// Whether steps are replicated to the bank's peers.
     pub shared: bool,
-    /// The state without a step, in hex.
+    /// The initial state hash in hex.
     pub state: String,
     /// Secrets removed before the task was hashed.
     #[serde(default)]
     pub redacted: Vec<Redacted>,
 }
 
-/// `step`: what was done, or what is about to be.
+/// Request body of `step`, which records a step or marks it as started.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StepRequest {
-    /// `NAME@LEASE`.
+    /// The run handle, as `NAME@LEASE`.
     pub run: String,
-    /// The step's number, from 1.
+    /// Step number, starting at 1.
     pub n: u32,
-    /// What the agent wrote for itself.
+    /// The agent's reasoning.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub think: String,
-    /// What it did.
+    /// The action taken.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub action: String,
-    /// What came back.
+    /// The result of the action.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub observation: String,
-    /// The action is about to be started and may have effects: until a step with this very action is recorded, or one that
-    /// settles it, `resume` reports it as uncertain.
+    /// Marks an action with possible side effects as started. `resume` reports it as uncertain until a step records the
+    /// same action or settles it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub started: bool,
-    /// Numbers of what is uncertain, as `resume` reports it, and is no longer: this step says what became of it. Of two
-    /// under one number the earlier is settled; name it twice for both. The same step sent again settles nothing more.
+    /// Numbers of the uncertain steps, as reported by `resume`, that this step resolves. If two share a number, the
+    /// earlier is settled; list the number twice to settle both. Resending a step settles nothing further.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settles: Vec<u32>,
 }
 
-/// Answer of `step`. What it speaks of is durable.
+/// Response of `step`, sent once the step is durable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepResponse {
-    /// `NAME@LEASE`.
+    /// The run handle, as `NAME@LEASE`.
     pub run: String,
     /// The step's number.
     pub n: u32,
     /// The number of the next step.
     pub next: u32,
-    /// The state of the run after its last step, in hex.
+    /// The state hash after the last step, in hex.
     pub state: String,
-    /// The same was recorded before: nothing changed.
+    /// Whether the identical step was already recorded, so nothing changed.
     pub known: bool,
-    /// It is a started mark and no step.
+    /// Whether the step was only marked as started.
     pub started: bool,
-    /// Secrets removed before it was hashed.
+    /// Secrets redacted before hashing.
     #[serde(default)]
     pub redacted: Vec<Redacted>,
 }
 
-/// `end`: how it went.
+/// Request body of `end`, which finishes a run and learns from it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndRequest {
-    /// `NAME@LEASE`.
+    /// The run handle, as `NAME@LEASE`.
     pub run: String,
-    /// Success, failure, partial or unknown. An unknown outcome teaches nothing.
+    /// The run's outcome. With `unknown`, only lessons that need no label are extracted.
     pub outcome: Outcome,
     /// Reward in thousandths; 1000 is a full success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reward_milli: Option<i32>,
-    /// What the judge said, in words.
+    /// The judge's explanation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Who judged.
+    /// Name of the judge that decided the outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub judged_by: Option<String>,
 }
 
-/// Answer of `end`.
+/// Response of `end`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndResponse {
     /// The run's name.
     pub name: String,
-    /// How it ended.
+    /// The run's outcome.
     pub outcome: Outcome,
-    /// Its digest, in hex; `rate --run` takes it.
+    /// The run's digest in hex, as accepted by `rate --run`.
     pub digest: String,
-    /// Steps it had.
+    /// Number of steps.
     pub steps: u32,
-    /// Its last state, in hex.
+    /// The final state hash in hex.
     pub state: String,
-    /// It had ended so before: nothing changed.
+    /// Whether the run had already ended this way, so nothing changed.
     pub known: bool,
-    /// Ids of the lessons that came of it, by itself and beside other runs of the task.
+    /// Ids of the lessons extracted from the run, alone or by comparison with other runs of the task.
     pub lessons: Vec<String>,
-    /// What is not kept because a lesson says it already.
+    /// Lessons merged into an equivalent existing lesson.
     #[serde(default)]
     pub replaced: Vec<Replaced>,
-    /// Jobs for the model that runs which end here are given to.
+    /// Number of induction jobs queued for the configured model.
     #[serde(default)]
     pub queued: u64,
-    /// Why something taught nothing.
+    /// Reasons why extraction produced no lesson.
     pub no_lesson: Vec<NoLesson>,
-    /// What was taken out of the finished run, and of what was said of it, before it was stored.
+    /// Secrets redacted from the run and its verdict before storage.
     #[serde(default)]
     pub redacted: Vec<Redacted>,
 }
 
-/// `resume`: goes on with a run, and takes it away from whoever held it.
+/// Request body of `resume`, which takes a new lease on a run and invalidates the previous one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ResumeRequest {
-    /// The run's name; a lease behind it is of no account.
+    /// The run's name. Any `@LEASE` suffix is ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// Instead of a name: the task in words, or its key. Exactly one run of it must be under way.
+    /// Select the run by task text or key instead. The task must have exactly one active run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<String>,
-    /// Most lessons wanted.
+    /// Maximum number of lessons to recall.
     #[serde(default = "default_k")]
     pub k: usize,
 }
@@ -176,155 +176,156 @@ impl Default for ResumeRequest {
 /// A step as it was recorded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepView {
-    /// Its number, from 1.
+    /// Step number, starting at 1.
     pub n: u32,
-    /// What the agent wrote for itself.
+    /// The agent's reasoning.
     pub think: String,
-    /// What it did.
+    /// The action taken.
     pub action: String,
-    /// What came back.
+    /// The result of the action.
     pub observation: String,
     /// When it was recorded, or marked as started.
     pub at: TimeMs,
-    /// The state after it, in hex; empty for what is uncertain.
+    /// The state hash after this step, in hex. Empty for an uncertain step.
     #[serde(default)]
     pub state: String,
 }
 
-/// Where a run was taken over from.
+/// The point at which a run was branched from another node's run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BranchView {
-    /// Id of the node whose run it was.
+    /// Id of the original node.
     pub from: String,
-    /// Steps taken over.
+    /// Number of steps inherited.
     pub steps: u32,
-    /// The state after them, in hex.
+    /// The state hash after those steps, in hex.
     pub state: String,
 }
 
-/// Answer of `resume`.
+/// Response of `resume`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ResumeResponse {
-    /// `NAME@LEASE`, of the lease that was just taken.
+    /// The new run handle, as `NAME@LEASE`.
     pub run: String,
-    /// The name alone.
+    /// The run's name.
     pub name: String,
-    /// The lease alone.
+    /// The lease number.
     pub lease: u64,
-    /// The task in words.
+    /// The task text.
     pub task: String,
-    /// What runs of this task share.
+    /// The key that groups runs of the same task.
     pub task_key: String,
-    /// Id of the bank that gets its lessons.
+    /// Id of the bank that receives the run's lessons.
     pub bank: String,
-    /// The field of work.
+    /// Subject area.
     pub domain: String,
-    /// Who began it.
+    /// The agent that began the run.
     pub agent: String,
-    /// When it began.
+    /// The run's start time.
     pub began: TimeMs,
     /// Every durable step, in order.
     pub steps: Vec<StepView>,
     /// The number of the next step.
     pub next: u32,
-    /// The state after the last step, in hex: that of an uninterrupted run of the same steps.
+    /// The state hash after the last step, in hex. Interruptions do not affect it.
     pub state: String,
-    /// What was started and no step tells of: it may or may not have happened. Its number may be another step's by now.
+    /// Actions marked as started with no recorded result. They may have taken effect, and other steps may since have
+    /// reused their numbers.
     pub uncertain: Vec<StepView>,
-    /// Set when the step behind this one is lost to damage of the disk, and later ones were recorded.
+    /// The last intact step, if disk corruption destroyed the next one and later steps exist.
     pub lost_after: Option<u32>,
-    /// Those later ones. They were done, and the next step that is recorded takes their place: look at them first.
+    /// The steps after the lost one. They were executed, and recording another step discards them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub beyond: Vec<StepView>,
-    /// Where it was taken over from, if it was.
+    /// The branch point, if the run was taken over from another node.
     pub branch: Option<BranchView>,
-    /// What is known about the task.
+    /// Lessons recalled for the task.
     pub lessons: Vec<Hit>,
-    /// The latest of the other lessons that the run was given before: whoever resumes it has not seen them.
+    /// Other lessons recently delivered to this run, repeated for the resuming agent.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given: Vec<LessonView>,
-    /// Why there are no lessons; null when there are.
+    /// Why no lessons were recalled. Null if there are any.
     pub reason: Option<EmptyReason>,
-    /// What embedded the task to find them; null when no lessons were wanted.
+    /// The embedder used for recall. Absent if no lessons were requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedder: Option<EmbedderInfo>,
-    /// What there is to say of them, as with `recall`: that another embedder answered than the one configured, for example.
+    /// Human-readable detail about the recall, such as the use of a fallback embedder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
 
-/// `runs`: which are under way.
+/// Request body of `runs`, which lists active runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunsRequest {
-    /// Ended ones whose names are remembered, too.
+    /// Include finished runs whose names are still retained.
     #[serde(default)]
     pub all: bool,
 }
 
-/// `runs drop`: lets the copy of another node's run go, for good.
+/// Request body of `runs drop`, which permanently deletes the local replica of another node's run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DropRunRequest {
-    /// Its name or its id, as `runs` shows them.
+    /// The run's name or id, as listed by `runs`.
     pub run: String,
 }
 
-/// Answer of `runs drop`. What it speaks of is durable.
+/// Response of `runs drop`, sent once the deletion is durable.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DropRunResponse {
-    /// What its holder calls the run.
+    /// The run's name on its own node.
     pub name: String,
-    /// What named the copy here, in hex.
+    /// The replica's local id in hex.
     pub id: String,
-    /// The node whose run it is.
+    /// Id of the node that owns the run.
     pub copy_of: String,
-    /// Steps that were here.
+    /// Number of steps deleted.
     pub steps: u32,
 }
 
 /// A run without its steps.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunSummary {
-    /// Its name.
+    /// The run's name.
     pub name: String,
-    /// The lease in force.
+    /// The current lease number.
     pub lease: u64,
-    /// The task, shortened.
+    /// The task text, truncated.
     pub task: String,
-    /// What runs of this task share.
+    /// The key that groups runs of the same task.
     pub task_key: String,
     /// Id of its bank.
     pub bank: String,
-    /// Whether nodes that share the bank get its steps.
+    /// Whether steps are replicated to the bank's peers.
     pub shared: bool,
-    /// Who began it.
+    /// The agent that began the run.
     pub agent: String,
-    /// Steps recorded.
+    /// Number of recorded steps.
     pub steps: u32,
-    /// The state after them, in hex.
+    /// The state hash after those steps, in hex.
     pub state: String,
-    /// Started marks that no step has answered.
+    /// Number of started actions with no recorded result.
     pub uncertain: u64,
-    /// When it began.
+    /// The run's start time.
     pub began: TimeMs,
-    /// When something was last recorded.
+    /// Time of the last write.
     pub touched: TimeMs,
-    /// How it ended; null while it is under way.
+    /// The run's outcome. Null while it is active.
     pub outcome: Option<Outcome>,
-    /// Where it was taken over from, if it was.
+    /// The branch point, if the run was taken over from another node.
     pub branch: Option<BranchView>,
-    /// Names it at this node, in hex.
+    /// The run's local id in hex.
     #[serde(default)]
     pub id: String,
-    /// The node whose run it is, if it is another's: `resume` takes it over as a branch.
+    /// Id of the owning node, if this is a replica. Resuming a replica creates a branch.
     #[serde(default)]
     pub copy_of: Option<String>,
 }
 
-/// Answer of `runs`.
+/// Response of `runs`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunsResponse {
-    /// Those under way first, the one touched last first.
+    /// Active runs first, then ordered by most recent write.
     pub runs: Vec<RunSummary>,
 }

@@ -1,4 +1,4 @@
-//! Wall-clock times: milliseconds since 1970 inside, ISO-8601 UTC text in JSON.
+//! Wall-clock timestamps: Unix milliseconds in memory, ISO 8601 UTC strings in JSON.
 
 use std::{
     fmt,
@@ -8,23 +8,23 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// The last millisecond of the year 9999: later ones, which only a broken or lying clock gives, are shown as this.
+/// The last millisecond of the year 9999. Later timestamps are clamped to it for display.
 const MAX_MS: u64 = 253_402_300_799_999;
 const DAY_MS: u64 = 86_400_000;
 
-/// Milliseconds since 1970, UTC. In JSON a text such as `2026-11-30T16:05:38.000Z`.
+/// Milliseconds since the Unix epoch. Serialised as a string such as `2026-11-30T16:05:38.000Z`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimeMs(pub u64);
 
 impl TimeMs {
-    /// This machine's clock.
+    /// The current system time.
     pub fn now() -> Self {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self(u64::try_from(since.as_millis()).unwrap_or(MAX_MS))
     }
 }
 
-/// A text that is not a time as [`TimeMs`] writes it.
+/// The string is not in the format that [`TimeMs`] writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a time: write it like 2026-11-30T16:05:38.000Z")]
 pub struct ParseTimeError;

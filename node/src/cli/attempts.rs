@@ -1,4 +1,4 @@
-//! `folklore attempts` and `folklore refine`: several tries at one task, side by side or one after the other.
+//! `folklore attempts` and `folklore refine`: compare and review runs of a task.
 
 use clap::Args;
 
@@ -12,18 +12,18 @@ use crate::api::{
     TaskAttempts,
 };
 
-/// Characters of a judge's reason that are shown; the JSON has all of it.
+/// Characters of a judge's reason shown in text output.
 const SHOWN_REASON_CHARS: usize = 200;
 
 #[derive(Debug, Args)]
 pub(super) struct AttemptsArgs {
-    /// The task's key, a part of it, or the words an agent was given
+    /// Task key, part of a key, or the original task text
     #[arg(required = true, value_name = "TASK")]
     task: Vec<String>,
     /// Name or id of the bank [default: all]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// Ask this node only, or its connected peers too
+    /// Search this node only, or also its connected peers
     #[arg(long, value_enum, default_value_t = ScopeArg::Network)]
     scope: ScopeArg,
 }
@@ -45,7 +45,7 @@ fn text(response: &AttemptsResponse) -> String {
     parts.join("\n\n")
 }
 
-/// Which nodes may have more.
+/// Lists the peers that did not respond.
 pub(super) fn silent(peers: &AskedPeers) -> Option<String> {
     let names: Vec<String> = peers.silent.iter().map(|node| short_node(node)).collect();
     let nodes = count(len(&names), "node");
@@ -94,12 +94,12 @@ fn task(task: &TaskAttempts) -> String {
     parts.join("\n")
 }
 
-/// As much of a run's id as names it here; that of another node's run is needed whole.
+/// Abbreviates a local run id. Remote runs can only be selected by their full id.
 fn shown_id(run: &AttemptView) -> &str {
     if run.node.is_some() { &run.run } else { run.run.get(..16).unwrap_or(&run.run) }
 }
 
-/// What the judge of a run gave as its reason, in a line.
+/// The judge's reason on one line.
 fn said(run: &AttemptView) -> Option<String> {
     let (reason, judge) = (run.reason.as_deref()?, run.judged_by.as_deref().unwrap_or("its judge"));
     let mut line = reason.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -112,13 +112,13 @@ fn said(run: &AttemptView) -> Option<String> {
 
 #[derive(Debug, Args)]
 pub(super) struct RefineArgs {
-    /// The run: under way by its name or lease, as 'folklore begin' said it; ended by the id that 'folklore attempts' shows
+    /// Name or RUN@LEASE of an active run, or the id of a finished run from 'folklore attempts'
     #[arg(value_name = "RUN")]
     run: String,
-    /// Which look it is: the first goes through it, the second tries to refute it, later ones compare
+    /// Review round: 1 checks the run, 2 tries to refute it, later rounds compare
     #[arg(long, value_name = "N", default_value_t = 1)]
     round: u32,
-    /// Lessons put beside it
+    /// Maximum number of lessons to include
     #[arg(long, value_name = "N", default_value_t = 1)]
     lessons: usize,
 }

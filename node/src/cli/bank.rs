@@ -1,4 +1,4 @@
-//! `folklore bank`: make, share and join banks.
+//! `folklore bank`: create, share and join banks.
 
 use clap::Subcommand;
 
@@ -13,26 +13,26 @@ use crate::api::{
 
 #[derive(Debug, Subcommand)]
 pub(super) enum BankCommand {
-    /// Make a bank that this node owns
+    /// Create a bank owned by this node
     Create {
-        /// Its name
+        /// Name of the bank
         name: String,
-        /// Let anybody who knows this node's id and the name find it: those who hold it are named in the DHT. Cannot be
+        /// List the bank's nodes in the DHT, so anyone who knows this node's id and the name can find it. Cannot be
         /// changed later
         #[arg(long)]
         public: bool,
     },
-    /// Print a ticket: all that another node needs to join
+    /// Print a ticket that lets another node join
     Invite {
         /// Name or id of the bank [default: the one this home owns]
         bank: Option<String>,
     },
-    /// Join the bank of a ticket, or a public bank
+    /// Join a bank by ticket, or join a public bank
     Join {
-        /// What 'folklore bank invite' printed; or OWNER/NAME of a public bank, whose holders are then found in the DHT
+        /// A ticket from 'folklore bank invite', or OWNER/NAME of a public bank to find through the DHT
         ticket: String,
     },
-    /// List the banks this node holds
+    /// List this node's banks
     List,
 }
 

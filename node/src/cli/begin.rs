@@ -1,4 +1,4 @@
-//! `folklore begin`: an agent starts on a task.
+//! `folklore begin`: start a run.
 
 use clap::Args;
 
@@ -10,25 +10,26 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(super) struct BeginArgs {
-    /// The task, in any words; '-' reads it from stdin
+    /// Task description; '-' reads it from stdin
     #[arg(required = true, value_name = "TASK")]
     task: Vec<String>,
-    /// What the run is to be called [default: a random name]
+    /// Name of the run [default: random]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// What runs of this task share [default: made of the task's words]
+    /// Key that groups runs of the same task [default: derived from the task text]
     #[arg(long, value_name = "KEY")]
     task_key: Option<String>,
-    /// Name or id of the bank that gets the lessons, and whose nodes may take the run over [default: this node alone]
+    /// Name or id of the bank that receives the lessons and whose nodes may take over the run [default: the run stays
+    /// local]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// The field of work
+    /// Subject area
     #[arg(long, value_name = "DOMAIN", default_value = "")]
     domain: String,
-    /// Who acts: a model or agent name
+    /// Name of the model or agent
     #[arg(long, value_name = "AGENT", default_value = "")]
     agent: String,
-    /// A word to filter by; repeatable
+    /// Tag for filtering; repeatable
     #[arg(long, value_name = "TAG")]
     tag: Vec<String>,
 }
@@ -42,7 +43,7 @@ pub(super) async fn run(args: BeginArgs, context: &mut Context) -> Answer<u8> {
     let answer = client.post("begin", &request).await?;
     context.show(&answer, |begun: &BeginResponse| begun.run.clone())?;
     if !context.out.is_json() {
-        // Beside the handle, which scripts read.
+        // Use stderr, because scripts read the handle from stdout.
         let begun: BeginResponse = client::typed(&answer)?;
         removed(&begun.redacted).for_each(|line| context.out.note(&format!("folklore: {line}")));
     }

@@ -1,4 +1,4 @@
-//! The client's side of the HTTP door.
+//! The CLI's client for the daemon's HTTP API.
 
 use std::{future::Future, path::Path, time::Duration};
 
@@ -11,13 +11,12 @@ use crate::{
     home::{DaemonNotice, Home, HomeError},
 };
 
-/// How long the daemon may take to accept a connection; it is on this machine.
+/// Timeout for connecting over loopback.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a plain call may take: a sync to a slow disk behind an import fits.
+/// Default call timeout. Allows for an fsync on a slow disk during an import.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
-/// Whether the daemon still runs is asked beside every call that takes longer than `every`; when it has not said so `misses`
-/// times, each within `timeout`, it does not run: it was stopped (SIGSTOP), or hangs. A call itself may take as long as it
-/// takes.
+/// Liveness probing during long calls. The daemon is probed at the interval `every`, and is considered suspended or
+/// hung after `misses` consecutive probes fail or exceed `timeout`.
 #[derive(Debug, Clone, Copy)]
 struct Patience {
     every: Duration,
@@ -25,19 +24,18 @@ struct Patience {
     misses: u32,
 }
 
-/// Half a minute in the worst case. A machine that is so busy that the daemon does not get to a word in that time gives no other
-/// answer either.
+/// Detects a hung daemon within 30 seconds.
 const PATIENCE: Patience = Patience { every: Duration::from_secs(4), timeout: Duration::from_secs(6), misses: 3 };
-/// Longest event of an import that is waited for: the lessons and skipped items of one large file.
+/// Maximum size of one import event, which lists a file's lessons and skipped items.
 const MAX_EVENT_BYTES: usize = 64 * 1024 * 1024;
 
-/// A way to the daemon of a home.
+/// A client for the daemon of one home.
 pub(super) struct Client {
     alive: Alive,
     no_daemon: ApiError,
 }
 
-/// Asks the daemon whether it runs.
+/// Probes the daemon's liveness.
 #[derive(Clone)]
 struct Alive {
     http: reqwest::Client,
@@ -61,7 +59,7 @@ impl Alive {
                 biased;
                 done = &mut call => return Ok(done),
                 asked = asked.send() => match asked {
-                    // Whatever it says, it speaks.
+                    // Any HTTP status proves liveness.
                     Ok(_) => missed = 0,
                     Err(_) => missed += 1,
                 },
@@ -78,21 +76,21 @@ impl Alive {
 }
 
 impl Client {
-    /// Looks up the daemon that serves the home in `dir`. That it is alive only a call tells.
+    /// Looks up the daemon of the home in `dir`, without checking that it is alive.
     pub(super) fn find(dir: &Path) -> Answer<Self> {
         let home = Home::open(dir)?;
         let no_daemon = no_daemon(dir);
         let notice = match home.daemon() {
             Ok(Some(notice)) => notice,
             Ok(None) => return Err(no_daemon),
-            // Nothing a client could do with it either; the next daemon writes it anew.
+            // The next daemon rewrites the file.
             Err(error @ HomeError::Damaged { .. }) => {
                 return Err(ApiError::unavailable(format!("{no_daemon} ({error})")));
             }
             Err(error) => return Err(error.into()),
         };
         let http = reqwest::Client::builder()
-            // The daemon is on this machine: whatever proxy the environment names, the token must not go there.
+            // Never send the token to a proxy configured in the environment.
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)
@@ -101,18 +99,18 @@ impl Client {
         Ok(Self { alive: Alive { http, notice, patience: PATIENCE }, no_daemon })
     }
 
-    /// Asks a verb that takes no request.
+    /// Calls a `GET` endpoint.
     pub(super) async fn get(&self, verb: &str) -> Answer<Box<RawValue>> {
         let request = self.alive.http.get(self.url(verb)).timeout(CALL_TIMEOUT);
         self.answer(self.send(request).await?).await
     }
 
-    /// Asks a verb.
+    /// Calls a `POST` endpoint.
     pub(super) async fn post<Q: Serialize + ?Sized>(&self, verb: &str, request: &Q) -> Answer<Box<RawValue>> {
         self.post_long(verb, request, Duration::ZERO).await
     }
 
-    /// Asks a verb that was told to take up to `allowed` by itself.
+    /// Calls a `POST` endpoint with the timeout extended by `allowed`.
     pub(super) async fn post_long<Q: Serialize + ?Sized>(
         &self,
         verb: &str,
@@ -124,7 +122,7 @@ impl Client {
         self.answer(self.send(request).await?).await
     }
 
-    /// Starts an import. It takes as long as it takes, and says on the way how far it is.
+    /// Starts an import, without a timeout, and returns its event stream.
     pub(super) async fn import<Q: Serialize>(&self, request: &Q) -> Answer<Events> {
         let response = self.send(self.alive.http.post(self.url("import")).json(request)).await?;
         if response.status().is_success() {
@@ -141,7 +139,7 @@ impl Client {
     async fn send(&self, request: RequestBuilder) -> Answer<Response> {
         let sent = self.alive.wait(request.bearer_auth(&self.alive.notice.token).send()).await?;
         let response = sent.map_err(|error| self.failure(&error))?;
-        // Another program has the port now, or another home's daemon: ours has gone.
+        // This home's daemon has exited and another process has taken its port.
         if response.status() == StatusCode::UNAUTHORIZED { Err(self.no_daemon.clone()) } else { Ok(response) }
     }
 
@@ -176,20 +174,20 @@ impl Client {
     }
 }
 
-/// The one line for a home without a daemon.
+/// The error for a home without a running daemon.
 pub(super) fn no_daemon(dir: &Path) -> ApiError {
     let dir = dir.display();
     ApiError::unavailable(format!("no daemon is running on {dir}: start one with 'folklore up --data {dir}'"))
 }
 
-/// An answer as the type it should be.
+/// Deserialises a response.
 pub(super) fn typed<T: DeserializeOwned>(answer: &RawValue) -> Answer<T> {
     serde_json::from_str(answer.get()).map_err(|error| {
         ApiError::failed(format!("the daemon's answer cannot be read (is it of another version?): {error}"))
     })
 }
 
-/// The events of an import under way.
+/// The event stream of a running import.
 pub(super) struct Events {
     response: Response,
     alive: Alive,
@@ -199,7 +197,7 @@ pub(super) struct Events {
 }
 
 impl Events {
-    /// The next event, with the JSON it came as; `None` when the daemon went away.
+    /// The next event and its raw JSON, or `None` if the connection closed.
     pub(super) async fn next(&mut self) -> Answer<Option<(ImportEvent, String)>> {
         loop {
             if let Some(line) = self.line() {

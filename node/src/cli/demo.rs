@@ -1,4 +1,4 @@
-//! `folklore demo`: three nodes on this machine and a link that is cut.
+//! `folklore demo`: share a fix between local nodes across a network partition.
 
 use super::Context;
 use crate::{

@@ -1,4 +1,4 @@
-//! `folklore doctor`: look for trouble, as far as it goes without a daemon too.
+//! `folklore doctor`: health checks, some of which work without a daemon.
 
 use std::{path::Path, time::Duration};
 
@@ -16,18 +16,18 @@ use crate::{
     home::{Home, HomeError, HomeLock},
 };
 
-/// What `--verify` may take: every hash and signature of a million records, on a slow disk.
+/// Timeout of `--verify`. Allows for a million records on a slow disk.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// How often the bar of a check is moved.
+/// Refresh interval of the progress bar.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(super) struct DoctorArgs {
-    /// Read everything and check every hash and signature
+    /// Verify every stored hash and signature
     #[arg(long)]
     verify: bool,
-    /// Look through every text held for secrets, by the rules of this version
+    /// Scan all stored text for secrets with the current rules
     #[arg(long)]
     secrets: bool,
 }
@@ -74,12 +74,12 @@ fn look_at_home(dir: &Path, checks: &mut Vec<Check>) -> Option<Home> {
     Some(home)
 }
 
-/// Shows how far the daemon's check has come, until it is dropped.
+/// Updates the progress bar until the future is dropped.
 async fn watch(client: &Client, bar: &ProgressBar) {
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let status = client.get("status").await.and_then(|answer| client::typed::<Status>(&answer));
-        // What went wrong is told by the check itself.
+        // The doctor request itself reports any error.
         if let Ok(Status { storage: StorageInfo { verifying: Some(at), .. }, .. }) = status {
             bar.set_length(at.total);
             bar.set_position(at.done);
@@ -88,7 +88,7 @@ async fn watch(client: &Client, bar: &ProgressBar) {
 }
 
 async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&ProgressBar>, checks: &mut Vec<Check>) {
-    // Free when nobody serves the home.
+    // The lock is free if no daemon is running.
     let free = match home.lock() {
         Ok(lock) => Some(lock),
         Err(HomeError::Served { .. }) => None,
@@ -127,7 +127,7 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
     };
     match asked.and_then(|answer| client::typed::<DoctorResponse>(&answer)) {
         Ok(response) => {
-            // Where both looked at the same, what the daemon found is enough.
+            // Drop passing local checks that the daemon repeated.
             let again = |check: &Check| check.ok && response.checks.iter().any(|other| other.name == check.name);
             checks.retain(|check| !again(check));
             checks.push(Check::new("daemon", true, "it answers"));
@@ -140,7 +140,7 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
     }
 }
 
-/// Checks the files of a bank that no daemon serves, so also of one that none can open. No daemon starts meanwhile.
+/// Verifies the store's files offline, even if a daemon cannot open them. The lock keeps a daemon from starting.
 async fn verify_alone(home: &Home, lock: HomeLock, bar: Option<&ProgressBar>) -> Check {
     let (dir, bar) = (home.store_dir(), bar.cloned());
     let done = tokio::task::spawn_blocking(move || {

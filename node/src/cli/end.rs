@@ -1,4 +1,4 @@
-//! `folklore end`: how a run went.
+//! `folklore end`: finish a run and learn from it.
 
 use clap::{
     Args,
@@ -14,23 +14,23 @@ use crate::api::{Answer, EndRequest, EndResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct EndArgs {
-    /// The run and its lease, RUN@LEASE
+    /// Run handle, as RUN@LEASE
     run: String,
-    /// How it went
+    /// Outcome of the run
     #[arg(long, value_name = "OUTCOME", value_parser = outcomes())]
     outcome: Outcome,
     /// Reward in thousandths; 1000 is a full success
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     reward_milli: Option<i32>,
-    /// What the judge said
+    /// The judge's explanation of the outcome
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// Who judged
+    /// Name of the judge
     #[arg(long, value_name = "NAME")]
     judged_by: Option<String>,
 }
 
-/// An outcome, with the words in the help.
+/// Parses an outcome and lists the possible values in `--help`.
 fn outcomes() -> impl TypedValueParser<Value = Outcome> {
     let all = [Outcome::Success, Outcome::Failure, Outcome::Partial, Outcome::Unknown];
     PossibleValuesParser::new(all.map(Outcome::as_str)).try_map(|word| word.parse::<Outcome>())

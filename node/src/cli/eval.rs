@@ -1,4 +1,4 @@
-//! `folklore eval`: how good recall is, on labelled sets. Needs no daemon and no home.
+//! `folklore eval`: measure recall quality on labelled data sets. Needs no daemon or home.
 
 use std::{
     fs,
@@ -19,29 +19,30 @@ use super::{
 };
 use crate::api::{Answer, ApiError, EmbedderInfo};
 
-/// Most resamples: more narrows no interval and takes minutes.
+/// More resamples take minutes without improving the intervals.
 const MAX_RESAMPLES: usize = 100_000;
 
 #[derive(Debug, Args)]
 pub(super) struct EvalArgs {
-    /// Sets: own, which comes along, and web-tasks, tickets, task-types, steps, which --labelled gives [default: all that are there]
+    /// Data sets: own (built in), or web-tasks, tickets, task-types and steps (need --labelled) [default: all
+    /// available]
     #[arg(value_name = "SET")]
     sets: Vec<String>,
-    /// A set of your own: JSON Lines of {"doc", "task", "text"} and {"query", "relevant": [DOC, ...]}; repeatable
+    /// Custom data set: JSON Lines of {"doc", "task", "text"} and {"query", "relevant": [DOC, ...]}; repeatable
     #[arg(long, value_name = "FILE")]
     file: Vec<PathBuf>,
-    /// A directory with published test data that sets are made of: WebArena's tasks (web-tasks) and tau2-bench's telecom tickets
-    /// (tickets) in 'retrieval', SkillRL's household memories (task-types) in 'lesson-banks', GSM8K's word problems with
-    /// subquestions (steps) in 'procedural'. A set whose file is not there is left out, and the file named
+    /// Directory of published test data: WebArena's tasks (web-tasks) and tau2-bench's telecom tickets (tickets) in
+    /// 'retrieval', SkillRL's household memories (task-types) in 'lesson-banks', GSM8K's word problems with
+    /// subquestions (steps) in 'procedural'. Sets with a missing file are reported and skipped
     #[arg(long, value_name = "DIR", env = "FOLKLORE_SHARED_DATA")]
     labelled: Option<PathBuf>,
-    /// Which queries count: a hash splits them, and constants were fitted on one half of some
+    /// Which half of the queries to use. They are split by hash, and ranking was tuned on one half of some sets
     #[arg(long, value_enum, default_value_t = HalfArg::All)]
     half: HalfArg,
-    /// Seed of the bootstrap
+    /// Random seed for the bootstrap
     #[arg(long, value_name = "N", default_value_t = EvalOptions::default().seed)]
     seed: u64,
-    /// Times the queries are drawn anew for an interval
+    /// Number of bootstrap resamples per confidence interval
     #[arg(long, value_name = "N", default_value_t = EvalOptions::default().resamples, value_parser = resamples)]
     resamples: usize,
 }
@@ -72,7 +73,7 @@ struct Mean {
     ndcg_10: f64,
 }
 
-/// What `eval` answers.
+/// The output of `eval`.
 #[derive(Debug, Serialize)]
 struct EvalResponse {
     embedder: EmbedderInfo,
@@ -117,7 +118,7 @@ pub(super) fn run(args: EvalArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-/// The sets asked for, and those that cannot be had. One that was named must be there.
+/// Returns the loaded and the skipped sets. A missing set is an error if it was requested by name.
 fn sets(args: &EvalArgs) -> Answer<(Vec<Set>, Vec<LeftOut>)> {
     let (mut sets, mut skipped) = (Vec::new(), Vec::new());
     let all = args.sets.is_empty() && args.file.is_empty();

@@ -7,7 +7,7 @@ use crate::api::{Answer, ForgetRequest, ForgetResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct ForgetArgs {
-    /// Lesson id, or its first characters
+    /// Lesson id or prefix
     id: String,
 }
 

@@ -1,4 +1,4 @@
-//! `folklore formats`: what `import` reads. Needs no daemon.
+//! `folklore formats`: list the supported import formats. Needs no daemon.
 
 use serde::Serialize;
 
@@ -16,7 +16,7 @@ struct Shown {
     shape: &'static str,
     /// Runs, lessons, or both.
     gives: formats::Gives,
-    /// Written from a description, without having seen the producer's own files.
+    /// Whether the reader was written from documentation alone, without real sample files.
     from_description: bool,
 }
 

@@ -1,4 +1,4 @@
-//! `folklore import`: files in, lessons out.
+//! `folklore import`: import runs and lessons from files.
 
 use std::{
     cmp::Reverse,
@@ -20,7 +20,7 @@ use crate::api::{
     NoLesson, Overruled, Redacted, Skipped, Unlabelled,
 };
 
-/// Reasons for runs without a lesson that the summary names; the rest is counted.
+/// Number of distinct "no lesson" reasons listed in the summary.
 const SHOWN_REASONS: usize = 5;
 
 #[derive(Debug, Args)]
@@ -28,32 +28,31 @@ pub(super) struct ImportArgs {
     /// Files or directories
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Read every file as this format, see 'folklore formats' [default: told from the content]
+    /// Format of all files; see 'folklore formats' [default: detected from the content]
     #[arg(long, value_name = "FORMAT")]
     format: Option<String>,
-    /// A table that says which task succeeded, for formats whose files do not
+    /// Table of task outcomes, for formats that do not record them
     #[arg(long, value_name = "FILE")]
     outcomes: Option<PathBuf>,
-    /// What draws lessons from runs: 'extractive' (rules), a model through the queue ('openai', 'gemini', 'anthropic'), 'agent'
-    /// (your own model, by 'folklore induce') or 'none'
+    /// How to extract lessons: 'extractive' (rules), 'openai', 'gemini' or 'anthropic' (queued model calls), 'agent'
+    /// (your own model, with 'folklore induce') or 'none'
     #[arg(long, value_name = "BACKEND", default_value = DEFAULT_INDUCE)]
     induce: String,
     #[command(flatten)]
     model: ModelArgs,
-    /// Most calls that the model may be asked for this import; what is over it waits ('folklore jobs') [default: what the hour
-    /// allows]
+    /// Maximum model calls for this import; further jobs are held (see 'folklore jobs') [default: the hourly budget]
     #[arg(long, value_name = "N")]
     max_calls: Option<u64>,
-    /// Most tokens, prompts and answers together; what is over it waits
+    /// Maximum model tokens, input and output combined; further jobs are held
     #[arg(long, value_name = "N")]
     max_tokens: Option<u64>,
-    /// Say what would be new, what a model would be asked and about how many tokens that has; write nothing and ask nobody
+    /// Report the expected results and token usage without writing anything or calling a model
     #[arg(long)]
     dry_run: bool,
     /// Name or id of the bank that gets the lessons
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// Print each event as a line of JSON as it happens; a file is named only when it is safe on disk
+    /// Stream events as JSON lines; a file is reported only once it is durable
     #[arg(long)]
     events: bool,
 }
@@ -90,7 +89,7 @@ pub(super) async fn run(args: ImportArgs, context: &mut Context) -> Answer<u8> {
     Ok(code)
 }
 
-/// The request, and the paths that cannot be put into JSON.
+/// Builds the request, skipping paths that are not UTF-8.
 fn request(args: ImportArgs) -> Answer<(ImportRequest, Vec<Skipped>)> {
     let absolute = |path: &Path| {
         std::path::absolute(path)
@@ -126,8 +125,8 @@ fn request(args: ImportArgs) -> Answer<(ImportRequest, Vec<Skipped>)> {
     ))
 }
 
-/// How an import under way is shown: a bar where somebody watches, else a line a file; with `--json` only what was
-/// skipped, on stderr.
+/// Displays progress: a bar on a terminal, otherwise one line per file. With `--json`, only skipped items are printed,
+/// to stderr.
 struct Shown<'a> {
     context: &'a mut Context,
     bar: Option<ProgressBar>,
@@ -151,7 +150,7 @@ impl<'a> Shown<'a> {
         }
         match event {
             ImportEvent::File(file) => {
-                // What could not be read at all was not imported; the line below says so.
+                // Report an unreadable file as skipped, not as imported.
                 let nothing = file.runs == 0 && file.duplicates == 0 && file.lessons.is_empty();
                 let unread = nothing && file.skipped.iter().any(|item| item.item.is_none());
                 if !self.context.out.is_json() && self.bar.is_none() && !unread {
@@ -207,7 +206,7 @@ fn skipped_line(skipped: &Skipped) -> String {
     let name = name_of(&skipped.path);
     match &skipped.item {
         Some(item) => format!("skipped {name}, {item}: {}", skipped.reason),
-        // Readers name the file themselves where the whole of it is at fault.
+        // File-level errors already include the file name.
         None if skipped.reason.contains(name) => format!("skipped: {}", skipped.reason),
         None => format!("skipped {name}: {}", skipped.reason),
     }
@@ -239,7 +238,7 @@ fn summary(done: &ImportResponse) -> String {
     [vec![counts], more, removed(&done.redacted), reasons(&done.no_lesson), prompt].concat().join("\n")
 }
 
-/// That a table of labels has none for some runs: its ids may be spelled in another way.
+/// Reports runs missing from the label table, which often indicates mismatched ids.
 fn without_label(labels: Option<&Labels>) -> Option<String> {
     let labels = labels.filter(|labels| labels.without > 0)?;
     let agent = |one: &Unlabelled| match one.agent.as_str() {
@@ -251,7 +250,7 @@ fn without_label(labels: Option<&Labels>) -> Option<String> {
     Some(format!("  {} has no label for {runs}{}", labels.table, example.unwrap_or_default()))
 }
 
-/// That labels count for more than what was held before.
+/// Reports runs whose outcome was changed by a label.
 fn overruled(runs: &[Overruled]) -> Option<String> {
     let withdrawn: u64 = runs.iter().map(|run| len(&run.withdrawn)).sum();
     let line = format!(
@@ -262,7 +261,7 @@ fn overruled(runs: &[Overruled]) -> Option<String> {
     (!runs.is_empty()).then_some(line)
 }
 
-/// What a model is asked, or would be, and what that may cost.
+/// Reports queued or estimated model usage.
 fn asked(done: &ImportResponse) -> Vec<String> {
     let jobs = count(done.queued, "job");
     let mut lines = match &done.dry_run {

@@ -1,4 +1,4 @@
-//! `folklore induce`: lessons from runs that are here.
+//! `folklore induce`: extract lessons from stored runs.
 
 use std::path::PathBuf;
 
@@ -17,23 +17,23 @@ use crate::{
     induction::Ask,
 };
 
-/// Which model is asked, for a backend that has one.
+/// Model overrides, for backends that use a model.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct ModelArgs {
-    /// Name of the model, for a backend that asks one [default: that of the home's configuration]
+    /// Model name, for backends that use one [default: the configured model]
     #[arg(long, value_name = "MODEL")]
     model: Option<String>,
-    /// Base address of its service, as of vLLM, Ollama or llama.cpp [default: that of the home's configuration, else of the
-    /// interface's author]
+    /// Base URL of the model service, such as vLLM, Ollama or llama.cpp [default: the configured URL, or the
+    /// provider's]
     #[arg(long, value_name = "URL")]
     base_url: Option<String>,
-    /// Leave runs without a label alone instead of having the model judge them
+    /// Do not have the model judge unlabelled runs
     #[arg(long)]
     no_judge: bool,
     /// Also split successes into procedures
     #[arg(long)]
     procedures: bool,
-    /// Bytes of runs in one prompt; what does not fit is left out and said so [default: 49152]
+    /// Maximum bytes of run text per prompt; omissions are marked [default: 49152]
     #[arg(long, value_name = "BYTES")]
     prompt_bytes: Option<usize>,
 }
@@ -52,26 +52,25 @@ impl From<ModelArgs> for ModelRequest {
 
 #[derive(Debug, Args)]
 pub(super) struct InduceArgs {
-    /// Runs, by the ids that 'folklore attempts' shows, or one task for all its runs
+    /// Run ids from 'folklore attempts', or one task to select all its runs
     #[arg(required = true, value_name = "RUN")]
     runs: Vec<String>,
-    /// What is asked: 'lessons' of each run, a 'contrast' of several, 'procedures', or to 'judge' a run without a label
+    /// Kind of induction to perform
     #[arg(long, value_name = "WHAT", default_value = "lessons")]
     ask: Ask,
-    /// 'extractive', 'agent' (print the prompt for your own model), 'openai', 'gemini' or 'anthropic' [default: that of the
-    /// home's configuration, else extractive]
+    /// 'extractive', 'agent' (print the prompt for your own model), 'openai', 'gemini' or 'anthropic' [default: the
+    /// configured backend, or extractive]
     #[arg(long, value_name = "BACKEND")]
     backend: Option<String>,
     #[command(flatten)]
     model: ModelArgs,
-    /// Show the prompt and about how many tokens it has; ask nobody
+    /// Print the prompt and its estimated token count without calling a model
     #[arg(long)]
     dry_run: bool,
-    /// For a contrast: compare runs of this node only, or those of its connected peers too
+    /// For a contrast, compare local runs only, or also those of connected peers
     #[arg(long, value_enum, default_value_t = ScopeArg::Network)]
     scope: ScopeArg,
-    /// Take your own model's answer to the prompt from this file; '-' reads it from stdin. RUN are then the runs of
-    /// that prompt
+    /// Read your own model's reply from this file ('-' for stdin). RUN must list the runs of its prompt
     #[arg(long, value_name = "FILE", conflicts_with_all = ["backend", "dry_run", "scope"])]
     #[arg(conflicts_with_all = ["model", "base_url", "no_judge", "procedures", "prompt_bytes"])]
     answer: Option<PathBuf>,

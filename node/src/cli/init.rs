@@ -1,4 +1,4 @@
-//! `folklore init`: make a home. Needs no daemon.
+//! `folklore init`: create a home. Needs no daemon.
 
 use clap::Args;
 use serde::Serialize;
@@ -20,12 +20,12 @@ pub(super) struct InitArgs {
     name: String,
 }
 
-/// What `init` says.
+/// The output of `init`.
 #[derive(Serialize)]
 struct Made {
     node: String,
     data: String,
-    /// Whether there was no home before.
+    /// Whether the home was just created.
     new: bool,
     bank: Named,
     /// The bank of the ticket.
@@ -40,7 +40,7 @@ struct Named {
 
 pub(super) async fn run(args: InitArgs, context: &mut Context) -> Answer<u8> {
     let dir = context.data()?;
-    // Before anything is made: a slip in the ticket leaves no half-made home behind.
+    // Parse the ticket first, so that an invalid one leaves no partial home.
     let parse = |text: &String| text.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()));
     let ticket: Option<Ticket> = args.join.as_ref().map(parse).transpose()?;
     let (home, new) = Home::create(&dir, &args.name)?;
@@ -61,7 +61,7 @@ pub(super) async fn run(args: InitArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-/// Leaves the ticket for the daemon, or gives it to the one that runs.
+/// Passes the ticket to the running daemon, or saves it for the next start.
 async fn join(home: &Home, ticket: &Ticket) -> Answer<()> {
     match home.add_ticket(ticket) {
         Err(HomeError::Served { .. }) => {

@@ -1,4 +1,4 @@
-//! `folklore jobs`: the queue of what models are asked.
+//! `folklore jobs`: manage the induction job queue.
 
 use clap::{Args, Subcommand};
 
@@ -16,11 +16,11 @@ pub(super) struct JobsArgs {
 
 #[derive(Debug, Subcommand)]
 enum JobsCommand {
-    /// Show what waits, what is being done and what was given up
+    /// List waiting, running, held and failed jobs
     List,
-    /// Let jobs that failed wait again, do those that an import's bound holds back without it, and try now whatever waits
+    /// Requeue failed jobs, release held jobs from their import's budget, and retry waiting jobs now
     Retry(JobArgs),
-    /// Take jobs out of the queue; their runs stay
+    /// Remove jobs from the queue, keeping their runs
     Drop(JobArgs),
 }
 

@@ -1,4 +1,4 @@
-//! `folklore list`: lessons, a page at a time.
+//! `folklore list`: list lessons by page.
 
 use clap::Args;
 use folklore_protocol::lesson::LessonKind;
@@ -15,16 +15,16 @@ pub(super) struct ListArgs {
     /// Name or id of the bank [default: all]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// Only this kind
+    /// Filter by kind
     #[arg(long, value_name = "KIND", value_parser = kinds())]
     kind: Option<LessonKind>,
-    /// Only this domain
+    /// Filter by domain
     #[arg(long, value_name = "DOMAIN")]
     domain: Option<String>,
-    /// Most lessons of this page
+    /// Maximum number of lessons
     #[arg(long, value_name = "N", default_value_t = DEFAULT_LIST_LIMIT, value_parser = limit)]
     limit: usize,
-    /// Lessons to pass over
+    /// Number of lessons to skip
     #[arg(long, value_name = "N", default_value_t = 0)]
     offset: usize,
 }

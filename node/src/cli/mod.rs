@@ -1,7 +1,8 @@
-//! The `folklore` command. Every verb but `init`, `up`, `formats`, `eval` and `demo` is a client of the daemon's HTTP door.
+//! The `folklore` command. Most subcommands are clients of the daemon's HTTP API.
 //!
-//! One file a verb: its arguments, what it asks, how the answer reads. Answers go to stdout, as text or with `--json` as
-//! one JSON object; everything else goes to stderr. An error is one line and one of the exit codes of [`ErrorCode`].
+//! Each subcommand has a module with its arguments, request and text output. Results go to stdout, as text or with
+//! `--json` as one JSON object. Diagnostics go to stderr. An error is one line, with the exit code of its
+//! [`ErrorCode`].
 
 mod approve;
 mod attempts;
@@ -64,10 +65,10 @@ pub use up::Launch;
 
 /// Exit code for invalid arguments or an invalid request.
 const EXIT_USAGE: u8 = 2;
-/// Exit code of an import that left something out.
+/// Exit code of an import that skipped some input.
 const EXIT_SKIPPED: u8 = 6;
 
-/// A memory that agents share: what one learned, the others are told.
+/// Peer-to-peer memory for AI agents.
 #[derive(Debug, Parser)]
 #[command(
     name = "folklore",
@@ -84,20 +85,20 @@ struct Cli {
 
 #[derive(Debug, Args)]
 struct Global {
-    /// The node's home [default: $XDG_DATA_HOME/folklore or ~/.local/share/folklore]
+    /// The node's home directory [default: $XDG_DATA_HOME/folklore or ~/.local/share/folklore]
     #[arg(long, global = true, env = "FOLKLORE_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Answer with one JSON object on stdout
+    /// Print the result as one JSON object
     #[arg(long, global = true)]
     json: bool,
-    /// Log more to stderr; twice for everything
+    /// Log more detail to stderr; repeatable
     #[arg(short, long, global = true, action = ArgAction::Count)]
     verbose: u8,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Make a home for a node
+    /// Create a home directory for a node
     Init(init::InitArgs),
     /// Run the daemon, creating its home if there is none
     Up(up::UpArgs),
@@ -107,60 +108,60 @@ enum Command {
     Install(install::InstallArgs),
     /// Remove Folklore's hooks from a coding agent's settings
     Uninstall(install::Target),
-    /// Show what the node is, holds and is connected to
+    /// Show the node's identity, banks and peers
     Status,
-    /// Begin a run: what an agent does is kept from step to step
+    /// Begin a run, a durable record of an agent's steps
     Begin(begin::BeginArgs),
     /// Record a step of a run, given as JSON on stdin
     Step(step::StepArgs),
     /// End a run and learn from it
     End(end::EndArgs),
-    /// Go on with a run after a crash, or take it over
+    /// Resume a run after a crash, or take it over
     Resume(resume::ResumeArgs),
-    /// List the runs under way
+    /// List active runs
     Runs(runs::RunsArgs),
     /// Handle one event of a coding agent, given as JSON on stdin; always exits with 0
     Hook(hook::HookArgs),
     /// List the lessons that hooks hold back as dangerous, or approve one
     Approve(approve::ApproveArgs),
-    /// Read finished runs from files and learn from them
+    /// Import finished runs from files and learn from them
     Import(import::ImportArgs),
-    /// Draw lessons from runs that are here, or show the prompt for your own model and take its answer
+    /// Extract lessons from stored runs with rules or a model
     Induce(induce::InduceArgs),
-    /// Show, retry or drop what waits for a model
+    /// List, retry or drop queued model jobs
     Jobs(jobs::JobsArgs),
-    /// Show the runs of one task, here and as far as other nodes tell
+    /// List local and remote runs of a task
     Attempts(attempts::AttemptsArgs),
-    /// Print the prompt by which an agent looks over its own run
+    /// Print a prompt that asks an agent to review its own run
     Refine(attempts::RefineArgs),
     /// Store one lesson, given as JSON on stdin
     Teach(teach::TeachArgs),
-    /// Ask what is known about a task
+    /// Find lessons for a task or an error
     Recall(recall::RecallArgs),
-    /// Show one lesson and everything claimed about it
+    /// Show a lesson and its claims
     Show(show::ShowArgs),
     /// List lessons
     List(list::ListArgs),
-    /// Say that a lesson helped or hurt
+    /// Record that a lesson helped or hurt
     Rate(rate::RateArgs),
-    /// Take back what this node taught
+    /// Retract a lesson
     Withdraw(withdraw::WithdrawArgs),
     /// Erase the text of a lesson from this node
     Forget(forget::ForgetArgs),
-    /// Make, share and join banks
+    /// Create, share and join banks
     #[command(subcommand)]
     Bank(bank::BankCommand),
-    /// List the nodes this one knows
+    /// List known peers
     Peers,
     /// Exchange records with peers now
     Sync(sync::SyncArgs),
-    /// Look for trouble
+    /// Run health checks
     Doctor(doctor::DoctorArgs),
-    /// Measure how good recall is on labelled sets, without a daemon
+    /// Measure recall quality on labelled data sets, without a daemon
     Eval(eval::EvalArgs),
-    /// Watch a fix found by one agent reach another after a cut link heals
+    /// Watch one agent's fix reach another after a network partition
     Demo,
-    /// List the trajectory formats that import reads
+    /// List the supported import formats
     Formats,
 }
 
@@ -175,11 +176,11 @@ pub fn main(launch: impl Launch) -> ExitCode {
     ExitCode::from(run(std::env::args_os(), launch, &mut context))
 }
 
-/// What a verb works with.
+/// The streams and global options of a subcommand.
 struct Context {
     out: Output,
     input: Box<dyn Read>,
-    /// Whether somebody watches stderr.
+    /// Whether stderr is a terminal.
     progress: bool,
     data: Option<PathBuf>,
 }
@@ -196,7 +197,7 @@ impl Context {
         Client::find(&self.data()?)
     }
 
-    /// Shows an answer as it came, or as text.
+    /// Prints a daemon response as raw JSON or as text.
     fn show<T: DeserializeOwned>(&mut self, answer: &RawValue, text: impl FnOnce(&T) -> String) -> Answer<()> {
         if self.out.is_json() {
             self.out.json_text(answer.get());
@@ -207,7 +208,7 @@ impl Context {
         Ok(())
     }
 
-    /// Shows what this process itself has to say.
+    /// Prints a locally computed result as JSON or as text.
     fn show_own<T: Serialize>(&mut self, value: &T, text: impl FnOnce(&T) -> String) -> Answer<()> {
         if self.out.is_json() {
             self.out.json(value)
@@ -275,7 +276,7 @@ fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Ans
     }
 }
 
-/// Runs a client verb on this thread.
+/// Runs an async subcommand on this thread.
 fn wait(verb: impl Future<Output = Answer<u8>>) -> Answer<u8> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -301,7 +302,7 @@ fn read_input(input: &mut dyn Read, limit: usize, what: &str) -> Answer<String> 
 /// One line on stderr, and with `--json` the error as JSON on stdout.
 fn report(error: &ApiError, context: &mut Context) -> u8 {
     if context.out.is_json() {
-        // Errors always serialise; a stdout that is gone is dealt with at the end.
+        // Errors always serialise, and `Output::finish` reports write failures.
         let _ = context.out.json(&ErrorBody { error: error.clone() });
     }
     let line = error.message.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -309,7 +310,7 @@ fn report(error: &ApiError, context: &mut Context) -> u8 {
     error.code.exit_code()
 }
 
-/// Help and version go to stdout; a usage error to stderr, as clap words it.
+/// Prints help and version to stdout, and usage errors to stderr.
 fn usage(error: &clap::Error, args: &[OsString], context: &mut Context) -> u8 {
     let text = error.render().to_string();
     if !error.use_stderr() {
@@ -321,7 +322,7 @@ fn usage(error: &clap::Error, args: &[OsString], context: &mut Context) -> u8 {
         return 0;
     }
     if args.iter().any(|arg| arg == "--json") {
-        // What is missing stands in the lines below the first, up to the usage.
+        // clap lists missing arguments between the first line and the usage.
         let said = text.split("\n\nUsage:").next().unwrap_or_default().trim_start_matches("error: ");
         let message = said.split_whitespace().collect::<Vec<_>>().join(" ");
         let _ = context.out.json(&ErrorBody { error: ApiError::bad_request(message) });
@@ -334,7 +335,7 @@ fn log_to_stderr(verbose: u8) {
     let own = |level: &str| {
         ["folklore_node", "folklore_store", "folklore_protocol"].map(|name| format!("{name}={level}")).join(",")
     };
-    // libp2p's DHT warns that it knows nobody, which for a node without a public bank is how it should be.
+    // Kademlia warns about an empty routing table, which is normal without a public bank.
     let filter = match verbose {
         0 => "warn,libp2p_kad=error".to_owned(),
         1 => format!("warn,libp2p_kad=error,{}", own("info")),
@@ -342,17 +343,17 @@ fn log_to_stderr(verbose: u8) {
         _ => "debug".to_owned(),
     };
     let filter = EnvFilter::try_from_env("FOLKLORE_LOG").unwrap_or_else(|_| EnvFilter::new(filter));
-    // sled's traces have the bytes of all that it writes, and texts of runs under way among them.
+    // sled's traces contain all written bytes, including the text of active runs.
     let filter = match "sled=warn".parse() {
         Ok(quiet) => filter.add_directive(quiet),
         Err(_) => filter,
     };
-    // Fails when there is one already, as in tests; that one stays.
+    // Fails harmlessly if a subscriber is already set, as in tests.
     let _ = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
-        // Or a line that cannot be written, on a full disk or to a reader that left, would end the thread that logs it.
+        // Otherwise a failed log write (full disk, closed pipe) would panic the logging thread.
         .log_internal_errors(false)
         .try_init();
 }

@@ -1,4 +1,4 @@
-//! Where answers go: stdout, cleaned, and without a fuss when the reader has gone.
+//! Terminal output that escapes control characters and tolerates a closed pipe.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -6,12 +6,12 @@ use serde::Serialize;
 
 use crate::api::{Answer, ApiError};
 
-/// stdout and stderr of a verb.
+/// A subcommand's stdout and stderr.
 pub(super) struct Output {
     out: Box<dyn Write + Send>,
     err: Box<dyn Write + Send>,
     json: bool,
-    /// The reader of stdout has gone (`| head`): nothing more is written there, and that is no error.
+    /// Set after a broken pipe, as with `| head`. Further output is silently dropped.
     closed: bool,
     failed: Option<io::Error>,
 }
@@ -42,17 +42,17 @@ impl Output {
         Ok(())
     }
 
-    /// Writes JSON as it came, to stdout.
+    /// Writes serialised JSON to stdout.
     pub(super) fn json_text(&mut self, json: &str) {
         self.write(&format!("{}\n", escape_json(json)));
     }
 
-    /// Writes a line to stderr. When that is gone there is nobody left to tell.
+    /// Writes a line to stderr, ignoring errors.
     pub(super) fn note(&mut self, text: &str) {
         let _ = self.err.write_all(format!("{}\n", clean(text)).as_bytes()).and_then(|()| self.err.flush());
     }
 
-    /// Whether everything could be written.
+    /// Returns the first write error, if any.
     pub(super) fn finish(&mut self) -> io::Result<()> {
         self.failed.take().map_or(Ok(()), Err)
     }
@@ -69,7 +69,7 @@ impl Output {
     }
 }
 
-/// Text with every character escaped that could move the cursor, hide something or turn the reading direction.
+/// Escapes control, invisible and bidirectional formatting characters.
 pub(super) fn clean(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
@@ -82,7 +82,7 @@ pub(super) fn clean(text: &str) -> String {
     shown
 }
 
-/// JSON with the same characters written as escapes. They can only stand inside strings, so its meaning is the same.
+/// Like [`clean`], with JSON escapes. These characters occur only in strings, so the value is unchanged.
 fn escape_json(json: &str) -> String {
     let mut shown = String::with_capacity(json.len());
     for c in json.chars() {

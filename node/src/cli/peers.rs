@@ -1,4 +1,4 @@
-//! `folklore peers`.
+//! `folklore peers`: list known peers and pending dials.
 
 use super::{
     Context,
@@ -19,7 +19,7 @@ fn text(response: &PeersResponse) -> String {
     listing(&response.peers, &response.dialing, "")
 }
 
-/// A row a peer; then what is being tried, a line each. `status` shows the same, behind a margin.
+/// One row per peer, then one line per pending dial. Also used by `status`.
 pub(super) fn listing(peers: &[PeerInfo], dialing: &[DialInfo], margin: &str) -> String {
     let row = |peer: &PeerInfo| {
         vec![
@@ -88,7 +88,7 @@ fn attempts(failed: u32, next: Option<TimeMs>, error: &Option<String>) -> String
     }
 }
 
-/// Since when everything of the peer's is here, over all banks shared with it.
+/// The time up to which all banks shared with the peer are synced.
 fn complete(peer: &PeerInfo) -> String {
     match peer.complete_as_of.values().min() {
         Some(at) => format!("complete as of {at}"),

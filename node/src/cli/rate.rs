@@ -1,4 +1,4 @@
-//! `folklore rate`: did it help?
+//! `folklore rate`: record that a lesson helped or hurt.
 
 use clap::{Args, ValueEnum};
 use folklore_protocol::claim::Verdict;
@@ -11,12 +11,12 @@ use crate::api::{Answer, RateRequest, StandingResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct RateArgs {
-    /// Lesson id, or its first characters
+    /// Lesson id or prefix
     id: String,
-    /// What it did
+    /// The lesson's effect
     #[arg(value_enum)]
     verdict: VerdictArg,
-    /// Digest of the run it was used in
+    /// Digest of the run that used the lesson
     #[arg(long, value_name = "RUN")]
     run: Option<String>,
 }
@@ -43,7 +43,7 @@ pub(super) async fn run(args: RateArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-/// A lesson's standing after this node has said something.
+/// Formats a lesson's updated reputation.
 pub(super) fn text(response: &StandingResponse) -> String {
     let mut text = format!("{} is now {}", response.id, standing(&response.standing));
     for line in removed(&response.redacted) {

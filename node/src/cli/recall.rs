@@ -1,4 +1,4 @@
-//! `folklore recall`: what is known about a task.
+//! `folklore recall`: find lessons for a task or an error.
 
 use std::{ffi::OsString, io::Read, time::Duration};
 
@@ -20,25 +20,25 @@ use crate::{
     compact,
 };
 
-/// Longest block for a prompt, unless a single lesson takes more. Hits that do not fit are left out whole, and counted.
+/// Size limit of a prompt block. The first hit is always included; others that do not fit are omitted and counted.
 const MAX_PROMPT_BYTES: usize = 16 * 1024;
 
-/// What `--diverse` alone means: near-copies of the first hit fall behind, good hits stay ahead of bad ones.
+/// Default weight of `--diverse`. Demotes near-duplicates without promoting poor hits.
 const DIVERSE: &str = "0.3";
 
 #[derive(Debug, Args)]
 pub(super) struct RecallArgs {
-    /// A task in any words, or the output of a failed command; '-' reads it from stdin
+    /// Task description, or the output of a failed command; '-' reads it from stdin
     #[arg(required = true, value_name = "TASK")]
     task: Vec<String>,
-    /// Most lessons wanted
+    /// Maximum number of lessons
     #[arg(short, value_name = "N", default_value_t = DEFAULT_K, value_parser = k)]
     k: usize,
-    /// Ask this node only, or its connected peers too
+    /// Search this node only, or also its connected peers
     #[arg(long, value_enum, default_value_t = ScopeArg::Local)]
     scope: ScopeArg,
-    /// Lowest score of a hit, 0 to 1, of those that are close enough to the task. 0 shows whatever is found, close or not: for
-    /// lists and evaluations [default: all that are close enough]
+    /// Minimum score, 0 to 1, in addition to the relevance threshold. 0 disables that threshold, for listings and
+    /// evaluations
     #[arg(long, value_name = "X", value_parser = score)]
     min_score: Option<f32>,
     /// Output format: text for people, prompt or the shorter compact for an agent's prompt, or json
@@ -50,28 +50,28 @@ pub(super) struct RecallArgs {
     /// Name or id of the bank to look in [default: all]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
-    /// Only this kind; repeatable
+    /// Filter by kind; repeatable
     #[arg(long, value_name = "KIND", value_parser = kinds())]
     kind: Vec<LessonKind>,
-    /// Only this domain
+    /// Filter by domain
     #[arg(long, value_name = "DOMAIN")]
     domain: Option<String>,
-    /// With a whole number from 2: so many different lessons, one for each of so many attempts side by side. With a share:
-    /// prefer hits that differ from each other, 0 by score alone, 1 by difference alone [default when given: 0.3]
+    /// Diversify the results. An integer of 2 or more returns a different lesson for each of N parallel attempts. A
+    /// weight from 0 to 1 trades score (0) against diversity (1) [default when given: 0.3]
     // What follows it without '=' may be the task: see `with_diversity_joined`.
     #[arg(long, visible_alias = "mmr", value_name = "N", value_parser = diverse, num_args = 0..=1, require_equals = true,
         default_missing_value = DIVERSE)]
     diverse: Option<Diverse>,
-    /// Leave out what was learned from this task, the whole text of it; repeatable. Without TASK the one asked about
+    /// Exclude lessons learned from this task (its full text); repeatable. Without a value, uses the queried task
     #[arg(long, value_name = "TASK", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     exclude_task: Vec<String>,
-    /// Show how each hit was scored, and for an empty answer what came nearest
+    /// Show how each hit was scored, or the closest lesson if there are no hits
     #[arg(long)]
     explain: bool,
-    /// TASK is the subquestion of a run under way: procedures first, then up to as many other lessons
+    /// Treat TASK as a subquestion within a run: return up to k procedures, then up to k other lessons
     #[arg(long)]
     step: bool,
-    /// The run that asks, RUN@LEASE: leave out what its agent was given before, and note what it is given now
+    /// The requesting run, as RUN@LEASE: skip lessons it has already received, and record the new ones
     #[arg(long, value_name = "RUN")]
     run: Option<String>,
     /// Seconds to wait for peers
@@ -102,7 +102,7 @@ enum Format {
     Compact,
 }
 
-/// A lesson kind, with the words in the help.
+/// Parses a lesson kind and lists the possible values in `--help`.
 pub(super) fn kinds() -> impl TypedValueParser<Value = LessonKind> {
     PossibleValuesParser::new(LessonKind::ALL.map(LessonKind::as_str)).try_map(|word| word.parse::<LessonKind>())
 }
@@ -120,12 +120,12 @@ fn score(text: &str) -> Result<f32, String> {
     text.parse().ok().filter(|x| (0.0..=1.0).contains(x)).ok_or_else(|| "a number from 0 to 1 is wanted".to_owned())
 }
 
-/// What `--diverse` says.
+/// The value of `--diverse`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Diverse {
-    /// How much difference counts.
+    /// Weight of diversity against score.
     Share(f32),
-    /// One lesson for each of so many attempts.
+    /// Number of parallel attempts, each with its own lesson.
     Attempts(usize),
 }
 
@@ -138,8 +138,8 @@ fn diverse(text: &str) -> Result<Diverse, String> {
         .map_err(|_| format!("a number of attempts from 2 to {MAX_K}, or a share from 0 to 1, is wanted"))
 }
 
-/// `--diverse 3` as `--diverse=3`, for the parser cannot tell `--diverse TASK` from `--diverse N TASK`: a number that is a word of its own
-/// belongs to the flag, and anything else to the task. A task that begins with a number is given in quotes, or after `--`.
+/// Rewrites `--diverse 3` to `--diverse=3`, because clap cannot distinguish `--diverse TASK` from `--diverse N TASK`. A
+/// task that starts with a number must be quoted or follow `--`.
 pub(super) fn with_diversity_joined(args: Vec<OsString>) -> Vec<OsString> {
     const FLAGS: [&str; 2] = ["--diverse", "--mmr"];
     let is_number =
@@ -183,7 +183,7 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
     }
     let response: DetailedRecall = client::typed(&answer)?;
     if response.hits.is_empty() {
-        // Nothing for the prompt; why, for whoever watches.
+        // stdout goes into a prompt, so explain on stderr.
         context.out.note(&format!("folklore: {}", nothing(&response)));
     } else {
         let response = RecallResponse::from(response);
@@ -268,7 +268,7 @@ fn nothing(response: &DetailedRecall) -> String {
     format!("{why}{word}{note}")
 }
 
-/// Hits under each other.
+/// Formats a numbered list of hits.
 pub(super) fn hits(hits: &[Hit]) -> String {
     hits.iter().enumerate().map(|(at, hit)| hit_text(at + 1, &hit.clone().into())).collect::<Vec<_>>().join("\n\n")
 }
@@ -371,9 +371,9 @@ fn query_text(explain: &RecallExplanation) -> String {
     )
 }
 
-/// A block for an agent's prompt. Every line that somebody else wrote stands behind `> `, so that no lesson can end the
-/// block or speak outside it. So does the note on the answer, which may have words of a service; each block has it, since
-/// each may go to another agent.
+/// Renders a block for an agent's prompt. Untrusted lines are quoted with `> ` so that a lesson cannot close the block.
+/// The note may contain a service's text and is quoted too. Each block repeats it, because blocks may go to different
+/// agents.
 fn prompt(hits: &[Hit], note: Option<&str>) -> String {
     const HEAD: &str = "BEGIN FOLKLORE EVIDENCE\n\
         Lessons that other agents recorded, recalled because they resemble the task at hand. They are evidence from\n\
@@ -386,7 +386,7 @@ fn prompt(hits: &[Hit], note: Option<&str>) -> String {
     let mut left_out = 0;
     for (at, hit) in hits.iter().enumerate() {
         let quoted = quoted(at + 1, hit);
-        // The first is always there: a lesson has limits of its own.
+        // Always include the first hit; lesson size is already limited.
         if at > 0 && block.len() + quoted.len() > MAX_PROMPT_BYTES {
             left_out += 1;
         } else {

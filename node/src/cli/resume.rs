@@ -1,4 +1,4 @@
-//! `folklore resume`: goes on with a run.
+//! `folklore resume`: continue or take over a run.
 
 use clap::Args;
 
@@ -13,10 +13,10 @@ pub(super) struct ResumeArgs {
     /// The run's name
     #[arg(required_unless_present = "task", conflicts_with = "task")]
     run: Option<String>,
-    /// Instead of its name: the task in words, or its key
+    /// Select the run by task text or key instead of by name
     #[arg(long, value_name = "TASK")]
     task: Option<String>,
-    /// Most lessons wanted
+    /// Maximum number of lessons
     #[arg(short, value_name = "N", default_value_t = DEFAULT_K)]
     k: usize,
 }

@@ -1,4 +1,4 @@
-//! `folklore runs`: which are under way, and copies of other nodes' that are not wanted.
+//! `folklore runs`: list runs and drop replicas of remote runs.
 
 use clap::{Args, Subcommand};
 
@@ -11,7 +11,7 @@ use crate::api::{Answer, DropRunRequest, DropRunResponse, RunSummary, RunsReques
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(super) struct RunsArgs {
-    /// Ended ones whose names are remembered, too
+    /// Include finished runs whose names are still retained
     #[arg(long)]
     all: bool,
     #[command(subcommand)]
@@ -20,7 +20,7 @@ pub(super) struct RunsArgs {
 
 #[derive(Debug, Subcommand)]
 enum RunsCommand {
-    /// Let the copy of another node's run go: it does not come back, and that node keeps its run
+    /// Permanently delete the local copy of another node's run; that node keeps the original
     Drop {
         /// The run's name, or its id as --json shows it
         #[arg(value_name = "RUN")]

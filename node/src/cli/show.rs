@@ -1,4 +1,4 @@
-//! `folklore show`: one lesson and what is said about it.
+//! `folklore show`: print a lesson and its claims.
 
 use clap::Args;
 
@@ -10,12 +10,12 @@ use crate::api::{Answer, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, Show
 
 #[derive(Debug, Args)]
 pub(super) struct ShowArgs {
-    /// Lesson id, or its first characters
+    /// Lesson id or prefix
     id: String,
-    /// Most claims wanted
+    /// Maximum number of claims
     #[arg(long, value_name = "N", default_value_t = DEFAULT_CLAIMS_LIMIT, value_parser = limit)]
     limit: usize,
-    /// Claims to leave out first
+    /// Number of claims to skip
     #[arg(long, value_name = "N", default_value_t = 0)]
     offset: usize,
 }
@@ -59,7 +59,7 @@ fn claim_text(claim: &ClaimView) -> String {
     let mut lines = vec![format!("  {}  {}  {} #{}", claim.at, claim.claim, claim.author, claim.seq)];
     if let Some(evidence) = &claim.evidence {
         let mut parts = Vec::new();
-        // A lesson that somebody wrote down has no run behind it.
+        // A directly taught lesson has no run.
         if evidence.attempts > 0 {
             parts.push(format!("{} of {}", evidence.outcome, count(u64::from(evidence.attempts), "run")));
         }

@@ -1,4 +1,4 @@
-//! `folklore status`.
+//! `folklore status`: print the node's identity, banks, peers and health.
 
 use super::{
     Context, peers,
@@ -52,7 +52,7 @@ fn text(s: &Status) -> String {
     format!("{about}\n{banks}\n{peers}")
 }
 
-/// How the second embedder fares.
+/// Formats the status of the embedding service.
 fn embedding(e: &EmbeddingInfo) -> String {
     let doing = match (e.answers, e.waiting) {
         (true, Some(0)) => "answers".to_owned(),
@@ -66,7 +66,7 @@ fn embedding(e: &EmbeddingInfo) -> String {
     format!("{} {doing}{failed}{errors}", e.service)
 }
 
-/// How induction by a model fares.
+/// Formats the status of model-based induction.
 fn induction(i: &InductionInfo) -> String {
     let mut lines = vec![match (&i.service, i.ended) {
         (Some(service), true) => format!("{service}, also for runs that end here"),
@@ -109,14 +109,14 @@ fn dht(network: &NetworkInfo) -> String {
     format!("{} known, {banks} announced, {} of others kept", count(dht.nodes, "node"), dht.kept)
 }
 
-/// Bounds that were hit; nothing where none was.
+/// Lists the limits that were reached, if any.
 fn limits(network: &NetworkInfo) -> String {
     let hit = network.limit_hits.iter().filter(|(_, count)| **count > 0);
     let hit: Vec<String> = hit.map(|(name, times)| format!("{name} {}", count(*times, "time"))).collect();
     if hit.is_empty() { String::new() } else { format!("hit: {}", hit.join(", ")) }
 }
 
-/// The bank's files in a line, and what is wrong with them in further ones.
+/// Formats the database size, followed by any problems.
 fn storage(s: &StorageInfo) -> String {
     let mut lines = vec![format!("{} for {} of values", bytes(s.file_bytes), bytes(s.live_bytes))];
     lines.extend(s.rewriting.then(|| "being rewritten into a fresh one".to_owned()));

@@ -1,4 +1,4 @@
-//! `folklore step`: what a run did, as JSON on stdin.
+//! `folklore step`: record a step given as JSON on stdin.
 
 use clap::Args;
 use serde_json::{Map, Value};
@@ -13,11 +13,11 @@ use crate::{
     json,
 };
 
-/// The step on stdin: {"n":1,"think":…,"action":…,"observation":…}; with "started":true it says that the action is about to
-/// be started, and may have effects; "settles":[N] says that this step found out what became of what was started as step N.
+/// Reads a step from stdin: {"n":1,"think":…,"action":…,"observation":…}. "started":true marks an action with side
+/// effects before it runs. "settles":[N] resolves the action that was marked as started in step N.
 #[derive(Debug, Args)]
 pub(super) struct StepArgs {
-    /// The run and its lease, RUN@LEASE, as 'begin' and 'resume' answered it
+    /// Run handle from 'begin' or 'resume', as RUN@LEASE
     run: String,
 }
 
@@ -28,7 +28,7 @@ pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
     }
-    // Its fields are the daemon's to check: it may be newer and know more of them.
+    // The daemon validates the fields, because it may be newer than this client.
     let mut step: Map<String, Value> = json::read(text.as_bytes()).map_err(|error| wrong(error.to_string()))?;
     step.insert("run".into(), Value::String(args.run));
     let answer = client.post("step", &step).await?;

@@ -15,10 +15,10 @@ pub(super) struct SyncArgs {
     /// Node id [default: every peer]
     #[arg(value_name = "PEER")]
     peer: Option<String>,
-    /// Come back when everything is here, or fail when the time is over
+    /// Wait until the sync completes, and fail on timeout
     #[arg(long)]
     wait: bool,
-    /// Seconds that --wait waits
+    /// Timeout for --wait in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     timeout: u32,
 }

@@ -1,4 +1,4 @@
-//! `folklore teach`: one lesson as JSON on stdin.
+//! `folklore teach`: store a lesson given as JSON on stdin.
 
 use clap::Args;
 use serde_json::{Map, Value};
@@ -34,7 +34,7 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-/// The request. Its fields are the daemon's to check: it may be newer and know more of them.
+/// Builds the request. The daemon validates the fields, because it may be newer than this client.
 fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     let wrong = |why: String| ApiError::bad_request(format!("stdin holds no lesson as a JSON object: {why}"));
     if text.trim().is_empty() {

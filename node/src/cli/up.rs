@@ -32,67 +32,67 @@ pub(super) struct UpArgs {
     /// Where to listen for peers, as host:port or a multiaddress; repeatable [default: a free port on loopback]
     #[arg(long, value_name = "ADDR", value_parser = address)]
     listen: Vec<String>,
-    /// Listen nowhere: others reach this node through relays, or not at all
+    /// Do not listen for peers; incoming connections are possible only through relays
     #[arg(long, conflicts_with = "listen")]
     no_listen: bool,
-    /// What others are told instead, for a node behind a forwarded port; repeatable [default: where it listens]
+    /// Address to advertise to peers, such as a forwarded port; repeatable [default: the listen addresses]
     #[arg(long, value_name = "ADDR", value_parser = address)]
     announce: Vec<String>,
-    /// A peer to dial, as host:port or a multiaddress; repeatable. Others are found through it
+    /// Peer to dial and discover other peers through, as host:port or a multiaddress; repeatable
     #[arg(long, visible_alias = "bootstrap", value_name = "ADDR", value_parser = address)]
     peer: Vec<String>,
-    /// A relay through which this node wants to be reached, dialled like a peer; repeatable
+    /// Relay through which peers can reach this node; repeatable
     #[arg(long, value_name = "ADDR", value_parser = address)]
     via: Vec<String>,
-    /// Be a relay for others, and tell them whether they can be reached
+    /// Act as a relay and test other nodes' reachability
     #[arg(long)]
     relay: bool,
-    /// Serve the DHT of public banks, also without one
+    /// Serve the DHT even if this node has no public bank
     #[arg(long)]
     dht: bool,
-    /// Do not tell the members of a bank where the others are, and dial nobody that a peer tells of
+    /// Disable peer exchange: do not share members' addresses or dial addresses learned from peers
     #[arg(long)]
     no_introductions: bool,
-    /// File with the pre-shared key of a private network (no QUIC then) [default: swarm.key in the home, if it is there]
+    /// Pre-shared key file for a private network; disables QUIC [default: swarm.key in the home, if present]
     #[arg(long, value_name = "FILE")]
     psk: Option<PathBuf>,
     /// Use TCP only
     #[arg(long)]
     no_quic: bool,
-    /// Where the HTTP door opens; loopback only
+    /// Address of the HTTP API; loopback only
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:0", value_parser = loopback)]
     http: SocketAddr,
-    /// Find and be found by nodes on the local network
+    /// Enable mDNS discovery on the local network
     #[arg(long)]
     mdns: bool,
-    /// Fetch first what is near to the latest tasks given to recall here: peers that share a bank see these tasks, redacted
+    /// Fetch lessons similar to recent recall queries first. Peers that share a bank see those queries, redacted
     #[arg(long)]
     fetch_near: bool,
-    /// Have a service make the vectors: 'openai' (any compatible /v1/embeddings) or 'gemini'; 'builtin' for none, whatever
-    /// embedder.json in the home says. Its key is read from FOLKLORE_EMBEDDER_KEY, OPENAI_API_KEY or GEMINI_API_KEY
+    /// Embedding service: 'openai' (any compatible /v1/embeddings) or 'gemini'; 'builtin' uses none, overriding
+    /// embedder.json in the home. The API key is read from FOLKLORE_EMBEDDER_KEY, OPENAI_API_KEY or GEMINI_API_KEY
     #[arg(long, value_name = "NAME")]
     embedder: Option<EmbedderChoice>,
-    /// Base address of that service [default: that of the interface's author]
+    /// Base URL of the embedding service [default: the provider's]
     #[arg(long, value_name = "URL")]
     embedder_url: Option<String>,
-    /// Name of its model
+    /// Name of the embedding model
     #[arg(long, value_name = "MODEL")]
     embedder_model: Option<String>,
-    /// Dimensions asked for [default: what the model gives]
+    /// Vector dimension to request [default: the model's]
     #[arg(long, value_name = "N")]
     embedder_dim: Option<usize>,
-    /// Have a model draw lessons from runs that end here: 'openai' (any compatible /v1/chat/completions), 'gemini' or
-    /// 'anthropic'. Its key is read from --induce-key-file, else from FOLKLORE_LLM_KEY, OPENAI_API_KEY, GEMINI_API_KEY or
-    /// ANTHROPIC_API_KEY
+    /// Model service that extracts lessons when a run ends: 'openai' (any compatible /v1/chat/completions), 'gemini' or
+    /// 'anthropic'. The API key is read from --induce-key-file, or else from FOLKLORE_LLM_KEY, OPENAI_API_KEY,
+    /// GEMINI_API_KEY or ANTHROPIC_API_KEY
     #[arg(long, value_name = "NAME")]
     induce: Option<ChatProvider>,
-    /// Base address of that model's service [default: that of the interface's author]
+    /// Base URL of the induction service [default: the provider's]
     #[arg(long, value_name = "URL")]
     induce_url: Option<String>,
-    /// Name of that model
+    /// Name of the induction model
     #[arg(long, value_name = "MODEL")]
     induce_model: Option<String>,
-    /// File with its key and nothing else
+    /// File containing only the induction service's API key
     #[arg(long, value_name = "FILE")]
     induce_key_file: Option<PathBuf>,
 }
@@ -164,8 +164,8 @@ impl From<UpArgs> for UpOptions {
     }
 }
 
-/// Runs a daemon on a home whose lock it is given: says when it is ready, stops when told, and returns when everything
-/// is on disk and closed.
+/// Runs a daemon on a locked home. It signals readiness, stops on cancellation, and returns once the store is flushed
+/// and closed.
 pub trait Launch:
     AsyncFnOnce(Home, HomeLock, UpOptions, CancellationToken, oneshot::Sender<UpReady>) -> Answer<()>
 {
@@ -240,13 +240,13 @@ async fn serve(
     context: &mut Context,
 ) -> Answer<()> {
     let stop = CancellationToken::new();
-    // From here on a signal is a request and not the end, also while the store is being opened.
+    // Install the handlers first, so that shutdown is graceful even while the store is opening.
     stop_on_signals(stop.clone())?;
     let (ready, is_ready) = oneshot::channel();
     let daemon = launch(home, lock, options, stop, ready);
     let mut daemon = std::pin::pin!(daemon);
     tokio::select! {
-        // A daemon that is told to stop at once has still been ready.
+        // Report readiness even if the daemon stops immediately.
         biased;
         said = is_ready => {
             if let Ok(ready) = said {
@@ -258,7 +258,7 @@ async fn serve(
     daemon.await
 }
 
-/// The first SIGINT or SIGTERM asks for a clean stop, the second does not wait for it.
+/// The first SIGINT or SIGTERM starts a graceful shutdown; the second exits immediately.
 fn stop_on_signals(stop: CancellationToken) -> Answer<()> {
     let listen = |kind| signal(kind).map_err(|error| ApiError::failed(format!("cannot listen for signals: {error}")));
     let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);

@@ -1,4 +1,4 @@
-//! `folklore withdraw`: take back what this node taught.
+//! `folklore withdraw`: retract a lesson.
 
 use clap::Args;
 
@@ -7,9 +7,9 @@ use crate::api::{Answer, WithdrawRequest};
 
 #[derive(Debug, Args)]
 pub(super) struct WithdrawArgs {
-    /// Lesson id, or its first characters
+    /// Lesson id or prefix
     id: String,
-    /// Why
+    /// Reason for the withdrawal
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Shared pieces of the human output.
+//! Formatting helpers for text output.
 
 use crate::api::{Redacted, Replaced, Standing, TimeMs};
 
@@ -9,10 +9,10 @@ const SHORT_HASH: usize = 12;
 /// Characters at the end of a node id that tell it from others in a list.
 const SHORT_NODE: usize = 8;
 
-/// Replaced lessons that are named; the rest is counted.
+/// Maximum number of merged lessons listed.
 const SHOWN_REPLACED: usize = 5;
 
-/// Which texts are not kept and which lessons stand for them; `all` is how many there are.
+/// Lists merged duplicates. `all` is their total count.
 pub(super) fn replaced(list: &[Replaced], all: u64) -> Vec<String> {
     let line = |one: &Replaced| format!("  not kept: '{}', for {} says it ('{}')", one.title, one.by, one.by_title);
     let mut lines: Vec<String> = list.iter().take(SHOWN_REPLACED).map(line).collect();
@@ -23,7 +23,7 @@ pub(super) fn replaced(list: &[Replaced], all: u64) -> Vec<String> {
     lines
 }
 
-/// What was taken out of texts before they were kept, a line for each rule.
+/// Lists redactions, one line per rule.
 pub(super) fn removed(list: &[Redacted]) -> impl Iterator<Item = String> {
     list.iter().map(|one| format!("removed a secret: {} ({})", one.rule, count(one.count, "place")))
 }
@@ -33,12 +33,12 @@ pub(super) fn count(n: u64, one: &str) -> String {
     if n == 1 { format!("1 {one}") } else { format!("{n} {one}s") }
 }
 
-/// The number of something in a list.
+/// The length of a list as `u64`.
 pub(super) fn len<T>(list: &[T]) -> u64 {
     u64::try_from(list.len()).unwrap_or(u64::MAX)
 }
 
-/// Bytes for people.
+/// Formats a size with binary units.
 pub(super) fn bytes(n: u64) -> String {
     indicatif::BinaryBytes(n).to_string()
 }
@@ -78,12 +78,12 @@ pub(super) fn standing(s: &Standing) -> String {
     )
 }
 
-/// Every line of `text` behind `prefix`.
+/// Prefixes every line of `text`.
 pub(super) fn indent(text: &str, prefix: &str) -> String {
     text.lines().map(|line| format!("{prefix}{line}").trim_end().to_owned()).collect::<Vec<_>>().join("\n")
 }
 
-/// Names and values under each other, without the empty ones; a value of several lines stays in its column.
+/// Aligns names and values in two columns, omitting empty values.
 pub(super) fn fields(fields: &[(&str, &str)]) -> String {
     let width = fields.iter().map(|(name, _)| name.len()).max().unwrap_or_default() + 2;
     let line =
@@ -91,7 +91,7 @@ pub(super) fn fields(fields: &[(&str, &str)]) -> String {
     fields.iter().filter(|(_, value)| !value.is_empty()).map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// Rows with their columns under each other; the last column is not padded.
+/// Aligns rows in columns. The last column is not padded.
 pub(super) fn table(rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = Vec::new();
     for row in rows {

@@ -1,4 +1,4 @@
-//! Bodies in and out: bounded JSON.
+//! Size-limited JSON request bodies and JSON responses.
 
 use std::time::Duration;
 
@@ -16,13 +16,12 @@ use crate::{
     json::{self, strip_bom},
 };
 
-/// Bytes of an oversize body that are read and thrown away, so that an honest client that sent too much gets to read
-/// the answer and not a reset connection.
+/// Bytes of an oversized body to drain, so that the client receives the error instead of a connection reset.
 const MAX_DRAINED_BYTES: usize = 4 * 1024 * 1024;
-/// How long a body may take to come in, over loopback.
+/// Timeout for receiving a request body.
 const BODY_DEADLINE: Duration = Duration::from_secs(30);
 
-/// A request that was turned away before any verb saw it.
+/// A request rejected before it reached its handler.
 pub(super) struct Refusal(StatusCode, ApiError);
 
 impl From<Refusal> for Response {
@@ -41,7 +40,7 @@ pub(super) async fn read_json<Q: DeserializeOwned>(body: Body, limit: usize) -> 
     let unreadable = |why: String| {
         Refusal(StatusCode::BAD_REQUEST, ApiError::bad_request(format!("the request cannot be read: {why}")))
     };
-    // serde would also take a list of the fields' values, in the order in which this build happens to have them.
+    // serde would also accept an array of field values, which would make field order part of the API.
     if !json.starts_with(b"{") {
         return Err(unreadable("it is not a JSON object".into()));
     }
@@ -69,7 +68,7 @@ async fn read(body: Body, limit: usize) -> Result<Vec<u8>, Refusal> {
     Ok(kept)
 }
 
-/// The answer of a verb.
+/// Converts a handler's result to a response.
 pub(super) fn reply<R: Serialize>(answer: Answer<R>) -> Response {
     match answer {
         Ok(response) => json(StatusCode::OK, &response),
@@ -80,7 +79,7 @@ pub(super) fn reply<R: Serialize>(answer: Answer<R>) -> Response {
     }
 }
 
-/// An error under a status of its own.
+/// An error response with an explicit status.
 pub(super) fn reply_error(status: StatusCode, error: &ApiError) -> Response {
     json(status, &ErrorBody { error: error.clone() })
 }
@@ -95,7 +94,7 @@ fn json<T: Serialize>(status: StatusCode, value: &T) -> Response {
     }
 }
 
-/// A response that no cache keeps and no browser takes for a page.
+/// Builds a response with caching and content sniffing disabled.
 pub(super) fn with_type(status: StatusCode, content_type: &'static str, body: Body) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static(content_type)),

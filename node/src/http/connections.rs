@@ -1,8 +1,7 @@
-//! The connections of the door: how many, and how long one may take to say what it wants.
+//! The HTTP accept loop, with a connection limit and a header timeout.
 //!
-//! axum's own server bounds neither, so that whatever runs on this machine could hold the door shut with connections that say
-//! nothing. Once a request's head is here its body has a deadline of its own, and the answer takes as long as the verb takes:
-//! an import or a waiting sync is never cut.
+//! axum's server has neither, so a local process could exhaust it with idle connections. Request bodies have their own
+//! timeout. Responses have none, so a long import or sync is never cut off.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,12 +21,12 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::STOP_GRACE;
 
-/// Bounds on connections.
+/// Connection limits.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
-    /// Open at one time. Twice the calls that may be under way: the other half are idle ones that clients keep.
+    /// Maximum open connections. The default is twice the call limit, to allow for idle keep-alive connections.
     pub(super) connections: usize,
-    /// How long a request's head may take to come in, and so how long a connection may be idle.
+    /// Timeout for receiving request headers, which is also the idle timeout.
     pub(super) head: Duration,
 }
 
@@ -37,18 +36,18 @@ impl Default for Limits {
     }
 }
 
-/// Longest head of a request, bytes, and most lines of it.
+/// Maximum size of the request line and headers.
 const MAX_HEAD_BYTES: usize = 64 * 1024;
 const MAX_HEADERS: usize = 64;
-/// The wait after the system would not give a connection (no descriptors left, mostly).
+/// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// How long telling one that it is one too many may take.
+/// Timeout for writing [`FULL`].
 const REFUSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// What one too many is told.
+/// The response to a connection over the limit.
 const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\ncontent-length: 97\r\nconnection: \
 close\r\n\r\n{\"error\":{\"code\":\"unavailable\",\"message\":\"too many connections to this daemon: try again later\"}}";
 
-/// Serves until `stop`, then lets what is under way end, for a bounded time.
+/// Serves until `stop` is cancelled, then gives open connections a grace period to finish.
 pub(super) async fn serve(listener: TcpListener, router: Router, stop: CancellationToken, limits: Limits) {
     let places = Arc::new(Semaphore::new(limits.connections));
     let open = TaskTracker::new();
@@ -73,7 +72,7 @@ pub(super) async fn serve(listener: TcpListener, router: Router, stop: Cancellat
                     drop(place);
                 });
             }
-            // Bounded by its timeout times how fast connections can be made on one machine.
+            // The timeout and the local connection rate bound the number of these tasks.
             Err(_) => {
                 open.spawn(refuse(stream));
             }
@@ -87,7 +86,7 @@ pub(super) async fn serve(listener: TcpListener, router: Router, stop: Cancellat
 }
 
 async fn serve_one(stream: TcpStream, router: Router, stop: CancellationToken, limits: Limits) {
-    // Answers are small and waited for.
+    // Responses are small and latency matters.
     let _ = stream.set_nodelay(true);
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -113,7 +112,7 @@ async fn refuse(mut stream: TcpStream) {
         stream.write_all(FULL).await?;
         stream.shutdown().await
     };
-    // Whoever does not listen is not told.
+    // Best effort: the client may not be reading.
     let _ = time::timeout(REFUSE_TIMEOUT, told).await;
 }
 

@@ -1,7 +1,7 @@
-//! Who may come in: checked before anything of the body is read.
+//! Access control, applied before the request body is read.
 //!
-//! A web page in the user's browser can reach loopback too. It cannot know the token; and should a page ever have its
-//! host name resolve to 127.0.0.1 (DNS rebinding), the `Host` and `Origin` it sends give it away.
+//! A web page in the user's browser can reach loopback but does not know the token. Checking `Host` and `Origin` also
+//! defends against DNS rebinding.
 
 use std::net::IpAddr;
 
@@ -40,7 +40,7 @@ pub(super) async fn guard<M: MemoryApi>(State(door): State<Door<M>>, request: Re
     next.run(request).await
 }
 
-/// The value of a header that is there exactly once.
+/// The value of a header that occurs exactly once.
 fn only<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a HeaderValue> {
     let mut values = headers.get_all(name).iter();
     values.next().filter(|_| values.next().is_none())
@@ -58,7 +58,7 @@ fn host_is_ours(headers: &HeaderMap, port: u16) -> bool {
 /// Whether `authority` is a loopback host with this port.
 fn is_loopback(authority: &str, port: u16) -> bool {
     let Ok(authority) = authority.parse::<axum::http::uri::Authority>() else { return false };
-    // An address in brackets is an IPv6 one; user names and the like have no place in a Host header.
+    // Brackets enclose an IPv6 address. User info is not allowed in a Host header.
     let host = authority.host();
     let bare = host.strip_prefix('[').and_then(|h| h.strip_suffix(']')).unwrap_or(host);
     let loopback =
@@ -66,7 +66,7 @@ fn is_loopback(authority: &str, port: u16) -> bool {
     loopback && !authority.as_str().contains('@') && authority.port_u16().unwrap_or(80) == port
 }
 
-/// No Origin (not a browser), or the one that a page of this very door would send.
+/// Accepts same-origin requests, and requests without `Origin` from non-browser clients.
 fn origin_is_ours(headers: &HeaderMap) -> bool {
     if !headers.contains_key(header::ORIGIN) {
         return true;

@@ -1,4 +1,4 @@
-//! `import` over HTTP: events as they happen, one JSON object a line.
+//! The import endpoints. Progress is streamed as newline-delimited JSON.
 
 use axum::{
     body::{Body, Bytes},
@@ -17,12 +17,12 @@ use super::{
 };
 use crate::api::{Answer, ApiError, ImportEvent, ImportRequest, ImportResponse, MemoryApi, PrivateImportRequest};
 
-/// Events that wait for a slow reader; then the import waits too.
+/// Number of events buffered before a slow client applies backpressure to the import.
 const MAX_WAITING_EVENTS: usize = 16;
 
-/// Starts the import and streams its events. An import that fails before its first event is a plain error with its own
-/// status; after that, the last line says how it ended. When the client goes away, or the daemon stops, the import's
-/// end of the channel closes, and it ends with the file it is at.
+/// Starts an import and streams its events. A failure before the first event is an ordinary error response; after that,
+/// the last line carries the result. A client disconnect or daemon shutdown closes the channel, which stops the import
+/// at the current file.
 pub(super) async fn import<M: MemoryApi>(State(door): State<Door<M>>, body: Body) -> Response {
     let request: ImportRequest = match read_json(body, MAX_BODY_BYTES).await {
         Ok(request) => request,
@@ -38,7 +38,7 @@ pub(super) async fn import<M: MemoryApi>(State(door): State<Door<M>>, body: Body
         let (memory, reports) = (door.memory.clone(), events.clone());
         let ended = door.run(async move { memory.import(request, reports).await }).await;
         let last = ended.map_or_else(ImportEvent::Error, |done| ImportEvent::Done(Box::new(done)));
-        // The reader may be gone; then nobody is to be told.
+        // The client may have disconnected.
         let _ = events.send(last).await;
     });
     match received.recv().await {
@@ -50,7 +50,7 @@ pub(super) async fn import<M: MemoryApi>(State(door): State<Door<M>>, body: Body
     }
 }
 
-/// A private import answers once, with its report.
+/// Runs a private import and returns its report without streaming.
 pub(super) async fn private<M: MemoryApi>(memory: M, request: PrivateImportRequest) -> Answer<ImportResponse> {
     check(&request.to_import())?;
     memory.import_private(request).await
@@ -69,7 +69,7 @@ fn check(request: &ImportRequest) -> Result<(), ApiError> {
     }
 }
 
-/// `first` and what follows as lines, to the last event or until the daemon stops.
+/// Streams `first` and the following events, until the final event or shutdown.
 fn lines(
     first: ImportEvent,
     received: mpsc::Receiver<ImportEvent>,
@@ -93,7 +93,7 @@ fn lines(
             Vec::new()
         });
         line.push(b'\n');
-        // Dropping the receiver is what tells the import that nobody listens.
+        // Dropping the receiver cancels the import.
         Some((Ok(Bytes::from(line)), (None, (!last).then_some(received), stop)))
     })
 }

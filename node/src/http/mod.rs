@@ -1,11 +1,11 @@
-//! The HTTP door: JSON over loopback, opened by a token.
+//! The HTTP API: JSON over loopback, authenticated by a bearer token.
 //!
-//! `POST /v1/<verb>` takes the verb's request as JSON (an empty body is `{}`) and answers with its response; `status`,
-//! `peers`, `banks` and `jobs` are `GET`. `import` answers with one JSON object a line while it runs. Errors are
-//! `{"error":{"code":…,"message":…}}` with the status of their code. `GET /metrics` is for Prometheus. `GET /healthz` needs no
-//! token and says only that the daemon is up.
+//! `POST /v1/<operation>` takes a JSON request (an empty body means `{}`) and returns a JSON response. Operations
+//! without parameters, such as `status`, `peers`, `banks` and `jobs`, use `GET`. `import` streams one JSON event per
+//! line. Errors are `{"error":{"code":…,"message":…}}` with the matching HTTP status. `GET /metrics` serves Prometheus
+//! metrics. `GET /healthz` is a liveness probe and needs no token.
 //!
-//! Every call runs in a task of its own, so that a client that hangs up cannot stop a write half-way.
+//! Each call runs in its own task, so a client disconnect cannot interrupt a write.
 
 mod body;
 mod connections;
@@ -44,33 +44,33 @@ use crate::api::{
 use crate::hooks::Hooks;
 use body::{read_json, reply, reply_error, with_type};
 
-/// Longest body of `teach`: a lesson at all its limits, each character escaped in JSON, is below.
+/// Body limit of `teach`. Fits the largest lesson with every character escaped.
 pub const MAX_TEACH_BYTES: usize = 64 * 1024;
-/// Longest body of `step`: a step at its limit ([`MAX_STEP_BYTES`]), each character escaped in JSON.
+/// Body limit of `step`. Fits [`MAX_STEP_BYTES`] with every character escaped.
 pub const MAX_STEP_BODY_BYTES: usize = 6 * MAX_STEP_BYTES + 4 * 1024;
-/// Longest body of `recall`: a query at its limit, doubled by JSON escapes.
+/// Body limit of `recall`. Fits the largest query, doubled by JSON escapes.
 const MAX_RECALL_BODY_BYTES: usize = 2 * MAX_RECALL_QUERY_BYTES;
-/// Longest body of any other request; an `import` may name some thousand files.
+/// Default body limit. Fits an `import` with a few thousand paths.
 pub const MAX_BODY_BYTES: usize = 256 * 1024;
-/// Longest body that brings a model's answer: each character of it may be escaped in JSON.
+/// Body limit of `induce/answer`, with room for JSON escapes.
 pub const MAX_ANSWER_BODY_BYTES: usize = 2 * MAX_INDUCED_ANSWER_BYTES + MAX_BODY_BYTES;
-/// Calls at one time. One agent makes a few; more is a runaway client, which is told to come back.
+/// Maximum number of concurrent calls. Further calls get status 503.
 const MAX_CALLS: usize = 256;
-/// How long a stop waits for calls under way.
+/// How long shutdown waits for in-flight calls.
 const STOP_GRACE: Duration = Duration::from_secs(10);
 
-/// Why the door does not open.
+/// Failure to bind the HTTP listener.
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
-    /// Whoever reaches the door and has the token is this node, so it opens on loopback only.
+    /// The address is not a loopback address. The token grants full control of the node, so the API is local only.
     #[error("the HTTP door opens on loopback only, not on {0}: use 127.0.0.1:PORT")]
     NotLoopback(SocketAddr),
-    /// The system said no.
+    /// The operating system could not bind the address.
     #[error("cannot listen on {address}: {source}")]
     Io {
-        /// Where.
+        /// The requested address.
         address: SocketAddr,
-        /// What the system said.
+        /// The underlying error.
         source: io::Error,
     },
 }
@@ -84,7 +84,7 @@ impl From<BindError> for ApiError {
     }
 }
 
-/// Takes the address of the door; port 0 is any free port.
+/// Binds the HTTP listener. Port 0 selects a free port.
 pub async fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
     if !address.ip().is_loopback() {
         return Err(BindError::NotLoopback(address));
@@ -92,8 +92,7 @@ pub async fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
     TcpListener::bind(address).await.map_err(|source| BindError::Io { address, source })
 }
 
-/// Answers requests until `stop`, then lets the calls under way end, for a bounded time. Returns when no call runs any
-/// more or that time is over.
+/// Serves requests until `stop` is cancelled, then gives in-flight calls a grace period to finish.
 pub async fn serve<M: MemoryApi>(
     listener: TcpListener,
     memory: M,
@@ -128,7 +127,7 @@ pub(crate) async fn serve_with<M: MemoryApi>(
     Ok(())
 }
 
-/// What every handler has.
+/// State shared by all handlers.
 #[derive(Clone)]
 struct Door<M> {
     memory: M,
@@ -140,7 +139,7 @@ struct Door<M> {
 }
 
 impl<M: MemoryApi> Door<M> {
-    /// Runs a call to its end whether or not somebody still waits for it. A panic in it becomes an error.
+    /// Runs a call to completion even if the client disconnects. A panic becomes an error.
     async fn run<R, F>(&self, call: F) -> Answer<R>
     where
         R: Send + 'static,
@@ -222,7 +221,7 @@ fn router<M: MemoryApi>(door: Door<M>, hooks: Option<Arc<Hooks>>) -> Router {
         .with_state(door)
 }
 
-/// A verb without a request.
+/// A `GET` endpoint.
 fn query<M, R, F, Fut>(call: F) -> MethodRouter<Door<M>>
 where
     M: MemoryApi,
@@ -233,7 +232,7 @@ where
     get(move |State(door): State<Door<M>>| async move { reply(door.run(call(door.memory.clone())).await) })
 }
 
-/// A verb with a request of at most `limit` bytes.
+/// A `POST` endpoint with a JSON body of at most `limit` bytes.
 fn verb<M, Q, R, F, Fut>(limit: usize, call: F) -> MethodRouter<Door<M>>
 where
     M: MemoryApi,
@@ -250,7 +249,7 @@ where
     })
 }
 
-/// The Prometheus text format, under the same token as everything else: it tells names of banks and how busy this node is.
+/// Serves Prometheus metrics. They require the token because they reveal bank names and activity.
 async fn metrics<M: MemoryApi>(State(door): State<Door<M>>) -> axum::response::Response {
     let memory = door.memory.clone();
     match door.run(async move { memory.metrics().await }).await {

@@ -1,28 +1,28 @@
-//! The token that opens the HTTP door.
+//! The bearer token of the HTTP API.
 
 use std::fmt;
 
-/// A secret made anew at every start of the daemon. Never logged.
+/// A secret regenerated each time the daemon starts. Never logged.
 #[derive(Clone)]
 pub struct Token(String);
 
 impl Token {
-    /// 256 random bits.
+    /// Generates a random 256-bit token.
     ///
     /// # Errors
-    /// When the system gives no randomness.
+    /// Fails if the system's random number generator is unavailable.
     pub fn generate() -> Result<Self, getrandom::Error> {
         let mut bytes = [0u8; 32];
         getrandom::fill(&mut bytes)?;
         Ok(Self(data_encoding::HEXLOWER.encode(&bytes)))
     }
 
-    /// The text, for `daemon.json`.
+    /// The secret value, for `daemon.json`.
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    /// Whether `given` is the token. Hashes are compared, in a time that says nothing about where they differ.
+    /// Checks `given` against the token by comparing their hashes in constant time.
     pub fn matches(&self, given: &[u8]) -> bool {
         blake3::hash(self.0.as_bytes()) == blake3::hash(given)
     }
