@@ -183,19 +183,11 @@ fn a_taught_text_is_dropped_only_if_it_is_trivially_equal() {
 #[test]
 fn an_imported_lesson_and_its_opposite_are_both_kept() {
     let node = Node::started("ingest");
-    let line = |verb| {
-        let item = format!(
-            "# Memory Item 1\n## Title Rejected push\n## Description A push is rejected\n## Content {verb} git push \
-             --force on the main branch when the push is rejected."
-        );
-        json!({"task_id": verb, "query": "Push a fix", "status": "success", "memory_items": [item]}).to_string() + "\n"
-    };
-    let file = write(node.scratch(), "bank.jsonl", ["Use", "Never use"].map(line).concat().as_bytes());
+    let advice = "git push --force on the main branch when the push is rejected.";
+    let playbook = format!("## STRATEGIES\n[shr-00001] Use {advice}\n[shr-00002] Never use {advice}\n");
+    let file = write(node.scratch(), "playbook.txt", playbook.as_bytes());
     for lessons in [2, 0] {
-        assert_eq!(
-            node.json([OsString::from("import"), file.clone().into(), "--format=reasoning-bank".into()])["lessons"],
-            lessons
-        );
+        assert_eq!(node.json([OsString::from("import"), file.clone().into()])["lessons"], lessons);
     }
 }
 

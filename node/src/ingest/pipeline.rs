@@ -127,43 +127,46 @@ impl<'a> Pipeline<'a> {
 
     /// Stages everything that the rules extract from each run by itself.
     pub fn extract(&mut self, runs: &[Run]) {
-        let mut induced = learn::separately(runs, &|id| self.writer.injected_lesson(id));
-        // These are counted per run, and the merged drafts do not say which runs they came from.
-        if induced.lessons.extract_if(.., |draft| is_label_free(&draft.fields)).count() > 0 {
-            runs.iter().for_each(|run| self.extract_label_free(run, None));
+        let (drafts, no_lesson) = learn::with_sources(runs, &|id| self.writer.injected_lesson(id));
+        let mut lessons = Vec::new();
+        for (draft, sources) in drafts {
+            if is_label_free(&draft.fields) {
+                self.add_label_free(draft, &sources, None);
+            } else {
+                lessons.push(draft);
+            }
         }
-        self.add_induced(induced, runs);
+        self.add_induced(Induced { lessons, no_lesson }, runs);
     }
 
-    /// Stages and counts a run's recoveries and corrections. `session` identifies a run that is still growing.
+    /// Stages only a run's recoveries and corrections. `session` identifies a run that is still growing.
     pub fn extract_label_free(&mut self, run: &Run, session: Option<&str>) {
-        let writer = self.writer;
-        let mut drafts = learn::from_run(run, &|id| writer.injected_lesson(id)).lessons;
-        drafts.retain(|draft| is_label_free(&draft.fields));
-        if drafts.is_empty() {
-            return;
+        let drafts = learn::from_run(run, &|id| self.writer.injected_lesson(id)).lessons;
+        for draft in drafts.into_iter().filter(|draft| is_label_free(&draft.fields)) {
+            self.add_label_free(draft, &[run], session);
         }
-        let identity = session.map_or_else(|| run.digest().to_vec(), Vec::from);
-        let project = run.tags.iter().find(|tag| tag.starts_with(PROJECT_PREFIX)).map_or("", String::as_str);
-        let mut sightings = self.sightings.take().unwrap_or_else(|| writer.sightings.update());
-        for draft in drafts {
-            let Some((lesson, evidence)) = self.validate(draft) else { continue };
-            let (existing, sign) = match self.dedup.repeat(&lesson) {
-                Repeat::New => (None, true),
-                Repeat::Of(existing) => (Some(existing), true),
-                Repeat::OfPeer(existing) => (Some(existing), false),
-                Repeat::Withdrawn => continue,
-            };
-            let is_known = existing.is_some();
-            let lesson = self.merge(lesson, existing);
-            if let Some(count) = sightings.record(project, lesson.id(), &identity).filter(|_| is_known) {
-                self.report.strengthened.push((lesson.clone(), count));
-            }
-            if sign {
-                self.stage_once(lesson, evidence);
-            }
+    }
+
+    /// Stages a recovery or correction unless the bank has it, and counts the runs it was seen in.
+    fn add_label_free(&mut self, draft: Draft, runs: &[&Run], session: Option<&str>) {
+        let Some((lesson, evidence)) = self.validate(draft) else { return };
+        let sightings = self.sightings.get_or_insert_with(|| self.writer.sightings.update());
+        let (existing, sign) = match self.dedup.repeat(&lesson) {
+            Repeat::New => (None, true),
+            Repeat::Of(existing) => (Some(existing), true),
+            Repeat::OfPeer(existing) => (Some(existing), false),
+            Repeat::Withdrawn => return,
+        };
+        for run in runs {
+            let identity = session.map_or_else(|| run.digest().to_vec(), Vec::from);
+            let project = run.tags.iter().find(|tag| tag.starts_with(PROJECT_PREFIX)).map_or("", String::as_str);
+            let count = sightings.record(project, existing.as_ref().unwrap_or(&lesson).id(), &identity);
+            self.report.strengthened.extend(existing.clone().zip(count));
         }
-        self.sightings = Some(sightings);
+        let lesson = self.merge(lesson, existing);
+        if sign {
+            self.stage_once(lesson, evidence);
+        }
     }
 
     /// Stages the rule-based contrasts between runs of one task.

@@ -137,6 +137,13 @@ pub fn induce(runs: &[Run], given: Given<'_>) -> Induced {
 /// Lessons with equal kind, title, task and tags become one, whose evidence counts all their runs.
 #[must_use]
 pub fn separately(runs: &[Run], given: Given<'_>) -> Induced {
+    let (lessons, no_lesson) = with_sources(runs, given);
+    Induced { lessons: lessons.into_iter().map(|(draft, _)| draft).collect(), no_lesson }
+}
+
+/// Like [`separately`], but pairs each lesson with the runs it came from.
+#[must_use]
+pub fn with_sources<'a>(runs: &'a [Run], given: Given<'_>) -> (Vec<(Draft, Vec<&'a Run>)>, Vec<NoLesson>) {
     let mut no_lesson = Vec::new();
     let mut groups: Vec<(Draft, Vec<&Run>)> = Vec::new();
     let mut positions = BTreeMap::new();
@@ -152,7 +159,7 @@ pub fn separately(runs: &[Run], given: Given<'_>) -> Induced {
             }
         }
     }
-    Induced { lessons: groups.into_iter().map(|(draft, runs)| with_runs(draft, &runs)).collect(), no_lesson }
+    (groups.into_iter().map(|(draft, runs)| (with_runs(draft, &runs), runs)).collect(), no_lesson)
 }
 
 fn by_task(runs: &[Run]) -> BTreeMap<&str, Vec<&Run>> {
