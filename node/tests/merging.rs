@@ -1,15 +1,15 @@
-//! Near-duplicates are merged: on model-labelled pairs of real reflections, and through a daemon.
+//! Extracted near-duplicates are merged. Taught and imported lessons are merged only if trivially equal.
 
 mod common;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
 };
 
 use common::Running;
-use folklore_node::{api::MAX_REPLACED, home::Home, settings::UpOptions};
+use folklore_node::{home::Home, settings::UpOptions};
 use folklore_protocol::{
     Keypair, Record,
     claim::{Claim, Evidence},
@@ -157,7 +157,7 @@ fn reflections_about_different_tasks_are_never_merged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lesson_in_nearly_the_same_words_becomes_a_claim_on_the_one_that_is_there() {
+async fn a_trivially_equal_lesson_becomes_a_claim_on_the_existing_one() {
     let dir = tempfile::tempdir().unwrap();
     let running = Running::start(dir.path(), UpOptions::default()).await;
     let lesson =
@@ -165,17 +165,17 @@ async fn a_lesson_in_nearly_the_same_words_becomes_a_claim_on_the_one_that_is_th
     let text = "The parcel came back because the label named the old street: look up the address first, then print it.";
     let first = running.post("teach", &lesson(text)).await;
     assert_eq!((&first["new"], &first["merged_into"]), (&json!(true), &Value::Null));
-    let longer = format!("{text} I will also look at the stamp.");
-    let second = running.post("teach", &lesson(&longer)).await;
+    let variant = text.trim_end_matches('.');
+    let second = running.post("teach", &lesson(variant)).await;
     assert_eq!((&second["new"], &second["merged_into"]), (&json!(false), &first["id"]));
-    let replaced = json!([{"title": longer, "content": longer, "by": first["id"], "by_title": text}]);
+    let replaced = json!([{"title": variant, "content": variant, "by": first["id"], "by_title": text}]);
     assert_eq!((&first["replaced"], &second["replaced"]), (&json!([]), &replaced));
     let other = running.post("teach", &lesson(&text.replace("old street", "wrong town"))).await;
     assert_eq!((&other["new"], &other["merged_into"]), (&json!(true), &Value::Null));
     assert_eq!(running.post("list", &json!({})).await["total"], 2);
     // What was withdrawn does not swallow what is taught anew.
     running.post("withdraw", &json!({"id": first["id"]})).await;
-    let anew = running.post("teach", &lesson(&longer)).await;
+    let anew = running.post("teach", &lesson(variant)).await;
     assert_eq!((&anew["new"], &anew["merged_into"]), (&json!(true), &Value::Null));
     running.stop().await;
 }
@@ -219,15 +219,15 @@ async fn words_that_a_stranger_added_are_not_signed_in_place_of_ones_own() {
     // Recall shows this node's own first.
     let found = running.post("recall", &json!({"task": "ship a parcel", "min_score": 0.0})).await;
     assert_eq!(found["hits"][0]["lesson"]["id"], taught["id"], "{found}");
-    // A part of what is taught adds nothing to it: that one is vouched for.
     running.stop().await;
+    // An addition to a peer's lesson is kept too: it may be a correction.
     let dir = tempfile::tempdir().unwrap();
     let part = Lesson::new(draft(text.into())).unwrap();
     heard(dir.path(), &part);
     let running = Running::start(dir.path(), UpOptions::default()).await;
     ours["content"] = json!(format!("{text} I will also look at the stamp."));
     let taught = running.post("teach", &ours).await;
-    assert_eq!(taught["merged_into"], json!(part.id().to_string()), "{taught}");
+    assert_eq!((&taught["new"], &taught["merged_into"]), (&json!(true), &Value::Null), "{taught}");
     running.stop().await;
 }
 
@@ -253,7 +253,7 @@ async fn the_end_of_a_run_tells_which_lesson_stands_for_what_it_teaches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn imported_reflections_do_not_flood_a_bank() {
+async fn every_distinct_imported_reflection_is_kept() {
     let Some(data) = shared_data("reflexion") else { return };
     let (files, all) = reflections(&data);
     let dir = tempfile::tempdir().unwrap();
@@ -267,12 +267,10 @@ async fn imported_reflections_do_not_flood_a_bank() {
         done["merged"],
         done["duplicates"]
     );
-    assert!(done["merged"].as_u64().unwrap() > 50, "{done}");
-    // Each is named with the lesson that stands for it.
-    let replaced = done["replaced"].as_array().unwrap();
-    assert_eq!(replaced.len() as u64, done["merged"].as_u64().unwrap().min(MAX_REPLACED as u64));
-    let by = replaced[0]["by"].as_str().unwrap();
-    assert_eq!(running.post("show", &json!({"id": by})).await["lesson"]["title"], replaced[0]["by_title"]);
+    let letters = |text: &str| text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
+    let distinct: BTreeSet<String> = all.iter().map(|reflection| letters(&reflection.text)).collect();
+    let stored = usize::try_from(held["total"].as_u64().unwrap()).unwrap();
+    assert!((distinct.len()..all.len()).contains(&stored), "{stored} stored, {} distinct", distinct.len());
     // Again, and nothing is new.
     let again = running.import(&json!({"paths": files})).await;
     assert_eq!((&again["runs"], &again["lessons"]), (&json!(0), &json!(0)), "{again}");
@@ -280,7 +278,7 @@ async fn imported_reflections_do_not_flood_a_bank() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_whose_lessons_are_all_here_in_other_words_is_no_skip() {
+async fn a_file_of_trivially_equal_lessons_is_merged_and_not_skipped() {
     let dir = tempfile::tempdir().unwrap();
     let running = Running::start(&dir.path().join("home"), UpOptions::default()).await;
     let text = "The parcel came back because the label named the old street: look up the address first, then print it.";
@@ -291,7 +289,7 @@ async fn a_file_whose_lessons_are_all_here_in_other_words_is_no_skip() {
     };
     let first = import("first.txt", text).await;
     assert_eq!((&first["lessons"], &first["merged"], &first["skipped"]), (&json!(1), &json!(0), &json!([])), "{first}");
-    let again = import("again.txt", &format!("{text} I will also look at the stamp.")).await;
+    let again = import("again.txt", text.trim_end_matches('.')).await;
     assert_eq!((&again["lessons"], &again["merged"], &again["skipped"]), (&json!(0), &json!(1), &json!([])), "{again}");
     running.stop().await;
 }
