@@ -126,9 +126,7 @@ fn main() {
     let megabytes = std::env::args().find_map(|arg| arg.parse().ok()).unwrap_or(1_000_u64);
     let runs = runs();
     let mut report = Report::new("import");
-    for (what, own_tasks) in
-        [("trials of the same tasks", false), ("each run with a task and records of its own", true)]
-    {
+    for (what, own_tasks) in [("trials of the same tasks", false), ("distinct tasks and records", true)] {
         let dir = tempfile::tempdir().unwrap();
         let (file, data) = (dir.path().join("runs.jsonl"), dir.path().join("home"));
         let (bytes, count) = write(&file, &runs, megabytes * 1_000_000, own_tasks);
@@ -153,7 +151,7 @@ fn main() {
             "{mb:.0} MB, {count} runs, {what}: {} lessons, {} merged; {cpu:.1} s of CPU, {wall:.1} s in all",
             answer["lessons"], answer["merged"]
         );
-        let speed = Figure::new("import, extractive", mb / cpu, "MB a core second").on(&setting);
+        let speed = Figure::new("import, extractive", mb / cpu, "MB per CPU second").on(&setting);
         report.add(speed.beside("parsing the JSON alone", mb / parse).at_least(MB_A_CORE_SECOND_MIN));
         let peak = Figure::new("import, extractive: peak resident", peak_mib(&process), "MiB").on(&setting);
         report.add(peak.at_most(PEAK_MIB_MAX));

@@ -118,7 +118,7 @@ async fn main() {
     drop(daemon);
     for (what, times) in [
         ("recall over HTTP", &mut recall),
-        ("recall over HTTP among 1 %", &mut filtered),
+        ("recall over HTTP, 1 % filter", &mut filtered),
         ("recall over HTTP at a run's steps", &mut steps),
         ("healthz over HTTP", &mut bare),
     ] {
@@ -138,7 +138,7 @@ async fn main() {
         let (all, few, door) = (ms(&mut recall), ms(&mut filtered), ms(&mut bare));
         let figure = Figure::new(format!("recall over HTTP, {name}"), all, "ms").on(&setting).at_most(target_ms);
         report.add(figure.beside("GET /healthz", door));
-        let figure = Figure::new(format!("recall over HTTP among 1 %, {name}"), few, "ms").on(&setting);
+        let figure = Figure::new(format!("recall over HTTP, 1 % filter, {name}"), few, "ms").on(&setting);
         report.add(figure.beside("unfiltered", all));
         let figure = Figure::new(format!("recall --step --run over HTTP, {name}"), ms(&mut steps), "ms");
         let setting = format!("{lessons} lessons and as many procedures, {QUERIES} steps of one run");

@@ -329,10 +329,11 @@ fn figures(rows: &[Row], n: u64, equal: Cost, upkeep: Duration) -> Report {
         };
         if let Some(target) = bytes {
             let (value, theirs) = (row.per_item(row.bytes), row.per_item(theirs));
-            add("discovery", setting.clone(), value, "bytes an item", target, Some(theirs));
+            // At 1,000 differences, the traffic must also be at most a quarter of negentropy's.
+            let target = if row.d == 1_000 { f64::min(target, theirs / 4.0) } else { target };
+            add("discovery", setting.clone(), value, "bytes per difference", target, Some(theirs));
         }
         if row.d == 1_000 {
-            add("discovery against negentropy", setting.clone(), row.bytes / theirs, "of its bytes", 0.25, None);
             let theirs = ms(row.scattered.cpu);
             add("CPU of both sides", setting.clone(), ms(row.cpu), "ms", theirs, Some(theirs));
         }
@@ -347,12 +348,12 @@ fn figures(rows: &[Row], n: u64, equal: Cost, upkeep: Duration) -> Report {
         );
     }
     let setting = |n: u64| format!("n = {n}");
-    add("nothing differs", setting(n), equal.bytes as f64, "bytes", 128.0, None);
-    add("nothing differs", setting(n), f64::from(equal.round_trips), "round trips", 1.0, None);
-    add("upkeep of a record", setting(n), upkeep.as_nanos() as f64, "ns", 2_000.0, None);
+    add("equal sets", setting(n), equal.bytes as f64, "bytes", 128.0, None);
+    add("equal sets", setting(n), f64::from(equal.round_trips), "round trips", 1.0, None);
+    add("update per record", setting(n), upkeep.as_nanos() as f64, "ns", 2_000.0, None);
     for (n, target) in [(n, 64.0), (1_000, 4.0)] {
         let bytes = Known::holding((0..n).map(|k| id(0, k))).sketch_bytes();
-        add("cells and estimate of a bank", setting(n), bytes as f64 / 1024.0, "KiB", target, None);
+        add("sketch memory per bank", setting(n), bytes as f64 / 1024.0, "KiB", target, None);
     }
     report
 }
@@ -361,7 +362,7 @@ fn main() {
     let asked = |word: &str| std::env::args().any(|a| a == word);
     let largest = if asked("quick") { 10_000 } else { 1_000_000 };
     let of_table = asked("table");
-    println!("upkeep of a record");
+    println!("update per record");
     let mut upkeep_of = Vec::new();
     for n in [1_000, 10_000, 100_000, 1_000_000].into_iter().filter(|n| *n <= largest) {
         let cost = upkeep(n);
@@ -371,7 +372,7 @@ fn main() {
     let upkeep = |n| upkeep_of.iter().find(|(m, _)| *m == n).map_or(Duration::ZERO, |(_, cost)| *cost);
     let equal = nothing_differs(largest);
     println!(
-        "nothing differs, n = {largest}, connected: {} bytes both ways, {} round trip, {:.3} ms",
+        "equal sets, n = {largest}, connected: {} bytes both ways, {} round trip, {:.3} ms",
         equal.bytes,
         equal.round_trips,
         ms(equal.cpu)
@@ -388,9 +389,9 @@ fn main() {
                 continue;
             }
             let splits: &[(&'static str, u64)] = if d == 1 {
-                &[("opener lacks", 0)]
+                &[("initiator behind", 0)]
             } else {
-                &[("even", d / 2), ("opener lacks", 0), ("answerer lacks", d)]
+                &[("even", d / 2), ("initiator behind", 0), ("responder behind", d)]
             };
             for split in splits {
                 let row = Row::measure(n, d, *split, upkeep(n));

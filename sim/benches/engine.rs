@@ -45,7 +45,7 @@ fn timed(scenario: &Scenario) -> (experiment::RunEnd, f64) {
     let end = experiment::run(scenario, Arm::Folklore, 1, &mut ()).expect("a run");
     let took = cpu(started) - before;
     println!(
-        "{} nodes: {took:.1} s of one core ({:.1} s by the wall) for {} s of virtual time, {} messages, {} timers, {} records, {} \
+        "{} nodes: {took:.1} s of one core ({:.1} s elapsed) for {} s of virtual time, {} messages, {} timers, {} records, {} \
          signatures checked, equal at the end: {}, violations: {:?}, digest {:016x}",
         scenario.nodes(),
         started.elapsed().as_secs_f64(),
@@ -97,8 +97,8 @@ fn main() {
     }
     let mut report = Report::new("engine");
     if wants("memory") {
-        let figure = Figure::new("memory a node", memory(10_000), "KiB");
-        report.add(figure.on("10,000 nodes, 1,000 lessons, shared records aside").at_most(96.0));
+        let figure = Figure::new("memory per node", memory(10_000), "KiB");
+        report.add(figure.on("10,000 nodes, 1,000 lessons, excluding shared records").at_most(96.0));
     }
     for (nodes, minutes, task_every, target) in [(1_000, 20, "2m", 200_000.0), (10_000, 3, "4h", 100_000.0)] {
         if wants("rate") && at(nodes) {

@@ -17,18 +17,18 @@ fn main() {
     };
     let mesh = "mesh of 30, 200 records one by one, 3 seeds";
     add(
-        "bodies fetched as well",
+        "sync traffic, bodies included",
         "d = 1,000 of 3,000, even",
         figures::catch_up_with_bodies(),
-        "× their own bytes",
+        "× payload",
         1.12,
     );
     add("catch-up with 100 cuts", "10,000 records", figures::catch_up_with_cuts(), "× uncut", 1.15);
-    add("body copies received, no loss", mesh, figures::copies(0), "a node", 1.1);
-    add("body copies received, 10 % loss", mesh, figures::copies(100_000), "a node", 1.3);
+    add("body copies received, no loss", mesh, figures::copies(0), "per node", 1.1);
+    add("body copies received, 10 % loss", mesh, figures::copies(100_000), "per node", 1.3);
     let worst = figures::quiet().last().copied().unwrap_or_default() as f64;
     add(
-        "quiet until equal roots",
+        "convergence after the last fault",
         "20 nodes, restarts and cuts for 10 minutes, worst of 50 seeds",
         worst / 1e3,
         "s",

@@ -43,21 +43,21 @@ fn main() {
         let (name, better) =
             if bm25.ndcg_10.value > dense.ndcg_10.value { ("BM25 alone", bm25) } else { ("vectors alone", dense) };
         let gain = set.hybrid_gain;
-        let figure = Figure::new("nDCG@10 of both", hybrid.ndcg_10.value, "").on(format!(
+        let figure = Figure::new("hybrid nDCG@10", hybrid.ndcg_10.value, "").on(format!(
             "{setting}; difference {:+.3}, 95 % between {:+.3} and {:+.3}",
             gain.value, gain.low, gain.high
         ));
         report.add(figure.beside(name, better.ndcg_10.value).at_least(better.ndcg_10.value - BEHIND_MAX));
-        let first = Figure::new("the first hit answers", hybrid.recall_1.value, "").on(setting);
+        let first = Figure::new("recall@1", hybrid.recall_1.value, "").on(setting);
         report.add(first.beside(name, better.recall_1.value));
     }
     // The weights of the two sides were chosen with every query in view, the gate on one half: the other half is shown by itself.
-    for (queries, reports) in [("every query", &reports), ("the half on which nothing was fitted", &held_out)] {
+    for (queries, reports) in [("every query", &reports), ("held-out half", &held_out)] {
         let mean = |system: usize| {
             reports.iter().map(|set| set.systems[system].ndcg_10.value).sum::<f64>() / reports.len().max(1) as f64
         };
         let (name, better) = if mean(0) > mean(1) { ("BM25 alone", mean(0)) } else { ("vectors alone", mean(1)) };
-        let figure = Figure::new("nDCG@10 of both, mean over the sets", mean(2), "")
+        let figure = Figure::new("hybrid nDCG@10, mean over the sets", mean(2), "")
             .on(format!("{} sets, {queries}", reports.len()));
         report.add(figure.beside(name, better).judged(format!("> {better:.3}"), mean(2) > better));
     }

@@ -77,7 +77,7 @@ fn main() {
             assert!(few.iter().eq(expected), "{text}");
         }
         println!(
-            "  query, best {POOL}: p50 {:.2?}, p99 {:.2?}; every posting read and all sorted: p50 {:.2?}, p99 {:.2?}",
+            "  query, best {POOL}: p50 {:.2?}, p99 {:.2?}; exhaustive scoring: p50 {:.2?}, p99 {:.2?}",
             quantile(&mut early, 0.5),
             quantile(&mut early, 0.99),
             quantile(&mut whole, 0.5),
@@ -85,9 +85,9 @@ fn main() {
         );
         let ms = |times: &mut Vec<Duration>| quantile(times, 0.5).as_secs_f64() * 1e3;
         let setting = format!("{lessons} lessons, CPU of one thread, p50");
-        let figure = Figure::new(format!("words: the best {POOL}"), ms(&mut early), "ms").on(&setting);
-        report.add(figure.beside("every posting read and all sorted", ms(&mut whole)));
-        let figure = Figure::new("words: among 1 %", ms(&mut filtered), "ms").on(setting);
+        let figure = Figure::new(format!("BM25, top {POOL}"), ms(&mut early), "ms").on(&setting);
+        report.add(figure.beside("exhaustive scoring", ms(&mut whole)));
+        let figure = Figure::new("BM25, 1 % filter", ms(&mut filtered), "ms").on(setting);
         report.add(figure.beside("unfiltered", ms(&mut early)).ratio_at_most(1.0));
         println!(
             "  query among 1 %: p50 {:.2?}, p99 {:.2?}",

@@ -135,15 +135,14 @@ fn main() {
     let cpu = asked.iter().map(|(_, cpu)| *cpu).fold(f64::INFINITY, f64::min);
     let limit = TARGET.as_secs_f64() * (lessons as f64 / 1e6).max(0.2);
     let mut report = Report::new("opening");
-    let setting =
-        format!("{lessons} lessons, a process of its own, page cache warm, best of {ROUNDS}; {cpu:.2} s of CPU");
-    let figure = Figure::new("from a closed bank to the first answer", best, "s").on(&*setting).at_most(limit);
-    let changed = Figure::new("the same after redaction rules changed", best_of(&judging), "s");
+    let setting = format!("{lessons} lessons, fresh process, page cache warm, best of {ROUNDS}; {cpu:.2} s of CPU");
+    let figure = Figure::new("open and first recall", best, "s").on(&*setting).at_most(limit);
+    let changed = Figure::new("first recall after a redaction rule change", best_of(&judging), "s");
     report.add(changed.on(setting).at_most(limit).beside("unchanged", best));
     fs::remove_file(file).expect("removes");
     println!("without the file:");
     let (without, _) = ask(None);
-    report.add(figure.beside("without the catalogue's file", without));
+    report.add(figure.beside("without the snapshot", without));
     fs::remove_dir_all(&dir).ok();
     report.finish().expect("the figures are written");
 }

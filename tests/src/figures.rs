@@ -1,9 +1,8 @@
-//! Figures of benchmarks: what was measured, on what, beside what, and whether that is good enough.
+//! Benchmark results, with their settings, baselines and targets.
 //!
-//! A benchmark makes one [`Report`], adds a [`Figure`] for everything that it measured, and ends with [`Report::finish`], which
-//! prints the table and writes `target/figures/NAME.json`: a list of
-//! `{figure, value, unit, peer, peer_value, ratio, setting, target, ok}`, where `ratio` is the value over the peer's.
-//! `cargo figures` runs all benchmarks and gathers these files into `FIGURES.md`. A test says what it counted with [`counted`].
+//! A benchmark adds each [`Figure`] to a [`Report`]. [`Report::finish`] prints a table and writes
+//! `target/figures/NAME.json`, a list of `{figure, value, unit, peer, peer_value, ratio, setting, target, ok}` in which
+//! `peer` is the baseline. `cargo figures` copies the results to `docs/benchmarks.md`. Tests report with [`counted`].
 
 use std::{fmt, fs, io, path::PathBuf};
 
@@ -44,7 +43,7 @@ impl Figure {
         Self { setting: setting.into(), ..self }
     }
 
-    /// What something else took for the same in the same run, in the same unit.
+    /// Sets the baseline, measured in the same run and unit.
     #[must_use]
     pub fn beside(self, peer: impl Into<String>, value: f64) -> Self {
         Self { peer: Some((peer.into(), value)), ..self }
@@ -174,9 +173,10 @@ pub fn directory() -> PathBuf {
 /// Figures, as [`Report::finish`] writes them, as a table in Markdown.
 pub fn table(figures: &[Value]) -> String {
     let mut lines = vec![
-        "| figure | setting | measured | target | | beside it | ratio |".to_owned(),
-        "| --- | --- | --- | --- | --- | --- | --- |".to_owned(),
+        "| figure | setting | result | target | baseline | ratio |".to_owned(),
+        "| --- | --- | --- | --- | --- | --- |".to_owned(),
     ];
+    let mut previous_setting = String::new();
     for figure in figures {
         let text = |name: &str| figure[name].as_str().unwrap_or_default().replace('|', "\\|");
         let value = |name: &str| figure[name].as_f64().map_or(String::new(), number);
@@ -185,14 +185,17 @@ pub fn table(figures: &[Value]) -> String {
             .as_str()
             .map_or(String::new(), |_| format!("{}: {} {unit}", text("peer"), value("peer_value")));
         let ok = figure["ok"].as_bool().map_or("", verdict);
-        lines.push(format!(
-            "| {} | {} | {} {unit} | {} | {ok} | {beside} | {} |",
+        let setting = text("setting");
+        let cells = [
             text("figure"),
-            text("setting"),
-            value("value"),
-            text("target"),
+            if !setting.is_empty() && setting == previous_setting { "same".to_owned() } else { setting.clone() },
+            format!("{} {unit}", value("value")),
+            format!("{} {ok}", text("target")),
+            beside,
             value("ratio"),
-        ));
+        ];
+        lines.push(format!("| {} |", cells.each_ref().map(|cell| cell.trim()).join(" | ")));
+        previous_setting = setting;
     }
     lines.push(String::new());
     lines.join("\n")
@@ -202,7 +205,7 @@ fn verdict(ok: bool) -> &'static str {
     if ok { "ok" } else { "**miss**" }
 }
 
-/// Three figures that count: what is measured here is not known better.
+/// Rounds to about three significant digits, keeping the whole part.
 fn number(value: f64) -> String {
     if value.fract() == 0.0 || value.abs() >= 1000.0 {
         return grouped(value);
@@ -252,9 +255,9 @@ mod tests {
         ];
         let table = table(&figures);
         assert!(
-            table.contains("| rate | two cores | 28,500 /s | ≥ 0.700 × | **miss** | a\\|b: 46,100 /s | 0.618 |"),
+            table.contains("| rate | two cores | 28,500 /s | ≥ 0.700 × **miss** | a\\|b: 46,100 /s | 0.618 |"),
             "{table}"
         );
-        assert!(table.contains("| size |  | 0.0312 ms | ≤ 2 | ok |  |  |"), "{table}");
+        assert!(table.contains("| size |  | 0.0312 ms | ≤ 2 ok |  |  |"), "{table}");
     }
 }

@@ -1,10 +1,14 @@
-//! The README's commands are run, and print what it says they print.
+//! Checks the documentation: commands print what the page shows, and links and source paths exist.
 //!
-//! Its blocks that begin with `console` are one session of one `bash -eu`: a line that begins with `$ ` is a command, the
-//! lines up to the next one are its stdout. In these `…` stands for any text within a line, and a line that is only `…` for any
-//! number of lines. A command with no lines below it may print anything.
+//! A page's `console` blocks form one `bash -eu` session. A line starting with `$ ` is a command, and the lines below it
+//! are its stdout. `…` matches any text, or any number of lines when alone. A command without lines may print anything.
 
-use std::{fs, os::unix::fs::symlink, process::Command};
+use std::{
+    fs,
+    os::unix::fs::symlink,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use folklore_tests::{
     command::{bare, finish},
@@ -14,6 +18,13 @@ use folklore_tests::{
 
 /// Stands before the output of each command.
 const MARK: &str = "--- next command ---";
+
+/// Stops the daemons that a failed session leaves in its temporary homes.
+const STOP_DAEMONS: &str = r#"
+trap 'for home in "$HOME/.local/share/folklore" "$TMPDIR"/*; do
+    folklore --data "$home" down > /dev/null 2>&1 || true
+done' EXIT
+"#;
 
 #[derive(Debug, Default)]
 struct Step {
@@ -64,20 +75,84 @@ fn fits(shown: &[String], lines: &[&str]) -> bool {
     }
 }
 
+/// The path and text of each page of the manual.
+fn pages() -> Vec<(PathBuf, String)> {
+    [".", "docs", "deploy"]
+        .iter()
+        .flat_map(|dir| fs::read_dir(workspace().join(dir)).expect("a directory of pages"))
+        .map(|entry| entry.expect("a directory entry").path())
+        .filter(|path| path.extension().is_some_and(|extension| extension == "md"))
+        .map(|path| (path.clone(), fs::read_to_string(path).expect("a readable page")))
+        .collect()
+}
+
+/// A page without its fenced code blocks.
+fn prose(document: &str) -> String {
+    document.split("\n```").step_by(2).collect()
+}
+
+/// Whether a page has a heading with this GitHub-style anchor.
+fn has_anchor(document: &str, anchor: &str) -> bool {
+    prose(document).lines().filter(|line| line.starts_with('#')).any(|heading| {
+        let slug = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        slug.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).eq(anchor.chars())
+    })
+}
+
+/// The relative links, and the source paths in backticks, that lead nowhere.
+fn broken_references(page: &Path, document: &str) -> Vec<String> {
+    let resolves = |link: &str| {
+        let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+        let target = if file.is_empty() { page.to_owned() } else { page.with_file_name(file) };
+        target.exists() && (anchor.is_empty() || fs::read_to_string(target).is_ok_and(|text| has_anchor(&text, anchor)))
+    };
+    let is_source_path = |code: &&str| {
+        ["protocol/", "store/", "node/", "sim/", "tests/"].iter().any(|dir| code.starts_with(dir))
+            && code.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c))
+    };
+    let prose = prose(document);
+    let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+    let links = links.filter(|link| !link.contains("://") && !resolves(link));
+    let paths = prose.split('`').filter(is_source_path).filter(|path| !workspace().join(path).exists());
+    links.chain(paths).map(str::to_owned).collect()
+}
+
 #[test]
-fn the_readme_prints_what_it_says() {
-    let document = fs::read_to_string(workspace().join("README.md")).expect("the project has a README.md");
-    let steps = steps(&document);
-    assert!(steps.len() >= 10, "the README shows only {} commands", steps.len());
+fn links_and_source_paths_exist() {
+    let mut broken: Vec<_> = pages().into_iter().map(|(page, text)| (broken_references(&page, &text), page)).collect();
+    broken.retain(|(references, _)| !references.is_empty());
+    assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn a_broken_reference_is_noticed() {
+    let text = "[a](LICENSE) [b](gone.md) [c](#limits) [d](README.md#gone) `node/src` `node/gone.rs`\n```\n[e](x)\n```";
+    assert_eq!(broken_references(&workspace().join("README.md"), text), ["gone.md", "README.md#gone", "node/gone.rs"]);
+}
+
+#[test]
+fn documented_commands_print_what_the_pages_show() {
+    let mut sessions: Vec<_> = pages().into_iter().map(|(page, text)| (page, steps(&text))).collect();
+    sessions.retain(|(_, steps)| !steps.is_empty());
+    for required in ["README.md", "tutorial.md"] {
+        assert!(sessions.iter().any(|(page, _)| page.ends_with(required)), "{required} has no commands");
+    }
+    for (page, steps) in sessions {
+        println!("{}: {} commands", page.display(), steps.len());
+        run_session(&steps);
+    }
+}
+
+/// Runs one page's commands with a temporary `HOME` and compares their output.
+fn run_session(steps: &[Step]) {
     let dir = tempfile::Builder::new().prefix("folklore-readme-").tempdir().expect("a temporary directory");
-    for made in ["bin", "tmp", "node/data"] {
+    for made in ["bin", "home", "tmp", "node/data"] {
         fs::create_dir_all(dir.path().join(made)).expect("a directory");
     }
     symlink(program(), dir.path().join("bin/folklore")).expect("a link");
     copy(&workspace().join("node/data/demo"), &dir.path().join("node/data/demo"));
-    // Ends what a failing session leaves behind.
-    let mut script = "trap 'kill $(jobs -p) 2> /dev/null || true; wait' EXIT\n".to_owned();
-    for step in &steps {
+    let mut script = STOP_DAEMONS.to_owned();
+    for step in steps {
         script.push_str(&format!("echo '{MARK}'\n{}\n", step.command));
     }
     let script_path = dir.path().join("session.sh");
@@ -88,26 +163,26 @@ fn the_readme_prints_what_it_says() {
     let path = std::env::var("PATH").unwrap_or_else(|_| "/usr/bin:/bin".into());
     bash.current_dir(dir.path())
         .env("PATH", format!("{}:{path}", dir.path().join("bin").display()))
+        .env("HOME", dir.path().join("home"))
         .env("TMPDIR", dir.path().join("tmp"))
         .arg("-eu")
         .arg(&script_path);
     let ran = finish(bash, None);
     let mark = format!("{MARK}\n");
     let mut outputs = ran.stdout.split(&mark).skip(1);
-    for step in &steps {
+    for step in steps {
         let output =
             outputs.next().unwrap_or_else(|| panic!("the session ended before `{}`: {}", step.command, ran.stderr));
         let lines: Vec<&str> = output.lines().collect();
         let shown = step.printed.join("\n");
         assert!(
             step.printed.is_empty() || fits(&step.printed, &lines),
-            "`{}` prints\n{output}\nand the README says\n{shown}\nstderr: {}",
+            "`{}` prints\n{output}\nand the page shows\n{shown}\nstderr: {}",
             step.command,
             ran.stderr
         );
     }
     assert_eq!(ran.code, Some(0), "the last command failed: {}", ran.stderr);
-    println!("{} commands", steps.len());
 }
 
 #[test]

@@ -51,9 +51,9 @@ struct Seen {
 
 impl Seen {
     fn say(&self) {
-        let setting = format!("{} kills, {} steps looked at", moments(), self.steps);
+        let setting = format!("{} kills, {} steps checked", moments(), self.steps);
         counted("acknowledged steps of runs lost by kills", self.lost, &setting);
-        counted("steps of runs doubled by kills", self.doubled, &setting);
+        counted("run steps duplicated by kills", self.doubled, &setting);
     }
 }
 

@@ -110,12 +110,12 @@ fn measure(dir: &Path, records: u64, under_way: usize, figures: &mut Report) {
     let rate = done as f64 / ours.seconds;
     let cpu = |took: Took| took.cpu_seconds * 1e6 / done as f64;
     for (peer, took, target) in
-        [("only ed25519 (strict)", plain, Some(0.6)), ("the same, the author's key unpacked once a batch", ready, None)]
+        [("only ed25519 (strict)", plain, Some(0.6)), ("ed25519, key decoded once per batch", ready, None)]
     {
         let peer_value = done as f64 / took.seconds;
         let setting = format!(
-            "{done} records with bodies of about 600 bytes, batches of {BATCH}, {under_way} under way at once on either side; \
-             CPU {:.1} µs a record, the peer's {:.1}",
+            "{done} records with bodies of about 600 bytes, batches of {BATCH}, {under_way} in flight; \
+             CPU {:.1} µs per record, baseline {:.1}",
             cpu(ours),
             cpu(took)
         );

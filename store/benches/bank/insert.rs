@@ -57,7 +57,7 @@ pub fn run(dir: &Path, records: u64, figures: &mut Report) {
     let total: f64 = windows.iter().map(|w| w.0).sum();
     let best = (0..BARES.len()).map(|n| windows.iter().map(|w| w.1[n]).sum::<f64>()).fold(f64::INFINITY, f64::min);
     let (rate, peer) = (done as f64 / total, done as f64 / best);
-    let setting = format!("groups of {GROUP}, bodies of about 600 bytes, to {done} records, a sync a group");
+    let setting = format!("groups of {GROUP}, bodies of about 600 bytes, to {done} records, one sync per group");
     let figure = Figure::new("durable inserts", rate, "records/s").on(&setting);
     figures.add(figure.beside("bare sled, ascending keys", peer).ratio_at_least(0.8));
     // Thirds, so that one slow moment of the disk does not decide; and against the peer, so that a machine that others slow
@@ -66,7 +66,7 @@ pub fn run(dir: &Path, records: u64, figures: &mut Report) {
     let ratio = |part: &[Spent]| part.iter().map(best_of).sum::<f64>() / part.iter().map(|w| w.0).sum::<f64>();
     let (first, last) = (ratio(&windows[..third]), ratio(&windows[windows.len() - third..]));
     // Flat: what is lost on the way to the end is no more than a slow moment of the disk takes.
-    let figure = Figure::new("durable inserts, times bare sled in the last third", last, "×").on(&setting);
+    let figure = Figure::new("rate relative to sled, last third", last, "×").on(&setting);
     figures.add(figure.beside("in the first third", first).ratio_at_least(0.85));
     // The rates themselves, on which the ratio says nothing: a fall of both, or of one, is seen here. The machine may be slowed
     // down in the middle, so the bound is wide; what bare sled lost meanwhile stands beside it.
@@ -75,12 +75,7 @@ pub fn run(dir: &Path, records: u64, figures: &mut Report) {
     };
     let thirds = || windows.chunks(third);
     let shown = |spent| thirds().map(|part| format!("{:.0}", rate(part, spent))).collect::<Vec<_>>().join(", ");
-    let setting = format!(
-        "{setting}; records/s by thirds: the bank {}, bare sled {}; beside what sled does the bank looks each id up in an index \
-         in memory, which grows with it",
-        shown(|w| w.0),
-        shown(best_of),
-    );
+    let setting = format!("{setting}; records/s by thirds: the bank {}, bare sled {}", shown(|w| w.0), shown(best_of),);
     let of = |part: Option<&[Spent]>| part.map_or(f64::NAN, |part| rate(part, |w| w.0));
     let figure = Figure::new("durable inserts in the last third", of(thirds().last()), "records/s").on(setting);
     figures.add(figure.beside("in the first third", of(thirds().next())).ratio_at_least(0.8));

@@ -67,11 +67,11 @@ pub fn run(dir: &Path, records: u64, figures: &mut Report) {
         let value = wall.min(cpu);
         let limit = target_s * records as f64 / 1e6;
         let setting = format!(
-            "{records} records with bodies of about 600 bytes, page cache warm; {wall:.2} s by the wall, {cpu:.2} s of CPU"
+            "{records} records with bodies of about 600 bytes, page cache warm; {wall:.2} s elapsed, {cpu:.2} s of CPU"
         );
         let figure = Figure::new(figure, value, "s").on(setting).at_most(limit);
         figures.add(figure.beside("sled alone, opened and read", peer.min(peer_cpu)));
     };
-    add("opening a bank that was closed in good order", quick, 3.0);
-    add("opening a bank without its summary, everything read and checked", whole, 8.0);
+    add("open after a clean shutdown", quick, 3.0);
+    add("open with a full scan", whole, 8.0);
 }

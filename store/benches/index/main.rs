@@ -1,6 +1,6 @@
 //! How fast and how good the index and the built-in embedder are, against `usearch` and `faiss` on the same vectors.
 //!
-//! `cargo bench -p folklore-store --bench index -- [WORK [PYTHON [PEERS]]]`; see `README.md` beside this file.
+//! `cargo bench -p folklore-store --bench index -- [WORK [PYTHON [PEERS]]]`; see `docs/vector-index.md`.
 //!
 //! `WORK` is a directory that has `sentences.txt` (default: `target/index-bench`). `PYTHON` is an interpreter that has numpy,
 //! usearch and faiss-cpu; without it the figures that need a peer are printed alone. `PEERS` are those to ask at 10^6, by
@@ -205,7 +205,7 @@ fn orders(work: &Path, stored: &Vectors, places: &[u64], queries: &Vectors, figu
     as_read.sort_by_key(|at| places[*at]);
     let mut by_topic = as_read.clone();
     by_topic.sort_by(|a, b| nearness[*b].total_cmp(&nearness[*a]));
-    for (name, order) in [("as they were read", as_read), ("one topic first", by_topic)] {
+    for (name, order) in [("source order", as_read), ("one topic first", by_topic)] {
         let vectors = Vectors(order.iter().flat_map(|at| row(*at)).copied().collect());
         let dir = work.join("index");
         let (index, _) = build(&dir, &vectors, n, 2);
@@ -215,7 +215,7 @@ fn orders(work: &Path, stored: &Vectors, places: &[u64], queries: &Vectors, figu
             let before = index.scanned_twice();
             let answer = ask(queries, &nearest, |query| index.search(query, k, None));
             let twice = (index.scanned_twice() - before) as f64 / (3 * queries.view().nrows()) as f64;
-            let setting = format!("{n} x {DIM}, two a slot, {name}, {:.1} % scanned twice", twice * 100.0);
+            let setting = format!("{n} x {DIM}, two per slot, {name}, {:.1} % scanned twice", twice * 100.0);
             let ok = Some(answer.recall >= 0.99);
             figures.put(&format!("{k} slots: recall@10"), answer.recall, "", "", None, ">= 0.99", ok, &setting);
             if k == POOL {
@@ -346,9 +346,9 @@ fn large(work: &Path, n: u64, told: &Large, figures: &mut Figures) {
         index.part(lists).expect("a disk");
     }
     let minutes = kept.map_or(begin.elapsed().as_secs_f64() / 60.0, |(minutes, _)| minutes);
-    let setting = format!("{n} x {DIM} clustered, without their exact form, 100 queries, {}", index.kernels());
+    let setting = format!("{n} x {DIM} clustered, compact mode, 100 queries, {}", index.kernels());
     figures.put(
-        "large: build, with making the vectors",
+        "build, including vector generation",
         minutes,
         "min",
         "",
@@ -369,25 +369,16 @@ fn large(work: &Path, n: u64, told: &Large, figures: &mut Figures) {
     };
     // What was just written lies twice on the disk until then, so half of it is not in memory.
     let (cold, _) = ask();
-    figures.put("large: p50, wall clock, first asked", cold, "ms", "", None, "", None, &setting);
+    figures.put("query p50, first pass", cold, "ms", "", None, "", None, &setting);
     let anonymous = kept.map_or_else(rss_anon_mib, |(_, anonymous)| anonymous);
-    figures.put("large: RssAnon", anonymous, "MiB", "", None, "<= 2048", Some(anonymous <= 2048.0), &setting);
+    figures.put("RssAnon", anonymous, "MiB", "", None, "<= 2048", Some(anonymous <= 2048.0), &setting);
     if told.keep && kept.is_none() {
         fs::write(&built, format!("{n} {minutes} {anonymous}")).expect("room");
     }
     let bytes = read_through(&dir);
     println!("{:.1} GB read once, as a node does that has been up for a while", bytes as f64 / 1e9);
     let (warm, answers) = ask();
-    figures.put(
-        "large: p50, wall clock, its files read before",
-        warm,
-        "ms",
-        "",
-        None,
-        "<= 30",
-        Some(warm <= 30.0),
-        &setting,
-    );
+    figures.put("query p50, warm cache", warm, "ms", "", None, "<= 30", Some(warm <= 30.0), &setting);
     // The truth, a block at a time.
     let mut best: Vec<Slots> = vec![Vec::new(); 100];
     for first in (0..n).step_by(8192) {
@@ -405,7 +396,7 @@ fn large(work: &Path, n: u64, told: &Large, figures: &mut Figures) {
     let hits: usize = answers.iter().zip(&best).map(hit).sum();
     let recall = hits as f64 / (100 * K) as f64;
     println!("{} of 200 queries were scanned twice", index.scanned_twice());
-    figures.put("large: recall@10", recall, "", "", None, ">= 0.97", Some(recall >= 0.97), &setting);
+    figures.put("recall@10", recall, "", "", None, ">= 0.97", Some(recall >= 0.97), &setting);
     drop(index);
     if !told.keep {
         fs::remove_dir_all(&dir).ok();
@@ -447,7 +438,7 @@ fn main() {
     }
     let path = work.join("sentences.txt");
     let Ok(text) = fs::read_to_string(&path) else {
-        println!("skipped: no {}; benches/index/README.md says how to make it", path.display());
+        println!("skipped: no {}; docs/vector-index.md says how to make it", path.display());
         return;
     };
     let mut figures = Figures(Report::new("index"));
@@ -549,7 +540,7 @@ fn main() {
             let setting = format!("{setting}, recall {:.4}", filtered.recall);
             let ok = Some(filtered.ms <= answer.ms && filtered.recall >= 0.99);
             figures.put(
-                "10^6: query, 1 % pass",
+                "10^6: query, 1 % filter",
                 filtered.ms,
                 "ms",
                 "unfiltered",
@@ -569,7 +560,7 @@ fn main() {
                 index.settle().expect("a disk");
                 index
             });
-            figures.put("10^6: opening and claiming", reopened, "s", "", None, "", None, &setting);
+            figures.put("10^6: reopen", reopened, "s", "", None, "", None, &setting);
         } else {
             let ok = Some(answer.ms <= 0.5);
             figures.put("10^5: query", answer.ms, "ms", &note, usearch, "<= 0.5", ok, &setting);

@@ -124,7 +124,7 @@ fn a_flipped_bit_loses_at_most_what_it_hit_and_is_told() {
     println!("{flips} flips in {len} bytes: {told} took recovery, {total_lost} records lost");
     counted("banks that did not open after a flipped bit", unopened, format!("{flips} flips"));
     counted("most records lost by one flipped bit", most_lost, format!("{flips} flips, {total_lost} lost in all"));
-    counted("flipped bits whose loss was not named", unnamed, format!("{flips} flips, by record, lesson and run id"));
+    counted("bit flips with unreported loss", unnamed, format!("{flips} flips, by record, lesson and run id"));
     assert_eq!((unopened, unnamed), (0, 0));
     assert!(most_lost <= 1);
     assert!(told > 0, "no flip hit anything: the test proves nothing");
@@ -282,8 +282,8 @@ fn a_cut_file_is_noticed_and_what_is_left_is_kept() {
         goes_on(dir.path(), store);
     }
     let setting = format!("{tried} cuts");
-    counted("banks that did not open after a cut", unopened, &setting);
-    counted("cuts that lost more than they cut off, or did not name it", wrong, setting);
+    counted("banks that did not open after truncation", unopened, &setting);
+    counted("truncations with excess or unreported loss", wrong, setting);
     assert_eq!((unopened, wrong), (0, 0));
 }
 
@@ -321,7 +321,7 @@ fn every_single_file_may_be_missing() {
         goes_on(dir.path(), store);
     }
     let setting = format!("{tried} files and directories, each missing once");
-    counted("missing files that lost more than they held, or unnamed", wrong.len(), setting);
+    counted("deleted files with excess or unreported loss", wrong.len(), setting);
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 

@@ -177,7 +177,7 @@ fn a_bank_killed_under_load_keeps_all_it_acknowledged_and_no_half_groups() {
     let Said { acknowledged, misread, rewritten } = said;
     let lost = acknowledged.iter().flat_map(|(_, ids)| ids).filter(|id| !held.contains(id)).count();
     let setting = format!(
-        "{rounds} kills, {WRITERS} writers, {READERS} readers, {rewritten} rewrites done, {} records acknowledged, seed {seed}",
+        "{rounds} kills, {WRITERS} writers, {READERS} readers, {rewritten} compactions, {} records acknowledged, seed {seed}",
         acknowledged.len() * GROUP as usize
     );
     counted("banks that did not open after a kill", unopened, &setting);

@@ -1,8 +1,7 @@
-//! Runs the benchmarks and gathers their figures into `FIGURES.md`: `cargo figures [--quick] [NAME...]`.
+//! Runs the benchmarks and records their results in `docs/benchmarks.md`: `cargo figures [--quick] [NAME...]`.
 //!
-//! Without names all of them are run, one after the other, since each wants the machine for itself. Each writes its own section
-//! anew, with when and at which commit it was measured; the others stay. `--quick` takes smaller sets, to see that everything
-//! runs; its figures are printed and not kept. A target that is missed is told at the end, and by the exit code.
+//! Benchmarks run one at a time, all of them by default. Each replaces only its own results on the page. `--quick` uses
+//! small inputs and records nothing. A missed target gives exit code 1.
 
 use std::{
     env, fs,
@@ -14,20 +13,22 @@ use std::{
 use folklore_tests::figures::{self, Figure, Report};
 use serde_json::Value;
 
-/// A benchmark: the name of its file of figures, what it measures, where it is, its arguments, and those of a quick run.
+const PAGE: &str = "docs/benchmarks.md";
+
+/// A Cargo bench target with its arguments for a full and a quick run. It writes `target/figures/NAME.json`.
 struct Bench {
     name: &'static str,
-    about: &'static str,
+    title: &'static str,
     package: &'static str,
     bench: &'static str,
     args: &'static [&'static str],
     quick: &'static [&'static str],
 }
 
-/// The tests that crash, kill and damage banks. They say what they counted, and this gathers it.
+/// The tests that crash, kill and damage banks. Their counts are parsed from stdout.
 const CRASHES: Bench = Bench {
     name: "crashes",
-    about: "Banks that were crashed, killed and damaged",
+    title: "Crashes and corruption",
     package: "folklore-store",
     bench: "bank",
     args: &[
@@ -40,33 +41,33 @@ const CRASHES: Bench = Bench {
     quick: &[],
 };
 
-/// The same for runs under way, on a real daemon.
+/// The kill test for open runs, on a real daemon.
 const KILLED_RUNS: Bench = Bench {
     name: CRASHES.name,
-    about: CRASHES.about,
+    title: CRASHES.title,
     package: "folklore-tests",
     bench: "runs",
     args: &["steps_survive_kills"],
     quick: &[],
 };
 
-/// Set, those tests try as many crashes as the bank is said to stand.
+/// Makes the crash tests try every case instead of a sample.
 const ALL_CRASHES: &str = "FOLKLORE_ALL_CRASHES";
 
-/// What they count, and the most that it may be.
+/// The crash tests' counters and their upper limits.
 const COUNTED: &[(&str, f64)] = &[
-    ("crashes of the disk that lost something acknowledged", 0.0),
-    ("banks that did not open after a crash of the disk", 0.0),
+    ("disk crashes that lost acknowledged data", 0.0),
+    ("banks that did not open after a disk crash", 0.0),
     ("acknowledged records lost by kills", 0.0),
     ("banks that did not open after a kill", 0.0),
     ("most records lost by one flipped bit", 1.0),
-    ("flipped bits whose loss was not named", 0.0),
+    ("bit flips with unreported loss", 0.0),
     ("banks that did not open after a flipped bit", 0.0),
-    ("cuts that lost more than they cut off, or did not name it", 0.0),
-    ("banks that did not open after a cut", 0.0),
-    ("missing files that lost more than they held, or unnamed", 0.0),
+    ("truncations with excess or unreported loss", 0.0),
+    ("banks that did not open after truncation", 0.0),
+    ("deleted files with excess or unreported loss", 0.0),
     ("acknowledged steps of runs lost by kills", 0.0),
-    ("steps of runs doubled by kills", 0.0),
+    ("run steps duplicated by kills", 0.0),
 ];
 
 /// Where `store/benches/index` has its sentences and its Python, seen from the package.
@@ -77,7 +78,7 @@ const BENCHES: &[Bench] = &[
     CRASHES,
     Bench {
         name: "reconcile",
-        about: "Finding and fetching what differs",
+        title: "Set reconciliation",
         package: "folklore-protocol",
         bench: "reconcile",
         args: &["table"],
@@ -85,7 +86,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "harness",
-        about: "Announcing, cuts and healing, in virtual time",
+        title: "Broadcast and healing",
         package: "folklore-sim",
         bench: "harness",
         args: &[],
@@ -93,7 +94,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "engine",
-        about: "The simulator",
+        title: "Simulator speed",
         package: "folklore-sim",
         bench: "engine",
         args: &[],
@@ -101,7 +102,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "bank-insert",
-        about: "Durable inserts into a growing bank",
+        title: "Durable inserts",
         package: "folklore-store",
         bench: "bank",
         args: &["insert", "--records", "4000000"],
@@ -109,7 +110,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "bank-open",
-        about: "Opening a bank",
+        title: "Opening the store",
         package: "folklore-store",
         bench: "bank",
         args: &["open", "--records", "1000000"],
@@ -117,7 +118,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "bank-ingest",
-        about: "Records from peers",
+        title: "Records from peers",
         package: "folklore-store",
         bench: "bank",
         args: &["ingest"],
@@ -125,7 +126,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "opening",
-        about: "From a closed bank to the first answer",
+        title: "Time to first recall",
         package: "folklore-store",
         bench: "opening",
         args: &[],
@@ -133,23 +134,16 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "up",
-        about: "From starting the daemon to the first answer",
+        title: "Daemon start-up",
         package: "folklore-node",
         bench: "opening",
         args: &["1000000"],
         quick: &["10000"],
     },
-    Bench {
-        name: "hook",
-        about: "What a coding agent waits for a hook",
-        package: "folklore-node",
-        bench: "hook",
-        args: &[],
-        quick: &["1000"],
-    },
+    Bench { name: "hook", title: "Hook latency", package: "folklore-node", bench: "hook", args: &[], quick: &["1000"] },
     Bench {
         name: "eval",
-        about: "How good recall is",
+        title: "Ranking quality",
         package: "folklore-store",
         bench: "eval",
         args: &[],
@@ -157,7 +151,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "recall",
-        about: "Recall from end to end",
+        title: "Recall latency",
         package: "folklore-node",
         bench: "recall",
         args: &[],
@@ -165,7 +159,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "import",
-        about: "Importing runs",
+        title: "Import throughput",
         package: "folklore-node",
         bench: "import",
         args: &[],
@@ -173,7 +167,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "lexical",
-        about: "Recall by words",
+        title: "Keyword search",
         package: "folklore-store",
         bench: "lexical",
         args: &["1000000"],
@@ -181,7 +175,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "index",
-        about: "Recall by vectors, and the built-in embedder (store/benches/index/README.md says what it needs)",
+        title: "Vector search",
         package: "folklore-store",
         bench: "index",
         args: &[WORK, PYTHON],
@@ -189,7 +183,7 @@ const BENCHES: &[Bench] = &[
     },
     Bench {
         name: "index-large",
-        about: "32 million vectors",
+        title: "32 million vectors",
         package: "folklore-store",
         bench: "index",
         args: &[WORK, "large", "32000000"],
@@ -226,21 +220,21 @@ fn run() -> Result<(), Failure> {
         }
     }
     let wanted = |bench: &&Bench| names.is_empty() || names.iter().any(|name| name == bench.name);
-    let path = root().join("FIGURES.md");
-    let mut page = fs::read_to_string(&path).unwrap_or_default();
+    let path = root().join(PAGE);
+    let mut page = fs::read_to_string(&path).map_err(|error| Failure::Failed(format!("{PAGE}: {error}")))?;
     let mut failed = Vec::new();
     for bench in BENCHES.iter().filter(wanted) {
-        eprintln!("\n== {}: {}", bench.name, bench.about);
+        eprintln!("\n== {}: {}", bench.name, bench.title);
         let figures = if bench.name == CRASHES.name { crashes(quick) } else { measure(bench, quick) }?;
-        // A missed target is a figure too: the others are still wanted.
+        // Keep going after a missed target.
         if figures.iter().any(|figure| figure["ok"] == false) || figures.is_empty() {
             failed.push(bench.name);
         }
-        // After each, since all of them take hours.
+        // Save after each benchmark: a full run takes hours.
         if !quick && !figures.is_empty() {
-            page = rewritten(&page, bench.name, &section(bench, &figures));
+            page = with_results(&page, bench, &section(bench, &figures));
             fs::write(&path, &page).map_err(|error| Failure::Failed(format!("{}: {error}", path.display())))?;
-            eprintln!("\nFIGURES.md has them");
+            eprintln!("\nupdated {PAGE}");
         }
     }
     if failed.is_empty() {
@@ -258,7 +252,7 @@ fn cargo() -> Command {
 /// Runs a benchmark, which writes its figures itself, and reads them. None if it failed or measured nothing.
 fn measure(bench: &Bench, quick: bool) -> Result<Vec<Value>, Failure> {
     let path = figures::directory().join(format!("{}.json", bench.name));
-    // What an earlier run left is not what this one measured.
+    // Remove stale results.
     if let Err(error) = fs::remove_file(&path)
         && error.kind() != ErrorKind::NotFound
     {
@@ -272,7 +266,7 @@ fn measure(bench: &Bench, quick: bool) -> Result<Vec<Value>, Failure> {
     Ok(fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default())
 }
 
-/// Runs the tests that crash banks, and gathers what they counted: also when they fail, since that is when it is of interest.
+/// Runs the crash tests and collects their counts, even if they fail.
 fn crashes(quick: bool) -> Result<Vec<Value>, Failure> {
     let failed = |error: std::io::Error| Failure::Failed(format!("the tests that crash banks: {error}"));
     let mut counted = Vec::new();
@@ -295,7 +289,7 @@ fn crashes(quick: bool) -> Result<Vec<Value>, Failure> {
     }
     let mut report = Report::new(CRASHES.name);
     for (what, most) in COUNTED {
-        // What was not counted, since a test broke off, misses.
+        // A count that an aborted test never printed misses its target.
         let found = counted.iter().find(|(name, ..)| name == what);
         let (count, setting) = found.map_or((f64::NAN, "it was not counted"), |(_, count, on)| (*count, on.as_str()));
         report.add(Figure::new(*what, count, "").on(setting).at_most(*most));
@@ -304,7 +298,7 @@ fn crashes(quick: bool) -> Result<Vec<Value>, Failure> {
     report.finish().map_err(failed)
 }
 
-/// What a line counts: `counted: WHAT = COUNT [SETTING]`.
+/// Parses `counted: WHAT = COUNT [SETTING]`.
 fn count_in(line: &str) -> Option<(String, f64, String)> {
     let (what, rest) = line.strip_prefix("counted: ")?.split_once(" = ")?;
     let (count, setting) = rest.split_once(" [")?;
@@ -319,37 +313,28 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// What a new page begins with.
-const HEAD: &str = "# Figures\n\nWritten by `cargo figures`, a section for each benchmark. Times on a machine that does other things are \
-                    longer; a ratio is of two things measured in the same run.\n";
-
-/// What a benchmark's section says under its title.
+/// A benchmark's results: a line with the command, date, commit and hardware, then the table.
 fn section(bench: &Bench, figures: &[Value]) -> String {
     format!(
         "`cargo figures {}`, on {}, at {}, on {}\n\n{}",
         bench.name,
-        said("date", &["-u", "+%Y-%m-%d"]),
-        said("git", &["describe", "--always", "--dirty"]),
+        stdout_of("date", &["-u", "+%Y-%m-%d"]),
+        stdout_of("git", &["describe", "--always", "--dirty"]),
         machine(),
         figures::table(figures)
     )
 }
 
-/// The page with one section anew; the others stand as they were measured.
-fn rewritten(page: &str, name: &str, anew: &str) -> String {
-    let mut out = HEAD.to_owned();
-    for bench in BENCHES {
-        let title = format!("\n## {}\n\n", bench.about);
-        let former = page.split_once(&title).map(|(_, rest)| rest.split("\n## ").next().unwrap_or(rest));
-        let text = if bench.name == name { anew } else { former.unwrap_or("Not measured yet.\n") };
-        out.push_str(&title);
-        out.push_str(text);
+/// Replaces a benchmark's results, from its command line to the next heading, or appends a section for them.
+fn with_results(page: &str, bench: &Bench, results: &str) -> String {
+    match page.split_once(&format!("\n`cargo figures {}`, on ", bench.name)) {
+        Some((before, rest)) => format!("{before}\n{results}{}", rest.find("\n## ").map_or("", |at| &rest[at..])),
+        None => format!("{page}\n## {}\n\n{results}", bench.title),
     }
-    out
 }
 
-/// What a program prints; a word that says so when it does not.
-fn said(program: &str, args: &[&str]) -> String {
+/// A program's stdout, or a placeholder if it fails.
+fn stdout_of(program: &str, args: &[&str]) -> String {
     let output = Command::new(program).args(args).current_dir(root()).output();
     let text = output.ok().filter(|o| o.status.success()).map(|o| String::from_utf8_lossy(&o.stdout).trim().to_owned());
     text.filter(|text| !text.is_empty()).unwrap_or_else(|| "an unknown state".into())
@@ -375,15 +360,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_measurement_leaves_the_sections_of_others_as_they_were() {
-        let first = rewritten("", "harness", "one\n");
-        assert!(first.starts_with(HEAD) && first.contains("virtual time\n\none\n\n## "), "{first}");
-        let second = rewritten(&first, "index-large", "two\n");
-        assert!(
-            second.contains("virtual time\n\none\n") && second.ends_with("32 million vectors\n\ntwo\n"),
-            "{second}"
-        );
-        assert_eq!(rewritten(&second, "harness", "one\n"), second);
-        assert_eq!(second.matches("Not measured yet.").count(), BENCHES.len() - 2);
+    fn new_results_keep_the_prose_and_the_other_sections() {
+        let results = |bench: &Bench, value| section(bench, &[serde_json::json!({"figure": value})]);
+        let committed = fs::read_to_string(root().join(PAGE)).unwrap();
+        for bench in BENCHES {
+            let (old, new) = (results(bench, "old"), results(bench, "new"));
+            let page = with_results(&committed, bench, &old);
+            assert_eq!(with_results(&page, bench, &new), page.replace(&old, &new));
+            assert_eq!(page.matches(&format!("\n## {}\n", bench.title)).count(), 1);
+            for section in committed.split("\n## ") {
+                let kept = section.split(&format!("`cargo figures {}`, on ", bench.name)).next().unwrap();
+                assert!(page.contains(kept), "{} lost: {kept}", bench.name);
+            }
+        }
     }
 }

@@ -235,8 +235,8 @@ fn a_crash_at_any_sync_loses_nothing_acknowledged_whatever_becomes_of_unsynced_w
     }
     let setting =
         format!("{crashes} crashes of the disk, at {} of {syncs} syncs of {OPERATIONS} operations", crashes / 3);
-    counted("banks that did not open after a crash of the disk", unopened, &setting);
-    counted("crashes of the disk that lost something acknowledged", lost, &setting);
+    counted("banks that did not open after a disk crash", unopened, &setting);
+    counted("disk crashes that lost acknowledged data", lost, &setting);
     assert_eq!((unopened, lost), (0, 0));
     assert_eq!(acknowledged, Some(OPERATIONS - 1));
     assert_eq!(survives(&disk, Crash::Lost, acknowledged, "after the end"), Ok(true));
