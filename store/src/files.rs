@@ -1,24 +1,28 @@
-//! This crate's own files as bytes, for the tests and fuzz targets that damage them: each function reads what a file or a value
-//! of the database says, and gives it as it would be written now. No part of what the crate offers.
+//! Decoders of this crate's file formats, exposed for corruption tests and fuzz targets. Most functions decode their
+//! input and encode it again. Not a supported API.
 
 use std::ops::Range;
 
 use folklore_protocol::{AuthorId, canonical};
 
 use crate::{
-    bank::{logs, summary},
-    catalogue::stored,
-    index::{
-        dense::{head, log},
-        lexical::LexicalIndex,
+    catalogue::snapshot,
+    search::{
+        index::{
+            dense::{head, log},
+            lexical::LexicalIndex,
+        },
+        sections::Sections,
     },
-    jobs::Job,
-    runs::log::{Entry, RunInfo},
-    sections::Sections,
+    storage::{
+        bank::{checkpoints, summary},
+        jobs::Job,
+        runs::log::{Entry, RunInfo},
+    },
 };
 
 /// What the catalogue's file begins with.
-pub const CATALOGUE_MAGIC: &[u8; 8] = stored::MAGIC;
+pub const CATALOGUE_MAGIC: &[u8; 8] = snapshot::MAGIC;
 
 /// The facts of a bank's summary file; `None` if it was not closed in good order, or makes no sense.
 #[must_use]
@@ -38,10 +42,11 @@ pub fn sections(bytes: &[u8], magic: &[u8; 8]) -> Option<Vec<Range<usize>>> {
     Sections::of(bytes.to_vec(), magic).map(|file| file.ranges().to_vec())
 }
 
-/// What the sections of a catalogue's file of node `me` say: its index of words, how many lessons, how many records about them.
+/// What the sections of a catalogue's file of node `me` say: its index of words, how many lessons, how many records
+/// about them.
 #[must_use]
 pub fn catalogue(sections: &[&[u8]], me: &AuthorId) -> Option<(LexicalIndex, usize, usize)> {
-    stored::look(Sections::held(sections), me)
+    snapshot::inspect(Sections::held(sections), me)
 }
 
 /// The index that sections of words make.
@@ -77,5 +82,5 @@ pub fn run_log_entry(bytes: &[u8]) -> Option<Vec<u8>> {
 /// The runs that entries make, met in this order when a bank is opened.
 #[must_use]
 pub fn run_log(entries: &[&[u8]]) -> Vec<RunInfo> {
-    logs::put_together(entries.iter().copied())
+    checkpoints::put_together(entries.iter().copied())
 }

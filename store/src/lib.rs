@@ -1,22 +1,27 @@
-//! The Folklore bank on disk, redaction, induction without an LLM, and recall.
+//! Storage, search, redaction and lesson extraction for a Folklore node.
+//!
+//! Each layer depends only on the layers listed for it:
+//!
+//! | layer | public modules | depends on |
+//! | --- | --- | --- |
+//! | redaction | [`redact`] | |
+//! | run model | [`run`] | redaction |
+//! | extraction | [`learn`] | run model |
+//! | storage (`src/storage`) | [`bank`], [`recover`], [`frame`], [`runs`], [`jobs`], [`error`] | run model, redaction |
+//! | search (`src/search`) | [`embed`], [`index`], [`recall`], [`eval`] | |
+//! | catalogue | [`catalogue`] | all of the above |
+//! | commit path | [`replica`] | storage, catalogue |
 
-pub mod bank;
 pub mod catalogue;
-pub mod embed;
-pub mod error;
-pub mod eval;
 #[doc(hidden)]
 pub mod files;
-pub mod frame;
-pub mod index;
-pub mod jobs;
 pub mod learn;
 mod parallel;
-mod raw;
-pub mod recall;
-pub mod recover;
 pub mod redact;
 pub mod replica;
 pub mod run;
-pub mod runs;
-mod sections;
+mod search;
+mod storage;
+
+pub use search::{embed, eval, index, recall};
+pub use storage::{bank, bank::recover, error, frame, jobs, runs};

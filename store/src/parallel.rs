@@ -1,7 +1,8 @@
-//! Work on many values at once, results in order: reading, hashing and decoding share no state, taking in what was read
-//! does.
+//! An ordered parallel map with backpressure, for results that are too large to collect.
+//!
+//! Rayon has no bounded, ordered streaming to the calling thread. Use it wherever results can be collected.
 
-use std::{convert::Infallible, sync::mpsc::sync_channel, thread};
+use std::{sync::mpsc::sync_channel, thread};
 
 /// Blocks of results that wait for whoever takes them in, for each thread. Bounds the memory.
 const WAITING: usize = 2;
@@ -13,9 +14,9 @@ pub(crate) fn threads() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// Runs `work` on each item, on all cores, and `take` on each result, in the order of the items, on this thread. A thread
-/// takes `block` items at a time; fewer than two blocks are not worth one. `start` makes what a thread keeps between items.
-/// Ends with the first error of `take`.
+/// Runs `work` on each item, on all cores, and `take` on each result, in the order of the items, on this thread. A
+/// thread takes `block` items at a time; fewer than two blocks are not worth one. `start` makes what a thread keeps
+/// between items. Ends with the first error of `take`.
 pub(crate) fn in_order<T: Sync, S, R: Send, E>(
     items: &[T],
     block: usize,
@@ -51,21 +52,6 @@ pub(crate) fn in_order<T: Sync, S, R: Send, E>(
         }
         Ok(())
     })
-}
-
-/// As [`in_order`], with all results at the end.
-pub(crate) fn all_in_order<T: Sync, S, R: Send>(
-    items: &[T],
-    block: usize,
-    start: impl Fn() -> S + Sync,
-    work: impl Fn(&mut S, &T) -> R + Sync,
-) -> Vec<R> {
-    let mut out = Vec::with_capacity(items.len());
-    let Ok(()) = in_order(items, block, start, work, |result| {
-        out.push(result);
-        Ok::<(), Infallible>(())
-    });
-    out
 }
 
 #[cfg(test)]

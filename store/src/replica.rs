@@ -3,8 +3,8 @@
 use folklore_protocol::{Admission, BankId, Incoming, Lesson, Record};
 
 use crate::{
-    bank::{self, Batch, ClaimOutcome, Store, Written},
     catalogue::Catalogue,
+    storage::bank::{self, Batch, ClaimOutcome, Store, Written},
 };
 
 /// A store together with the catalogue that indexes it. Writing through it keeps the two consistent.

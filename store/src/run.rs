@@ -1,12 +1,11 @@
-//! A finished run in neutral form: what every importer yields and what induction reads.
+//! The format-independent model of a finished run: the output of importers and the input of extraction.
 //!
-//! A [`Run`] carries no trace of the file format it came from except its `source` line. Its texts have been through
-//! [`clean`] and are within the bounds below, so that code behind this type needs no second look at hostile input.
+//! Only a [`Run`]'s `source` refers to its original format. Its texts have passed [`clean`] and are bounded, so later
+//! code need not validate them again.
 //!
-//! [`Run::digest`] names the attempt, not the verdict: a run that was imported without a label and comes back with
-//! one has the same digest. The attempt number is hashed where the format has one, because two repeats of a
-//! deterministic agent can be equal word for word and are still two attempts. Where a format has no attempt number,
-//! equal runs are one run.
+//! [`Run::digest`] excludes the outcome, so labelling a run does not change its identity. It includes the attempt
+//! number if the format has one, because a deterministic agent can repeat a run exactly. Without that number, identical
+//! runs are one run.
 
 use crate::redact::{self, Classes, fires};
 use folklore_protocol::{
@@ -19,8 +18,8 @@ use unicode_normalization::UnicodeNormalization;
 
 /// Steps kept of one run. The longest runs in public collections have a few hundred; the rest is cut and said so.
 pub const MAX_STEPS: usize = 2_048;
-/// Bytes kept of each of a step's three texts, of runs that come from files. Long tool output is elided in the middle, where it
-/// says least. Runs recorded here keep what was acknowledged ([`crate::runs::log::MAX_STEP_BYTES`]).
+/// Bytes kept of each of a step's three texts, of runs that come from files. Long tool output is elided in the middle,
+/// where it says least. Runs recorded here keep what was acknowledged ([`crate::runs::log::MAX_STEP_BYTES`]).
 pub const MAX_STEP_TEXT_BYTES: usize = 16 * 1024;
 /// Bytes kept of the task in words. Issue texts with logs in them are the longest.
 pub const MAX_TASK_BYTES: usize = 16 * 1024;
@@ -32,8 +31,8 @@ pub const MAX_REASON_BYTES: usize = 4 * 1024;
 pub const MAX_EXPECTED: usize = 64;
 /// Tags kept of a run.
 pub const MAX_TAGS: usize = 16;
-/// Ids of injected lessons that are kept: two for each step of the longest run, in 128 KiB. One that is left out is given again, and
-/// may be learned again from its own injection.
+/// Ids of injected lessons that are kept: two for each step of the longest run, in 128 KiB. One that is left out is
+/// given again, and may be learned again from its own injection.
 pub const MAX_INJECTED: usize = 2 * MAX_STEPS;
 
 /// The context under which run digests are derived, so that no other hash of the project can equal one.
@@ -123,8 +122,9 @@ pub struct Run {
     pub agent: String,
     /// Which attempt at the task this was, where the format numbers them.
     pub attempt: Option<u32>,
-    /// Format, file name and item. No directories: they would tell where the importer keeps its files. For people, but for how it
-    /// begins: [`Run::is_private`] tells by that whether the run was recorded here for nobody else, so no format may be called `run`.
+    /// Format, file name and item. No directories: they would tell where the importer keeps its files. For people, but
+    /// for how it begins: [`Run::is_private`] tells by that whether the run was recorded here for nobody else, so no
+    /// format may be called `run`.
     pub source: String,
     /// What was done, in order.
     pub steps: Vec<Step>,
@@ -143,12 +143,13 @@ pub fn digest_hex(digest: &RunDigest) -> String {
     digest.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
-/// How the source line of a run begins that was recorded at this node and begun for nobody else. Those of files begin with the name
-/// of their format.
+/// How the source line of a run begins that was recorded at this node and begun for nobody else. Those of files begin
+/// with the name of their format.
 const PRIVATE_SOURCE: &str = "run ";
 
 impl Run {
-    /// The source line of a run that was recorded at this node under this name; `shared`: it was begun for the readers of its bank.
+    /// The source line of a run that was recorded at this node under this name; `shared`: it was begun for the readers
+    /// of its bank.
     #[must_use]
     pub fn recorded(name: &str, shared: bool) -> String {
         format!("{}{PRIVATE_SOURCE}{name}", if shared { "shared " } else { "" })
@@ -165,7 +166,8 @@ impl Run {
     /// file do not make another run.
     #[must_use]
     pub fn digest(&self) -> RunDigest {
-        // In pieces: blake3 takes long ones many times faster than short ones, and a copy of the whole run may be 32 MiB.
+        // In pieces: blake3 takes long ones many times faster than short ones, and a copy of the whole run may be 32
+        // MiB.
         let mut hasher = blake3::Hasher::new_derive_key(DIGEST_CONTEXT);
         let mut piece: Vec<u8> = Vec::with_capacity(HASHED_PIECE_BYTES);
         let mut add = |bytes: &[u8]| {
@@ -273,13 +275,15 @@ fn is_clean(text: &str) -> bool {
     text.chars().all(is_kept) && canonical::is_composed(text)
 }
 
-/// Whether a text that another node sent is one that this node could have stored itself: clean, and without credentials.
+/// Whether a text that another node sent is one that this node could have stored itself: clean, and without
+/// credentials.
 #[must_use]
 pub fn could_be_kept(text: &str) -> bool {
     is_clean(text) && fires(text, Classes::CREDENTIAL).is_none()
 }
 
-/// Brings a text into the form it is kept in, [`clean`] and [within](elide) so many bytes. One that is so already is not touched.
+/// Brings a text into the form it is kept in, [`clean`] and [within](elide) so many bytes. One that is so already is
+/// not touched.
 fn settle(text: &mut String, max: usize) {
     if text.len() > max || !is_clean(text) || text.trim().len() < text.len() {
         *text = elide(clean(text).trim(), max);
@@ -325,8 +329,8 @@ pub fn clean(text: &str) -> String {
     if unicode_normalization::is_nfc(&out) { out } else { out.nfc().collect() }
 }
 
-/// What no text of a run keeps: what no lesson keeps, so that a lesson drawn from it brings no two parts together that stood
-/// apart when it was redacted; and what only this or that system gives a shape.
+/// What no text of a run keeps: what no lesson keeps, so that a lesson drawn from it brings no two parts together that
+/// stood apart when it was redacted; and what only this or that system gives a shape.
 fn is_dropped(c: char) -> bool {
     canonical::is_invisible(c)
         || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{f0000}'..='\u{10ffff}' | '\u{fdd0}'..='\u{fdef}')
@@ -340,8 +344,8 @@ pub fn one_line(text: &str) -> String {
     shorten_unredacted(&joined, MAX_LINE_BYTES)
 }
 
-/// As [`shorten`], of a text that is to be redacted afterwards: what the cut leaves has no part of a secret that it does not
-/// have whole.
+/// As [`shorten`], of a text that is to be redacted afterwards: what the cut leaves has no part of a secret that it
+/// does not have whole.
 #[must_use]
 pub fn shorten_unredacted(text: &str, max: usize) -> String {
     if text.len() <= max {
@@ -369,8 +373,8 @@ pub fn shorten(text: &str, max: usize) -> String {
     format!("{}{CUT_MARK}", kept[..end].trim_end())
 }
 
-/// At most about `max` bytes of `text`: what is too long loses its middle, and a line in its place says how much and what
-/// it hashed to, so that texts that differ only there stay different.
+/// At most about `max` bytes of `text`: what is too long loses its middle, and a line in its place says how much and
+/// what it hashed to, so that texts that differ only there stay different.
 #[must_use]
 pub fn elide(text: &str, max: usize) -> String {
     if text.len() <= max {

@@ -72,7 +72,10 @@ fn error_output_gets_signature_matches_then_quotations_and_nothing_merely_simila
         assert_eq!(ids(&node, &traceback("srv", other), 9), [""; 0], "{other}");
     }
     let prose = "Add a column to the billing export. My attempt ends in\nModuleNotFoundError: No module named 'toml'";
-    assert_eq!(ids(&node, prose, 1), [task]);
+    assert_eq!(ids(&node, prose, 1), [task.as_str()]);
+    let report =
+        "Export lacks VAT\n\nCustomers need a new column in the billing export for their tax reports.\nKeyError: 'vat'";
+    assert!(ids(&node, report, 2).contains(&task));
     assert_eq!(node.recall(&json!({"task": NO_YAML, "kinds": ["contrast"]}))["reason"], "filtered");
 }
 

@@ -66,6 +66,8 @@ pub(crate) struct Pipeline<'a> {
     lessons: Vec<(Lesson, Evidence)>,
     /// Ids of `lessons`; in a dry run, of all lessons so far.
     staged: BTreeSet<LessonId>,
+    /// Whether to sign a new claim for a lesson that this node already teaches, making it the latest version.
+    reteach: bool,
     rows: Vec<RunRow>,
     jobs: Vec<Work>,
     reserved: Option<Queued>,
@@ -83,6 +85,7 @@ impl<'a> Pipeline<'a> {
             dedup: Deduplicator::new(writer, bank),
             lessons: Vec::new(),
             staged: BTreeSet::new(),
+            reteach: false,
             rows: Vec::new(),
             jobs: Vec::new(),
             reserved: None,
@@ -264,6 +267,7 @@ impl<'a> Pipeline<'a> {
         let equal = self.dedup.equal(&lesson);
         let lesson = self.merge(lesson, equal);
         let id = lesson.id();
+        self.reteach = self.writer.catalogue.has_later_version(&self.bank, &lesson);
         self.lessons.push((lesson, evidence));
         id
     }
@@ -340,7 +344,7 @@ impl<'a> Pipeline<'a> {
         settings.extend(sightings.iter().flat_map(sightings::Update::settings));
         let claim =
             |(lesson, evidence): (Lesson, _)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
-        let batch = Batch { claims: lessons.iter().cloned().map(claim).collect(), runs, skip_if_taught: true };
+        let batch = Batch { claims: lessons.iter().cloned().map(claim).collect(), runs, skip_if_taught: !self.reteach };
         let written = self.writer.commit(&self.bank, batch, &settings, ending)?;
         if let Some(reserved) = reserved {
             reserved.keep();

@@ -9,7 +9,10 @@ use folklore_fixes::ErrorSignature;
 use folklore_protocol::LessonDraft;
 use regex::Regex;
 
-use crate::index::tokens::tokenize;
+use crate::search::index::tokens::tokenize;
+
+/// This many shared keywords identify an error, however long its message is.
+const ENOUGH_KEYWORDS: usize = 6;
 
 /// Words that do not distinguish one error from another.
 static GENERIC_TERMS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
@@ -54,17 +57,19 @@ impl<'a> ErrorMatcher<'a> {
         texts(lesson).iter().any(|text| self.error.occurs_in(text))
     }
 
-    /// Whether the lesson is about this error in other words: it mentions the error's subject, and either its code or
-    /// half of its keywords, and it quotes no other error.
+    /// Whether the lesson is about this error in other words: it mentions the error's subject, has its code or a
+    /// sentence with most of its keywords, and quotes no other error.
     ///
-    /// For a lesson `extracted` from a run only the title and condition count, because its other fields repeat much of
-    /// that run's vocabulary.
+    /// For a lesson `extracted` from a run only the title counts, because its other fields repeat much of that run's
+    /// vocabulary.
     pub fn is_described_by(&self, lesson: &LessonDraft, extracted: bool) -> bool {
         let texts = texts(lesson);
-        let used = texts.iter().take(if extracted { 2 } else { texts.len() });
-        let vocabulary: BTreeSet<String> = used.flat_map(|text| terms(text)).collect();
-        let shared = self.keywords.intersection(&vocabulary).count();
-        let has_keywords = shared >= self.keywords.len().clamp(1, 2) && 2 * shared >= self.keywords.len();
+        let used = texts.iter().take(if extracted { 1 } else { texts.len() });
+        let sentences: Vec<_> =
+            used.flat_map(|text| text.lines()).flat_map(|line| line.split(". ")).map(terms).collect();
+        let needed = (self.keywords.len() / 2 + 1).min(ENOUGH_KEYWORDS);
+        let has_keywords = sentences.iter().any(|sentence| self.keywords.intersection(sentence).count() >= needed);
+        let vocabulary: BTreeSet<String> = sentences.into_iter().flatten().collect();
         self.names.is_subset(&vocabulary)
             && (has_keywords || !self.codes.is_disjoint(&vocabulary))
             && !texts.iter().filter_map(|text| ErrorSignature::of(text)).any(|other| self.differs_from(&other))

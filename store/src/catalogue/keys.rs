@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, io, sync::Arc};
 use folklore_fixes::tags::{ERROR_PREFIX, RECOVERY};
 use folklore_protocol::LessonDraft;
 
-use crate::sections::{Sections, Writer};
+use crate::search::sections::{Sections, Writer};
 
 /// Key (u64) and slot (u32), little-endian.
 const POSTING_BYTES: usize = 12;

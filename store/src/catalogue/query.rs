@@ -10,6 +10,8 @@ use crate::redact::{Classes, redact};
 
 /// Similarity search uses at most this much of a query. Errors are searched for in all of it.
 const MAX_SIMILARITY_BYTES: usize = 256 * 1024;
+/// The lines in which a task is expected to start describing the problem, after any title and headings.
+const INTRODUCTION_LINES: usize = 6;
 
 /// First words of a request or a question.
 const REQUEST_WORDS: &[&str] = &[
@@ -105,28 +107,32 @@ impl Query {
 }
 
 /// Whether a person wrote text around the errors. Tools print sentences too (hints, progress), so a sentence counts
-/// only if it opens the text, is in the first person, or is part of a majority of sentences before the first error.
+/// only if it introduces the text or is in the first person.
 fn is_prose(text: &str, errors: &[ErrorSignature]) -> bool {
     let has_error = |line: &str| errors.iter().any(|error| line.contains(error.line()));
     let is_personal = |line: &str| {
         line.split_whitespace().any(|word| FIRST_PERSON.contains(&word)) && is_sentence(line, 4) && !has_error(line)
     };
-    let before_error = text.lines().take_while(|line| !has_error(line));
-    let introduction: usize = before_error.filter(|line| is_sentence(line, 8)).map(str::len).sum();
+    let opening = text.lines().filter(|line| !line.trim().is_empty()).take(INTRODUCTION_LINES);
     text.lines().next().is_some_and(opens_a_task)
+        || opening.take_while(|line| ErrorSignature::of(line).is_none()).any(|line| is_statement(line, 10))
         || text.lines().any(|line| line.starts_with("```") || is_personal(line))
-        || 2 * introduction > text.len()
 }
 
 fn opens_a_task(line: &str) -> bool {
     // An error may follow on the same line, after a colon.
-    let lead = line.split(": ").next().unwrap_or(line).to_lowercase();
+    let lead = line.split(": ").next().unwrap_or(line);
     let Some((first, _)) = lead.split_once(' ') else { return false };
+    REQUEST_WORDS.iter().chain(FIRST_PERSON).any(|word| word.eq_ignore_ascii_case(first)) || is_statement(lead, 4)
+}
+
+/// Whether `line` is a full sentence that is neither a progress message nor a failure message.
+fn is_statement(line: &str, min_words: usize) -> bool {
+    let line = line.to_lowercase();
+    let first = line.split(' ').next().unwrap_or_default();
     let is_progress = first.ends_with("ing") || first.ends_with("ed") || line.ends_with("...");
-    let is_linked = lead.split_whitespace().any(|word| LINKING_WORDS.contains(&word));
-    REQUEST_WORDS.contains(&first)
-        || FIRST_PERSON.iter().any(|word| word.eq_ignore_ascii_case(first))
-        || (is_sentence(&lead, 4) && is_linked && !is_progress && !FAILURE_WORDS.contains(&first))
+    let is_linked = line.split_whitespace().any(|word| LINKING_WORDS.contains(&word));
+    is_linked && !is_progress && !FAILURE_WORDS.contains(&first) && is_sentence(&line, min_words)
 }
 
 /// Whether `line` is unindented, has no `label:` prefix, and consists mostly of at least `min_words` ordinary words.

@@ -10,17 +10,19 @@ use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record};
 
 use super::{
     Catalogue, Explained, Hit, Offered, Query, Recalled, Wish,
+    embedders::prepare,
     error_match::ErrorMatcher,
     excluded_tasks,
     keys::Key,
     search::{Search, externals},
-    second::prepare,
     versions::{is_taught_directly, latest_first},
 };
 use crate::{
-    embed::Embedder,
-    error::ReadError,
-    recall::{EmptyReason, Keys, Prepared, Ranked, Scored, TASK_KINDS, is_gated},
+    search::{
+        embed::Embedder,
+        recall::{EmptyReason, Keys, Prepared, Ranked, Scored, TASK_KINDS, is_gated},
+    },
+    storage::error::ReadError,
 };
 
 /// The minimum number of similar lessons that are checked against an error line.
@@ -63,7 +65,7 @@ impl Catalogue {
         records: &[Record],
     ) -> Vec<Recalled> {
         let remote = self.remote_lessons(offered, records);
-        let external = self.answering();
+        let external = self.active_embedder();
         let prepared = external.as_deref().map(|embedder| {
             let pairs = remote.offers.iter().zip(&remote.texts);
             let keys: Vec<_> = pairs.map(|(offer, text)| (offer.lesson.task.as_str(), text.as_str())).collect();
@@ -95,7 +97,7 @@ impl Catalogue {
         let query = Query::new(query);
         // Members of a public bank must not cause calls to a paid embedding service.
         let is_private = self.banks().iter().any(|info| info.id == *bank && !info.is_public());
-        let external = self.answering().filter(|_| is_private);
+        let external = self.active_embedder().filter(|_| is_private);
         let prepared = external.and_then(|embedder| prepare(&*embedder, query.text(), &[]).ok());
         let of = |kinds: &[LessonKind]| {
             let options = Wish { k: hits, bank: Some(*bank), kinds: kinds.to_vec(), ..Wish::default() };
@@ -115,9 +117,9 @@ impl Catalogue {
         let inner = self.read();
         let number = match bank {
             Some(bank) => inner.number(bank)?,
-            None => inner.entry(id)?.best_view(None)?.shelf,
+            None => inner.entry(id)?.best_view(None)?.bank_number,
         };
-        self.store.record(&inner.said(&self.store, number, id).teaching?).unwrap_or_else(|error| {
+        self.store.record(&inner.claim_summary(&self.store, number, id).teaching?).unwrap_or_else(|error| {
             tracing::error!(%error, lesson = %id, "cannot read the record that teaches a lesson");
             None
         })
@@ -171,10 +173,10 @@ impl Catalogue {
                 return assemble(&search, ranked, required_error);
             }
             // Rescan the whole candidate pool now, instead of one replacement per iteration.
-            let pool = inner.unjudged_of(ranked.pool.into_iter());
+            let pool = inner.pending_rescan(ranked.pool.into_iter());
             drop(inner);
-            to_hide.extend(self.breaking(&pool));
-            self.take_in_judged(&to_hide);
+            to_hide.extend(self.find_secrets(&pool));
+            self.apply_scan_results(&to_hide);
         }
     }
 

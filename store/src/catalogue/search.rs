@@ -9,14 +9,14 @@ use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind, Record, Standing
 
 use super::{
     Catalogue, Explained, Hit, Listed, Offered, Query, Wish,
+    duplicates::equivalent,
     keys::{Key, is_recovery},
-    same::equivalent,
     secret_in,
-    shelf::{Entry, Inner},
+    state::{Entry, Inner},
     tags::support,
     task_key,
 };
-use crate::{
+use crate::search::{
     index::{SlotSet, lexical::Corpus},
     recall::{
         EmptyReason, External, Keys, Prepared, RankOptions, Ranked, Scored, Source, TASK_KINDS, beside, is_gated,
@@ -86,7 +86,7 @@ impl Search<'_> {
         let inner = self.inner;
         // If the query names an error, recovery lessons are found by signature only.
         let skip_recoveries = self.query.may_contain_error() && is_gated(self.options.min_score);
-        let mut eligible = inner.open(options, &self.excluded_tasks);
+        let mut eligible = inner.eligible(options, &self.excluded_tasks);
         let is_filtered = eligible.len() < inner.ranker.len();
         for slot in inner.keys.slots(Key::recovery()).take_while(|_| skip_recoveries) {
             eligible.to_mut().remove(slot);
@@ -192,8 +192,9 @@ impl Search<'_> {
 
     /// Whether the searched banks have no live lesson. May scan all entries, so call it only for an empty result.
     pub fn has_nothing_in_scope(&self) -> bool {
-        let is_live =
-            |e: &Entry| e.views().any(|v| self.only.is_none_or(|only| only == v.shelf) && v.state != State::Withdrawn);
+        let is_live = |e: &Entry| {
+            e.views().any(|v| self.only.is_none_or(|only| only == v.bank_number) && v.state != State::Withdrawn)
+        };
         self.remote.is_empty() && !self.inner.entries.iter().any(is_live)
     }
 

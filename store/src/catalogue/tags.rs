@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use folklore_protocol::{LessonId, Standing, State};
 
-use super::{Catalogue, Listed, Wish, excluded_tasks, keys::Key, shelf::Inner};
+use super::{Catalogue, Listed, Wish, excluded_tasks, keys::Key, state::Inner};
 
 /// Candidates read from disk beyond the number requested. They are preselected by their in-memory record count, which
 /// only approximates their support.
@@ -29,12 +29,12 @@ impl Catalogue {
         if slots.is_empty() {
             return Vec::new();
         }
-        let eligible = inner.open(options, &excluded_tasks(&options.exclude_tasks));
+        let eligible = inner.eligible(options, &excluded_tasks(&options.exclude_tasks));
         let only = options.bank.as_ref().and_then(|bank| inner.number(bank));
         let candidate = |slot: u32| {
             let entry = inner.entries.get(slot as usize).filter(|_| eligible.contains(slot))?;
             let view = entry.best_view(only)?;
-            let claims = inner.claims_of(view.shelf, &entry.id);
+            let claims = inner.claims_of(view.bank_number, &entry.id);
             let last_seq = claims.iter().map(|(_, seq, _)| *seq).max();
             Some(((view.state != State::Disputed, claims.len(), last_seq, entry.id), slot, entry))
         };
@@ -42,7 +42,7 @@ impl Catalogue {
         candidates.sort_unstable_by_key(|(estimate, ..)| Reverse(*estimate));
 
         let k = options.k.max(1);
-        let clean = candidates.into_iter().filter(|(_, slot, _)| self.broken_by(inner, *slot).is_none());
+        let clean = candidates.into_iter().filter(|(_, slot, _)| self.matching_rule(inner, *slot).is_none());
         let rated = clean.filter_map(|(.., entry)| Some((entry.id, inner.best_view(&self.store, entry, only)?)));
         let mut rated: Vec<_> = rated.take(k.saturating_add(EXTRA_CANDIDATES)).collect();
         rated.sort_by_key(|(_, (state, standing))| Reverse(support(*state, standing)));

@@ -1,4 +1,9 @@
-//! What the catalogue keeps, and who waits while its file is written.
+//! Tests of the catalogue's caching, locking and rescanning.
+
+use std::{
+    path::Path,
+    sync::{Arc, atomic::Ordering},
+};
 
 use folklore_protocol::{
     Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Record, Verdict, bank::PUBLIC_SALT,
@@ -6,8 +11,11 @@ use folklore_protocol::{
 
 use super::*;
 use crate::{
-    bank::{Incoming, OpenOptions},
-    embed::Embedder,
+    search::{
+        embed::{BuiltinEmbedder, EmbedError, Embedder},
+        recall::{EmptyReason, gate::Gate},
+    },
+    storage::bank::{Incoming, OpenOptions},
 };
 
 /// Claims on the flooded lesson beside its teaching.
@@ -81,14 +89,14 @@ fn a_lesson_under_a_flood_of_claims_is_read_once_after_an_opening_and_not_at_eve
     assert!(catalogue.opening().from_file);
     // A bank that has no record at all: what is answered out of it was not read.
     let nothing = open(&dir.path().join("nothing"));
-    let said = |store: &Store| catalogue.read().said(store, 0, &flooded.id());
-    assert!(!said(&nothing).whole, "the claims are on disk");
-    catalogue.write().said.drop_all();
+    let said = |store: &Store| catalogue.read().claim_summary(store, 0, &flooded.id());
+    assert!(!said(&nothing).complete, "the claims are on disk");
+    catalogue.write().summaries.clear();
 
     let recalled = catalogue.recall("treat the refund", &Wish { k: 1, ..Wish::default() }, &[]).unwrap();
     assert_eq!(recalled.hits[0].standing.helped, 1, "all strangers are one");
     let first = said(&store);
-    assert!(first.whole && first.standing.as_ref() == Some(&recalled.hits[0].standing));
+    assert!(first.complete && first.standing.as_ref() == Some(&recalled.hits[0].standing));
     assert_eq!(said(&nothing), first);
     // What a peer is answered with needs none of the claims either, but the one that teaches.
     let answer = catalogue.search(&bank().id, "treat the refund", 1).unwrap();
@@ -111,19 +119,19 @@ fn what_a_single_record_says_is_read_when_somebody_asks_and_what_several_say_is_
     let catalogue = Catalogue::open(store.clone(), key(1).author(), &dir.path().join("vectors")).unwrap();
     let nothing = open(&dir.path().join("nothing"));
     let taught_once = lesson("the refund");
-    let said = |store: &Store| catalogue.read().said(store, 0, &taught_once.id());
+    let said = |store: &Store| catalogue.read().claim_summary(store, 0, &taught_once.id());
     receive(&store, &catalogue, taught(2, &taught_once));
-    assert!(!said(&nothing).whole, "it is on disk");
+    assert!(!said(&nothing).complete, "it is on disk");
     let first = said(&store);
-    assert!(first.whole && first.teaching == Some(taught(2, &taught_once).record.id()));
+    assert!(first.complete && first.teaching == Some(taught(2, &taught_once).record.id()));
     assert!(catalogue.has_spoken(&bank().id, &taught_once.id(), &key(2).author()));
     // The same again is no second record.
     receive(&store, &catalogue, taught(2, &taught_once));
-    assert!(!said(&nothing).whole);
+    assert!(!said(&nothing).complete);
     // One more is about both.
     receive(&store, &catalogue, taught(3, &taught_once));
     let both = said(&nothing);
-    assert!(both.whole && both == said(&store));
+    assert!(both.complete && both == said(&store));
     assert_eq!(both.standing.unwrap().authors.len(), 2);
     // A policy changes how all of them are taken, and reads them for it.
     receive(&store, &catalogue, say(0, 1, Claim::Policy(Policy { endorsed_only: true, ..Policy::default() })));
@@ -141,8 +149,8 @@ fn while_the_files_end_waits_for_the_disk_lessons_are_learned_and_recalled() {
     let learn = |title: &str| receive(&store, &catalogue, taught(2, &lesson(title)));
     learn("the refund");
     // All is put together and nothing is synced yet: this is as long as a slow disk takes.
-    let (file, _) = catalogue.put_together(&vectors).unwrap();
-    assert!(catalogue.inner.try_write().is_ok(), "nobody waits");
+    let (file, _) = catalogue.write_sections(&vectors).unwrap();
+    assert!(catalogue.inner.try_write().is_some(), "nobody waits");
     learn("the parcel");
     assert_eq!(catalogue.recall("treat the parcel", &Wish { k: 1, ..Wish::default() }, &[]).unwrap().hits.len(), 1);
     file.finish().unwrap();
@@ -152,8 +160,8 @@ fn while_the_files_end_waits_for_the_disk_lessons_are_learned_and_recalled() {
     assert_eq!(catalogue.lesson_count(&bank().id), 2);
 }
 
-/// A bank with a lesson that its author withdrew, and another; opened from the catalogue's file, after the record of the
-/// withdrawal rotted.
+/// A bank with a lesson that its author withdrew, and another; opened from the catalogue's file, after the record of
+/// the withdrawal rotted.
 struct Rotten {
     dir: tempfile::TempDir,
     store: Store,
@@ -190,9 +198,9 @@ impl Rotten {
         assert!(catalogue.has_spoken(&bank, &id, &key(2).author()), "it may not be taught again by itself");
         let (all, _) = catalogue.list(&Wish::default(), 0, 10).unwrap();
         assert_eq!(all.iter().map(|listed| listed.lesson.id()).collect::<Vec<_>>(), [self.kept.id()]);
-        let wish = Wish { k: 5, min_score: Some(0.0), ..Wish::default() };
+        let options = Wish { k: 5, min_score: Some(0.0), ..Wish::default() };
         let offered = Offered { lesson: self.gone.clone(), author: key(2).author(), peer: key(9).author() };
-        let recalled = catalogue.recall("treat the refund", &wish, &[offered]).unwrap();
+        let recalled = catalogue.recall("treat the refund", &options, &[offered]).unwrap();
         assert!(recalled.hits.iter().all(|hit| hit.lesson.id() != id));
         assert!(catalogue.search(&bank, "treat the refund", 5).unwrap().iter().all(|(_, lesson)| lesson.id() != id));
     }
@@ -274,15 +282,15 @@ fn however_many_lessons_new_rules_hide_the_service_is_asked_once() {
     let hidden = keys.map(|lesson| receive(&store, &catalogue, taught(2, &lesson))).count() as u32;
     receive(&store, &catalogue, taught(2, &shown));
     // As if older rules had let them all pass.
-    catalogue.take_in_judged(&(0..hidden).map(|slot| (slot, None)).collect::<Vec<_>>());
+    catalogue.apply_scan_results(&(0..hidden).map(|slot| (slot, None)).collect::<Vec<_>>());
     catalogue.write().unjudged = 0..hidden + 1;
     let service = Service::new("far away");
     assert_eq!(catalogue.use_embedder(service.clone(), Gate::BUILTIN), Vec::<String>::new());
     embed_waiting(&catalogue, &*service);
     service.asked();
 
-    let wish = Wish { k: 1, min_score: Some(0.0), ..Wish::default() };
-    let recalled = catalogue.recall("treat the refund of a valve", &wish, &[]).unwrap();
+    let options = Wish { k: 1, min_score: Some(0.0), ..Wish::default() };
+    let recalled = catalogue.recall("treat the refund of a valve", &options, &[]).unwrap();
     assert_eq!(recalled.hits.iter().map(|hit| hit.lesson.id()).collect::<Vec<_>>(), [shown.id()]);
     assert_eq!(service.asked(), 1);
     assert!(
@@ -337,8 +345,8 @@ fn what_a_peer_offers_is_embedded_as_what_is_held_here() {
     catalogue.use_embedder(service.clone(), Gate::BUILTIN);
     embed_waiting(&catalogue, &*service);
     let offered = Offered { lesson: lesson("the refund"), author: key(3).author(), peer: key(3).author() };
-    let wish = Wish { k: 2, min_score: Some(0.0), explain: true, ..Wish::default() };
-    let hits = catalogue.recall("treat the refund", &wish, &[offered]).unwrap().hits;
+    let options = Wish { k: 2, min_score: Some(0.0), explain: true, ..Wish::default() };
+    let hits = catalogue.recall("treat the refund", &options, &[offered]).unwrap().hits;
     let cosines: Vec<f32> = hits.iter().filter_map(|hit| hit.explained.and_then(|e| e.keys.text_cosine)).collect();
     // The queries' direction alone would make 0.64 of any two of them.
     assert!(cosines.len() == 2 && cosines.iter().all(|cosine| *cosine < 0.62), "{cosines:?}");
@@ -396,8 +404,8 @@ fn beside_procedures_an_empty_answer_still_says_that_it_was_filtered() {
     receive(&store, &catalogue, taught(2, &lesson("the refund")));
     receive(&store, &catalogue, taught(3, &of_kind(LessonKind::Procedure, "the parcel")));
     let ask = |query, domain: Option<&str>| {
-        let wish = Wish { k: 1, domain: domain.map(str::to_owned), ..Wish::default() };
-        catalogue.recall(query, &wish, &[]).unwrap().reason
+        let options = Wish { k: 1, domain: domain.map(str::to_owned), ..Wish::default() };
+        catalogue.recall(query, &options, &[]).unwrap().reason
     };
     assert_eq!(ask("treat the refund", None), None);
     assert_eq!(ask("treat the refund", Some("another")), Some(EmptyReason::Filtered));

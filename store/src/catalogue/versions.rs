@@ -13,9 +13,9 @@ use super::{
     Catalogue, Hit,
     keys::{Key, is_recovery},
     search::Search,
-    shelf::{Inner, author_prefix},
+    state::{Inner, author_prefix},
 };
-use crate::{bank::Store, recall::Source};
+use crate::{search::recall::Source, storage::bank::Store};
 
 /// The most recent lessons of one topic that are examined, besides those that are hits already.
 const MAX_VERSIONS: usize = 16;
@@ -41,10 +41,10 @@ impl Version {
         let entry = inner.entries.get(slot as usize)?;
         let state = entry.best_view(only)?.state;
         let (mut seqs, mut taught_directly) = (BTreeMap::new(), false);
-        for view in entry.views().filter(|view| view.weight > 0.0 && only.is_none_or(|only| only == view.shelf)) {
-            let standing = inner.said(store, view.shelf, &entry.id).standing?;
+        for view in entry.views().filter(|view| view.weight > 0.0 && only.is_none_or(|only| only == view.bank_number)) {
+            let standing = inner.claim_summary(store, view.bank_number, &entry.id).standing?;
             taught_directly |= standing.evidence.iter().any(is_taught_directly);
-            let claims = inner.claims_of(view.shelf, &entry.id);
+            let claims = inner.claims_of(view.bank_number, &entry.id);
             for author in standing.authors.iter().take(MAX_AUTHORS) {
                 let newest_first = claims.iter().rev().filter(|(prefix, ..)| *prefix == author_prefix(author));
                 let mut records = newest_first.filter_map(|(.., id)| store.record(id).ok().flatten());
@@ -134,12 +134,12 @@ fn versions_of(search: &Search<'_>, topic: Key, hits: &[Hit]) -> Vec<Version> {
     if slots.len() + versions.len() < 2 {
         return Vec::new();
     }
-    let eligible = inner.open(search.options, &search.excluded_tasks);
+    let eligible = inner.eligible(search.options, &search.excluded_tasks);
     slots.retain(|slot| eligible.contains(*slot));
     let ranked = hits.iter().filter_map(|hit| inner.slot(&hit.lesson.id()));
     let mut examined: BTreeSet<u32> = ranked.filter(|slot| inner.keys.contains(topic, *slot)).collect();
     examined.extend(most_recent(inner, slots, search.only));
-    let clean = examined.into_iter().filter(|slot| catalogue.broken_by(inner, *slot).is_none());
+    let clean = examined.into_iter().filter(|slot| catalogue.matching_rule(inner, *slot).is_none());
     versions.extend(clean.filter_map(|slot| Version::stored(inner, &catalogue.store, slot, search.only)));
     versions
 }
@@ -148,7 +148,7 @@ fn versions_of(search: &Search<'_>, topic: Key, hits: &[Hit]) -> Vec<Version> {
 fn most_recent(inner: &Inner, mut slots: Vec<u32>, only: Option<u16>) -> Vec<u32> {
     let last_seq = |slot: u32| {
         let entry = inner.entries.get(slot as usize)?;
-        inner.claims_of(entry.best_view(only)?.shelf, &entry.id).into_iter().map(|(_, seq, _)| seq).max()
+        inner.claims_of(entry.best_view(only)?.bank_number, &entry.id).into_iter().map(|(_, seq, _)| seq).max()
     };
     slots.sort_by_cached_key(|slot| Reverse(last_seq(*slot)));
     slots.truncate(MAX_VERSIONS);

@@ -1,6 +1,6 @@
-//! Values that are no secrets though they look like some: the example keys of a documentation, a public mail address.
+//! The allow list: values that look like secrets but are not, such as documented example keys.
 //!
-//! The list is by value, never by rule: switching off a kind would let every secret of that kind through.
+//! It lists values, never rules, because disabling a rule would let real secrets through.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -17,8 +17,8 @@ pub const MAX_ALLOWED_BYTES: usize = 512;
 pub enum AllowError {
     /// A line's length.
     #[error(
-        "line {line} of the allow list has {len} bytes, {MIN_ALLOWED_BYTES} to {MAX_ALLOWED_BYTES} are possible: one value a \
-         line, exactly as it stands in texts"
+        "line {line} of the allow list has {len} bytes, expected {MIN_ALLOWED_BYTES} to {MAX_ALLOWED_BYTES}: write \
+         one exact value per line"
     )]
     Length {
         /// Which, from 1.
@@ -27,10 +27,10 @@ pub enum AllowError {
         len: usize,
     },
     /// Too many lines.
-    #[error("the allow list has over {MAX_ALLOWED} values: it is for single values, not for kinds")]
+    #[error("the allow list has over {MAX_ALLOWED} values: remove some")]
     TooMany,
     /// Another list is in force.
-    #[error("an allow list is in force already: restart to read it anew")]
+    #[error("an allow list is already loaded: restart to reload it")]
     InForce,
 }
 
@@ -73,8 +73,8 @@ impl Allow {
         self.0.is_empty()
     }
 
-    /// Puts the list in force for this process, once: what was redacted before stays as it is. The same list again is no
-    /// error.
+    /// Puts the list in force for this process, once: what was redacted before stays as it is. The same list again is
+    /// no error.
     pub fn install(self) -> Result<(), AllowError> {
         let wanted = self.clone();
         if *IN_FORCE.get_or_init(|| self) == wanted { Ok(()) } else { Err(AllowError::InForce) }

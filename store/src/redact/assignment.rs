@@ -1,6 +1,6 @@
-//! `name = value` in the many ways that code, configuration, JSON, shells, URLs and logs write it.
+//! Parses `name = value` assignments in code, configuration, JSON, shell commands, URLs and logs.
 
-use super::hay::{Hay, is_word};
+use super::haystack::{Haystack, is_word};
 use std::ops::Range;
 
 /// What is assigned, and how it is written.
@@ -46,7 +46,7 @@ fn is_blank(byte: u8) -> bool {
 
 /// The values that may be assigned to a name that contains the keyword at `hit`: read with the name as one word, then
 /// with further words of the name before the sign (`datadog api key: …`).
-pub(crate) fn after_name(hay: &Hay<'_>, hit: Range<usize>) -> impl Iterator<Item = Range<usize>> {
+pub(crate) fn after_name(hay: &Haystack<'_>, hit: Range<usize>) -> impl Iterator<Item = Range<usize>> {
     let word_end = hay.skip(hit.end, NAME_BYTES, |b| is_word(b) || matches!(b, b'-' | b'.'));
     let name_end = hay.skip(hit.end, NAME_BYTES, |b| is_word(b) || matches!(b, b'-' | b'.' | b' '));
     let name_end = hay.skip_back(name_end, name_end - hit.end, is_blank);
@@ -57,7 +57,7 @@ pub(crate) fn after_name(hay: &Hay<'_>, hit: Range<usize>) -> impl Iterator<Item
 }
 
 /// The value tied to the name that ends at `name_end` (the name's keyword begins at `name_at`).
-pub(crate) fn value(hay: &Hay<'_>, name_at: usize, name_end: usize) -> Option<Value> {
+pub(crate) fn value(hay: &Haystack<'_>, name_at: usize, name_end: usize) -> Option<Value> {
     let name_start = name_start(hay, name_at);
     // `"name"`, `\"name\"`, `["name"]`, `('name')`.
     let closed = hay.skip(name_end, 8, |b| matches!(b, b'"' | b'\'' | b'`' | b'\\' | b']' | b')'));
@@ -88,7 +88,7 @@ pub(crate) fn value(hay: &Hay<'_>, name_at: usize, name_end: usize) -> Option<Va
 
 /// Whether the name around the keyword at `at` is a command-line flag: one or two dashes that stand alone, then words
 /// joined by dashes.
-fn is_flag(hay: &Hay<'_>, at: usize) -> bool {
+fn is_flag(hay: &Haystack<'_>, at: usize) -> bool {
     let start = hay.skip_back(at, NAME_BYTES, |b| is_word(b) || b == b'-');
     // The `n` of `\n--token` is not part of the flag.
     let start = if start < at && hay.ends_escape(start + 1) { start + 1 } else { start };
@@ -97,14 +97,14 @@ fn is_flag(hay: &Hay<'_>, at: usize) -> bool {
 }
 
 /// Where the name around the keyword at `at` begins.
-pub(crate) fn name_start(hay: &Hay<'_>, at: usize) -> usize {
+pub(crate) fn name_start(hay: &Haystack<'_>, at: usize) -> usize {
     let start = hay.skip_back(at, NAME_BYTES, is_word);
     // The `n` of `\n` is not part of the name.
     if start < at && hay.ends_escape(start + 1) { start + 1 } else { start }
 }
 
 /// Where the sign of `value` ends, if the name that ends at `at` is itself the value of a pair's `name` or `key`.
-fn past_pair(hay: &Hay<'_>, at: usize) -> Option<usize> {
+fn past_pair(hay: &Haystack<'_>, at: usize) -> Option<usize> {
     let gap = |b: u8| is_blank(b) || matches!(b, b'"' | b'\'' | b'\\' | b',' | b'\n' | b'\r' | b'n');
     let word = hay.skip(at, BLANK_BYTES, gap);
     if word == at || !hay.ahead(word, 5).eq_ignore_ascii_case(b"value") {
@@ -115,7 +115,7 @@ fn past_pair(hay: &Hay<'_>, at: usize) -> Option<usize> {
 }
 
 /// Skips a type between name and value: `token: str = "…"`, `let t: &'static str = "…"`.
-fn past_annotation(hay: &Hay<'_>, at: usize) -> usize {
+fn past_annotation(hay: &Haystack<'_>, at: usize) -> usize {
     let end = hay.skip(at, 32, |b| is_word(b) || matches!(b, b'<' | b'>' | b'&' | b'\'' | b' ' | b'[' | b']' | b'|'));
     let kind = hay.get(at..end);
     if hay.at(end) == Some(b'=')
@@ -129,7 +129,7 @@ fn past_annotation(hay: &Hay<'_>, at: usize) -> usize {
 }
 
 /// The literal that begins at `at`, quoted or bare.
-fn literal(hay: &Hay<'_>, at: usize, tie: Tie) -> Option<Value> {
+fn literal(hay: &Haystack<'_>, at: usize, tie: Tie) -> Option<Value> {
     // Python and C# string prefixes.
     let at = match hay.ahead(at, 2) {
         [b'b' | b'r' | b'u' | b'B' | b'R' | b'@', b'"' | b'\''] => at + 1,
@@ -171,7 +171,7 @@ fn is_bare(byte: u8, tie: Tie) -> bool {
 
 /// Where a quoted value ends: at a quote with no more backslashes before it than the opening one had; `None` where
 /// the line or what may be read of it ends first.
-fn quoted_end(hay: &Hay<'_>, start: usize, mark: u8, slashes: usize) -> Option<usize> {
+fn quoted_end(hay: &Haystack<'_>, start: usize, mark: u8, slashes: usize) -> Option<usize> {
     let mut run = 0;
     for (at, &byte) in (start..).zip(hay.ahead(start, VALUE_BYTES)) {
         match byte {
@@ -192,7 +192,7 @@ mod tests {
 
     fn assigned(text: &str) -> Option<(&str, bool, Tie)> {
         let at = text.find("token")?;
-        let hay = Hay::new(text, 0..text.len());
+        let hay = Haystack::new(text, 0..text.len());
         let value = value(&hay, at, at + 5)?;
         Some((&text[value.range], value.quoted, value.tie))
     }

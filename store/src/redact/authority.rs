@@ -1,7 +1,7 @@
-//! Credentials given where a request says who asks: URLs, `Authorization` headers, `curl -u`, `.netrc`, JSON web tokens.
+//! Request credentials: URLs, `Authorization` headers, `curl -u`, `.netrc` and JSON web tokens.
 
 use super::entropy::{is_stand_in, looks_drawn, shannon};
-use super::hay::{Hay, is_base64};
+use super::haystack::{Haystack, is_base64};
 use super::private_key::decode;
 use super::rule::{Rule, found};
 use std::ops::Range;
@@ -39,7 +39,7 @@ const COMMAND_BYTES: usize = 400;
 /// Least entropy of a bearer token, bits a byte.
 const BEARER_FLOOR: f64 = 3.0;
 
-fn json_web_token(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn json_web_token(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let inside = |b: u8| is_base64(b) && !matches!(b, b'+' | b'/');
     // Only where a token can begin: otherwise `eyJ-eyJ-…` would be read again at each of them.
     let glued = hay.before(hit.start).is_some_and(|b| b == b'-' || b == b'.');
@@ -86,7 +86,7 @@ const URL_STAND_INS: &[&str] = &[
     "key",
 ];
 
-fn url_password(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn url_password(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     hay.before(hit.start).filter(u8::is_ascii_alphanumeric)?;
     let outside =
         |b: u8| b <= b' ' || matches!(b, b'/' | b'"' | b'\'' | b'<' | b'>' | b'`' | b'\\' | b'?' | b'#' | b'|');
@@ -112,26 +112,26 @@ fn is_user_password(decoded: &[u8]) -> bool {
         && decoded.iter().all(|b| b.is_ascii_graphic() || *b == b' ')
 }
 
-fn basic(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn basic(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     if !hay.opens(hit.start) {
         return None;
     }
     encoded_pair(hay, hit.end)
 }
 
-fn docker_auth(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn docker_auth(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let start = hay.skip(hit.end, 16, |b| matches!(b, b' ' | b':' | b'\\' | b'"'));
     encoded_pair(hay, start)
 }
 
 /// Base64 of `user:password` that begins at `start`.
-fn encoded_pair(hay: &Hay<'_>, start: usize) -> Option<Range<usize>> {
+fn encoded_pair(hay: &Haystack<'_>, start: usize) -> Option<Range<usize>> {
     let end = hay.skip(start, 1024, |b| is_base64(b) || b == b'=');
     let encoded = hay.get(start..end);
     (encoded.len() >= 8 && !hay.cut_right(end) && is_user_password(&decode(encoded))).then_some(start..end)
 }
 
-fn bearer(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn bearer(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     if !hay.opens(hit.start) {
         return None;
     }
@@ -145,7 +145,7 @@ fn bearer(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
         .then_some(hit.end..end)
 }
 
-fn curl_user(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn curl_user(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let given = flag_value(hay, &hit, |line| {
         [&b"-u "[..], b"--user ", b"--user=", b"--proxy-user ", b"-U "]
             .into_iter()
@@ -159,8 +159,9 @@ fn curl_user(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     (password.len() >= 3 && password != user && !is_common(password)).then_some(start..given.end)
 }
 
-/// A password given to a client on its command line: `sshpass -p …`, `docker login -p …`, `redis-cli -a …`, `mysql -p…`.
-fn command_password(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+/// A password given to a client on its command line: `sshpass -p …`, `docker login -p …`, `redis-cli -a …`, `mysql
+/// -p…`.
+fn command_password(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let command = hay.get(hit.clone()).to_ascii_lowercase();
     let glued = command.starts_with(b"mysql") || command.starts_with(b"mariadb");
     let flag = if command.starts_with(b"redis") { b"-a" } else { b"-p" };
@@ -184,9 +185,9 @@ fn is_common(password: &[u8]) -> bool {
     URL_STAND_INS.iter().any(|word| word.as_bytes() == lower) || is_stand_in(password)
 }
 
-/// What is given to a flag of the command at `hit`, on the same line. `flag` says how long the flag is that a stretch of
-/// the line begins with, its blank included.
-fn flag_value(hay: &Hay<'_>, hit: &Range<usize>, flag: impl Fn(&[u8]) -> Option<usize>) -> Option<Range<usize>> {
+/// What is given to a flag of the command at `hit`, on the same line. `flag` says how long the flag is that a stretch
+/// of the line begins with, its blank included.
+fn flag_value(hay: &Haystack<'_>, hit: &Range<usize>, flag: impl Fn(&[u8]) -> Option<usize>) -> Option<Range<usize>> {
     if !hay.opens(hit.start) {
         return None;
     }
@@ -200,7 +201,7 @@ fn flag_value(hay: &Hay<'_>, hit: &Range<usize>, flag: impl Fn(&[u8]) -> Option<
     (end > start && !hay.cut_right(end)).then_some(start..end)
 }
 
-fn netrc(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn netrc(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     if !hay.opens(hit.start) {
         return None;
     }

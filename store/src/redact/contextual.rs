@@ -1,7 +1,7 @@
-//! Secrets without a form of their own, known by whose name they are assigned to.
+//! Secrets without a distinctive format, recognised by the provider name that they are assigned to.
 
 use super::entropy::{contains, find, looks_drawn, shannon};
-use super::hay::Hay;
+use super::haystack::Haystack;
 use super::rule::{Rule, assigned, found};
 use std::ops::Range;
 
@@ -141,7 +141,7 @@ const AWS_SECRET_BYTES: usize = 40;
 const BESIDE_FLOOR: f64 = 4.1;
 
 /// The secret right behind its key id, as in an exported table (`AKIA…,wJal…`) or on the next line.
-fn beside_key_id(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn beside_key_id(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let id_end = hay.skip(hit.start, AWS_ID_BYTES + 1, |b| b.is_ascii_uppercase() || b.is_ascii_digit());
     if id_end - hit.start != AWS_ID_BYTES || !hay.opens(hit.start) || !hay.closes(id_end) {
         return None;
@@ -174,7 +174,7 @@ fn beside_key_id(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 const OLD_VAULT_BYTES: usize = 24;
 
 /// `s.` and 24 letters and digits, which must look drawn: attribute names of that length occur.
-fn old_vault_token(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn old_vault_token(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let end = hay.skip(hit.end, OLD_VAULT_BYTES + 1, |b| b.is_ascii_alphanumeric());
     let token = hay.get(hit.end..end);
     let digits = token.iter().filter(|b| b.is_ascii_digit()).count();
@@ -192,13 +192,13 @@ const MANIFEST_BYTES: usize = 2048;
 const MANIFEST_DATA_BYTES: usize = 64 * 1024;
 
 /// The `data` or `stringData` of a Kubernetes secret in YAML: everything indented below it, whatever its names are.
-fn kubernetes_secret(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn kubernetes_secret(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     // As a file has it, then as a JSON string has it.
     secret_data(hay, &hit, b"\n").or_else(|| secret_data(hay, &hit, b"\\n"))
 }
 
 /// The same, where `newline` ends lines.
-fn secret_data(hay: &Hay<'_>, hit: &Range<usize>, newline: &[u8]) -> Option<Range<usize>> {
+fn secret_data(hay: &Haystack<'_>, hit: &Range<usize>, newline: &[u8]) -> Option<Range<usize>> {
     let line = |text: &[u8]| [newline, text].concat();
     let headings = [[&line(b"data:")[..], newline].concat(), [&line(b"stringData:")[..], newline].concat()];
     // The object ends where another document of the stream or another object begins.

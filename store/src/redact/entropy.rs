@@ -1,4 +1,4 @@
-//! How random a string looks, and whether it is only a stand-in for a secret.
+//! Entropy estimates and placeholder detection.
 
 use aho_corasick::AhoCorasick;
 use std::sync::OnceLock;

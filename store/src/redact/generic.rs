@@ -1,8 +1,8 @@
-//! The catch-all: any value assigned to a name that says password, secret, token or key, if it looks like a real one.
+//! The fallback rule: plausible values assigned to a name such as password, secret, token or key.
 
 use super::assignment::{self, Tie, Value};
 use super::entropy::{contains, is_stand_in, looks_drawn, shannon};
-use super::hay::{Hay, is_base64};
+use super::haystack::{Haystack, is_base64};
 use super::rule::{Rule, found};
 use std::ops::Range;
 
@@ -156,7 +156,7 @@ const SECRET_FLOOR: f64 = 2.9;
 /// Fewest bytes of a passphrase of letters only, as in `DB_PASSWORD=correct-horse-battery`.
 const PHRASE_BYTES: usize = 12;
 
-fn password(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn password(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let short = hit.len() <= 4;
     if short && !begins_word(hay, hit.start) {
         return None;
@@ -183,13 +183,13 @@ fn password(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     real.then_some(value.range)
 }
 
-/// Whether a password without a digit or a sign is one all the same: one in fifty of those that are drawn from letters and digits
-/// has none.
+/// Whether a password without a digit or a sign is one all the same: one in fifty of those that are drawn from letters
+/// and digits has none.
 fn is_drawn_from_letters(bytes: &[u8]) -> bool {
     bytes.len() >= PHRASE_BYTES && bytes.iter().all(u8::is_ascii_alphabetic) && looks_drawn(bytes)
 }
 
-fn secret(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn secret(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let value = named_value(hay, &hit)?;
     let bytes = hay.get(value.range.clone());
     let real = bytes.len() >= SECRET_BYTES
@@ -204,7 +204,7 @@ fn secret(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 }
 
 /// `ACME_KEY=…`, `adminKey: "…"`: a weaker name than those above, so the value must look more like one.
-fn key(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn key(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let name_at = assignment::name_start(hay, hit.start);
     let head = hay.get(name_at..hit.start).to_ascii_lowercase();
     let plain = head.split(|b| *b == b'_').any(|part| KEY_HEADS.iter().any(|head| part.ends_with(head.as_bytes())));
@@ -220,7 +220,7 @@ fn key(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 
 /// The value, if the name around the keyword is that of a secret. Nothing where a placeholder cuts name or value short:
 /// what is left of them cannot be judged.
-fn named_value(hay: &Hay<'_>, hit: &Range<usize>) -> Option<Value> {
+fn named_value(hay: &Haystack<'_>, hit: &Range<usize>) -> Option<Value> {
     let name_end = hay.skip(hit.end, 24, |b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-'));
     let squeezed = |bytes: &[u8]| -> String {
         bytes.iter().filter(|b| b.is_ascii_alphanumeric()).map(|b| char::from(b.to_ascii_lowercase())).collect()
@@ -251,7 +251,7 @@ fn named_value(hay: &Hay<'_>, hit: &Range<usize>) -> Option<Value> {
 }
 
 /// Whether a new word begins at `at`: no letter before it, or a capital after a small letter.
-fn begins_word(hay: &Hay<'_>, at: usize) -> bool {
+fn begins_word(hay: &Haystack<'_>, at: usize) -> bool {
     match (hay.before(at), hay.at(at)) {
         (Some(before), Some(first)) if before.is_ascii_alphabetic() => {
             (before.is_ascii_lowercase() && first.is_ascii_uppercase()) || hay.ends_escape(at)
@@ -261,7 +261,7 @@ fn begins_word(hay: &Hay<'_>, at: usize) -> bool {
 }
 
 /// Whether a bare value is an expression: a call, an index, names joined by dots, or a plain name with a number in it.
-fn is_code(hay: &Hay<'_>, value: &Value) -> bool {
+fn is_code(hay: &Haystack<'_>, value: &Value) -> bool {
     let bytes = hay.get(value.range.clone());
     let name = |part: &[u8]| {
         part.first().is_some_and(|b| b.is_ascii_alphabetic() || *b == b'_')

@@ -1,6 +1,6 @@
-//! Who and where: e-mail addresses, home directories, private IPv4 addresses, internal hosts.
+//! Identifying data: e-mail addresses, home directories, private IPv4 addresses and internal hosts.
 
-use super::hay::{Hay, is_word};
+use super::haystack::{Haystack, is_word};
 use super::rule::{Rule, personal};
 use std::ops::Range;
 
@@ -130,7 +130,7 @@ const TOP_LEVEL: &[&str] = &[
     "localdomain",
 ];
 
-fn email(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn email(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let mailbox = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'%' | b'+' | b'-');
     let start = hay.skip_back(hit.start, LOCAL_BYTES, mailbox);
     let start = past_escape(hay, start, hit.start);
@@ -158,7 +158,7 @@ fn email(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 }
 
 /// The end of the domain name that begins at `at`: two labels or more, no empty one.
-fn domain_end(hay: &Hay<'_>, at: usize) -> Option<usize> {
+fn domain_end(hay: &Haystack<'_>, at: usize) -> Option<usize> {
     let end = hay.skip(at, DOMAIN_BYTES, |b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.'));
     // What a placeholder cut short cannot be judged; the same below.
     if hay.cut_right(end) {
@@ -172,7 +172,7 @@ fn domain_end(hay: &Hay<'_>, at: usize) -> Option<usize> {
 }
 
 /// Moves `start` behind the letter of an escape such as `\n`, if it stands on one.
-fn past_escape(hay: &Hay<'_>, start: usize, limit: usize) -> usize {
+fn past_escape(hay: &Haystack<'_>, start: usize, limit: usize) -> usize {
     (start + 1..limit.min(start + 6))
         .find(|&at| hay.before(start) == Some(b'\\') && hay.ends_escape(at))
         .unwrap_or(start)
@@ -286,7 +286,7 @@ const COMMON_ACCOUNTS: &[&str] = &[
     "wdagutilityaccount",
 ];
 
-fn unix_home(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn unix_home(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     // `/users/` is a web path more often than a directory.
     if !matches!(hay.get(hit.clone()), b"/home/" | b"/Users/") {
         return None;
@@ -310,7 +310,7 @@ fn unix_home(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     account(hay, hit.end, false)
 }
 
-fn windows_home(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn windows_home(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let drive = hay.skip_back(hit.start, 2, |b| b.is_ascii_alphabetic() || b == b':' || b == b'\\');
     if drive == hit.start && hay.at(hit.start) != Some(b':') {
         return None;
@@ -319,7 +319,7 @@ fn windows_home(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 }
 
 /// The account name that begins at `at`, unless it is a common one.
-fn account(hay: &Hay<'_>, at: usize, windows: bool) -> Option<Range<usize>> {
+fn account(hay: &Haystack<'_>, at: usize, windows: bool) -> Option<Range<usize>> {
     // More separators, as in `C:\\\\Users\\\\name`.
     let start = if windows { hay.skip(at, 8, |b| b == b'\\') } else { at };
     let inside = |b: u8| is_word(b) || matches!(b, b'.' | b'-') || b >= 0x80;
@@ -344,7 +344,7 @@ fn account(hay: &Hay<'_>, at: usize, windows: bool) -> Option<Range<usize>> {
     (starts && !common).then_some(start..end)
 }
 
-fn private_ip(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn private_ip(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     if !hay.opens(hit.start) || matches!(hay.before(hit.start), Some(b'.' | b'-')) {
         return None;
     }
@@ -431,7 +431,7 @@ const CODE_NAMES: &[&str] = &[
     "app",
 ];
 
-fn internal_host(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn internal_host(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let inside = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.');
     let start = hay.skip_back(hit.start, DOMAIN_BYTES, inside);
     let start = past_escape(hay, start, hit.start);

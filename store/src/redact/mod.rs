@@ -1,20 +1,21 @@
-//! Redaction: finds secrets in text and puts a placeholder such as `[REDACTED:aws-access-key-id]` in their place, before
-//! the text is hashed, stored or sent anywhere.
+//! Replaces secrets with placeholders such as `[REDACTED:aws-access-key-id]` before text is hashed, stored or sent.
 //!
-//! Two classes. [`Class::Credential`] is what lets its holder in: keys, tokens, passwords; it is replaced before anything
-//! is stored. [`Class::Identity`] is what tells who and where: e-mail addresses, home directories, private addresses and
-//! internal hosts; it is replaced before anything leaves a node. Lessons and finished runs get both.
+//! [`Class::Credential`] (keys, tokens, passwords) is redacted before storage. [`Class::Identity`] (e-mail addresses,
+//! home directories, private addresses, internal hosts) is redacted before text leaves the node. Lessons and finished
+//! runs get both.
 //!
-//! The rules are our own, written from the token forms that the providers publish. How a scan goes: one automaton looks
-//! for the keywords of all rules; at each keyword only the rules it belongs to are tried, each within a bounded distance,
-//! so time is linear in the text. Expressions are compiled when their keyword is first met.
+//! The rules follow the token formats that providers publish. One automaton finds the keywords of all rules, and each
+//! rule inspects a bounded window around its keyword, so scanning takes linear time. Regular expressions are compiled
+//! on first use.
 //!
-//! What holds, and is tested:
-//! - [`redact`] is deterministic and idempotent; what it returns does not [`fires`] for the same classes.
-//! - Claims that overlap are replaced as one and named by the most telling rule: credentials before identity, a provider's
-//!   form before the catch-all, then the longer, then the earlier, then the order of the table.
-//! - Text that holds no secret comes back borrowed, byte for byte.
-//! - No value that was found is kept, returned, formatted or logged.
+//! Overlapping matches are merged and named after one rule, preferring credentials, then provider formats, then the
+//! longer match, the earlier match and table order.
+//!
+//! Tested guarantees:
+//!
+//! - [`redact`] is deterministic and idempotent, and [`fires`] finds nothing of the same classes in its output.
+//! - Text without secrets is returned borrowed and unchanged.
+//! - A matched value is never retained, returned or logged.
 //!
 //! ```
 //! use folklore_store::redact::{Classes, redact};
@@ -29,15 +30,15 @@ mod allow;
 mod assignment;
 mod authority;
 mod contextual;
-mod cut;
 mod entropy;
 mod generic;
-mod hay;
+mod haystack;
 mod identity;
 mod private_key;
 mod rule;
 mod scanner;
 mod tokens;
+mod truncate;
 
 #[cfg(test)]
 mod samples;
@@ -45,11 +46,11 @@ mod samples;
 mod tests;
 
 pub use allow::{Allow, AllowError, MAX_ALLOWED, MAX_ALLOWED_BYTES, MIN_ALLOWED_BYTES};
-pub(crate) use cut::{begin_after, end_before, floor};
 use scanner::{Claimed, PLACEHOLDER_OPEN, Scanner, gaps};
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::ControlFlow;
+pub(crate) use truncate::{begin_after, end_before, floor};
 
 /// Version of the rule set. Goes up whenever a text could be redacted differently than before, so that a bank can tell
 /// which of its bodies were made under older rules.
@@ -112,9 +113,10 @@ impl fmt::Debug for Redacted<'_> {
     }
 }
 
-/// Rounds of [`redact`] at most. The rules are written such that a replacement reveals nothing that the round before could
-/// not see, so a second round only confirms the first; the rare exceptions (a password that ran into another secret) end
-/// with the third. The bound keeps text made to peel open layer by layer from costing more than this many scans.
+/// Rounds of [`redact`] at most. The rules are written such that a replacement reveals nothing that the round before
+/// could not see, so a second round only confirms the first; the rare exceptions (a password that ran into another
+/// secret) end with the third. The bound keeps text made to peel open layer by layer from costing more than this many
+/// scans.
 const ROUNDS: usize = 8;
 
 /// Replaces every secret of `classes` in `text` by a placeholder that names its kind.
@@ -181,8 +183,8 @@ fn replaced(scanner: &Scanner, text: &str, classes: Classes, allow: &Allow, coun
     Some(out)
 }
 
-/// The kind of a secret of `classes` that `text` holds, or `None` when [`redact`] would leave the text as it is. Stops at
-/// the first; used to quarantine what other nodes send.
+/// The kind of a secret of `classes` that `text` holds, or `None` when [`redact`] would leave the text as it is. Stops
+/// at the first; used to quarantine what other nodes send.
 pub fn fires(text: &str, classes: Classes) -> Option<&'static str> {
     fires_but(text, classes, Allow::in_force())
 }

@@ -1,7 +1,7 @@
 //! Private keys in their text forms: PEM of all kinds (also OpenSSH, PGP and SSH2), PuTTY, a PEM file in base64, age.
 
 use super::entropy::find;
-use super::hay::Hay;
+use super::haystack::Haystack;
 use super::rule::{Rule, found, token};
 use std::ops::Range;
 
@@ -17,7 +17,8 @@ pub(crate) const RULES: &[Rule] = &[
     ),
 ];
 
-/// From BEGIN to END at most, in bytes. An RSA key of 16,384 bits takes 13 KB; PGP key blocks with certificates are larger.
+/// From BEGIN to END at most, in bytes. An RSA key of 16,384 bits takes 13 KB; PGP key blocks with certificates are
+/// larger.
 const BLOCK_BYTES: usize = 256 * 1024;
 
 /// The label of a block (`RSA PRIVATE KEY`, `PGP PRIVATE KEY BLOCK`) at most, in bytes.
@@ -31,7 +32,7 @@ const RUN_BYTES: usize = 32;
 const HEADER_LINES: usize = 8;
 
 /// Where the label that begins at `at` ends, delimiter included, if the label is that of a private key.
-fn private_label(hay: &Hay<'_>, at: usize) -> Option<usize> {
+fn private_label(hay: &Haystack<'_>, at: usize) -> Option<usize> {
     let ahead = hay.ahead(at, LABEL_BYTES);
     let label = ahead.iter().take_while(|b| b.is_ascii_uppercase() || b.is_ascii_digit() || **b == b' ').count();
     let text = std::str::from_utf8(ahead.get(..label)?).ok()?;
@@ -39,7 +40,7 @@ fn private_label(hay: &Hay<'_>, at: usize) -> Option<usize> {
     (text.contains("PRIVATE KEY") && dashes - (at + label) >= 4).then_some(dashes)
 }
 
-fn block(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn block(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     if hay.get(hit.clone()).to_ascii_lowercase().ends_with(b"begin ") { pem(hay, hit) } else { pem_tail(hay, hit) }
 }
 
@@ -48,7 +49,7 @@ fn is_body(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'=')
 }
 
-fn pem(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn pem(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let body_at = private_label(hay, hit.end)?;
     let mut at = body_at;
     // Up to the next dashes: headers have single ones, base64 and armour checksums none.
@@ -79,7 +80,7 @@ fn pem(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 }
 
 /// The tail of a block whose beginning was cut away: the base64 lines before END.
-fn pem_tail(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn pem_tail(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let end = private_label(hay, hit.end)?;
     let mut start = hit.start;
     let mut longest = 0;
@@ -99,7 +100,7 @@ fn pem_tail(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 }
 
 /// Where the line break (real or escaped, with indentation) before `at` begins.
-fn back_over_break(hay: &Hay<'_>, at: usize) -> usize {
+fn back_over_break(hay: &Haystack<'_>, at: usize) -> usize {
     let mut at = at;
     loop {
         let next = match hay.behind(at, 2) {
@@ -112,7 +113,7 @@ fn back_over_break(hay: &Hay<'_>, at: usize) -> usize {
 }
 
 /// Where a line break (real or escaped, with indentation) or blank after `at` ends.
-fn over_break(hay: &Hay<'_>, at: usize) -> usize {
+fn over_break(hay: &Haystack<'_>, at: usize) -> usize {
     let mut at = at;
     loop {
         let slashes = hay.skip(at, 16, |b| b == b'\\');
@@ -126,7 +127,7 @@ fn over_break(hay: &Hay<'_>, at: usize) -> usize {
 }
 
 /// The end of the base64 lines that begin at `at`, where the block has no END; `None` if there is no key material.
-fn end_of_run(hay: &Hay<'_>, at: usize) -> Option<usize> {
+fn end_of_run(hay: &Haystack<'_>, at: usize) -> Option<usize> {
     let mut at = over_break(hay, at);
     for _ in 0..HEADER_LINES {
         let name = hay.skip(at, 32, |b| b.is_ascii_alphanumeric() || b == b'-');
@@ -159,8 +160,9 @@ fn longest_run(body: &[u8]) -> Option<usize> {
     body.split(|&b| !is_body(b)).map(<[u8]>::len).max().filter(|&longest| longest >= RUN_BYTES)
 }
 
-/// PuTTY's own key file: header lines `Name: value`, base64 lines, to the MAC. A file cut short ends where its lines do.
-fn putty(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+/// PuTTY's own key file: header lines `Name: value`, base64 lines, to the MAC. A file cut short ends where its lines
+/// do.
+fn putty(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     let mut at = hit.start;
     let mut end = hit.end;
     let mut material = false;
@@ -189,7 +191,7 @@ fn putty(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
 }
 
 /// A PEM file that was itself put into base64, as Kubernetes secrets and CI variables are.
-fn encoded_pem(hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+fn encoded_pem(hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
     // Enough for `-----BEGIN ENCRYPTED PRIVATE KEY-----`; a certificate is encoded the same way and is no secret.
     let head = decode(hay.ahead(hit.start, 64));
     find(&head, b"PRIVATE KEY")?;

@@ -1,11 +1,11 @@
-//! What a rule is, and the table of all of them.
+//! The rule type and the table of all rules.
 
-use super::hay::Hay;
+use super::haystack::Haystack;
 use super::{Class, authority, contextual, generic, identity, private_key, tokens};
 use std::ops::Range;
 
 /// A search by hand: given the stretch of text and where the keyword stands, the range to replace.
-pub(crate) type Search = fn(&Hay<'_>, Range<usize>) -> Option<Range<usize>>;
+pub(crate) type Search = fn(&Haystack<'_>, Range<usize>) -> Option<Range<usize>>;
 
 /// One kind of secret and how it is recognised. Plain data; expressions are compiled when first needed.
 #[derive(Clone, Copy)]
@@ -25,8 +25,8 @@ pub(crate) struct Rule {
 /// How the secret lies around the keyword.
 #[derive(Clone, Copy)]
 pub(crate) enum Shape {
-    /// The keyword (in exactly this case) begins the token; `body` is an expression for the rest. A `bounded` token must
-    /// stand alone as a word; an unbounded one has a prefix so telling that it is taken wherever it stands.
+    /// The keyword (in exactly this case) begins the token; `body` is an expression for the rest. A `bounded` token
+    /// must stand alone as a word; an unbounded one has a prefix so telling that it is taken wherever it stands.
     Token { body: &'static str, bounded: bool },
     /// The keyword (in exactly this case) stands inside the token.
     Infix { before: &'static str, after: &'static str },
@@ -36,8 +36,8 @@ pub(crate) enum Shape {
     Found(Search),
 }
 
-/// Floor for the random part of a token with a telling prefix: only stops `xxxx…` and the like. Sixteen random hex digits
-/// fell below it in none of 300,000 draws.
+/// Floor for the random part of a token with a telling prefix: only stops `xxxx…` and the like. Sixteen random hex
+/// digits fell below it in none of 300,000 draws.
 const TOKEN_FLOOR: f64 = 1.8;
 
 /// Floor for a value recognised by the name it is assigned to.

@@ -1,4 +1,4 @@
-//! Samples for every rule, put together at run time, so that no string in the repository looks like a secret.
+//! Samples for every rule, assembled at run time so that no string in the repository looks like a secret.
 
 /// A piece of a sample.
 #[derive(Clone, Copy)]

@@ -1,10 +1,9 @@
-//! From text to the ranges that rules claim: one automaton over all keywords, then each rule at the places its keywords
-//! point to.
+//! Finds the ranges to redact: one automaton matches all keywords, then each rule runs at its keywords.
 
 use super::Classes;
 use super::assignment;
 use super::entropy::{contains, shannon};
-use super::hay::Hay;
+use super::haystack::Haystack;
 use super::rule::{self, Rule, Shape};
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use regex::bytes::{Regex, RegexBuilder};
@@ -19,8 +18,8 @@ const REACH_BYTES: usize = 1024;
 /// How far an [`Shape::Infix`] rule looks back, in bytes: the longest such head (Azure DevOps) has 76.
 const LOOK_BACK_BYTES: usize = 96;
 
-/// The random part is measured over this many bytes only. It is the shortest body that an unbounded token has, so that a
-/// token cut short by a placeholder cannot measure better than the whole one did.
+/// The random part is measured over this many bytes only. It is the shortest body that an unbounded token has, so that
+/// a token cut short by a placeholder cannot measure better than the whole one did.
 pub(crate) const FLOOR_BYTES: usize = 16;
 
 /// What opens every placeholder; see [`gaps`].
@@ -77,8 +76,8 @@ impl Scanner {
         Self { rules, automaton, wakes: by_keyword.into_values().collect(), compiled }
     }
 
-    /// Calls `claim` for every range that a rule of `classes` claims, in order of where its keyword ends, until it breaks.
-    /// Ranges may overlap.
+    /// Calls `claim` for every range that a rule of `classes` claims, in order of where its keyword ends, until it
+    /// breaks. Ranges may overlap.
     pub(crate) fn scan(&self, text: &str, classes: Classes, mut claim: impl FnMut(Claimed) -> ControlFlow<()>) {
         let mut gaps = gaps(text);
         let mut gap = gaps.next().unwrap_or(0..text.len());
@@ -94,7 +93,7 @@ impl Scanner {
             if hit.start() < gap.start {
                 continue;
             }
-            let hay = Hay::new(text, gap.clone());
+            let hay = Haystack::new(text, gap.clone());
             let Some(wakes) = self.wakes.get(hit.pattern().as_usize()) else {
                 continue;
             };
@@ -114,7 +113,7 @@ impl Scanner {
         }
     }
 
-    fn try_rule(&self, index: usize, which: usize, hay: &Hay<'_>, hit: Range<usize>) -> Option<Range<usize>> {
+    fn try_rule(&self, index: usize, which: usize, hay: &Haystack<'_>, hit: Range<usize>) -> Option<Range<usize>> {
         let rule = self.rules[index];
         match rule.shape {
             Shape::Token { bounded, .. } => {
@@ -181,8 +180,8 @@ fn is_documentation(token: &[u8]) -> bool {
     contains(&token.to_ascii_lowercase(), b"example") || contains(&token.to_ascii_lowercase(), b"xxxxxx")
 }
 
-/// The stretches of `text` between placeholders, in order. A placeholder is `[REDACTED:kind]` with any well-formed kind,
-/// also one that this version of the rules does not know.
+/// The stretches of `text` between placeholders, in order. A placeholder is `[REDACTED:kind]` with any well-formed
+/// kind, also one that this version of the rules does not know.
 pub(crate) fn gaps(text: &str) -> impl Iterator<Item = Range<usize>> {
     let mut from = 0;
     let mut openings = text.match_indices(PLACEHOLDER_OPEN);

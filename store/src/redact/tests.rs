@@ -1,4 +1,4 @@
-//! The rules against samples of what they are for, against what they must leave alone, and against real files.
+//! Tests the rules on positive samples, negative samples and real files.
 
 use super::samples::{Dice, SAMPLES, secret};
 use super::scanner::Scanner;
@@ -699,10 +699,10 @@ fn time_stays_linear_in_hostile_text() {
     for fragment in FRAGMENTS {
         let work = |bytes: usize| {
             let text = fragment.repeat(bytes / fragment.len());
-            super::hay::work::BYTES.set(0);
+            super::haystack::work::BYTES.set(0);
             let started = std::time::Instant::now();
             redact(&text, Classes::ALL);
-            (super::hay::work::BYTES.get(), started.elapsed().as_secs_f64())
+            (super::haystack::work::BYTES.get(), started.elapsed().as_secs_f64())
         };
         let ((small, _), (large, seconds)) = (work(64 << 10), work(256 << 10));
         if seconds > slowest.0 {

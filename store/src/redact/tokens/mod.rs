@@ -1,5 +1,5 @@
-//! Tokens that tell by their own form who issued them. Written from the forms that the providers document for secret
-//! scanning; lengths are lower bounds where a provider says that they may grow.
+//! Tokens whose format identifies the issuer, as documented by providers for secret scanning. Lengths are lower bounds
+//! where a provider says that they may grow.
 
 mod clouds;
 mod code;

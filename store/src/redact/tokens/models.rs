@@ -1,4 +1,4 @@
-//! Language models and what is built on them.
+//! Language model providers and related services.
 
 use super::UUID;
 use crate::redact::rule::{Rule, token, word};

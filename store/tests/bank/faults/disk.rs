@@ -6,6 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_tests::inputs::Dice;
+
 use super::trace::Event;
 
 /// What a crash does to what was not synced.
@@ -134,12 +136,13 @@ impl Disk {
     /// Writes what a crash now would leave to `target`.
     pub fn after(&self, crash: Crash, target: &Path) {
         let mut dice = if let Crash::Reordered(seed) = crash { Dice(seed) } else { Dice(0) };
+        let mut below = |end: usize| dice.below(end as u64) as usize;
         // Names change in order: a prefix of what is not durable may be.
         let open = self.names.iter().filter(|name| !name.2).count();
         let mut left = match crash {
             Crash::Lost => 0,
             Crash::Torn => open,
-            Crash::Reordered(_) => dice.below(open + 1),
+            Crash::Reordered(_) => below(open + 1),
         };
         let mut names = Names::from([(self.dir.clone(), None)]);
         for (_, name, durable) in &self.names {
@@ -165,7 +168,7 @@ impl Disk {
                     Crash::Lost => {}
                     Crash::Torn if Some(*number) == last => write(&mut bytes, change, half(change)),
                     Crash::Torn => write(&mut bytes, change, usize::MAX),
-                    Crash::Reordered(_) => match dice.below(4) {
+                    Crash::Reordered(_) => match below(4) {
                         0 | 1 => {}
                         2 => write(&mut bytes, change, usize::MAX),
                         _ => write(&mut bytes, change, half(change)),
@@ -220,18 +223,5 @@ fn rename(names: &mut Names, change: &Name) {
             }
         }
         Name::File(..) | Name::Dir(_) | Name::Moved(..) => {}
-    }
-}
-
-/// Splitmix64: the same for the same seed.
-struct Dice(u64);
-
-impl Dice {
-    fn below(&mut self, n: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((z ^ (z >> 31)) % n as u64) as usize
     }
 }

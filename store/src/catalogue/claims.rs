@@ -1,0 +1,257 @@
+//! Computes a lesson's standing from its claims, in memory or from disk.
+//!
+//! The tally has all of a lesson's records or none, because a subset could omit a withdrawal. If a record is
+//! unreadable, the lesson keeps its previous state. Most lessons have one record and are not kept in the tally: that
+//! would take ten times the memory of their entry, and the record is read as fast as the body.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{AuthorId, BankId, Claim, LessonId, LocalPolicy, Record, RecordId, Standing, State, Tally};
+use parking_lot::Mutex;
+
+use super::state::{ClaimKey, Entry, Inner, View, author_prefix};
+use crate::storage::bank::Store;
+
+/// Lessons with at least this many records have their standing cached. Fewer are read about as fast as a body.
+const CACHE_MIN_RECORDS: usize = 16;
+/// Cache capacity in authors, about 100 bytes each. A larger standing is cached alone.
+const CACHE_MAX_AUTHORS: usize = 100_000;
+
+/// The combined claims about a lesson in one bank.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct ClaimSummary {
+    /// Computed from the readable records; `None` if there are none.
+    pub standing: Option<Standing>,
+    /// A live `Taught` record.
+    pub teaching: Option<RecordId>,
+    /// Whether every record was readable.
+    pub complete: bool,
+}
+
+/// Caches the summaries of lessons with many records, so that flooding a lesson with claims does not slow down every
+/// query. Invalidated by a new claim or a policy change.
+#[derive(Debug, Default)]
+pub(super) struct SummaryCache(Mutex<Standings>);
+
+#[derive(Debug, Default)]
+struct Standings {
+    summaries: BTreeMap<(u16, LessonId), ClaimSummary>,
+    authors: usize,
+}
+
+impl ClaimSummary {
+    fn authors(&self) -> usize {
+        1 + self.standing.as_ref().map_or(0, |standing| standing.authors.len())
+    }
+}
+
+impl SummaryCache {
+    fn get(&self, number: u16, id: &LessonId) -> Option<ClaimSummary> {
+        self.0.lock().summaries.get(&(number, *id)).cloned()
+    }
+
+    fn put(&self, number: u16, id: &LessonId, summary: &ClaimSummary) {
+        let mut cache = self.0.lock();
+        if cache.authors + summary.authors() > CACHE_MAX_AUTHORS {
+            *cache = Standings::default();
+        }
+        // Two readers may have computed the same summary concurrently.
+        if cache.summaries.insert((number, *id), summary.clone()).is_none() {
+            cache.authors += summary.authors();
+        }
+    }
+
+    /// Invalidates one lesson after a new claim.
+    pub fn invalidate(&mut self, number: u16, id: &LessonId) {
+        let cache = self.0.get_mut();
+        if let Some(summary) = cache.summaries.remove(&(number, *id)) {
+            cache.authors = cache.authors.saturating_sub(summary.authors());
+        }
+    }
+
+    /// Invalidates everything after a policy change.
+    pub fn clear(&mut self) {
+        *self.0.get_mut() = Standings::default();
+    }
+}
+
+impl Inner {
+    /// Loads a lesson's records into the tally if necessary. Returns false, and loads none, if one is unreadable.
+    pub(super) fn read_claims(&mut self, store: &Store, number: u16, id: &LessonId) -> bool {
+        let Some(bank_state) = self.bank_states.get(usize::from(number)) else { return false };
+        if bank_state.tally.speaks_of(id) {
+            return true;
+        }
+        let claims = self.claims_of(number, id);
+        if claims.is_empty() {
+            return true;
+        }
+        let (tally, complete) = read_tally(store, &bank_state.info.owner, &claims);
+        if complete && let Some(bank_state) = self.bank_states.get_mut(usize::from(number)) {
+            bank_state.tally.merge(tally);
+        }
+        complete
+    }
+
+    /// A lesson's records in a bank, ordered by author and sequence number.
+    pub fn claims_of(&self, number: u16, id: &LessonId) -> Vec<ClaimKey> {
+        let stored = self.slot(id).into_iter().flat_map(|slot| self.stored.of(slot, number));
+        let recent =
+            self.bank_states.get(usize::from(number)).into_iter().flat_map(|bank_state| bank_state.claims.of(id));
+        let mut all: Vec<ClaimKey> = stored.chain(recent).collect();
+        all.sort_unstable();
+        all
+    }
+
+    /// Summarises a lesson's claims in a bank, from the tally, the cache or the disk.
+    pub fn claim_summary(&self, store: &Store, number: u16, id: &LessonId) -> ClaimSummary {
+        let Some(bank_state) = self.bank_states.get(usize::from(number)) else {
+            return ClaimSummary { standing: None, teaching: None, complete: true };
+        };
+        if bank_state.tally.speaks_of(id) {
+            return ClaimSummary {
+                standing: bank_state.tally.standing(id),
+                teaching: bank_state.tally.teaching(id),
+                complete: true,
+            };
+        }
+        if let Some(cached) = self.summaries.get(number, id) {
+            return cached;
+        }
+        let claims = self.claims_of(number, id);
+        let (tally, complete) = read_tally(store, &bank_state.info.owner, &claims);
+        let (standing, teaching) = (bank_state.tally.standing_in(&tally, id), bank_state.tally.teaching_in(&tally, id));
+        let summary = ClaimSummary { standing, teaching, complete };
+        if claims.len() >= CACHE_MIN_RECORDS {
+            self.summaries.put(number, id, &summary);
+        }
+        summary
+    }
+
+    /// A lesson's state and standing in a bank, or `None` if it has no records there. Keeps the previous state if a
+    /// record is unreadable.
+    pub fn state_and_standing(
+        &self,
+        store: &Store,
+        number: u16,
+        id: &LessonId,
+        me: &AuthorId,
+    ) -> Option<(State, Standing)> {
+        let summary = self.claim_summary(store, number, id);
+        let (standing, entry) = (summary.standing?, self.entry(id));
+        let before = entry.and_then(|entry| entry.views().find(|view| view.bank_number == number));
+        if let Some(view) = before.filter(|_| !summary.complete) {
+            return Some((view.state, standing));
+        }
+        let secret = entry.is_some_and(|entry| entry.secret != 0);
+        let (state, _) =
+            self.bank_states.get(usize::from(number))?.tally.view(&standing, &LocalPolicy { me: *me }, secret);
+        Some((state, standing))
+    }
+
+    /// Whether a lesson is withdrawn in a bank, or `None` if it has no records there. If in doubt, it is withdrawn.
+    pub fn is_withdrawn_in(&self, store: &Store, number: u16, id: &LessonId) -> Option<bool> {
+        let summary = self.claim_summary(store, number, id);
+        if summary.complete {
+            return summary.standing.map(|standing| standing.withdrawn);
+        }
+        let view = self.entry(id).and_then(|entry| entry.views().find(|view| view.bank_number == number));
+        Some(view.is_none_or(|view| view.state == State::Withdrawn))
+    }
+
+    /// Whether a lesson is withdrawn in some bank.
+    pub fn is_withdrawn(&self, store: &Store, id: &LessonId) -> bool {
+        (0..self.bank_states.len() as u16).any(|number| self.is_withdrawn_in(store, number, id) == Some(true))
+    }
+
+    /// Whether `author` has ever taught or withdrawn the lesson. An unreadable record by that author counts as yes.
+    pub fn has_spoken(&self, store: &Store, number: u16, id: &LessonId, author: &AuthorId) -> bool {
+        let Some(bank_state) = self.bank_states.get(usize::from(number)) else { return false };
+        if bank_state.tally.speaks_of(id) {
+            return bank_state.tally.has_taught(id, author);
+        }
+        let prefix = author_prefix(author);
+        let claims = self.claims_of(number, id).into_iter().filter(|(by, ..)| *by == prefix);
+        let word = |r: &Record| matches!(r.claim(), Claim::Taught { .. } | Claim::Withdrawn { .. });
+        let mut spoken = false;
+        let complete = store.each_readable(claims.map(|(.., id)| id), |record| {
+            spoken |= record.author() == *author && word(record);
+        });
+        spoken || !complete
+    }
+
+    /// Whether a record is the bank owner's policy or revocation.
+    pub fn changes_policy(&self, record: &Record) -> bool {
+        let is_control = matches!(record.claim(), Claim::Policy(_) | Claim::Revoked { .. });
+        is_control && self.bank_state(&record.bank()).is_some_and(|s| s.info.owner == record.author())
+    }
+
+    /// Loads all of a bank's records into the tally after a policy change, and returns the lessons to refresh.
+    pub fn read_all_claims(&mut self, store: &Store, bank: &BankId) -> BTreeSet<LessonId> {
+        if let Some(number) = self.number(bank)
+            && let Some(bank_state) = self.bank_states.get_mut(usize::from(number))
+        {
+            let mut rest = Tally::new(bank_state.info.owner);
+            let is_new = |r: &Record| r.claim().lesson_id().is_none_or(|id| !bank_state.tally.speaks_of(&id));
+            let read = store.for_each_record(bank, |record| {
+                if is_new(record) {
+                    rest.apply(record);
+                }
+            });
+            match read {
+                Ok(()) => bank_state.tally.merge(rest),
+                // Discard the partial result. Each lesson's records are then read on demand.
+                Err(error) => tracing::error!(%error, "cannot read all records of a bank"),
+            }
+        }
+        self.summaries.clear();
+        self.by_id.ascending(&self.entries).filter_map(|slot| Some(self.entries.get(slot as usize)?.id)).collect()
+    }
+
+    /// Recomputes the views of `lessons` in a bank. A lesson with an unreadable record keeps its view, because that
+    /// record may be a withdrawal.
+    pub fn refresh(&mut self, store: &Store, bank: &BankId, lessons: BTreeSet<LessonId>, me: &AuthorId) {
+        let Some(number) = self.number(bank) else { return };
+        for id in lessons {
+            let Some(slot) = self.slot(&id) else { continue };
+            let summary = self.claim_summary(store, number, &id);
+            let (Some(bank_state), Some(entry)) =
+                (self.bank_states.get(usize::from(number)), self.entries.get_mut(slot as usize))
+            else {
+                continue;
+            };
+            if !summary.complete {
+                tracing::error!(lesson = %id, "cannot read all records of a lesson; keeping its previous state");
+                continue;
+            }
+            let view = summary.standing.map(|standing| {
+                let (state, weight) = bank_state.tally.view(&standing, &LocalPolicy { me: *me }, entry.secret != 0);
+                View { bank_number: number, state, weight }
+            });
+            entry.set_view(number, view);
+            self.show(slot);
+            self.evict(number, slot, &id);
+        }
+    }
+
+    /// Evicts a lesson from the tally if it has a single record, which is cheap to read on demand.
+    fn evict(&mut self, number: u16, slot: u32, id: &LessonId) {
+        let Some(bank_state) = self.bank_states.get_mut(usize::from(number)) else { return };
+        if self.stored.of(slot, number).chain(bank_state.claims.of(id)).take(2).count() == 1 {
+            bank_state.tally.let_go(id);
+        }
+    }
+
+    /// State and standing in the bank that gives the lesson the highest weight.
+    pub fn best_view(&self, store: &Store, entry: &Entry, only: Option<u16>) -> Option<(State, Standing)> {
+        let view = entry.best_view(only)?;
+        Some((view.state, self.claim_summary(store, view.bank_number, &entry.id).standing?))
+    }
+}
+
+/// Tallies one lesson's records, and reports whether all were readable.
+fn read_tally(store: &Store, owner: &AuthorId, claims: &[ClaimKey]) -> (Tally, bool) {
+    let mut tally = Tally::new(*owner);
+    let complete = store.each_readable(claims.iter().map(|(.., id)| *id), |record| tally.apply(record));
+    (tally, complete)
+}

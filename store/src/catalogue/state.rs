@@ -1,0 +1,493 @@
+//! The catalogue's in-memory state per lesson and per bank, and how records update it.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet, HashMap},
+    ops::Range,
+};
+
+use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, LessonKind, Record, RecordId, State, Tally};
+
+use super::{
+    Wish, claims::SummaryCache, embedders::ExternalEmbedders, keys::KeyIndex, secret_in, snapshot::StoredClaims,
+    task_key,
+};
+use crate::{
+    search::{index::SlotSet, recall::Ranker},
+    storage::bank::{BankInfo, Store},
+};
+
+pub(super) struct Inner {
+    pub ranker: Ranker,
+    /// Indexed by the ranker's slot. Slots are never reused while the catalogue is open.
+    pub entries: Vec<Entry>,
+    pub by_id: SlotsById,
+    pub keys: KeyIndex,
+    pub bank_states: Vec<BankState>,
+    bank_numbers: BTreeMap<BankId, u16>,
+    /// Slots that are recallable in at least one bank.
+    pub shown: SlotSet,
+    /// Slots per kind, in the order of [`LessonKind::ALL`].
+    kinds: [SlotSet; LessonKind::ALL.len()],
+    domains: Domains,
+    rules: Vec<&'static str>,
+    /// The claims listed in the catalogue file.
+    pub stored: StoredClaims,
+    /// Slots that were last scanned with different redaction rules.
+    pub unjudged: Range<u32>,
+    /// External embedders and their backlog.
+    pub embedders: ExternalEmbedders,
+    /// Cached standings of lessons with many claims.
+    pub summaries: SummaryCache,
+}
+
+/// A lesson's metadata. Its body stays on disk.
+#[derive(Debug, Clone)]
+pub(super) struct Entry {
+    pub id: LessonId,
+    /// The [`task_key`] of its task.
+    pub task: u64,
+    /// Index into [`Domains`].
+    pub domain: u32,
+    /// One plus the index of the redaction rule that matches its text, or 0.
+    pub secret: u16,
+    pub kind: LessonKind,
+    /// Tombstone for a forgotten lesson.
+    pub gone: bool,
+    /// One view per bank with records about the lesson. The first is inline because most lessons have only one.
+    pub view: Option<View>,
+    pub more_views: Vec<View>,
+}
+
+impl Entry {
+    pub fn views(&self) -> impl Iterator<Item = &View> {
+        self.view.iter().chain(&self.more_views)
+    }
+
+    /// The view with the highest weight, in the bank `only` or in any.
+    pub fn best_view(&self, only: Option<u16>) -> Option<&View> {
+        let views = self.views().filter(|view| only.is_none_or(|only| only == view.bank_number));
+        views.max_by(|a, b| a.weight.total_cmp(&b.weight))
+    }
+
+    pub(super) fn set_view(&mut self, bank_number: u16, view: Option<View>) {
+        let mut views: Vec<View> = self.views().copied().filter(|v| v.bank_number != bank_number).chain(view).collect();
+        self.view = if views.is_empty() { None } else { Some(views.remove(0)) };
+        self.more_views = views;
+    }
+}
+
+/// A lesson's state in one bank.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct View {
+    pub bank_number: u16,
+    pub state: State,
+    /// Score multiplier; 0 if the lesson is not recallable.
+    pub weight: f32,
+}
+
+/// The catalogue's state for one bank.
+pub(super) struct BankState {
+    pub info: BankInfo,
+    /// CRDT state. Includes every control record, and for each lesson either all of its records or none.
+    pub tally: Tally,
+    /// Claims that are not in the catalogue file.
+    pub claims: Claims,
+    /// Control records: those that are not about a lesson.
+    pub control_records: BTreeSet<RecordId>,
+    /// Policy epoch; see [`Catalogue::edition`](super::Catalogue::edition).
+    pub edition: u64,
+    /// Slots that are recallable in this bank.
+    shown: SlotSet,
+    /// The number of indexed records, including those in the file.
+    pub records: usize,
+}
+
+/// Orders a lesson's records: the first 8 bytes of the author, the sequence number and the record id.
+pub(super) type ClaimKey = (u64, u64, RecordId);
+
+pub(super) fn author_prefix(author: &AuthorId) -> u64 {
+    u64::from_be_bytes(author.0.first_chunk().copied().unwrap_or_default())
+}
+
+fn claim_key(record: &Record) -> ClaimKey {
+    (author_prefix(&record.author()), record.seq(), record.id())
+}
+
+/// Record keys by lesson. One flat set, because most lessons have one record and a set of one costs 500 bytes.
+#[derive(Debug, Default)]
+pub(super) struct Claims(BTreeSet<(LessonId, ClaimKey)>);
+
+impl Claims {
+    /// Adds a record and returns whether it is new.
+    pub fn insert(&mut self, lesson: LessonId, key: ClaimKey) -> bool {
+        self.0.insert((lesson, key))
+    }
+
+    /// A lesson's records, ordered by author and sequence number.
+    pub fn of(&self, lesson: &LessonId) -> impl Iterator<Item = ClaimKey> {
+        let (first, last) = ((0, 0, RecordId([0; 32])), (u64::MAX, u64::MAX, RecordId([u8::MAX; 32])));
+        self.0.range((*lesson, first)..=(*lesson, last)).map(|(_, key)| *key)
+    }
+
+    /// Whether any record is about a lesson.
+    pub fn speaks_of(&self, lesson: &LessonId) -> bool {
+        self.of(lesson).next().is_some()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// All claims, ordered by lesson.
+    pub fn iter(&self) -> impl Iterator<Item = &(LessonId, ClaimKey)> {
+        self.0.iter()
+    }
+}
+
+/// Maps lesson ids to slots: a sorted array for the file's lessons and a tree for newer ones.
+#[derive(Debug, Default)]
+pub(super) struct SlotsById {
+    sorted: Vec<u32>,
+    recent: BTreeMap<LessonId, u32>,
+}
+
+impl SlotsById {
+    /// The slots of the file, ascending by id.
+    pub fn new(sorted: Vec<u32>) -> Self {
+        SlotsById { sorted, recent: BTreeMap::new() }
+    }
+
+    pub fn get(&self, id: &LessonId, entries: &[Entry]) -> Option<u32> {
+        if let Some(slot) = self.recent.get(id) {
+            return Some(*slot);
+        }
+        let of = |slot: &u32| entries.get(*slot as usize).map(|entry| entry.id);
+        let at = self.sorted.binary_search_by(|slot| of(slot).as_ref().cmp(&Some(id))).ok()?;
+        self.sorted.get(at).copied().filter(|slot| entries.get(*slot as usize).is_some_and(|entry| !entry.gone))
+    }
+
+    /// The number of slots that came from the file.
+    pub fn stored(&self) -> usize {
+        self.sorted.len()
+    }
+
+    pub fn insert(&mut self, id: LessonId, slot: u32) {
+        self.recent.insert(id, slot);
+    }
+
+    /// Removes a recent id. For an id from the file, the caller must mark its entry as `gone`.
+    pub fn remove(&mut self, id: &LessonId) {
+        self.recent.remove(id);
+    }
+
+    /// All slots, ascending by id.
+    pub fn ascending<'a>(&'a self, entries: &'a [Entry]) -> impl Iterator<Item = u32> + 'a {
+        let id = |slot: u32| entries.get(slot as usize).map(|entry| entry.id);
+        let live = |slot: &u32| entries.get(*slot as usize).is_some_and(|entry| !entry.gone);
+        let mut sorted = self.sorted.iter().copied().filter(live).peekable();
+        let mut recent = self.recent.values().copied().peekable();
+        std::iter::from_fn(move || match (sorted.peek(), recent.peek()) {
+            (Some(a), Some(b)) if id(*b) < id(*a) => recent.next(),
+            (None, _) => recent.next(),
+            (Some(_), _) => sorted.next(),
+        })
+    }
+}
+
+/// Interned domain names and their slots. Uses lists instead of bitsets because peers can create any number of domains.
+#[derive(Debug, Default)]
+struct Domains {
+    names: Vec<Box<str>>,
+    numbers: HashMap<Box<str>, u32>,
+    slots: Vec<Vec<u32>>,
+}
+
+impl Domains {
+    fn number(&mut self, name: &str) -> u32 {
+        if let Some(number) = self.numbers.get(name) {
+            return *number;
+        }
+        let number = self.names.len() as u32;
+        self.names.push(name.into());
+        self.numbers.insert(name.into(), number);
+        self.slots.push(Vec::new());
+        number
+    }
+}
+
+impl Inner {
+    pub fn new(ranker: Ranker) -> Self {
+        Self {
+            ranker,
+            entries: Vec::new(),
+            by_id: SlotsById::default(),
+            keys: KeyIndex::default(),
+            bank_states: Vec::new(),
+            bank_numbers: BTreeMap::new(),
+            shown: SlotSet::default(),
+            kinds: Default::default(),
+            domains: Domains::default(),
+            rules: Vec::new(),
+            stored: StoredClaims::default(),
+            unjudged: 0..0,
+            embedders: ExternalEmbedders::default(),
+            summaries: SummaryCache::default(),
+        }
+    }
+
+    pub fn open_bank(&mut self, info: BankInfo) {
+        let Ok(number) = u16::try_from(self.bank_states.len()) else { return };
+        if let std::collections::btree_map::Entry::Vacant(vacant) = self.bank_numbers.entry(info.id) {
+            vacant.insert(number);
+            self.bank_states.push(BankState {
+                tally: Tally::new(info.owner),
+                info,
+                claims: Claims::default(),
+                control_records: BTreeSet::new(),
+                edition: 0,
+                shown: SlotSet::default(),
+                records: 0,
+            });
+        }
+    }
+
+    /// The banks, ascending by id.
+    pub fn banks(&self) -> impl Iterator<Item = (u16, &BankState)> {
+        self.bank_numbers.values().filter_map(|number| Some((*number, self.bank_states.get(usize::from(*number))?)))
+    }
+
+    pub fn number(&self, bank: &BankId) -> Option<u16> {
+        self.bank_numbers.get(bank).copied()
+    }
+
+    pub fn bank_state(&self, bank: &BankId) -> Option<&BankState> {
+        self.bank_states.get(usize::from(self.number(bank)?))
+    }
+
+    /// The slot of a stored lesson.
+    pub fn slot(&self, id: &LessonId) -> Option<u32> {
+        self.by_id.get(id, &self.entries)
+    }
+
+    pub fn entry(&self, id: &LessonId) -> Option<&Entry> {
+        self.entries.get(self.slot(id)? as usize)
+    }
+
+    /// The redaction rule that quarantines a lesson.
+    pub fn secret(&self, entry: &Entry) -> Option<&'static str> {
+        self.rules.get(usize::from(entry.secret).checked_sub(1)?).copied()
+    }
+
+    /// The interned names of matched redaction rules.
+    pub fn matched_rules(&self) -> &[&'static str] {
+        &self.rules
+    }
+
+    /// The interned domain names.
+    pub fn domains(&self) -> &[Box<str>] {
+        &self.domains.names
+    }
+
+    pub fn domain(&self, entry: &Entry) -> &str {
+        self.domains.names.get(entry.domain as usize).map_or("", |name| name)
+    }
+
+    /// Interns a domain name.
+    pub fn domain_number(&mut self, name: &str) -> u32 {
+        self.domains.number(name)
+    }
+
+    /// Interns a rule name and returns its index plus one.
+    pub fn rule_number(&mut self, rule: &'static str) -> u16 {
+        let known = self.rules.iter().position(|known| *known == rule);
+        let at = known.unwrap_or_else(|| {
+            self.rules.push(rule);
+            self.rules.len() - 1
+        });
+        // There are only a few hundred rules.
+        u16::try_from(at + 1).unwrap_or(u16::MAX)
+    }
+
+    /// Appends an entry under the next slot. The caller adds its terms to the ranker.
+    pub fn push(&mut self, entry: Entry) {
+        let Ok(slot) = u32::try_from(self.entries.len()) else { return };
+        if let Some(kind) = self.kinds.get_mut(kind_index(entry.kind)) {
+            kind.insert(slot);
+        }
+        if let Some(slots) = self.domains.slots.get_mut(entry.domain as usize) {
+            slots.push(slot);
+        }
+        self.entries.push(entry);
+        self.show(slot);
+    }
+
+    /// Updates the sets of recallable slots from an entry's views.
+    pub(super) fn show(&mut self, slot: u32) {
+        let Some(entry) = self.entries.get(slot as usize) else { return };
+        let mut anywhere = false;
+        for (number, bank_state) in (0u16..).zip(&mut self.bank_states) {
+            let shown = entry.views().any(|view| view.bank_number == number && view.weight > 0.0);
+            anywhere |= shown;
+            if shown {
+                bank_state.shown.insert(slot);
+            } else {
+                bank_state.shown.remove(slot);
+            }
+        }
+        if anywhere {
+            self.shown.insert(slot);
+        } else {
+            self.shown.remove(slot);
+        }
+    }
+
+    /// Whether any lesson is of this kind.
+    pub fn has(&self, kind: LessonKind) -> bool {
+        self.kinds.get(kind_index(kind)).is_some_and(|slots| !slots.is_empty())
+    }
+
+    /// All slots of the given kinds, recallable or not.
+    pub fn of_kinds(&self, kinds: &[LessonKind]) -> SlotSet {
+        let mut all = SlotSet::default();
+        kinds.iter().filter_map(|kind| self.kinds.get(kind_index(*kind))).for_each(|slots| all.add(slots));
+        all
+    }
+
+    /// The recallable slots that pass the filters of `options` and whose task key is not `excluded`.
+    pub fn eligible(&self, options: &Wish, excluded: &BTreeSet<u64>) -> Cow<'_, SlotSet> {
+        let of_bank = match &options.bank {
+            None => Some(&self.shown),
+            Some(bank) => self.bank_state(bank).map(|bank_state| &bank_state.shown),
+        };
+        let Some(of_bank) = of_bank else { return Cow::Owned(SlotSet::default()) };
+        if options.kinds.is_empty() && options.domain.is_none() && excluded.is_empty() && options.exclude.is_empty() {
+            return Cow::Borrowed(of_bank);
+        }
+        let mut open = match &options.domain {
+            None => of_bank.clone(),
+            Some(domain) => {
+                let number = self.domains.numbers.get(domain.as_str());
+                let slots = number.and_then(|number| self.domains.slots.get(*number as usize));
+                slots.into_iter().flatten().copied().filter(|slot| of_bank.contains(*slot)).collect()
+            }
+        };
+        if !options.kinds.is_empty() {
+            open.keep(&self.of_kinds(&options.kinds));
+        }
+        if !excluded.is_empty() {
+            let is_excluded =
+                |slot: &u32| self.entries.get(*slot as usize).is_some_and(|entry| excluded.contains(&entry.task));
+            let out: Vec<u32> = open.iter().filter(is_excluded).collect();
+            out.into_iter().for_each(|slot| {
+                open.remove(slot);
+            });
+        }
+        for slot in options.exclude.iter().filter_map(|id| self.slot(id)) {
+            open.remove(slot);
+        }
+        Cow::Owned(open)
+    }
+
+    pub fn is_known(&self, id: &LessonId) -> bool {
+        self.slot(id).is_some() || self.bank_states.iter().any(|s| s.claims.speaks_of(id))
+    }
+
+    /// Indexes a lesson's body; returns false if it is already indexed. The caller must then [refresh](Inner::refresh)
+    /// the lesson in each bank.
+    pub fn add_lesson(&mut self, lesson: &Lesson) -> bool {
+        if self.slot(&lesson.id()).is_some() {
+            return false;
+        }
+        let Ok(slot) = u32::try_from(self.entries.len()) else { return false };
+        // Without vectors, BM25 still finds the lesson.
+        if let Err(error) = self.ranker.add_lesson(slot, &lesson.id().0, &lesson.task, &lesson.text()) {
+            tracing::warn!(%error, lesson = %lesson.id(), "cannot embed a lesson; it is indexed for BM25 only");
+        }
+        self.by_id.insert(lesson.id(), slot);
+        self.keys.insert(slot, lesson);
+        let secret = secret_in(lesson).map_or(0, |rule| self.rule_number(rule));
+        if secret == 0 {
+            self.embedders.add(slot);
+        }
+        let domain = self.domain_number(&lesson.domain);
+        self.push(Entry {
+            id: lesson.id(),
+            task: task_key(&lesson.task),
+            domain,
+            secret,
+            kind: lesson.kind,
+            gone: false,
+            view: None,
+            more_views: Vec::new(),
+        });
+        true
+    }
+
+    /// Embeds a lesson from the catalogue file whose vectors are missing on disk.
+    pub fn embed(&mut self, store: &Store, slot: u32) {
+        let lesson = self.entries.get(slot as usize).and_then(|entry| store.lesson(&entry.id).ok().flatten());
+        let Some(lesson) = lesson else { return };
+        if let Err(error) = self.ranker.embed(slot, &lesson.id().0, &lesson.task, &lesson.text()) {
+            tracing::warn!(%error, lesson = %lesson.id(), "cannot embed a lesson; it is indexed for BM25 only");
+        }
+    }
+
+    /// Applies a record and returns the lesson that it is about, or `None` for a control record.
+    pub fn apply(&mut self, store: &Store, record: &Record) -> Option<LessonId> {
+        let number = self.number(&record.bank())?;
+        let about = record.claim().lesson_id();
+        let (mut known, mut whole) = (false, true);
+        if let Some(id) = &about {
+            // The tally must have all of a lesson's records or none.
+            whole = self.read_claims(store, number, id);
+            known = self.slot(id).is_some_and(|slot| self.stored.has(slot, number, &claim_key(record)));
+            self.summaries.invalidate(number, id);
+        }
+        let bank_state = self.bank_states.get_mut(usize::from(number))?;
+        if whole {
+            bank_state.tally.apply(record);
+        }
+        let new = match about {
+            None => bank_state.control_records.insert(record.id()),
+            Some(id) => !known && bank_state.claims.insert(id, claim_key(record)),
+        };
+        bank_state.records += usize::from(new);
+        about
+    }
+
+    /// Removes a lesson from the indexes but keeps its claims. The caller erases its vectors on disk. Returns false if
+    /// the lesson is not stored.
+    pub fn forget(&mut self, id: &LessonId) -> bool {
+        let Some(slot) = self.slot(id) else { return false };
+        let claims: Vec<(u16, Vec<ClaimKey>)> =
+            (0..self.bank_states.len() as u16).map(|number| (number, self.claims_of(number, id))).collect();
+        self.ranker.remove(slot);
+        if let Some(entry) = self.entries.get_mut(slot as usize) {
+            (entry.gone, entry.view, entry.more_views) = (true, None, Vec::new());
+            if let Some(kind) = self.kinds.get_mut(kind_index(entry.kind)) {
+                kind.remove(slot);
+            }
+            if let Some(slots) = self.domains.slots.get_mut(entry.domain as usize) {
+                slots.retain(|other| *other != slot);
+            }
+        }
+        self.by_id.remove(id);
+        self.show(slot);
+        self.embedders.remove(slot);
+        // The file's claims are looked up by slot, so move them to the in-memory set.
+        for (number, keys) in claims {
+            if let Some(bank_state) = self.bank_states.get_mut(usize::from(number)) {
+                keys.into_iter().for_each(|key| {
+                    bank_state.claims.insert(*id, key);
+                });
+            }
+        }
+        true
+    }
+}
+
+/// The index of a kind in [`LessonKind::ALL`].
+pub(super) fn kind_index(kind: LessonKind) -> usize {
+    LessonKind::ALL.iter().position(|other| *other == kind).unwrap_or_default()
+}

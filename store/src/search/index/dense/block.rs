@@ -1,0 +1,432 @@
+//! Blocks of 4,096 vectors and their keys, with the same layout in memory and on disk.
+//!
+//! A query scans the whole **hot** part, reads a few hundred rows of the **warm** part, and a few of the **cold** part.
+//!
+//! ```text
+//! hot    codes      128 groups of 32 vectors; layout in `crate::search::raw::Scan`
+//!        factors    i16 × 4096
+//! warm   integers   4096 × (i8 × components, padded to a multiple of 64, scale f32)
+//! cold   keys       4096 × (id 32 bytes, part u16, of u16, check u32)
+//!        vectors    4096 × f32 × dim, or in a compact index 4-bit quantization residuals
+//! ```
+//!
+//! 8-bit quantization changes a cosine by about 0.0005. Among tens of millions of vectors that is the gap between the
+//! tenth and eleventh neighbour, and changes one result in twenty. The 4-bit residuals reduce the error sixteenfold.
+
+use std::borrow::Cow;
+
+use ndarray::{Array2, ArrayView1, ArrayView2, s};
+
+use super::{
+    basis::{Basis, Code, code_len},
+    integers,
+};
+use crate::search::raw::{Buffer, GROUP, NIBBLE_BYTES, as_bytes, as_f32, as_i16, prefetch};
+
+/// Vectors of a block. 80 KiB of codes at 256 components: large enough to be read at memory speed, small enough that a
+/// block that is not full may be kept in memory.
+pub(super) const BLOCK_ROWS: usize = 4096;
+/// Vectors that are coded at a time, whole groups. Queries score those that wait for it by their integers.
+const CODED_TOGETHER: usize = 4 * GROUP;
+/// Bytes of a key, and of what says what it belongs to.
+const KEY_BYTES: usize = 40;
+
+/// What a vector is of: a text of something that has a 32-byte id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Key {
+    /// Whose vector, such as a lesson's id.
+    pub id: [u8; 32],
+    /// Which of its vectors, from 0.
+    pub part: u16,
+    /// How many it has in all.
+    pub of: u16,
+}
+
+/// Sizes of everything in a block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Shape {
+    /// Components of a vector.
+    pub dim: usize,
+    /// Whether vectors are kept as they were given; without them integers and what they left have the last word.
+    pub exact: bool,
+    /// Whether the vectors are parted into lists. Codes are long then, see `basis`.
+    pub parted: bool,
+}
+
+impl Shape {
+    /// Bits of a code.
+    pub fn code_len(&self) -> usize {
+        code_len(self.dim, !self.parted)
+    }
+
+    /// Bytes of a group's codes.
+    pub fn group_bytes(&self) -> usize {
+        self.code_len() / 4 * NIBBLE_BYTES
+    }
+
+    fn codes_bytes(&self) -> usize {
+        BLOCK_ROWS / GROUP * self.group_bytes()
+    }
+
+    pub fn hot_bytes(&self) -> usize {
+        self.codes_bytes() + BLOCK_ROWS * size_of::<i16>()
+    }
+
+    pub fn warm_bytes(&self) -> usize {
+        self.warm_used(BLOCK_ROWS)
+    }
+
+    pub fn keys_bytes(&self) -> usize {
+        BLOCK_ROWS * KEY_BYTES
+    }
+
+    /// What so many vectors take of the warm part; behind it are zeros.
+    pub fn warm_used(&self, rows: usize) -> usize {
+        rows * integers::row_bytes(self.dim)
+    }
+
+    /// What so many vectors take of the cold part; behind it are zeros.
+    pub fn cold_used(&self, rows: usize) -> usize {
+        self.keys_bytes() + rows * self.vector_bytes()
+    }
+
+    /// Where the integers of one vector are.
+    fn integers_at(&self, row: usize) -> std::ops::Range<usize> {
+        self.warm_used(row)..self.warm_used(row + 1)
+    }
+
+    /// Bytes of a vector beyond its integers.
+    fn vector_bytes(&self) -> usize {
+        if self.exact { self.dim * size_of::<f32>() } else { self.dim.div_ceil(2) }
+    }
+
+    /// Where those of one vector are.
+    fn vector_at(&self, row: usize) -> std::ops::Range<usize> {
+        self.cold_used(row)..self.cold_used(row + 1)
+    }
+
+    pub fn cold_bytes(&self) -> usize {
+        self.cold_used(BLOCK_ROWS)
+    }
+}
+
+/// A block to be read.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Block<'a> {
+    pub shape: Shape,
+    pub hot: &'a [u8],
+    pub warm: &'a [u8],
+    pub cold: &'a [u8],
+    /// Vectors in it; the rest is zeros.
+    pub rows: usize,
+    /// Vectors that have a code, the first ones: all of them but in the last block of an index.
+    pub coded: usize,
+    /// The centre that its codes are relative to: where vectors are parted, that of their list.
+    pub centre: usize,
+}
+
+impl<'a> Block<'a> {
+    /// Codes and factors of whole groups from group `first` on, at most `groups` of them.
+    pub fn groups(&self, first: usize, groups: usize) -> (&'a [u8], &'a [i16]) {
+        let end = (first + groups).min(self.coded.div_ceil(GROUP));
+        let (codes, factors) = self.hot.split_at(self.shape.codes_bytes().min(self.hot.len()));
+        let group = self.shape.group_bytes();
+        let codes = codes.get(first * group..end * group).unwrap_or_default();
+        (codes, as_i16(factors).get(first * GROUP..end * GROUP).unwrap_or_default())
+    }
+
+    /// The key of a vector; `None` beyond the last.
+    pub fn key(&self, row: usize) -> Option<(Key, u32)> {
+        let bytes = self.cold.get(row * KEY_BYTES..(row + 1) * KEY_BYTES).filter(|_| row < self.rows)?;
+        let (id, rest) = bytes.split_first_chunk::<32>()?;
+        let (part, rest) = rest.split_first_chunk::<2>()?;
+        let (of, check) = rest.split_first_chunk::<2>()?;
+        let key = Key { id: *id, part: u16::from_le_bytes(*part), of: u16::from_le_bytes(*of) };
+        Some((key, u32::from_le_bytes(*check.first_chunk::<4>()?)))
+    }
+
+    /// The integers of a vector, to be read as `integers` does.
+    pub fn row(&self, row: usize) -> &'a [u8] {
+        self.warm.get(self.shape.integers_at(row)).unwrap_or_default()
+    }
+
+    /// Fetches the integers of a vector into the cache.
+    pub fn prefetch(&self, row: usize) {
+        prefetch(self.row(row));
+    }
+
+    /// Fetches what [`Block::vector`] reads into the cache.
+    pub fn prefetch_vector(&self, row: usize) {
+        prefetch(self.cold.get(row * KEY_BYTES..(row + 1) * KEY_BYTES).unwrap_or_default());
+        prefetch(self.cold.get(self.shape.vector_at(row)).unwrap_or_default());
+    }
+
+    /// The vectors as they were given, one a row; none where they are not kept.
+    pub fn vectors(&self) -> Option<ArrayView2<'a, f32>> {
+        let floats = as_f32(self.cold.get(self.shape.keys_bytes()..)?).get(..self.rows * self.shape.dim)?;
+        ArrayView2::from_shape((self.rows, self.shape.dim), floats).ok().filter(|_| self.shape.exact)
+    }
+
+    /// A vector as it was given, or as its integers and what they left say where that is not kept. `None` if its check
+    /// says that it is damaged, or if there is none.
+    pub fn vector(&self, row: usize) -> Option<Cow<'a, [f32]>> {
+        let (_, check) = self.key(row)?;
+        let beyond = self.cold.get(self.shape.vector_at(row))?;
+        if check_of(self.row(row), beyond) != check {
+            return None;
+        }
+        if self.shape.exact {
+            return Some(Cow::Borrowed(as_f32(beyond))).filter(|vector| vector.len() == self.shape.dim);
+        }
+        let (integers, scale) = integers::read(self.row(row))?;
+        let left = beyond.iter().flat_map(|pair| [pair & 15, pair >> 4]);
+        let whole = |(integer, left): (&i8, u8)| (f32::from(*integer) + (f32::from(left) - 8.0) / 16.0) * scale;
+        Some(Cow::Owned(integers.iter().take(self.shape.dim).zip(left).map(whole).collect()))
+    }
+}
+
+/// A block in memory, to which vectors are added.
+#[derive(Debug, Clone)]
+pub(super) struct OpenBlock {
+    shape: Shape,
+    hot: Buffer,
+    warm: Buffer,
+    cold: Buffer,
+    rows: usize,
+    centre: usize,
+    /// Vectors that have a code: whole groups of them, or all once the block is done; none while there is no basis.
+    coded: usize,
+}
+
+impl OpenBlock {
+    /// A block whose codes will be relative to a centre.
+    pub fn new(shape: Shape, centre: usize) -> Self {
+        let [hot, warm, cold] = [shape.hot_bytes(), shape.warm_bytes(), shape.cold_bytes()].map(Buffer::zeroed);
+        OpenBlock { shape, hot, warm, cold, rows: 0, centre, coded: 0 }
+    }
+
+    pub fn view(&self) -> Block<'_> {
+        let (hot, warm, cold) = (self.hot.bytes(), self.warm.bytes(), self.cold.bytes());
+        Block { shape: self.shape, hot, warm, cold, rows: self.rows, coded: self.coded, centre: self.centre }
+    }
+
+    pub fn rows(&self) -> usize {
+        self.rows
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.rows == BLOCK_ROWS
+    }
+
+    /// Adds a vector of `dim` components; says whether there was room.
+    pub fn push(&mut self, key: &Key, vector: &[f32], basis: Option<&Basis>) -> bool {
+        if self.is_full() || vector.len() != self.shape.dim {
+            return false;
+        }
+        let (at, shape) = (self.rows, self.shape);
+        let (warm, cold) = (self.warm.bytes_mut(), self.cold.bytes_mut());
+        let mut none = [];
+        let row = warm.get_mut(shape.integers_at(at)).unwrap_or(&mut none);
+        integers::write(vector, row);
+        let beyond: Cow<'_, [u8]> =
+            if shape.exact { as_bytes(vector).into() } else { integers::left_of(vector).into() };
+        if let Some(out) = cold.get_mut(shape.vector_at(at)) {
+            out.copy_from_slice(&beyond);
+        }
+        let check = check_of(row, &beyond);
+        if let Some(out) = cold.get_mut(at * KEY_BYTES..(at + 1) * KEY_BYTES) {
+            let numbers = [key.part.to_le_bytes(), key.of.to_le_bytes()].concat();
+            out.copy_from_slice(&[&key.id[..], &numbers, &check.to_le_bytes()].concat());
+        }
+        self.rows += 1;
+        if let Some(basis) = basis.filter(|_| self.rows.is_multiple_of(CODED_TOGETHER)) {
+            self.encode_all(basis);
+        }
+        true
+    }
+
+    /// Overwrites a vector, its key and its code with zeros.
+    pub fn erase(&mut self, at: usize) -> Option<()> {
+        erase(self.shape, [self.hot.bytes_mut(), self.warm.bytes_mut(), self.cold.bytes_mut()], at)
+    }
+
+    /// Codes everything anew, relative to another centre.
+    pub fn encode_anew(&mut self, basis: &Basis, centre: usize) {
+        self.hot.bytes_mut().fill(0);
+        (self.centre, self.coded) = (centre, 0);
+        self.encode_all(basis);
+    }
+
+    /// Codes what has no code yet, some groups at a time: the projection takes a matrix, which is read once for all of
+    /// them.
+    pub fn encode_all(&mut self, basis: &Basis) {
+        for first in (self.coded..self.rows).step_by(CODED_TOGETHER) {
+            let rows = first..(first + CODED_TOGETHER).min(self.rows);
+            let view = self.view();
+            let codes = match view.vectors() {
+                Some(vectors) => basis.encode(vectors.slice(s![rows.clone(), ..]), self.centre),
+                None => {
+                    let mut vectors = Array2::zeros((rows.len(), self.shape.dim));
+                    for (mut out, row) in vectors.rows_mut().into_iter().zip(rows.clone()) {
+                        if let Some(vector) = view.vector(row) {
+                            out.assign(&ArrayView1::from(&*vector));
+                        }
+                    }
+                    basis.encode(vectors.view(), self.centre)
+                }
+            };
+            for (at, code) in rows.clone().zip(codes) {
+                self.put_code(at, &code);
+            }
+            self.coded = rows.end;
+        }
+    }
+
+    fn put_code(&mut self, at: usize, code: &Code) {
+        let (group, within) = (at / GROUP, at % GROUP);
+        let (byte, shift) = (within % NIBBLE_BYTES, within / NIBBLE_BYTES * 4);
+        let start = group * self.shape.group_bytes();
+        let codes_bytes = self.shape.codes_bytes();
+        let (codes, factors) = self.hot.bytes_mut().split_at_mut(codes_bytes);
+        let pieces = codes.get_mut(start..).unwrap_or_default().chunks_exact_mut(NIBBLE_BYTES);
+        for (piece, nibble) in pieces.zip(&code.nibbles) {
+            if let Some(out) = piece.get_mut(byte) {
+                *out |= nibble << shift;
+            }
+        }
+        if let Some(out) = factors.get_mut(at * 2..at * 2 + 2) {
+            out.copy_from_slice(&code.factor.to_le_bytes());
+        }
+    }
+}
+
+/// Overwrites a vector, its key and its code with zeros; `None` if there is no such place.
+pub(super) fn erase(shape: Shape, [hot, warm, cold]: [&mut [u8]; 3], at: usize) -> Option<()> {
+    warm.get_mut(shape.integers_at(at))?.fill(0);
+    cold.get_mut(shape.vector_at(at))?.fill(0);
+    let check = check_of(warm.get(shape.integers_at(at))?, cold.get(shape.vector_at(at))?);
+    let key = cold.get_mut(at * KEY_BYTES..(at + 1) * KEY_BYTES)?;
+    key.fill(0);
+    key.last_chunk_mut::<4>()?.copy_from_slice(&check.to_le_bytes());
+    let (group, within) = (at / GROUP, at % GROUP);
+    let (byte, kept) = (within % NIBBLE_BYTES, if within < NIBBLE_BYTES { 0xf0 } else { 0x0f });
+    let (codes, factors) = hot.split_at_mut_checked(shape.codes_bytes())?;
+    let group = codes.get_mut(group * shape.group_bytes()..(group + 1) * shape.group_bytes())?;
+    group.chunks_exact_mut(NIBBLE_BYTES).filter_map(|piece| piece.get_mut(byte)).for_each(|code| *code &= kept);
+    factors.get_mut(at * 2..at * 2 + 2)?.fill(0);
+    Some(())
+}
+
+/// A check against damage, not against forgery: every query computes it for each vector that it answers with.
+fn check_of(row: &[u8], exact: &[u8]) -> u32 {
+    // Four chains, since one would wait for its multiplications. Each step is a bijection of the chain's state, so a
+    // change of one word is always noticed before the last folding.
+    let mut chains = [0x9e37_79b9_7f4a_7c15u64, 0xd1b5_4a32_d192_ed03, 0x8cb9_2ba7_2f3d_8dd7, 0xaaaa_aaaa_5555_5555];
+    for part in [row, exact] {
+        let (fours, rest) = part.as_chunks::<32>();
+        for four in fours {
+            for (chain, word) in chains.iter_mut().zip(four.as_chunks::<8>().0) {
+                *chain = (*chain ^ u64::from_le_bytes(*word)).wrapping_mul(0x9fb2_1c65_1e98_df25).rotate_left(23);
+            }
+        }
+        for byte in rest {
+            chains[0] = (chains[0] ^ u64::from(*byte)).wrapping_mul(0x9fb2_1c65_1e98_df25).rotate_left(23);
+        }
+    }
+    let folded =
+        chains.into_iter().fold(0u64, |all, chain| (all.rotate_left(17) ^ chain).wrapping_mul(0x9fb2_1c65_1e98_df25));
+    (folded >> 32) as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::samples::gaussian_unit, *};
+
+    fn key(n: u8) -> Key {
+        Key { id: [n; 32], part: u16::from(n), of: 300 }
+    }
+
+    #[test]
+    fn what_was_added_is_read_back() {
+        for (dim, exact) in [(2, true), (100, true), (100, false), (256, true)] {
+            let mut block = OpenBlock::new(Shape { dim, exact, parted: false }, 0);
+            for n in 0..40 {
+                assert!(block.push(&key(n), &gaussian_unit(dim, n.into()), None));
+            }
+            assert!(!block.push(&key(1), &vec![1.0; dim + 1], None));
+            let view = block.view();
+            assert_eq!(view.rows, 40);
+            assert_eq!(view.key(40), None);
+            for n in 0..40u8 {
+                assert_eq!(view.key(n.into()).unwrap().0, key(n));
+                let vector = view.vector(n.into()).unwrap();
+                for (a, b) in vector.iter().zip(gaussian_unit(dim, n.into())) {
+                    let scale = integers::scale_of(&gaussian_unit(dim, n.into()));
+                    assert!((a - b).abs() <= if exact { 0.0 } else { scale / 31.0 });
+                }
+            }
+            assert_eq!(view.vectors().is_some(), exact);
+        }
+    }
+
+    #[test]
+    fn a_vector_that_is_not_kept_exactly_stays_what_it_is_when_it_is_written_again() {
+        let shape = Shape { dim: 256, exact: false, parted: false };
+        let (mut first, mut again) = (OpenBlock::new(shape, 0), OpenBlock::new(shape, 0));
+        for n in 0..200 {
+            first.push(&key(n), &gaussian_unit(256, n.into()), None);
+            again.push(&key(n), &first.view().vector(n.into()).unwrap(), None);
+        }
+        let values = |block: &OpenBlock| -> Vec<Vec<f32>> {
+            (0..200).map(|row| block.view().vector(row).unwrap().into_owned()).collect()
+        };
+        for (first, again) in values(&first).concat().iter().zip(values(&again).concat()) {
+            assert!((first - again).abs() <= 1e-6 * first.abs(), "{first} {again}");
+        }
+    }
+
+    #[test]
+    fn any_flipped_bit_of_a_vector_is_noticed() {
+        for exact in [true, false] {
+            let dim = 71;
+            let mut block = OpenBlock::new(Shape { dim, exact, parted: false }, 0);
+            block.push(&key(1), &gaussian_unit(dim, 1), None);
+            let shape = block.shape;
+            let cold = shape.vector_at(0).chain(KEY_BYTES - 4..KEY_BYTES).map(|at| (false, at));
+            for (warm, at) in shape.integers_at(0).map(|at| (true, at)).chain(cold) {
+                for bit in 0..8 {
+                    let flip = |block: &mut OpenBlock| {
+                        let part = if warm { &mut block.warm } else { &mut block.cold };
+                        part.bytes_mut()[at] ^= 1 << bit;
+                    };
+                    flip(&mut block);
+                    assert!(block.view().vector(0).is_none(), "{warm} {at} {bit}");
+                    flip(&mut block);
+                }
+            }
+            assert!(block.view().vector(0).is_some());
+        }
+    }
+
+    #[test]
+    fn codes_are_the_same_made_at_once_or_later() {
+        let dim = 256;
+        let vectors: Vec<Vec<f32>> = (0..134).map(|seed| gaussian_unit(dim, seed)).collect();
+        let sample = ndarray::Array2::from_shape_vec((134, dim), vectors.concat()).unwrap();
+        let basis = Basis::learn(sample.view(), 134, code_len(dim, true), 1);
+        let (mut at_once, mut later) = (
+            OpenBlock::new(Shape { dim, exact: true, parted: false }, 0),
+            OpenBlock::new(Shape { dim, exact: true, parted: false }, 0),
+        );
+        for vector in &vectors {
+            at_once.push(&key(1), vector, Some(&basis));
+            later.push(&key(1), vector, None);
+        }
+        assert_eq!((at_once.view().coded, later.view().coded), (CODED_TOGETHER, 0));
+        at_once.encode_all(&basis);
+        later.encode_all(&basis);
+        assert_eq!(at_once.view().groups(0, 5), later.view().groups(0, 5));
+        assert_eq!(at_once.view().groups(1, 9).1.len(), CODED_TOGETHER);
+        assert!(at_once.hot.bytes().iter().any(|b| *b != 0));
+    }
+}

@@ -1,0 +1,119 @@
+//! 8-bit scalar quantization, which reads a quarter of the bytes of floats when rescoring.
+
+use crate::search::raw::{Kernels, as_i8};
+
+/// Integers of a vector are padded with zeros to a multiple of this, what the widest kernel takes in one step.
+const ROW_STEP: usize = 64;
+/// Bytes behind each row of integers that say what one of them means.
+const SCALE_BYTES: usize = 4;
+
+/// Integers of a vector of `dim` components, the padding too.
+fn row_len(dim: usize) -> usize {
+    dim.next_multiple_of(ROW_STEP)
+}
+
+/// What those take with their scale.
+pub(super) fn row_bytes(dim: usize) -> usize {
+    row_len(dim) + SCALE_BYTES
+}
+
+/// The largest component, whatever its sign; never zero. What is not a number is never the larger.
+fn largest_of(vector: &[f32]) -> f32 {
+    // Lane by lane, since each step of one chain would wait for the one before.
+    let mut largest = [f32::MIN_POSITIVE; 16];
+    let larger = |largest: &mut f32, x: &f32| *largest = if x.abs() > *largest { x.abs() } else { *largest };
+    let (chunks, rest) = vector.as_chunks::<16>();
+    chunks.iter().map(|chunk| &chunk[..]).chain([rest]).for_each(|chunk| {
+        largest.iter_mut().zip(chunk).for_each(|(largest, x)| larger(largest, x));
+    });
+    largest.into_iter().fold(f32::MIN_POSITIVE, f32::max)
+}
+
+/// What one of a vector's integers means.
+pub(super) fn scale_of(vector: &[f32]) -> f32 {
+    largest_of(vector) / 127.0
+}
+
+/// As `f32::round` does it, which is a call where the processor may be any: so near to half that nothing below it gets
+/// there.
+fn round(x: f32) -> i32 {
+    (x + 0.5_f32.next_down().copysign(x)) as i32
+}
+
+/// A component as an integer of −127..=127 and what that leaves, in sixteenths of one, −8..8. Both together are the
+/// nearest sixteenth, so that what was read back comes to the same when it is written again: no rewrite of the files
+/// adds to the error.
+fn parts_of(x: f32, scale: f32) -> (i8, i8) {
+    // Damage may have made it anything; the conversion saturates, and not a number is 0.
+    let sixteenths = round((x / scale * 16.0).clamp(-2032.0, 2032.0));
+    let integer = (sixteenths + 8).div_euclid(16);
+    (integer as i8, (sixteenths - 16 * integer) as i8)
+}
+
+/// What a vector's integers leave of it, two components a byte, the first in the lower half, each 8 too large.
+pub(super) fn left_of(vector: &[f32]) -> Vec<u8> {
+    let scale = scale_of(vector);
+    let left = |x: &f32| (parts_of(*x, scale).1 + 8).cast_unsigned();
+    vector.chunks(2).map(|pair| pair.first().map_or(0, left) | pair.get(1).map_or(0, left) << 4).collect()
+}
+
+/// Writes a vector as integers and their scale into a row of zeros.
+pub(super) fn write(vector: &[f32], row: &mut [u8]) {
+    let scale = scale_of(vector);
+    for (out, x) in row.iter_mut().zip(vector) {
+        *out = parts_of(*x, scale).0.cast_unsigned();
+    }
+    if let Some(out) = row.last_chunk_mut::<SCALE_BYTES>() {
+        *out = scale.to_le_bytes();
+    }
+}
+
+/// The integers of a row and what one of them means.
+pub(super) fn read(row: &[u8]) -> Option<(&[i8], f32)> {
+    let (integers, scale) = row.split_last_chunk::<SCALE_BYTES>()?;
+    Some((as_i8(integers), f32::from_le_bytes(*scale)))
+}
+
+/// A query to be compared with rows: integers of sixteen times as many steps, padded with zeros as those are.
+pub(super) struct Query {
+    integers: Vec<i16>,
+    unit: f32,
+    kernels: Kernels,
+}
+
+impl Query {
+    pub fn new(query: &[f32], kernels: Kernels) -> Self {
+        // Small enough that no inner product with a row of 4,096 components overflows: 127 × 2,047 × 4,096 < 2^31.
+        let unit = largest_of(query) / 2047.0;
+        let mut integers: Vec<i16> = query.iter().map(|x| round(x / unit) as i16).collect();
+        integers.resize(row_len(query.len()), 0);
+        Query { integers, unit, kernels }
+    }
+
+    /// The inner product with the vector of a row; `None` where there is no row. Damage may make it anything.
+    pub fn product(&self, row: &[u8]) -> Option<f32> {
+        let (integers, scale) = read(row).filter(|(integers, _)| integers.len() == self.integers.len())?;
+        Some(self.kernels.dot(integers, &self.integers) as f32 * (scale * self.unit))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::samples::gaussian_unit, *};
+
+    #[test]
+    fn a_product_with_a_row_is_nearly_that_of_the_vectors() {
+        for dim in [2, 64, 100, 1536] {
+            let (vector, query) = (gaussian_unit(dim, 1), gaussian_unit(dim, 2));
+            let mut row = vec![0; row_bytes(dim)];
+            write(&vector, &mut row);
+            let exact: f32 = vector.iter().zip(&query).map(|(a, b)| a * b).sum();
+            for kernels in Kernels::all() {
+                let product = Query::new(&query, kernels).product(&row).unwrap();
+                // Each component is off by half of what one integer means at most, and as much up as down.
+                assert!((product - exact).abs() < scale_of(&vector), "{dim}: {product} {exact}");
+            }
+        }
+        assert_eq!(Query::new(&[1.0; 64], Kernels::best()).product(&[]), None);
+    }
+}

@@ -1,0 +1,693 @@
+//! Approximate nearest-neighbour search by a scan of quantized vectors.
+//!
+//! A query scans all binary codes with SIMD lookups, rescores the best with 8-bit integers, and the best of those
+//! exactly. There is no graph: inserting appends, deleting clears a bit, filtering is free and disk reads are
+//! sequential. Small indexes are scored exactly.
+//!
+//! An index lives in memory ([`DenseIndex::new`]) or on disk ([`DenseIndex::open`]). Its files are a cache: after
+//! opening, each stored lesson [claims](DenseIndex::claim) its vectors, and unclaimed ones are dropped.
+
+mod basis;
+mod block;
+mod file;
+pub(crate) mod head;
+mod integers;
+pub(crate) mod log;
+mod partition;
+#[cfg(test)]
+mod samples;
+mod search;
+mod slots;
+mod spaces;
+mod stored;
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeSet, HashSet},
+    path::{Path, PathBuf},
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use rayon::prelude::*;
+
+use ndarray::{Array1, Array2, ArrayView1, ArrayView2, Axis, concatenate};
+
+use self::{
+    basis::Basis,
+    block::{BLOCK_ROWS, Block, OpenBlock, Shape},
+    file::Files,
+    log::Entry,
+    partition::PARTITION_MIN,
+    slots::Slots,
+    stored::Stored,
+};
+pub use self::{
+    block::Key,
+    file::VectorFileError,
+    slots::{NumberSet, SlotSet},
+    spaces::SpaceOnDisk,
+};
+use crate::{
+    parallel::in_order,
+    search::{
+        embed::EmbedderIdentity,
+        raw::{GROUP, Kernels},
+    },
+};
+
+/// How far from 1 the norm of a given vector may be; what is nearer is taken as it is.
+const NORM_TOLERANCE: f32 = 1e-3;
+/// The most components of a vector. Sums over a code of this length just fit 16 bits.
+pub const MAX_DIM: usize = 4096;
+/// The seed of an index in memory, which nobody else's codes are compared with.
+const MEMORY_SEED: u64 = 0;
+/// Deleted vectors below which nothing is written anew.
+const DEAD_ROWS_MIN: usize = BLOCK_ROWS;
+/// Exact vectors that are read from the files at a time, before their pages are let go: read all over, they take
+/// several times their room.
+const GATHERED_TOGETHER: usize = 256;
+/// Vectors that directions are learned from, at most.
+const LEARNED_FROM: usize = 8192;
+/// So many of them follow one another, so that few places of a disk are read.
+const LEARNED_TOGETHER: usize = 4;
+/// By how many times the vectors grow until directions are learned anew. What a bank is about may change in between,
+/// and then codes tell less of what is new; but every query is projected onto each set of directions.
+const LEARNED_AGAIN: usize = 4;
+/// The same while there are few vectors, when what comes next is most likely to be of something else.
+const LEARNED_AGAIN_AT_FIRST: usize = 2;
+const FIRST_ROWS: usize = 4 * BLOCK_ROWS;
+
+/// Why a vector was not added. The index is unchanged.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DenseError {
+    /// Vectors of different models must not be mixed.
+    #[error("the vector has {given} dimensions, the index {expected}; embed the text again with the bank's embedder")]
+    Dimension {
+        /// Components of the index's vectors.
+        expected: usize,
+        /// Components of the refused vector.
+        given: usize,
+    },
+    /// Not a number, infinite, or not of length 1.
+    #[error("the vector is not normalised; embed the text again")]
+    NotUnit,
+    /// More components than the index can code.
+    #[error("the vector has more than {MAX_DIM} dimensions; configure fewer, or choose another embedder")]
+    TooWide,
+    /// More rows than a `u32` can number.
+    #[error("the index is full; split the bank")]
+    Full,
+}
+
+/// An index of unit vectors. A slot may have several vectors; its score is that of the nearest.
+#[derive(Debug)]
+pub struct DenseIndex {
+    shape: Shape,
+    seed: u64,
+    basis: Option<Basis>,
+    /// Blocks on disk, the first ones.
+    files: Option<Files>,
+    /// Why the files could not be written once. They are left as they are then.
+    failed: Option<VectorFileError>,
+    /// Full blocks in memory: all of them without files, or those that could not be written.
+    full: Vec<OpenBlock>,
+    /// Vectors in all blocks but the last, the deleted ones too.
+    sealed_rows: usize,
+    /// The last block.
+    open: OpenBlock,
+    slots: Slots,
+    /// What was on disk at opening and nobody has claimed yet; `None` once settled.
+    stored: Option<Stored>,
+    /// Vectors that a query found damaged. Queries do not write, so the next write notes them.
+    damaged: Mutex<BTreeSet<u32>>,
+    /// Scans that had to be done a second time, because the first began with too high a bar.
+    scanned_twice: AtomicU64,
+    kernels: Kernels,
+}
+
+impl DenseIndex {
+    /// An empty index, in memory, of vectors with `dim` components.
+    #[must_use]
+    pub fn new(dim: usize) -> Self {
+        let shape = Shape { dim, exact: true, parted: false };
+        DenseIndex {
+            shape,
+            seed: MEMORY_SEED,
+            basis: None,
+            files: None,
+            failed: None,
+            full: Vec::new(),
+            sealed_rows: 0,
+            open: OpenBlock::new(shape, 0),
+            slots: Slots::default(),
+            stored: None,
+            damaged: Mutex::default(),
+            scanned_twice: AtomicU64::default(),
+            kernels: Kernels::best(),
+        }
+    }
+
+    /// Opens the index of an embedder's vectors below the directory `vectors`, or begins it; and says in words what was
+    /// damaged. The caller has that directory for itself. Nothing is found until it is [claimed](DenseIndex::claim),
+    /// and what is added is not sure to be on disk until the index is [settled](DenseIndex::settle).
+    ///
+    /// # Errors
+    /// When the file system refuses. Nothing on disk is changed then, but for damage that was cut off.
+    pub fn open(vectors: &Path, identity: &EmbedderIdentity) -> Result<(Self, Vec<String>), VectorFileError> {
+        Self::open_files(vectors, identity, true)
+    }
+
+    /// As [`DenseIndex::open`], but an index that is begun here does not keep vectors as they were given: a third of
+    /// the room, and cosines that are some 0.00003 off. For tens of millions.
+    ///
+    /// # Errors
+    /// As [`DenseIndex::open`].
+    pub fn open_compact(vectors: &Path, identity: &EmbedderIdentity) -> Result<(Self, Vec<String>), VectorFileError> {
+        Self::open_files(vectors, identity, false)
+    }
+
+    fn open_files(
+        vectors: &Path,
+        identity: &EmbedderIdentity,
+        exact: bool,
+    ) -> Result<(Self, Vec<String>), VectorFileError> {
+        let (files, found) = Files::open(vectors, identity, exact)?;
+        let mut index = DenseIndex::new(identity.dim);
+        index.shape = files.shape();
+        index.seed = files.seed();
+        index.basis = files.basis().cloned();
+        index.open = OpenBlock::new(index.shape, index.newest_centre());
+        let sealed = files.blocks() * BLOCK_ROWS;
+        index.sealed_rows = files.vectors();
+        index.files = Some(files);
+        index.stored = Some(Stored::default());
+        for entry in found.entries {
+            if let Entry::Vector { row, key, vector } = entry
+                && row as usize >= sealed
+            {
+                index.open.push(&key, &vector, index.basis.as_ref());
+                // The log has the last vector of a block before the block is written.
+                if index.open.is_full() {
+                    index.seal();
+                }
+            }
+        }
+        Ok((index, found.notes))
+    }
+
+    /// Whether it has files.
+    pub(crate) fn is_on_disk(&self) -> bool {
+        self.files.is_some()
+    }
+
+    /// Whether all its vectors are on disk, where the next opening finds them.
+    pub(crate) fn is_kept(&self) -> bool {
+        self.is_on_disk() && self.failed.is_none() && self.stored.is_none()
+    }
+
+    /// Slots that have a vector.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.slots.len()
+    }
+
+    /// Whether no slot has a vector.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.slots.len() == 0
+    }
+
+    /// The instruction set that it scans with.
+    #[must_use]
+    pub fn kernels(&self) -> &'static str {
+        self.kernels.name
+    }
+
+    /// Bytes of codes and corrections that a query scans where it scans all.
+    #[must_use]
+    pub fn scanned_bytes(&self) -> usize {
+        let bytes = |block: Block<'_>| {
+            let (codes, factors) = block.groups(0, BLOCK_ROWS / GROUP);
+            codes.len() + size_of_val(factors)
+        };
+        self.blocks().map(bytes).sum()
+    }
+
+    /// How often a query had to scan a second time: it takes twice as long then, and should be rare.
+    #[must_use]
+    pub fn scanned_twice(&self) -> u64 {
+        self.scanned_twice.load(Ordering::Relaxed)
+    }
+
+    /// Gives `slot` the vectors that the index had on disk for `id`, if it had all of them; says whether it had.
+    pub fn claim(&mut self, slot: u32, id: &[u8; 32]) -> bool {
+        let Some(mut stored) = self.stored.take() else { return false };
+        let rows = stored.next(self, id).or_else(|| stored.complete(self, id));
+        for row in rows.iter().flatten() {
+            self.slots.assign(*row, slot);
+        }
+        self.stored = Some(stored);
+        rows.is_some()
+    }
+
+    /// Ends what opening began: what was not claimed is deleted, and everything is put on disk. From here on each added
+    /// vector is written to the log at once.
+    ///
+    /// # Errors
+    /// When the file system refuses. The index goes on in memory.
+    pub fn settle(&mut self) -> Result<(), VectorFileError> {
+        self.stored = None;
+        if let Some(lists) = self.lists_due() {
+            match self.rewrite(lists) {
+                Ok(()) => return Ok(()),
+                // They are as good where they are, but for the room. What is new still needs a log.
+                Err(error) => tracing::warn!(%error, "cannot compact the vector index; the next start retries"),
+            }
+        }
+        self.write_log()
+    }
+
+    /// Into how many lists the vectors are to be written anew, if they are.
+    fn lists_due(&self) -> Option<usize> {
+        let in_list = |block: &Block<'_>| self.shape.parted && block.centre > 0;
+        let listed = self.blocks().filter(in_list).map(|block| block.rows).sum::<usize>();
+        if self.slots.live() >= PARTITION_MIN && listed < self.slots.live() / 2 {
+            return Some(partition::lists_for(self.slots.live()));
+        }
+        let is_wasteful = self.dead_rows() > DEAD_ROWS_MIN.max(self.slots.live() / 2);
+        is_wasteful.then(|| if self.shape.parted { self.centres() - 1 } else { 0 })
+    }
+
+    /// Parts the vectors into this many lists of near ones, so that a query scans some of them only. Opening does it by
+    /// itself where there are tens of millions; the index must be settled.
+    ///
+    /// # Errors
+    /// When the file system refuses. The index is as it was.
+    pub fn part(&mut self, lists: usize) -> Result<(), VectorFileError> {
+        self.rewrite(lists)
+    }
+
+    /// Begins the log anew, with the vectors of the block that is not full. Files that could not be written once are
+    /// left alone: blocks that are in memory only come before the open one, so a log would number it wrongly.
+    fn write_log(&mut self) -> Result<(), VectorFileError> {
+        self.check_written()?;
+        let Some(files) = &mut self.files else { return Ok(()) };
+        let base = files.blocks() * BLOCK_ROWS;
+        let view = self.open.view();
+        let mut frames = Vec::new();
+        for row in 0..view.rows {
+            if let (Some((key, _)), Some(vector)) = (view.key(row), view.vector(row)) {
+                frames.extend(Entry::vector_frame((base + row) as u32, &key, &vector));
+            }
+        }
+        files.settle(&frames).inspect_err(|error| self.failed = Some(error.clone()))
+    }
+
+    /// Why the files could not be written, if they could not once.
+    fn check_written(&self) -> Result<(), VectorFileError> {
+        self.failed.clone().map_or(Ok(()), Err)
+    }
+
+    /// Gives `slot`, a small number, one more vector.
+    ///
+    /// # Errors
+    /// When the vector has another dimension or is not of length 1. The index is unchanged.
+    pub fn add(&mut self, slot: u32, vector: &[f32]) -> Result<(), DenseError> {
+        self.add_keyed(slot, &Key { id: [0; 32], part: 0, of: 0 }, vector)
+    }
+
+    /// As [`DenseIndex::add`], under a key by which it can be claimed after the next opening.
+    ///
+    /// # Errors
+    /// As [`DenseIndex::add`].
+    pub fn add_keyed(&mut self, slot: u32, key: &Key, vector: &[f32]) -> Result<(), DenseError> {
+        self.check(vector)?;
+        self.append(slot, key, vector)
+    }
+
+    /// Adds a vector that was checked once. As its integers say, its length may be a little off.
+    fn append(&mut self, slot: u32, key: &Key, vector: &[f32]) -> Result<(), DenseError> {
+        let row = u32::try_from(self.open_base() + self.open.rows()).map_err(|_| DenseError::Full)?;
+        if !self.open.push(key, vector, self.basis.as_ref()) {
+            return Err(DenseError::Full);
+        }
+        self.slots.assign(row, slot);
+        if self.stored.is_none() && self.full.is_empty() {
+            self.write(|files| files.log(&Entry::vector_frame(row, key, vector)));
+            let damaged = std::mem::take(&mut *self.damaged.get_mut().unwrap_or_else(|e| e.into_inner()));
+            for row in damaged {
+                self.write(|files| files.log_damaged(row));
+            }
+        }
+        if self.open.is_full() {
+            self.seal();
+        }
+        if self.files.is_none() && self.dead_rows() > DEAD_ROWS_MIN.max(self.slots.live() / 2) {
+            // In memory only, nothing can fail.
+            self.rewrite(0).ok();
+        }
+        Ok(())
+    }
+
+    /// Removes all vectors of `slot`; says whether there were any.
+    pub fn remove(&mut self, slot: u32) -> bool {
+        self.slots.clear(slot)
+    }
+
+    /// Overwrites all vectors under these ids, on disk and in memory, those too that no slot has (any more).
+    ///
+    /// # Errors
+    /// When the file system refuses. The vectors are found no more, but some of their bytes may still be there.
+    pub fn erase(&mut self, ids: &HashSet<[u8; 32]>) -> Result<(), VectorFileError> {
+        let is_meant = |row: &u32| {
+            let block = self.block(*row as usize / BLOCK_ROWS);
+            block.and_then(|block| block.key(*row as usize % BLOCK_ROWS)).is_some_and(|(key, _)| ids.contains(&key.id))
+        };
+        let rows: Vec<u32> = if ids.is_empty() { Vec::new() } else { self.rows().filter(is_meant).collect() };
+        if rows.is_empty() {
+            return Ok(());
+        }
+        for row in &rows {
+            if let Some(slot) = self.slots.slot(*row) {
+                self.slots.clear(slot);
+            }
+        }
+        let on_disk = self.files.as_ref().map_or(0, Files::blocks);
+        let (written, logged): (Vec<u32>, Vec<u32>) =
+            rows.into_iter().partition(|row| (*row as usize / BLOCK_ROWS) < on_disk);
+        for row in &logged {
+            let block = self.full.get_mut(*row as usize / BLOCK_ROWS - on_disk).unwrap_or(&mut self.open);
+            block.erase(*row as usize % BLOCK_ROWS);
+        }
+        let erased = self.files.as_mut().map_or(Ok(()), |files| files.erase(&written));
+        if !logged.is_empty() && self.stored.is_none() {
+            self.write_log()?;
+        }
+        erased
+    }
+
+    /// Directories below `vectors`, each of which may have spaces.
+    pub(crate) fn kinds(vectors: &Path) -> Result<Vec<PathBuf>, VectorFileError> {
+        file::directories(vectors)
+    }
+
+    /// As [`DenseIndex::erase`], in all spaces below the directory `vectors` but those of the embedders `open`. A space
+    /// of which nothing can be read is removed: it can be made again.
+    pub(crate) fn erase_below(
+        vectors: &Path,
+        open: &[EmbedderIdentity],
+        ids: &HashSet<[u8; 32]>,
+    ) -> Vec<VectorFileError> {
+        let erase = |space: &Path| -> Result<(), VectorFileError> {
+            let Some((identity, exact)) = file::identity_of(space)? else { return file::remove_space(space) };
+            let (mut index, _) = Self::open_files(vectors, &identity, exact)?;
+            index.erase(ids)?;
+            index.write_log()
+        };
+        match file::spaces(vectors) {
+            Ok(spaces) => {
+                let closed = spaces.iter().filter(|space| !open.iter().any(|identity| file::is_of(space, identity)));
+                closed.filter_map(|space| erase(space).err()).collect()
+            }
+            Err(error) => vec![error],
+        }
+    }
+
+    fn check(&self, vector: &[f32]) -> Result<(), DenseError> {
+        if vector.len() != self.shape.dim {
+            return Err(DenseError::Dimension { expected: self.shape.dim, given: vector.len() });
+        }
+        if vector.len() > MAX_DIM {
+            return Err(DenseError::TooWide);
+        }
+        let view = ArrayView1::from(vector);
+        let norm = view.dot(&view).sqrt();
+        if norm.is_nan() || (norm - 1.0).abs() > NORM_TOLERANCE {
+            return Err(DenseError::NotUnit);
+        }
+        Ok(())
+    }
+
+    /// Does something with the files. When that fails they are left as they are, and the index goes on in memory.
+    fn write(&mut self, action: impl FnOnce(&mut Files) -> Result<(), VectorFileError>) -> bool {
+        let Some(files) = self.files.as_mut().filter(|_| self.failed.is_none()) else { return false };
+        match action(files) {
+            Ok(()) => true,
+            Err(error) => {
+                tracing::warn!(%error, "vectors could not be written to disk");
+                self.failed = Some(error);
+                false
+            }
+        }
+    }
+
+    /// Puts the last block among the others, and begins another.
+    fn seal(&mut self) {
+        self.learn();
+        self.code_all();
+        let next = OpenBlock::new(self.shape, self.newest_centre());
+        let sealed = std::mem::replace(&mut self.open, next);
+        self.sealed_rows += sealed.rows();
+        let (settled, in_order) = (self.stored.is_none(), self.full.is_empty());
+        let written = in_order && self.write(|files| files.append(&sealed, settled));
+        if !written {
+            self.full.push(sealed);
+        } else if settled {
+            self.write(|files| files.settle(&[]));
+        }
+    }
+
+    /// Learns what codes are relative to when the first block is full, and again when there are many more vectors:
+    /// those that came first may all be of one topic. Codes that were made before stay, and fit what they were made of.
+    /// Lists are learned when vectors are [parted](DenseIndex::part).
+    fn learn(&mut self) {
+        let all = self.sealed_rows + self.open.rows();
+        let learned_of = self.basis.as_ref().map_or(0, |basis| basis.learned_of() as usize);
+        let again = if learned_of < FIRST_ROWS { LEARNED_AGAIN_AT_FIRST } else { LEARNED_AGAIN };
+        if self.shape.parted || all < again * learned_of {
+            return;
+        }
+        let sample = self.sample(self.rows(), all);
+        let basis = match self.basis.take() {
+            Some(mut basis) => {
+                basis.learn_more(sample.view(), all, self.seed);
+                basis
+            }
+            None => Basis::learn(sample.view(), all, self.shape.code_len(), self.seed),
+        };
+        self.open.encode_anew(&basis, basis.centres().nrows() - 1);
+        self.basis = Some(basis.clone());
+        self.write(|files| files.set_basis(basis));
+    }
+
+    /// Learns from all vectors that an index in memory will have, before the first is added.
+    fn learn_at_once(&mut self, vectors: ArrayView2<'_, f32>) {
+        self.basis = Some(Basis::learn(vectors, vectors.nrows(), self.shape.code_len(), self.seed));
+    }
+
+    /// Gives codes to the vectors of a block that is not full, too.
+    fn code_all(&mut self) {
+        if let Some(basis) = &self.basis {
+            self.open.encode_all(basis);
+        }
+    }
+
+    fn centres(&self) -> usize {
+        self.basis.as_ref().map_or(0, |basis| basis.centres().nrows())
+    }
+
+    /// The centre for codes of new vectors: the one learned last, or that of what is in no list.
+    fn newest_centre(&self) -> usize {
+        if self.shape.parted { 0 } else { self.centres().saturating_sub(1) }
+    }
+
+    /// Vectors in blocks that are full, the deleted ones too.
+    fn open_base(&self) -> usize {
+        (self.files.as_ref().map_or(0, Files::blocks) + self.full.len()) * BLOCK_ROWS
+    }
+
+    fn dead_rows(&self) -> usize {
+        (self.sealed_rows + self.open.rows()).saturating_sub(self.slots.live())
+    }
+
+    /// A block by number; the last one is not full.
+    fn block(&self, number: usize) -> Option<Block<'_>> {
+        let on_disk = self.files.as_ref().map_or(0, Files::blocks);
+        if number < on_disk {
+            return self.files.as_ref()?.block(number);
+        }
+        match self.full.get(number - on_disk) {
+            Some(block) => Some(block.view()),
+            None if number - on_disk == self.full.len() => Some(self.open.view()),
+            None => None,
+        }
+    }
+
+    fn blocks(&self) -> impl Iterator<Item = Block<'_>> {
+        (0..).map_while(|number| self.block(number))
+    }
+
+    /// Writes all vectors that have a slot anew, without those deleted, parted into lists if there are to be any.
+    fn rewrite(&mut self, lists: usize) -> Result<(), VectorFileError> {
+        let live: Vec<u32> = self.rows().filter(|row| self.slots.slot(*row).is_some()).collect();
+        let shape = Shape { parted: lists > 0, ..self.shape };
+        // Without lists, directions are learned while vectors are copied, as they were when those came: what one time
+        // was about keeps its own.
+        let basis = (lists > 0).then(|| self.basis_of_lists(&live, lists, shape));
+        let mut fresh = DenseIndex::new(self.shape.dim);
+        (fresh.shape, fresh.seed, fresh.kernels) = (shape, self.seed, self.kernels);
+        fresh.files = self.files.as_ref().map(|files| files.next_generation(shape, basis.clone())).transpose()?;
+        // Not settled: its log is written at the end.
+        fresh.stored = self.files.is_some().then(Stored::default);
+        fresh.basis = basis;
+        fresh.open = OpenBlock::new(shape, 0);
+        if let Err(error) = self.fill(&mut fresh, live, lists) {
+            // What is half written would keep a full disk full.
+            if let Some(Err(error)) = fresh.files.map(Files::discard) {
+                tracing::warn!(%error, "cannot remove a partly written generation of the vector index");
+            }
+            return Err(error);
+        }
+        fresh.stored = None;
+        if let Some(old) = std::mem::replace(self, fresh).files
+            && let Err(error) = old.discard()
+        {
+            // The next opening takes the newer one and tries again.
+            tracing::warn!(%error, "cannot remove the previous generation of the vector index");
+        }
+        Ok(())
+    }
+
+    /// Copies these vectors to an empty index, and has its files count once they have all of them. It ends where the
+    /// disk refuses: the rest would go into memory.
+    fn fill(&self, fresh: &mut DenseIndex, live: Vec<u32>, lists: usize) -> Result<(), VectorFileError> {
+        if lists > 0 {
+            let mut by_list: Vec<(u32, u32)> = self.lists_of(&live, fresh).into_iter().zip(live).collect();
+            by_list.sort_unstable();
+            let lists = by_list.chunk_by(|a, b| a.0 == b.0);
+            let blocks: Vec<&[(u32, u32)]> = lists.flat_map(|list| list.chunks(BLOCK_ROWS)).collect();
+            // What codes are relative to is read by all cores while the index is written.
+            let (shape, basis) = (fresh.shape, fresh.basis.clone());
+            in_order(
+                &blocks,
+                1,
+                || (),
+                |(), rows| self.block_of_list(rows, shape, basis.as_ref()),
+                |(block, slots)| fresh.put_block(block, &slots),
+            )?;
+        } else {
+            for (at, row) in live.into_iter().enumerate() {
+                self.copy(row, fresh);
+                fresh.check_written()?;
+                if at.is_multiple_of(BLOCK_ROWS) {
+                    self.files.iter().for_each(Files::let_go);
+                }
+            }
+        }
+        fresh.write_log()?;
+        fresh.files.as_mut().map_or(Ok(()), Files::finish)
+    }
+
+    /// A block with these vectors, given by list and number, all of one list; and their slots.
+    fn block_of_list(&self, rows: &[(u32, u32)], shape: Shape, basis: Option<&Basis>) -> (OpenBlock, Vec<u32>) {
+        let list = rows.first().map_or(0, |(list, _)| *list as usize);
+        let (mut block, mut slots) = (OpenBlock::new(shape, list), Vec::with_capacity(rows.len()));
+        for (_, row) in rows {
+            if let Some((slot, key, vector)) = self.copied(*row)
+                && block.push(&key, &vector, basis)
+            {
+                slots.push(slot);
+            }
+        }
+        if let Some(basis) = basis {
+            block.encode_all(basis);
+        }
+        (block, slots)
+    }
+
+    /// Puts a block behind the others, with the slots of its vectors, where none wait for theirs to be full.
+    fn put_block(&mut self, block: OpenBlock, slots: &[u32]) -> Result<(), VectorFileError> {
+        if block.rows() > 0 {
+            let base = self.open_base() as u32;
+            (base..).zip(slots).for_each(|(row, slot)| self.slots.assign(row, *slot));
+            self.open = block;
+            self.seal();
+        }
+        self.check_written()
+    }
+
+    /// A basis for as many lists of these vectors. Their mean is the centre of what is added later, in no list.
+    fn basis_of_lists(&self, rows: &[u32], lists: usize, shape: Shape) -> Basis {
+        let every = (rows.len() / (lists * partition::SAMPLE_PER_LIST)).max(1);
+        let sample = self.gather(rows.iter().step_by(every));
+        let centroids = partition::centroids(sample.view(), lists);
+        let mean = sample.mean_axis(Axis(0)).unwrap_or_else(|| Array1::zeros(shape.dim)).insert_axis(Axis(0));
+        let centres = concatenate(Axis(0), &[mean.view(), centroids.view()]).unwrap_or(mean);
+        Basis::of_lists(centres.view(), shape.code_len(), self.seed)
+    }
+
+    /// Numbers of all vectors, the deleted ones too.
+    fn rows(&self) -> impl Iterator<Item = u32> {
+        self.blocks().enumerate().flat_map(|(number, block)| {
+            let base = (number * BLOCK_ROWS) as u32;
+            base..base + block.rows as u32
+        })
+    }
+
+    /// Vectors from all over so many, one a row, to learn from.
+    fn sample(&self, rows: impl Iterator<Item = u32>, of: usize) -> Array2<f32> {
+        let every = of.div_ceil(LEARNED_FROM).max(1);
+        let is_taken = |at: usize| (at / LEARNED_TOGETHER).is_multiple_of(every);
+        let taken: Vec<u32> = rows.enumerate().filter(|(at, _)| is_taken(*at)).map(|(_, row)| row).collect();
+        self.gather(taken.iter())
+    }
+
+    /// Vectors by number, one a row; zeros for one that is damaged.
+    fn gather<'r>(&self, rows: impl ExactSizeIterator<Item = &'r u32>) -> Array2<f32> {
+        let mut out = Array2::zeros((rows.len(), self.shape.dim));
+        for (at, (mut out, row)) in out.rows_mut().into_iter().zip(rows).enumerate() {
+            if at.is_multiple_of(GATHERED_TOGETHER) {
+                self.files.iter().for_each(Files::let_go);
+            }
+            let block = self.block(*row as usize / BLOCK_ROWS);
+            if let Some(vector) = block.and_then(|block| block.vector(*row as usize % BLOCK_ROWS)) {
+                out.assign(&ArrayView1::from(&*vector));
+            }
+        }
+        out
+    }
+
+    /// The list of each vector in another index.
+    fn lists_of(&self, rows: &[u32], other: &DenseIndex) -> Vec<u32> {
+        let Some(basis) = &other.basis else { return vec![0; rows.len()] };
+        let centres = basis.centres().slice(ndarray::s![1.., ..]).to_owned();
+        let nearest = partition::Nearest::new(&centres);
+        let parts: Vec<&[u32]> = rows.chunks(BLOCK_ROWS).collect();
+        let of = |part: &[u32]| -> Vec<u32> {
+            let lists = nearest.of(self.gather(part.iter()).view()).into_iter();
+            lists.map(|list| list as u32 + 1).collect()
+        };
+        // The step that takes longest at tens of millions.
+        parts.par_iter().flat_map_iter(|part| of(part)).collect()
+    }
+
+    /// Adds one vector, with its slot and key, to another index.
+    fn copy(&self, row: u32, other: &mut DenseIndex) {
+        if let Some((slot, key, vector)) = self.copied(row) {
+            // There is room: there are no more of them than here.
+            other.append(slot, &key, &vector).ok();
+        }
+    }
+
+    /// What another index needs of a vector; `None` if it was deleted or is damaged.
+    fn copied(&self, row: u32) -> Option<(u32, Key, Cow<'_, [f32]>)> {
+        let (block, at) = (self.block(row as usize / BLOCK_ROWS)?, row as usize % BLOCK_ROWS);
+        Some((self.slots.slot(row)?, block.key(at)?.0, block.vector(at)?))
+    }
+}
+
+#[cfg(test)]
+mod tests;

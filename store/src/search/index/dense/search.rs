@@ -1,0 +1,499 @@
+//! The query path: scan binary codes, rescore with integers, then score exactly.
+
+use std::{borrow::Cow, collections::HashSet, ops::Range, sync::atomic::Ordering};
+
+use ndarray::{ArrayView1, ArrayView2};
+
+use super::{
+    BLOCK_ROWS, DenseIndex, SlotSet,
+    basis::{CODE_STEP, Probe},
+    block::Block,
+    integers,
+};
+use crate::{
+    parallel,
+    search::{
+        index::{Filter, best_first},
+        raw::{GROUP, Hit, prefetch},
+    },
+};
+
+/// Vectors up to which all are scored exactly.
+const EXACT_ROWS_MAX: usize = 2048;
+/// Candidates of the scan that are scored again by integers, at least. See `benches/index` for what recall that gives.
+const INTEGER_MIN: usize = 1_000;
+/// The same of a million vectors, and by how many times more of ten times as many: among more vectors the estimates of
+/// more are too high.
+const INTEGER_MILLION: f32 = 1_700.0;
+const INTEGER_TENFOLD: f32 = 1.5;
+/// Bits of the codes for which that is enough. The fewer there are, the more estimates are off: as many times more
+/// candidates.
+const INTEGER_BITS: usize = 160;
+/// The same at least, for each vector that is asked for.
+const INTEGER_PER_HIT: usize = 8;
+/// The same where vectors are parted and codes are long: at least, and of how many vectors one.
+const INTEGER_MIN_LONG: usize = 640;
+const ROWS_PER_INTEGER_LONG: usize = 2_500;
+/// Candidates that are scored exactly beyond those asked for.
+const EXACT_EXTRA: usize = 32;
+/// Groups that are scanned at first, while there is no bar: all their vectors are kept.
+const GROUPS_AT_FIRST: usize = 2;
+/// Of so many blocks one has the first groups of it scanned before all others, one in 16 of all.
+const SAMPLED_ONE_IN: usize = 4;
+const SAMPLE_GROUPS: usize = BLOCK_ROWS / GROUP / 4;
+/// Above the bar that those groups give there would be this many times the candidates that are wanted, were they a fair
+/// sample. What is near may lie close together, in them or not, and scanning a second time costs more than some
+/// candidates too many.
+const SAMPLE_MARGIN: f32 = 1.7;
+/// Of vectors in lists, one in this many is scanned: those of the nearest lists. In lists as many as 32 million vectors
+/// have, of 20,000 clusters, that finds 0.988 of the ten nearest of 32 million, and 0.998 of those of a million
+/// (`benches/index`).
+const PROBED_ONE_IN: usize = 3;
+/// Vectors to be scanned from which on all cores do it: less is done before a second one has begun.
+const PARALLEL_ROWS_MIN: usize = 2_000_000;
+/// A set of slots that has at most one in this many of the vectors is walked, not scanned for.
+const WALK_ONE_IN: usize = 16;
+/// How far apart two sums of the same products may be, made in different orders.
+const ROUNDING: f32 = 1e-5;
+/// How many vectors ahead of its use one is fetched that is scored by its integers.
+const PREFETCH_INTEGERS: usize = 16;
+/// The same where it is scored exactly.
+const PREFETCH_VECTORS: usize = 3;
+
+/// A vector that may be among the nearest. Score and what decides between equal ones are one number, the greater the
+/// better, since selecting the best of many is a part of every query. Between answers that is the slot; before, the
+/// number of the vector, so that slots need be looked up for few.
+#[derive(Debug, Clone, Copy)]
+struct Candidate {
+    key: u64,
+    row: u32,
+}
+
+impl Candidate {
+    fn new(score: f32, tie: u32, row: u32) -> Self {
+        // Floats in the order of `total_cmp`: of negative ones the bits run the other way.
+        let bits = score.to_bits();
+        let ordered = if score.is_sign_negative() { !bits } else { bits | 1 << 31 };
+        Candidate { key: u64::from(ordered) << 32 | u64::from(!tie), row }
+    }
+
+    /// One that is to be scored again.
+    fn of_row(score: f32, row: u32) -> Self {
+        Self::new(score, row, row)
+    }
+
+    fn tie(&self) -> u32 {
+        !(self.key as u32)
+    }
+
+    fn score(&self) -> f32 {
+        let ordered = (self.key >> 32) as u32;
+        f32::from_bits(if ordered >> 31 == 1 { ordered & !(1 << 31) } else { !ordered })
+    }
+}
+
+/// Keeps the best of many candidates.
+struct Best {
+    want: usize,
+    found: Vec<Candidate>,
+    /// Groups that were scanned for it. As many again are scanned until the bar is looked at anew: it is soon high, and
+    /// seldom asked for.
+    groups: usize,
+    /// What scores less is not among the best.
+    bar: f32,
+}
+
+impl Best {
+    fn new(want: usize) -> Self {
+        Best { want, found: Vec::new(), groups: 0, bar: f32::NEG_INFINITY }
+    }
+
+    fn push(&mut self, candidate: Candidate) {
+        if candidate.score() < self.bar {
+            return;
+        }
+        self.found.push(candidate);
+        // Selecting takes time in proportion to what is there, so it waits until half is to be thrown away.
+        if self.found.len() >= 2 * self.want.max(1) {
+            self.cut();
+        }
+    }
+
+    fn cut(&mut self) {
+        if self.found.len() > self.want && self.want > 0 {
+            // Of copies, so that the candidates stay in the order in which they came: that of the file.
+            let mut keys: Vec<u64> = self.found.iter().map(|candidate| candidate.key).collect();
+            let (_, last, _) = keys.select_nth_unstable_by(self.want - 1, |a, b| b.cmp(a));
+            let last = Candidate { key: *last, row: 0 };
+            self.bar = last.score();
+            self.found.retain(|candidate| candidate.key >= last.key);
+            self.found.truncate(self.want);
+        }
+    }
+
+    fn finish(mut self) -> Vec<Candidate> {
+        self.cut();
+        self.found
+    }
+}
+
+/// Reads rows whose numbers ascend, nearly: the block of the last one is at hand.
+struct Rows<'a> {
+    index: &'a DenseIndex,
+    block: Option<(usize, Block<'a>)>,
+}
+
+impl<'a> Rows<'a> {
+    fn of(index: &'a DenseIndex) -> Self {
+        Rows { index, block: None }
+    }
+
+    /// The integers of a vector; none where there is no such vector.
+    fn integers(&mut self, row: u32) -> &'a [u8] {
+        let number = row as usize / BLOCK_ROWS;
+        if self.block.is_none_or(|(last, _)| last != number) {
+            self.block = self.index.block(number).map(|block| (number, block));
+        }
+        self.block.map_or(&[], |(_, block)| block.row(row as usize % BLOCK_ROWS))
+    }
+}
+
+impl DenseIndex {
+    /// The `k` nearest slots, of those that pass a filter if there is one, with their cosine in −1..=1, best first.
+    /// Empty where `query` has another dimension than the index or is not finite.
+    ///
+    /// The cosines are exact, of a slot's nearest vector that was found. Beyond a few thousand vectors a slot may be
+    /// missed, rarely and near the end: see `benches/index/README.md` for how rarely.
+    #[must_use]
+    pub fn search(&self, query: &[f32], k: usize, filter: Option<&Filter<'_>>) -> Vec<(u32, f32)> {
+        self.search_harder(query, k, filter, 1)
+    }
+
+    /// As [`DenseIndex::search`], with so many times the candidates: the more, the fewer are missed, and the longer it
+    /// takes. For tests and benchmarks.
+    #[must_use]
+    pub fn search_harder(
+        &self,
+        query: &[f32],
+        k: usize,
+        filter: Option<&Filter<'_>>,
+        effort: usize,
+    ) -> Vec<(u32, f32)> {
+        let Some(keep) = self.rows_for(query, k) else { return Vec::new() };
+        let all = self.open_base() + self.open.rows();
+        let candidates = match &self.basis {
+            Some(basis) if all > EXACT_ROWS_MAX.max(keep.saturating_mul(INTEGER_PER_HIT)) => {
+                let mut candidates = self.scan(&basis.probe(query), keep, filter, effort);
+                candidates.extend(self.uncoded(filter));
+                self.score_integers(query, candidates, keep)
+            }
+            _ => return self.rank(self.score_all(query, keep, filter), k),
+        };
+        self.rank(self.score_exactly(query, candidates), k)
+    }
+
+    /// As [`DenseIndex::search`], among the slots of a set. A small set is walked: the fewer slots, the faster.
+    #[must_use]
+    pub fn search_in(&self, query: &[f32], k: usize, slots: &SlotSet) -> Vec<(u32, f32)> {
+        if slots.len() * self.slots.per_slot_max() > self.slots.live() / WALK_ONE_IN {
+            return self.search(query, k, Some(&|slot| slots.contains(slot)));
+        }
+        let Some(keep) = self.rows_for(query, k) else { return Vec::new() };
+        let members = self.rows_of(slots).into_iter().map(|row| Candidate::of_row(0.0, row)).collect();
+        let candidates = self.score_integers(query, members, keep);
+        self.rank(self.score_exactly(query, candidates), k)
+    }
+
+    /// The vectors of these slots as they follow one another in the files: in another order, reading waits for each.
+    pub(super) fn rows_of(&self, slots: &SlotSet) -> Vec<u32> {
+        let mut rows: Vec<u32> = slots.iter().flat_map(|slot| self.slots.rows(slot)).collect();
+        rows.sort_unstable();
+        rows
+    }
+
+    /// The cosine of `slot`'s nearest vector with `query`; `None` where the slot has no vector or the dimensions
+    /// differ.
+    #[must_use]
+    pub fn similarity(&self, query: &[f32], slot: u32) -> Option<f32> {
+        if query.len() != self.shape.dim {
+            return None;
+        }
+        self.slots.rows(slot).filter_map(|row| self.cosine(query, row)).max_by(f32::total_cmp)
+    }
+
+    /// Fetches what [`DenseIndex::similarity`] reads for a slot into the cache.
+    pub(crate) fn prefetch(&self, slot: u32) {
+        for row in self.slots.rows(slot) {
+            if let Some(block) = self.block(row as usize / BLOCK_ROWS) {
+                block.prefetch(row as usize % BLOCK_ROWS);
+                block.prefetch_vector(row as usize % BLOCK_ROWS);
+            }
+        }
+    }
+
+    /// The vector that `slot` was given last.
+    #[must_use]
+    pub fn last_vector(&self, slot: u32) -> Option<Vec<f32>> {
+        let row = self.slots.rows(slot).next()? as usize;
+        self.block(row / BLOCK_ROWS)?.vector(row % BLOCK_ROWS).map(Cow::into_owned)
+    }
+
+    /// How many vectors hold at least `k` distinct slots, if there are so many; `None` where nothing is to be answered.
+    fn rows_for(&self, query: &[f32], k: usize) -> Option<usize> {
+        let fits = query.len() == self.shape.dim && query.iter().all(|x| x.is_finite());
+        (fits && k > 0).then(|| k.saturating_mul(self.slots.per_slot_max()))
+    }
+
+    /// Whether a vector is there and passes.
+    fn passes(&self, row: u32, filter: Option<&Filter<'_>>) -> bool {
+        match filter {
+            Some(filter) => self.slots.slot(row).is_some_and(filter),
+            None => self.slots.is_live(row),
+        }
+    }
+
+    /// The vectors that pass and have no code yet: the last few of all.
+    fn uncoded(&self, filter: Option<&Filter<'_>>) -> impl Iterator<Item = Candidate> {
+        let (base, open) = (self.open_base(), self.open.view());
+        let rows = (base + open.coded..base + open.rows).map(|row| row as u32);
+        rows.filter(move |row| self.passes(*row, filter)).map(|row| Candidate::of_row(0.0, row))
+    }
+
+    /// The best by code, in no order.
+    fn scan(&self, probe: &Probe, keep: usize, filter: Option<&Filter<'_>>, effort: usize) -> Vec<Candidate> {
+        let blocks = self.probed(probe);
+        let rows: usize = blocks.iter().map(|(_, block)| block.rows).sum();
+        let want = if self.shape.parted {
+            INTEGER_MIN_LONG.max(rows / ROWS_PER_INTEGER_LONG)
+        } else {
+            let tenfold = (rows.max(1) as f32 / 1e6).log10();
+            let want = INTEGER_MIN.max((INTEGER_MILLION * INTEGER_TENFOLD.powf(tenfold)) as usize);
+            want * INTEGER_BITS / self.shape.code_len().clamp(CODE_STEP, INTEGER_BITS)
+        };
+        let want = want.max(keep.saturating_mul(INTEGER_PER_HIT)).saturating_mul(effort.max(1));
+        let threads = if rows < PARALLEL_ROWS_MIN { 1 } else { parallel::threads() };
+        if threads == 1 {
+            return self.scan_blocks(probe, &blocks, want, filter).finish();
+        }
+        // Blocks in turn, so that each thread meets near ones first and soon has a high bar.
+        let part = |first: usize| {
+            let blocks: Vec<_> = blocks.iter().skip(first).step_by(threads).copied().collect();
+            self.scan_blocks(probe, &blocks, want, filter)
+        };
+        let best = std::thread::scope(|scope| {
+            let part = &part;
+            let started: Vec<_> = (1..threads).map(|first| (first, scope.spawn(move || part(first)))).collect();
+            let mut best = part(0);
+            for (first, thread) in started {
+                // A thread that died is done again here, to die with its message.
+                let other = thread.join().unwrap_or_else(|_| part(first));
+                other.found.into_iter().for_each(|candidate| best.push(candidate));
+            }
+            best
+        });
+        best.finish()
+    }
+
+    /// The best of these blocks by code. A part of them is scanned before the rest: what is found there says how high
+    /// the bar will be at the end, nearly, and the higher it is, the less is kept and looked up. Blocks of lists come
+    /// with the nearest first: no part of them is a fair sample, and the bar is soon high without one.
+    fn scan_blocks(
+        &self,
+        probe: &Probe,
+        blocks: &[(usize, Block<'_>)],
+        want: usize,
+        filter: Option<&Filter<'_>>,
+    ) -> Best {
+        let groups = |block: &Block<'_>| block.coded.div_ceil(GROUP);
+        // Places all over, in case what is near was added at one time, and yet whole pages of each.
+        let sampled = |at: usize, block: &Block<'_>| {
+            if !self.shape.parted && at.is_multiple_of(SAMPLED_ONE_IN) { groups(block).min(SAMPLE_GROUPS) } else { 0 }
+        };
+        let (mut all, mut in_sample) = (0, 0);
+        for (at, (_, block)) in blocks.iter().enumerate() {
+            all += groups(block);
+            in_sample += sampled(at, block);
+        }
+        let mut hits = Vec::new();
+        let expected = want as f32 * in_sample as f32 / all.max(1) as f32;
+        let mut sample = Best::new((SAMPLE_MARGIN * expected).ceil() as usize + 1);
+        for (at, block) in blocks.iter().enumerate() {
+            self.scan_groups(probe, block, 0..sampled(at, &block.1), &mut sample, &mut hits, filter);
+        }
+        sample.cut();
+        let mut best = Best::new(want);
+        best.bar = sample.bar;
+        sample.found.into_iter().for_each(|candidate| best.push(candidate));
+        for (at, block) in blocks.iter().enumerate() {
+            self.scan_groups(probe, block, sampled(at, &block.1)..groups(&block.1), &mut best, &mut hits, filter);
+        }
+        if best.found.len() < want && best.bar > f32::NEG_INFINITY {
+            // Even so, nearly all of what is near lay in the sample.
+            self.scanned_twice.fetch_add(1, Ordering::Relaxed);
+            best = Best::new(want);
+            for block in blocks {
+                self.scan_groups(probe, block, 0..groups(&block.1), &mut best, &mut hits, filter);
+            }
+        }
+        best
+    }
+
+    /// Scans groups so numbered of a block. `hits` is room to be used again.
+    fn scan_groups(
+        &self,
+        probe: &Probe,
+        (number, block): &(usize, Block<'_>),
+        groups: Range<usize>,
+        best: &mut Best,
+        hits: &mut Vec<Hit>,
+        filter: Option<&Filter<'_>>,
+    ) {
+        let mut first = groups.start;
+        while first < groups.end {
+            let many = best.groups.max(GROUPS_AT_FIRST).min(groups.end - first);
+            let row = (number * BLOCK_ROWS + first * GROUP) as u32;
+            self.kernels.scan(&probe.scan(block.groups(first, many), block.centre, row, best.bar), hits);
+            for (row, score) in hits.drain(..) {
+                let score = probe.cosine(block.centre, score);
+                // A vector that is not there is deleted, or beyond the end of its block.
+                if score >= best.bar && self.passes(row, filter) {
+                    best.push(Candidate::of_row(score, row));
+                }
+            }
+            first += many;
+            best.groups += many;
+        }
+    }
+
+    /// The slot nearest to each of these vectors, one a row, by its integers, of the `compared` nearest by their codes.
+    /// For an index in memory whose vectors all have [codes](DenseIndex::code_all).
+    pub(super) fn nearest(&self, queries: ArrayView2<'_, f32>, compared: usize) -> Vec<Option<u32>> {
+        let mut probes = self.basis.as_ref().map(|basis| basis.probes(queries));
+        let nearest_to = |query: ArrayView1<'_, f32>| {
+            let query = query.to_vec();
+            let probe = probes.as_mut().and_then(Iterator::next).filter(|_| self.slots.live() > compared);
+            let candidates = match probe {
+                Some(probe) => {
+                    let near = self.scan_blocks(&probe, &self.probed(&probe), compared, None).finish();
+                    self.score_integers(&query, near, 1)
+                }
+                None => self.score_all(&query, 1, None),
+            };
+            let best = candidates.into_iter().max_by_key(|candidate| candidate.key)?;
+            self.slots.slot(best.row)
+        };
+        queries.rows().into_iter().map(nearest_to).collect()
+    }
+
+    /// The blocks to be scanned: all of them, or those in no list and those of the lists that are nearest.
+    pub(super) fn probed(&self, probe: &Probe) -> Vec<(usize, Block<'_>)> {
+        let mut blocks: Vec<(usize, Block<'_>)> = self.blocks().enumerate().collect();
+        if self.shape.parted {
+            let base = |block: &Block<'_>| if block.centre > 0 { probe.base(block.centre) } else { f32::INFINITY };
+            // Stable, so that a list's blocks stay in order. The nearest first, which raises the bar soonest.
+            blocks.sort_by(|(_, a), (_, b)| base(b).total_cmp(&base(a)));
+            let mut left =
+                blocks.iter().filter(|(_, b)| b.centre > 0).map(|(_, b)| b.rows).sum::<usize>() / PROBED_ONE_IN;
+            let reached = blocks.iter().position(|(_, block)| {
+                let done = block.centre > 0 && left == 0;
+                left = left.saturating_sub(if block.centre > 0 { block.rows } else { 0 });
+                done
+            });
+            blocks.truncate(reached.unwrap_or(blocks.len()));
+        }
+        blocks
+    }
+
+    /// The best by integers, a few more than `keep`, in no order.
+    fn score_integers(&self, query: &[f32], candidates: Vec<Candidate>, keep: usize) -> Vec<Candidate> {
+        let query = integers::Query::new(query, self.kernels);
+        let (mut ahead, mut rows) = (Rows::of(self), Rows::of(self));
+        let mut best = Best::new(keep.saturating_add(EXACT_EXTRA.max(keep / 4)));
+        for (at, candidate) in candidates.iter().enumerate() {
+            if let Some(later) = candidates.get(at + PREFETCH_INTEGERS) {
+                prefetch(ahead.integers(later.row));
+            }
+            // Damage may have made it anything.
+            if let Some(score) = query.product(rows.integers(candidate.row)).filter(|score| score.is_finite()) {
+                best.push(Candidate::of_row(score, candidate.row));
+            }
+        }
+        best.finish()
+    }
+
+    fn score_exactly(&self, query: &[f32], candidates: Vec<Candidate>) -> Vec<Candidate> {
+        let scored = candidates.iter().enumerate().filter_map(|(at, candidate)| {
+            if let Some(Candidate { row, .. }) = candidates.get(at + PREFETCH_VECTORS)
+                && let Some(block) = self.block(*row as usize / BLOCK_ROWS)
+            {
+                block.prefetch_vector(*row as usize % BLOCK_ROWS);
+            }
+            let slot = self.slots.slot(candidate.row)?;
+            self.cosine(query, candidate.row).map(|score| Candidate::new(score, slot, candidate.row))
+        });
+        scored.collect()
+    }
+
+    /// All vectors that pass, scored exactly; the best `keep`.
+    fn score_all(&self, query: &[f32], keep: usize, filter: Option<&Filter<'_>>) -> Vec<Candidate> {
+        let query_view = ArrayView1::from(query);
+        let mut best = Best::new(keep.min(self.slots.live()));
+        for (number, block) in self.blocks().enumerate() {
+            let products = block.vectors().map(|vectors| vectors.dot(&query_view));
+            for at in 0..block.rows {
+                let row = (number * BLOCK_ROWS + at) as u32;
+                let Some(slot) = self.slots.slot(row) else { continue };
+                // Rows below what is already kept need not bother the filter.
+                let estimate = products.as_ref().and_then(|p| p.get(at)).copied();
+                if estimate.is_some_and(|score| score + ROUNDING < best.bar)
+                    || filter.is_some_and(|filter| !filter(slot))
+                {
+                    continue;
+                }
+                if let Some(score) = self.cosine(query, row) {
+                    best.push(Candidate::new(score, slot, row));
+                }
+            }
+        }
+        best.finish()
+    }
+
+    /// The exact cosine of one vector; `None` where it is damaged, which is noted.
+    fn cosine(&self, query: &[f32], row: u32) -> Option<f32> {
+        let block = self.block(row as usize / BLOCK_ROWS)?;
+        match block.vector(row as usize % BLOCK_ROWS) {
+            Some(vector) => Some(ArrayView1::from(&*vector).dot(&ArrayView1::from(query))),
+            None => {
+                let mut damaged = self.damaged.lock().unwrap_or_else(|e| e.into_inner());
+                if damaged.insert(row) {
+                    tracing::warn!(row, "a vector is damaged on disk; its text is embedded again at the next start");
+                }
+                None
+            }
+        }
+    }
+
+    /// The best `k` slots of candidates, each once.
+    fn rank(&self, candidates: Vec<Candidate>, k: usize) -> Vec<(u32, f32)> {
+        let mut scored: Vec<(u32, f32)> = candidates.into_iter().map(|c| (c.tie(), c.score())).collect();
+        scored.sort_unstable_by(best_first);
+        let mut seen = HashSet::new();
+        scored.retain(|(slot, _)| seen.insert(*slot));
+        scored.truncate(k);
+        scored
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn candidates_are_ordered_as_answers_are(a in proptest::num::f32::ANY, b in proptest::num::f32::ANY, s in 0u32..9, t in 0u32..9) {
+            let (one, other) = (Candidate::new(a, s, 1), Candidate::new(b, t, 2));
+            proptest::prop_assert_eq!((one.score().to_bits(), one.tie(), one.row), (a.to_bits(), s, 1));
+            proptest::prop_assert_eq!(other.key.cmp(&one.key), best_first(&(s, a), &(t, b)));
+        }
+    }
+}

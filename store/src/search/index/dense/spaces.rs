@@ -1,0 +1,64 @@
+//! Lists the vector spaces on disk with their sizes, and deletes unused ones.
+
+use std::{
+    fs, io,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use super::{DenseIndex, VectorFileError, file};
+use crate::search::embed::EmbedderIdentity;
+
+/// Bytes of the unit in which the file system counts what a file takes.
+const DISK_UNIT_BYTES: u64 = 512;
+
+/// The vectors of one embedder on disk.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SpaceOnDisk {
+    /// Its directory.
+    pub dir: PathBuf,
+    /// What made them; `None` where nothing of it can be read.
+    pub embedder: Option<EmbedderIdentity>,
+    /// What they take.
+    pub disk_bytes: u64,
+}
+
+impl DenseIndex {
+    /// The spaces below the directory `vectors`.
+    ///
+    /// # Errors
+    /// When the file system refuses.
+    pub(crate) fn spaces(vectors: &Path) -> Result<Vec<SpaceOnDisk>, VectorFileError> {
+        let space = |dir: PathBuf| {
+            let embedder = file::identity_of(&dir)?.map(|(identity, _)| identity);
+            let disk_bytes = disk_bytes(&dir).map_err(VectorFileError::new("measure", &dir))?;
+            Ok(SpaceOnDisk { embedder, disk_bytes, dir })
+        };
+        file::spaces(vectors)?.into_iter().map(space).collect()
+    }
+
+    /// Whether there is a space of an embedder below the directory `vectors`.
+    pub(crate) fn has_space(vectors: &Path, identity: &EmbedderIdentity) -> bool {
+        file::spaces(vectors).is_ok_and(|spaces| spaces.iter().any(|space| file::is_of(space, identity)))
+    }
+
+    /// Removes all spaces below the directory `vectors` but those of the embedders `kept`, none of which may be open.
+    pub(crate) fn remove_below(vectors: &Path, kept: &[EmbedderIdentity]) -> Vec<VectorFileError> {
+        let spaces = match file::spaces(vectors) {
+            Ok(spaces) => spaces,
+            Err(error) => return vec![error],
+        };
+        let unused = spaces.iter().filter(|space| !kept.iter().any(|identity| file::is_of(space, identity)));
+        unused.filter_map(|space| file::remove_space(space).err()).collect()
+    }
+}
+
+fn disk_bytes(dir: &Path) -> io::Result<u64> {
+    let mut sum = 0;
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        let about = entry.metadata()?;
+        sum += if about.is_dir() { disk_bytes(&entry.path())? } else { about.blocks() * DISK_UNIT_BYTES };
+    }
+    Ok(sum)
+}

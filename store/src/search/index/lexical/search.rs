@@ -1,0 +1,262 @@
+//! Top-k BM25 search.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use super::{LexicalIndex, LexicalQuery, POSTINGS_PER_DOCUMENT, REMOVED, Weighed, stored::TermRef, weigh::idf};
+use crate::search::{
+    index::{
+        Best, SlotSet,
+        tokens::{chunk_terms, chunks},
+    },
+    raw::prefetch,
+};
+
+/// Rooms that are kept for queries to come. Each takes 8 bytes a document.
+const SUMS_KEPT: usize = 2;
+/// Documents that are fetched from memory at a time: each is a miss of the cache.
+const READ_AHEAD: usize = 16;
+/// A sum of floats may be off by this share of itself.
+const ROUNDING: f32 = 1e-5;
+
+/// What the documents score by the terms read so far.
+#[derive(Debug, Default)]
+pub(super) struct Sums {
+    /// One a place.
+    sums: Vec<f32>,
+    /// The places whose sum is not 0, the first `count` of these; one more than there are places, since one is always
+    /// written.
+    touched: Vec<u32>,
+    count: usize,
+}
+
+impl Sums {
+    fn touched(&self) -> &[u32] {
+        self.touched.get(..self.count).unwrap_or_default()
+    }
+
+    /// The places whose sum is not 0, with their sums.
+    fn found(&self) -> impl Iterator<Item = (u32, f32)> {
+        self.touched().iter().map(|place| (*place, self.sums.get(*place as usize).copied().unwrap_or(0.0)))
+    }
+
+    fn grow(&mut self, places: usize) {
+        self.sums.resize(places, 0.0);
+        self.touched.resize(places + 1, 0);
+    }
+
+    fn clear(&mut self) {
+        for place in self.touched.iter().take(self.count) {
+            if let Some(sum) = self.sums.get_mut(*place as usize) {
+                *sum = 0.0;
+            }
+        }
+        self.count = 0;
+    }
+
+    /// The `k`-th best sum; 0 where there are not so many.
+    fn kth_best(&self, k: usize) -> f32 {
+        let mut best: Vec<f32> = Vec::with_capacity(2 * k.min(self.count));
+        let mut bar = 0.0;
+        for (_, value) in self.found() {
+            if value <= bar {
+                continue;
+            }
+            best.push(value);
+            if best.len() >= 2 * k {
+                best.select_nth_unstable_by(k - 1, |a, b| b.total_cmp(a));
+                best.truncate(k);
+                bar = best.last().copied().unwrap_or(0.0);
+            }
+        }
+        if best.len() < k {
+            return 0.0;
+        }
+        let (_, kth, _) = best.select_nth_unstable_by(k - 1, |a, b| b.total_cmp(a));
+        *kth
+    }
+}
+
+impl LexicalIndex {
+    /// The `k` best documents that share a term with the query and whose slot is in `among`, with their BM25, best
+    /// first. `None`: any slot.
+    ///
+    /// Terms are taken weightiest first. As soon as those left could not lift a document that has none of the terms
+    /// taken so far among the best `k`, no further document comes in question. Long postings are then read on for those
+    /// in question until these are so few that looking them up costs less than the postings left. Where few slots are
+    /// in question, their documents are read and no postings at all.
+    #[must_use]
+    pub fn search(&self, query: &Weighed<'_>, k: usize, among: Option<&SlotSet>) -> Vec<(u32, f32)> {
+        if k == 0 {
+            return Vec::new();
+        }
+        let named: usize =
+            query.order.iter().filter_map(|at| self.term(query, *at)).map(|t| t.documents as usize).sum();
+        match among {
+            Some(slots) if slots.len().saturating_mul(POSTINGS_PER_DOCUMENT) <= named => self.walk(query, k, slots),
+            _ => {
+                let kept = self.kept_sums().pop();
+                let mut sums = kept.unwrap_or_default();
+                sums.grow(self.slots.len());
+                let best = self.scan(query, k, among, &mut sums);
+                sums.clear();
+                let mut kept = self.kept_sums();
+                if kept.len() < SUMS_KEPT {
+                    kept.push(sums);
+                }
+                best
+            }
+        }
+    }
+
+    /// As [`LexicalIndex::search`] by nothing but the `terms` rarest terms of a text that any document has: who says
+    /// the same has most of these, and their postings are short.
+    #[must_use]
+    pub fn search_rarest(&self, text: &str, terms: usize, k: usize, among: Option<&SlotSet>) -> Vec<(u32, f32)> {
+        let mut ids: Vec<u32> = Vec::new();
+        chunks(text, |chunk| match self.chunks.get(chunk) {
+            Some(known) => ids.extend_from_slice(known),
+            None => ids.extend(chunk_terms(chunk).iter().filter_map(|token| self.id_of(&token.term))),
+        });
+        // Of equal weight is first what comes first, as everywhere.
+        let mut places: Vec<(u32, usize)> = ids.iter().enumerate().map(|(at, id)| (*id, at)).collect();
+        places.sort_unstable();
+        places.dedup_by_key(|(id, _)| *id);
+        let weight = |&(id, at): &(u32, usize)| {
+            let term = self.term_at(id).filter(|term| term.documents > 0)?;
+            Some((idf(term.background, term.documents as usize, self.len()), at, id))
+        };
+        let mut weights: Vec<(f32, usize, u32)> = places.iter().filter_map(weight).collect();
+        weights.sort_unstable_by(|a, b| b.0.total_cmp(&a.0).then(a.1.cmp(&b.1)));
+        weights.truncate(terms);
+        let query = LexicalQuery::unnamed(weights.len());
+        let ids: Vec<Option<u32>> = weights.iter().map(|(.., id)| Some(*id)).collect();
+        let weights = weights.into_iter().map(|(weight, ..)| weight).collect();
+        let mean_length = (self.length_sum as f64 / self.len().max(1) as f64) as f32;
+        let weighed = Weighed::new(&query, weights, &ids, idf(0.0, 0, self.len()), mean_length.max(1.0));
+        self.search(&weighed, k, among)
+    }
+
+    fn kept_sums(&self) -> MutexGuard<'_, Vec<Sums>> {
+        self.sums.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// [`LexicalIndex::search`] by the documents of the set.
+    fn walk(&self, query: &Weighed<'_>, k: usize, slots: &SlotSet) -> Vec<(u32, f32)> {
+        let open: Vec<(u32, f32)> = slots.iter().filter_map(|slot| Some((self.place(slot)?, 0.0))).collect();
+        let mut best = Best::new(k);
+        self.finish_all(query, &open, self.most_of(query, &query.order), &query.order, &mut best);
+        best.done()
+    }
+
+    /// [`LexicalIndex::search`] by the postings of the query's terms. `sums` are zeros.
+    fn scan(&self, query: &Weighed<'_>, k: usize, among: Option<&SlotSet>, sums: &mut Sums) -> Vec<(u32, f32)> {
+        let passes =
+            |among: &SlotSet, place: u32| self.slots.get(place as usize).is_some_and(|slot| among.contains(*slot));
+        let documents = |at: &usize| self.term(query, *at).map_or(0, |term| term.documents as usize);
+        let mut left: f32 = query.order.iter().map(|at| self.most(query, *at)).sum();
+        let mut postings: usize = query.order.iter().map(documents).sum();
+        let mut taken = 0;
+        // Whether what is not touched yet cannot come among the best any more.
+        let mut closed = false;
+        for &at in &query.order {
+            let term = self.term(query, at);
+            // Finding the bar takes a walk over what was touched: worth it where the postings are longer than that.
+            let is_long = term.is_some_and(|term| sums.count > k && term.documents as usize > sums.count);
+            if is_long || closed {
+                let best = sums.kth_best(k) * (1.0 - ROUNDING);
+                closed |= left < best;
+                let still_in = sums.found().filter(|(_, sum)| *sum >= best - left).count();
+                if closed && still_in * POSTINGS_PER_DOCUMENT <= postings {
+                    break;
+                }
+            }
+            if let Some(term) = term {
+                let part = query.parts(at);
+                match among {
+                    _ if closed => self.read(term, part, sums, |_| false),
+                    Some(among) => self.read(term, part, sums, |place| passes(among, place)),
+                    None => self.read(term, part, sums, |_| true),
+                }
+            }
+            left -= self.most(query, at);
+            postings = postings.saturating_sub(documents(&at));
+            taken += 1;
+        }
+        let rest = query.order.get(taken..).unwrap_or_default();
+        let mut best = Best::new(k);
+        if rest.is_empty() {
+            for (place, sum) in sums.found() {
+                self.slots.get(place as usize).into_iter().for_each(|slot| best.offer(*slot, sum));
+            }
+            return best.done();
+        }
+        // Nobody below this bar can still come among the best.
+        let more = self.most_of(query, rest);
+        let bar = sums.kth_best(k) * (1.0 - ROUNDING) - more;
+        let mut open: Vec<(u32, f32)> = sums.found().filter(|(_, sum)| *sum >= bar).collect();
+        // Those that lead are read first: what they reach in the end keeps many of the others from being read.
+        let leading = k.min(open.len());
+        if leading < open.len() {
+            open.select_nth_unstable_by(leading, |a, b| b.1.total_cmp(&a.1));
+        }
+        let (leaders, others) = open.split_at(leading);
+        self.finish_all(query, leaders, more, rest, &mut best);
+        best.settle();
+        self.finish_all(query, others, more, rest, &mut best);
+        best.done()
+    }
+
+    /// Adds a term to the sums of the documents that have it; to one that had none of those before only if it `enters`.
+    #[inline(always)]
+    fn read(&self, term: TermRef<'_>, part: impl Fn(u32, u32) -> f32, sums: &mut Sums, enters: impl Fn(u32) -> bool) {
+        let Sums { sums, touched, count: found } = sums;
+        // Which documents are met for the first time cannot be foreseen, so nothing branches on that.
+        let add = |place: u32, count: u32| {
+            let (Some(sum), Some(&length)) = (sums.get_mut(place as usize), self.lengths.get(place as usize)) else {
+                return false;
+            };
+            let is_new = *sum == 0.0;
+            let counts = (!is_new || enters(place)) && length != REMOVED;
+            let part = if counts { part(count, length) } else { 0.0 };
+            *sum += part;
+            if let Some(next) = touched.get_mut(*found) {
+                *next = place;
+            }
+            *found += usize::from(is_new & (part > 0.0));
+            true
+        };
+        term.each_posting(add);
+    }
+
+    /// Adds the terms `rest` of the query, `more` at the most, to the sums of documents, and offers those that come in
+    /// question and have any of its terms.
+    fn finish_all(&self, query: &Weighed<'_>, open: &[(u32, f32)], more: f32, rest: &[usize], best: &mut Best) {
+        let mut wanted: Vec<(u32, usize)> = rest.iter().filter_map(|at| Some((query.number(*at)?, *at))).collect();
+        wanted.sort_unstable();
+        let mut counts = Vec::new();
+        for ahead in open.chunks(READ_AHEAD) {
+            let reaches = |sum: f32, best: &Best| (sum + more) * (1.0 + ROUNDING) >= best.worst_kept;
+            ahead.iter().filter(|(_, sum)| reaches(*sum, best)).for_each(|(place, _)| prefetch(self.packed(*place)));
+            for &(place, sum) in ahead {
+                let Some(&slot) = self.slots.get(place as usize).filter(|_| reaches(sum, best)) else { continue };
+                let length = self.count(query, &wanted, place, &mut counts);
+                let count = |at: usize| counts.get(at).copied().unwrap_or(0);
+                let found = rest.iter().filter(|at| count(**at) > 0);
+                let score = found.fold(sum, |sum, at| sum + query.part(*at, count(*at), length));
+                if score > 0.0 {
+                    best.offer(slot, score);
+                }
+            }
+        }
+    }
+
+    /// The most that a term of the query can add to a document's score.
+    fn most(&self, query: &Weighed<'_>, at: usize) -> f32 {
+        self.term(query, at).map_or(0.0, |term| query.part(at, term.count_max, term.length_min))
+    }
+
+    /// The most that several can add together, however that is summed up.
+    fn most_of(&self, query: &Weighed<'_>, terms: &[usize]) -> f32 {
+        terms.iter().map(|at| self.most(query, *at)).sum::<f32>() * (1.0 + ROUNDING)
+    }
+}

@@ -1,0 +1,120 @@
+//! Computes the idf of query terms over all documents or a subset.
+
+use super::{
+    LexicalIndex, LexicalQuery, POSTINGS_PER_DOCUMENT, REMOVED, TermCounts, Weighed,
+    background::{BACKGROUND_DOCS, background_share},
+};
+use crate::search::index::SlotSet;
+
+/// Postings of a term that are counted one by one: a millisecond's work for all terms of a query. What is in more
+/// documents is rare nowhere.
+const POSTINGS_COUNTED_MAX: usize = 1 << 16;
+
+/// Which of the documents held a query is weighed by: how rare its words are among them, and how long they are.
+#[derive(Clone, Copy, Debug)]
+pub enum Corpus<'a> {
+    /// All of them.
+    All,
+    /// Those of these slots.
+    Only(&'a SlotSet),
+    /// All but those of these slots.
+    Without(&'a SlotSet),
+}
+
+/// What is known of some documents: how many they are, how many of them have each term of a query, and their terms.
+struct Counted {
+    documents: usize,
+    frequencies: Vec<usize>,
+    length_sum: u64,
+}
+
+impl LexicalIndex {
+    /// Weighs the terms of `query` by what is held and by `others`, documents that are not in the index but compete.
+    #[must_use]
+    pub fn weigh<'q>(&self, query: &'q LexicalQuery, others: &[TermCounts]) -> Weighed<'q> {
+        self.weigh_by(query, others, Corpus::All)
+    }
+
+    /// As [`LexicalIndex::weigh`], by some of what is held. It is quick where those of the set that is named are few.
+    #[must_use]
+    pub fn weigh_by<'q>(&self, query: &'q LexicalQuery, others: &[TermCounts], corpus: Corpus<'_>) -> Weighed<'q> {
+        let ids: Vec<Option<u32>> = query.terms.iter().map(|term| self.id_of(term)).collect();
+        let known = |id: &Option<u32>| id.and_then(|id| self.term_at(id));
+        let all = || Counted {
+            documents: self.len(),
+            frequencies: ids.iter().map(|id| known(id).map_or(0, |term| term.documents as usize)).collect(),
+            length_sum: self.length_sum,
+        };
+        let held = match corpus {
+            Corpus::All => all(),
+            Corpus::Only(slots) => self.counted(&ids, slots),
+            Corpus::Without(slots) => {
+                let (mut all, out) = (all(), self.counted(&ids, slots));
+                all.documents = all.documents.saturating_sub(out.documents);
+                all.length_sum = all.length_sum.saturating_sub(out.length_sum);
+                all.frequencies.iter_mut().zip(out.frequencies).for_each(|(all, out)| *all = all.saturating_sub(out));
+                all
+            }
+        };
+        let documents = held.documents + others.len();
+        let others_length: u64 = others.iter().map(|other| u64::from(other.length)).sum();
+        let mean_length = (held.length_sum + others_length) as f64 / documents.max(1) as f64;
+        let weight = |((term, id), held): ((&String, &Option<u32>), &usize)| {
+            let frequency = held + others.iter().filter(|other| other.count(term) > 0).count();
+            let background = known(id).map_or_else(|| background_share(term), |known| known.background);
+            idf(background, frequency, documents)
+        };
+        let weights = query.terms.iter().zip(&ids).zip(&held.frequencies).map(weight).collect();
+        Weighed::new(query, weights, &ids, idf(0.0, 0, documents), (mean_length as f32).max(1.0))
+    }
+
+    /// Counts some documents for the terms of a query: by reading them where they are few, else by the postings of its
+    /// terms, of which those longer than [`POSTINGS_COUNTED_MAX`] are taken to be spread evenly.
+    fn counted(&self, ids: &[Option<u32>], slots: &SlotSet) -> Counted {
+        let mut counted = Counted { documents: 0, frequencies: vec![0; ids.len()], length_sum: 0 };
+        let mut known: Vec<(u32, usize)> = ids.iter().enumerate().filter_map(|(at, id)| Some(((*id)?, at))).collect();
+        known.sort_unstable();
+        let length_of = |place: u32| self.lengths.get(place as usize).copied().filter(|length| *length != REMOVED);
+        let postings: usize =
+            known.iter().filter_map(|(id, _)| self.term_at(*id)).map(|term| term.documents as usize).sum();
+        let reads = slots.len().saturating_mul(POSTINGS_PER_DOCUMENT) <= postings;
+        for place in slots.iter().filter_map(|slot| self.place(slot)) {
+            let Some(length) = length_of(place) else { continue };
+            counted.documents += 1;
+            counted.length_sum += u64::from(length);
+            if !reads {
+                continue;
+            }
+            self.each_wanted(place, &known, |at, _| {
+                if let Some(frequency) = counted.frequencies.get_mut(at) {
+                    *frequency += 1;
+                }
+            });
+        }
+        if reads {
+            return counted;
+        }
+        for (id, at) in known {
+            let (Some(term), Some(frequency)) = (self.term_at(id), counted.frequencies.get_mut(at)) else { continue };
+            let documents = term.documents as usize;
+            if documents > POSTINGS_COUNTED_MAX {
+                *frequency = (documents as u64 * counted.documents as u64 / self.len().max(1) as u64) as usize;
+                continue;
+            }
+            let is_in = |place: u32| self.slots.get(place as usize).is_some_and(|slot| slots.contains(*slot));
+            term.each_posting(|place, _| {
+                *frequency += usize::from(length_of(place).is_some() && is_in(place));
+                true
+            });
+        }
+        counted
+    }
+}
+
+/// Inverse document frequency, never negative, of a term in `frequency` of `documents` and a share of the background.
+pub(super) fn idf(background_share: f32, frequency: usize, documents: usize) -> f32 {
+    // A damaged file may say more, and no weight is below zero.
+    let frequency = frequency.min(documents) as f32 + background_share * BACKGROUND_DOCS;
+    let documents = documents as f32 + BACKGROUND_DOCS;
+    (1.0 + (documents - frequency + 0.5) / (frequency + 0.5)).ln()
+}

@@ -1,0 +1,119 @@
+//! A memory map of an append-only file.
+//!
+//! A disk read error in a mapped file kills the process with a signal. No data is lost: the mapped files are caches and
+//! can be deleted.
+
+use std::{fs::File, io};
+
+use memmap2::{Mmap, MmapOptions};
+
+/// A read-only map of a file. What it shows is at most what the caller says was written, so the file may grow behind
+/// it.
+#[derive(Debug)]
+pub(crate) struct Map {
+    map: Option<Mmap>,
+    len: usize,
+    /// Whether the system is asked for pages of 2 MiB.
+    in_huge_pages: bool,
+}
+
+impl Map {
+    /// A map of nothing.
+    pub fn empty() -> Self {
+        Map { map: None, len: 0, in_huge_pages: false }
+    }
+
+    /// Whether what is shown next is to be in pages of 2 MiB, where the system can: for what is read again and again.
+    /// It is then read from the disk in such pieces; what is in memory in smaller ones stays so until it is [read
+    /// again](Map::reread).
+    pub fn in_huge_pages(&mut self, wanted: bool) {
+        self.in_huge_pages = wanted;
+    }
+
+    /// Lets go of the pages that were looked at, for what is seldom looked at again: they count as this process's
+    /// memory, and each look brings its neighbours along. It is shown all the while, and what the system has in memory
+    /// stays there.
+    pub fn let_go(&self) {
+        #[cfg(target_os = "linux")]
+        // Only advice: nothing depends on whether it is taken.
+        if let Some(map) = &self.map {
+            // SAFETY: the map is of a file, shared and read-only, so nothing is in its pages but what the file has:
+            // when they are looked at again, they are read from it with the same bytes.
+            unsafe { map.unchecked_advise(memmap2::UncheckedAdvice::DontNeed) }.ok();
+        }
+    }
+
+    /// Lets the system drop what it has of `file`, which this shows, in memory, so that it is read again. It is shown
+    /// all the while.
+    pub fn reread(&mut self, file: &File) {
+        // What is mapped is not dropped, so that comes first.
+        self.let_go();
+        #[cfg(target_os = "linux")]
+        rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed).ok();
+        #[cfg(not(target_os = "linux"))]
+        let _ = file;
+    }
+
+    /// Shows the first `len` bytes of `file`. Addresses are taken for `room` bytes (at least `len`), so that most
+    /// growing needs no new map. Nobody else may shorten or change the file while it is mapped: that is what the lock
+    /// on the data directory is for.
+    ///
+    /// # Errors
+    /// When the file is shorter than `len`, or the system refuses.
+    pub fn show(&mut self, file: &File, len: usize, room: usize) -> io::Result<()> {
+        if file.metadata()?.len() < len as u64 {
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file is truncated"));
+        }
+        if len > self.map.as_ref().map_or(0, |map| map.len()) {
+            // SAFETY: the map is read-only and shared. Bytes beyond the file's end are never looked at, since `bytes`
+            // stops at `len`, which the file has. What is below `len` is written before it is shown. Where it is
+            // written again (a vector that is forgotten) the owner of the map is borrowed mutably, so no slice of it is
+            // alive. Only this process has the directory (`recover::lock`), and it never shortens a mapped file.
+            let map = unsafe { MmapOptions::new().len(room.max(len)).map(file)? };
+            // Fewer and larger pages, where the system has them for files: looking up where a page is takes as long as
+            // reading from it.
+            #[cfg(target_os = "linux")]
+            if self.in_huge_pages {
+                map.advise(memmap2::Advice::HugePage).ok();
+            }
+            self.map = Some(map);
+        }
+        self.len = len;
+        Ok(())
+    }
+
+    /// What is shown.
+    pub fn bytes(&self) -> &[u8] {
+        match &self.map {
+            // SAFETY: `show` made the map at least `len` long and checked that the file is; see there. The slice
+            // borrows `self`, so the map outlives it.
+            Some(map) => unsafe { std::slice::from_raw_parts(map.as_ptr(), self.len) },
+            None => &[],
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    #[test]
+    fn what_is_read_again_is_shown_all_the_while() {
+        let mut file = tempfile::tempfile().unwrap();
+        let bytes: Vec<u8> = (0..100_000u32).flat_map(u32::to_le_bytes).collect();
+        file.write_all(&bytes).unwrap();
+        file.sync_all().unwrap();
+        let mut map = Map::empty();
+        map.show(&file, bytes.len(), 1 << 20).unwrap();
+        assert_eq!(map.bytes(), bytes);
+        let place = map.bytes().as_ptr();
+        map.reread(&file);
+        // The same map: nothing had to be mapped again, which could have failed.
+        assert_eq!(map.bytes().as_ptr(), place);
+        assert_eq!(map.bytes(), bytes);
+        map.let_go();
+        assert_eq!(map.bytes(), bytes);
+    }
+}

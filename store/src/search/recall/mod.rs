@@ -1,0 +1,72 @@
+//! Hybrid ranking of lessons.
+//!
+//! A lesson has two *keys*: its task and its text. Its dense score is the larger of their cosines with the query, and
+//! its lexical score is the BM25 of both together. The score is `0.75 × cosine + 0.25 × BM25 ÷ best BM25`, times the
+//! caller's weight. This measured better than either part alone and than rank fusion (`weights/README.md`).
+//!
+//! Some lesson always has the best score, even for nonsense. The [`gate`] therefore decides separately whether a lesson
+//! is relevant.
+
+pub mod gate;
+mod procedures;
+mod ranker;
+mod select;
+mod shared;
+mod types;
+
+pub use procedures::{TASK_KINDS, beside};
+pub use ranker::{Ranker, RankerError};
+pub(crate) use ranker::{erase_in_closed_spaces, has_space, list_spaces, remove_unused_spaces};
+pub use shared::SharedRanker;
+pub use types::{External, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
+
+use serde::{Deserialize, Serialize};
+
+/// The cosine's share of the fused score. Chosen from 0.7, 0.75 and 0.8: with it, no set of `folklore eval` is more
+/// than 0.01 nDCG@10 behind the better of BM25 and vectors alone.
+pub const DENSE_SHARE: f32 = 0.75;
+/// The normalised BM25's part of the fused score.
+pub const LEXICAL_SHARE: f32 = 0.25;
+
+/// Whether the relevance gate applies. A `min_score` of 0 or less disables it, for listings and evaluations. A positive
+/// one does not replace it, because scores are relative to the query's best match.
+#[must_use]
+pub fn is_gated(min_score: Option<f32>) -> bool {
+    min_score.is_none_or(|min| min > 0.0)
+}
+
+/// Why a result is empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EmptyReason {
+    /// There is no lesson at all.
+    BankEmpty,
+    /// No lesson is relevant enough.
+    BelowThreshold,
+    /// A relevant lesson exists, but the caller's filter or a weight of zero excludes it.
+    Filtered,
+    /// The embedder failed, and BM25 alone found nothing.
+    EmbedderUnavailable,
+}
+
+impl EmptyReason {
+    /// The name used in JSON and CLI output.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            EmptyReason::BankEmpty => "bank-empty",
+            EmptyReason::BelowThreshold => "below-threshold",
+            EmptyReason::Filtered => "filtered",
+            EmptyReason::EmbedderUnavailable => "embedder-unavailable",
+        }
+    }
+}
+
+impl std::fmt::Display for EmptyReason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests;

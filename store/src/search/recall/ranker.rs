@@ -1,0 +1,707 @@
+//! The ranker: gathers candidates from the BM25 and vector indexes and fuses their scores.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use super::gate::{Gate, Likeness};
+use super::select::{Similarity, choose};
+use super::types::{External, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
+use super::{DENSE_SHARE, EmptyReason, LEXICAL_SHARE, is_gated};
+use crate::search::embed::{EmbedError, Embedder, EmbedderIdentity};
+use crate::search::index::SlotSet;
+use crate::search::index::dense::{DenseError, DenseIndex, Key, SpaceOnDisk, VectorFileError};
+use crate::search::index::lexical::{Bag, Corpus, LexicalIndex, LexicalQuery, Strangers, TermCounts, Weighed};
+
+/// The minimum number of candidates from each index. Generous, because fusion and weights reorder them.
+const POOL_MIN: usize = 128;
+/// Candidates from each index per requested hit.
+const POOL_PER_HIT: usize = 8;
+
+/// The prefetch distance, in candidates.
+const SLOTS_AHEAD: usize = 2;
+
+/// The number of rare terms used to find near-duplicates: more than one extra sentence would contribute.
+const RARE_WORDS: usize = 16;
+
+/// The directory name for the embedded fields: task, then text. Change it if [`folklore_protocol::Lesson::text`]
+/// changes, so that old vectors are not reused.
+const KEYS: &str = "task-text-1";
+
+/// Like [`Ranker::erase`] for every space under `vectors` that is not `open`. Returns error messages.
+pub(crate) fn erase_in_closed_spaces(
+    vectors: &Path,
+    open: &[EmbedderIdentity],
+    ids: &HashSet<[u8; 32]>,
+) -> Vec<String> {
+    let kinds = match DenseIndex::kinds(vectors) {
+        Ok(kinds) => kinds,
+        Err(error) => return vec![error.to_string()],
+    };
+    let of_kind = |kind: &Path| DenseIndex::erase_below(kind, if kind.ends_with(KEYS) { open } else { &[] }, ids);
+    kinds.iter().flat_map(|kind| of_kind(kind)).map(|error| error.to_string()).collect()
+}
+
+/// Deletes every space under `vectors` except those of the embedders `kept` with the current [`KEYS`]. Returns error
+/// messages.
+pub(crate) fn remove_unused_spaces(vectors: &Path, kept: &[EmbedderIdentity]) -> Vec<String> {
+    let kinds = match DenseIndex::kinds(vectors) {
+        Ok(kinds) => kinds,
+        Err(error) => return vec![error.to_string()],
+    };
+    let of_kind = |kind: &Path| DenseIndex::remove_below(kind, if kind.ends_with(KEYS) { kept } else { &[] });
+    kinds.iter().flat_map(|kind| of_kind(kind)).map(|error| error.to_string()).collect()
+}
+
+/// Lists the vector spaces under `vectors`.
+pub(crate) fn list_spaces(vectors: &Path) -> Result<Vec<SpaceOnDisk>, VectorFileError> {
+    let kinds = DenseIndex::kinds(vectors)?;
+    let spaces: Result<Vec<_>, _> = kinds.iter().map(|kind| DenseIndex::spaces(kind)).collect();
+    Ok(spaces?.into_iter().flatten().collect())
+}
+
+/// Whether an embedder has vectors below `vectors`.
+pub(crate) fn has_space(vectors: &Path, identity: &EmbedderIdentity) -> bool {
+    DenseIndex::has_space(&vectors.join(KEYS), identity)
+}
+
+/// Why a lesson has no vectors. BM25 still finds it.
+#[derive(Debug, thiserror::Error)]
+pub enum RankerError {
+    /// The embedder failed; add the lesson again later.
+    #[error(transparent)]
+    Embed(#[from] EmbedError),
+    /// The index rejected the vector.
+    #[error(transparent)]
+    Dense(#[from] DenseError),
+}
+
+/// One embedder's vectors and gate. Vectors of different spaces are never compared.
+struct Space {
+    identity: EmbedderIdentity,
+    gate: Gate,
+    dense: DenseIndex,
+    /// Whether vectors arrive asynchronously, so that a lesson may not have one yet.
+    is_asynchronous: bool,
+}
+
+/// A hybrid BM25 and vector index over lessons, addressed by slot.
+///
+/// The ranker calls its own embedder synchronously. Slow or remote embedders get additional spaces: the caller
+/// [supplies their vectors](Ranker::add_other) and selects one with a [`Prepared`] query.
+pub struct Ranker {
+    embedder: Arc<dyn Embedder>,
+    space: Space,
+    others: Vec<Space>,
+    lexical: LexicalIndex,
+}
+
+/// A query's vector, if it has one, and its weighted terms.
+struct Probe<'q> {
+    /// The space that the vector belongs to.
+    space: &'q Space,
+    vector: Option<Vec<f32>>,
+    error: Option<EmbedError>,
+    words: Weighed<'q>,
+    mass: f32,
+    /// The gate's input for a candidate without a cosine.
+    without_cosine: Likeness,
+}
+
+/// A candidate before the best BM25 is known.
+#[derive(Clone, Copy)]
+pub(super) struct Candidate {
+    pub(super) source: Source,
+    pub(super) dense: Option<f32>,
+    pub(super) bm25: f32,
+    pub(super) coverage: f32,
+    pub(super) weight: f32,
+}
+
+/// The terms, vectors and scores of the external lessons.
+#[derive(Default)]
+struct ExternalCandidates {
+    counts: Vec<TermCounts>,
+    /// Two per lesson (task, then text), or empty.
+    vectors: Vec<Option<Vec<f32>>>,
+    candidates: Vec<Candidate>,
+}
+
+/// The selected hits, in order.
+struct Selection {
+    hits: Vec<Scored>,
+    folded: Vec<Vec<Source>>,
+    pool: Vec<u32>,
+    nearest: Option<Scored>,
+    best_bm25: f32,
+    /// The number of eligible lessons, indexed and external.
+    lessons: usize,
+}
+
+impl Space {
+    /// Stores a slot's vectors under the lesson id, by which they are found again after a restart.
+    fn add(&mut self, slot: u32, id: &[u8; 32], vectors: &[Vec<f32>]) -> Result<(), DenseError> {
+        let of = u16::try_from(vectors.len()).unwrap_or(u16::MAX);
+        for (part, vector) in (0..of).zip(vectors) {
+            self.dense.add_keyed(slot, &Key { id: *id, part, of }, vector)?;
+        }
+        Ok(())
+    }
+}
+
+impl Ranker {
+    /// An empty ranker. `gate` must be the embedder's: [`Gate::of`].
+    #[must_use]
+    pub fn new(embedder: Arc<dyn Embedder>, gate: Gate) -> Self {
+        let dense = DenseIndex::new(embedder.identity().dim);
+        Self::with_index(embedder, gate, dense)
+    }
+
+    fn with_index(embedder: Arc<dyn Embedder>, gate: Gate, dense: DenseIndex) -> Self {
+        let space = Space { identity: embedder.identity().clone(), gate, dense, is_asynchronous: false };
+        Ranker { embedder, space, others: Vec::new(), lexical: LexicalIndex::new() }
+    }
+
+    /// Like [`Ranker::new`], with vectors stored in the directory `vectors`, which the caller must own exclusively.
+    /// Also returns messages about damaged files. Next, call [`Ranker::add_lesson`] for every lesson, then
+    /// [`Ranker::settle`].
+    ///
+    /// # Errors
+    /// On an I/O error. [`Ranker::new`] still works.
+    pub fn open(
+        embedder: Arc<dyn Embedder>,
+        gate: Gate,
+        vectors: &Path,
+    ) -> Result<(Self, Vec<String>), VectorFileError> {
+        let (dense, notes) = DenseIndex::open(&vectors.join(KEYS), embedder.identity())?;
+        Ok((Self::with_index(embedder, gate, dense), notes))
+    }
+
+    /// Opens or replaces an external embedder's space, under `vectors` or in memory, and attaches stored vectors to
+    /// `lessons` (slot and id). Returns the slots without vectors, and messages about damaged files.
+    pub fn open_other(
+        &mut self,
+        identity: EmbedderIdentity,
+        gate: Gate,
+        vectors: Option<&Path>,
+        lessons: &[(u32, [u8; 32])],
+    ) -> (Vec<u32>, Vec<String>) {
+        self.close_other(&identity);
+        let opened = vectors.map(|vectors| DenseIndex::open(&vectors.join(KEYS), &identity));
+        let (mut dense, mut notes) = match opened {
+            Some(Ok(opened)) => opened,
+            Some(Err(error)) => (DenseIndex::new(identity.dim), vec![error.to_string()]),
+            None => (DenseIndex::new(identity.dim), Vec::new()),
+        };
+        let waiting = lessons.iter().filter(|(slot, id)| !dense.claim(*slot, id)).map(|(slot, _)| *slot).collect();
+        notes.extend(dense.settle().err().map(|error| error.to_string()));
+        self.others.push(Space { identity, gate, dense, is_asynchronous: true });
+        (waiting, notes)
+    }
+
+    /// Closes an external embedder's space and keeps its files.
+    pub fn close_other(&mut self, identity: &EmbedderIdentity) {
+        self.others.retain(|space| space.identity != *identity);
+    }
+
+    /// Whether all of an external embedder's vectors are persisted.
+    pub(crate) fn keeps_other(&self, identity: &EmbedderIdentity) -> bool {
+        self.others.iter().any(|space| space.identity == *identity && space.dense.is_kept())
+    }
+
+    /// Stores a lesson's task and text vectors from the embedder `identity`. Returns false if its space is not open.
+    ///
+    /// # Errors
+    /// If the index rejects a vector.
+    pub fn add_other(
+        &mut self,
+        slot: u32,
+        id: &[u8; 32],
+        identity: &EmbedderIdentity,
+        vectors: &[Vec<f32>],
+    ) -> Result<bool, DenseError> {
+        let Some(space) = self.others.iter_mut().find(|space| space.identity == *identity) else { return Ok(false) };
+        space.dense.remove(slot);
+        space.add(slot, id, vectors)?;
+        Ok(true)
+    }
+
+    /// Completes [`Ranker::open`]: drops the vectors of lessons that were not added and persists the new ones.
+    ///
+    /// # Errors
+    /// On an I/O error. The ranker continues with its vectors in memory.
+    pub fn settle(&mut self) -> Result<(), VectorFileError> {
+        self.space.dense.settle()
+    }
+
+    /// The identity of the ranker's own embedder.
+    #[must_use]
+    pub fn identity(&self) -> &EmbedderIdentity {
+        self.embedder.identity()
+    }
+
+    /// The number of indexed lessons.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.lexical.len()
+    }
+
+    /// Whether no lesson is indexed.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.lexical.is_empty()
+    }
+
+    /// Indexes a lesson under `slot`, replacing any previous one.
+    ///
+    /// # Errors
+    /// If the embedder fails. BM25 still finds the lesson.
+    pub fn add(&mut self, slot: u32, task: &str, text: &str) -> Result<(), RankerError> {
+        self.add_words(slot, task, text);
+        let vectors = self.embedder.embed(&[task, text])?;
+        self.add_vectors(slot, vectors.iter().flatten().map(Vec::as_slice))
+    }
+
+    /// Like [`Ranker::add`], but reuses vectors stored under `id`.
+    ///
+    /// # Errors
+    /// See [`Ranker::add`].
+    pub fn add_lesson(&mut self, slot: u32, id: &[u8; 32], task: &str, text: &str) -> Result<(), RankerError> {
+        self.add_words(slot, task, text);
+        if self.space.dense.claim(slot, id) {
+            return Ok(());
+        }
+        let vectors: Vec<Vec<f32>> = self.embedder.embed(&[task, text])?.into_iter().flatten().collect();
+        Ok(self.space.add(slot, id, &vectors)?)
+    }
+
+    /// Like [`Ranker::add`], with precomputed vectors from the same [embedder](Ranker::identity).
+    ///
+    /// # Errors
+    /// If the index rejects a vector. The terms and the earlier vectors stay indexed.
+    pub fn add_embedded(&mut self, slot: u32, task: &str, text: &str, vectors: &[Vec<f32>]) -> Result<(), RankerError> {
+        self.add_words(slot, task, text);
+        self.add_vectors(slot, vectors.iter().map(Vec::as_slice))
+    }
+
+    /// Replaces the lexical index with one loaded from a file.
+    pub(crate) fn set_words(&mut self, words: LexicalIndex) {
+        self.lexical = words;
+    }
+
+    /// The lexical index.
+    pub(crate) fn words(&self) -> &LexicalIndex {
+        &self.lexical
+    }
+
+    /// Attaches stored vectors to lessons and returns the slots that have none. Fastest with ascending ids.
+    pub(crate) fn claim_all<'i>(&mut self, lessons: impl Iterator<Item = (u32, &'i [u8; 32])>) -> Vec<u32> {
+        lessons.filter(|(slot, id)| !self.space.dense.claim(*slot, id)).map(|(slot, _)| slot).collect()
+    }
+
+    /// Embeds a lesson whose terms are already indexed.
+    pub(crate) fn embed(&mut self, slot: u32, id: &[u8; 32], task: &str, text: &str) -> Result<(), RankerError> {
+        let vectors: Vec<Vec<f32>> = self.embedder.embed(&[task, text])?.into_iter().flatten().collect();
+        Ok(self.space.add(slot, id, &vectors)?)
+    }
+
+    fn add_words(&mut self, slot: u32, task: &str, text: &str) {
+        self.space.dense.remove(slot);
+        self.lexical.add(slot, &[task, text]);
+    }
+
+    fn add_vectors<'v>(&mut self, slot: u32, vectors: impl Iterator<Item = &'v [f32]>) -> Result<(), RankerError> {
+        for vector in vectors {
+            self.space.dense.add(slot, vector)?;
+        }
+        Ok(())
+    }
+
+    /// Removes the lesson in `slot` and returns whether there was one.
+    pub fn remove(&mut self, slot: u32) -> bool {
+        self.space.dense.remove(slot);
+        self.others.iter_mut().for_each(|other| {
+            other.dense.remove(slot);
+        });
+        self.lexical.remove(slot)
+    }
+
+    /// Overwrites all vectors stored under `ids` in memory and on disk, including those attached to no slot.
+    ///
+    /// # Errors
+    /// On an I/O error. The vectors are no longer searchable, but their bytes may remain.
+    pub fn erase(&mut self, ids: &HashSet<[u8; 32]>) -> Result<(), VectorFileError> {
+        // Try every space before reporting the first error.
+        let erased: Vec<_> = self.others.iter_mut().chain([&mut self.space]).map(|s| s.dense.erase(ids)).collect();
+        erased.into_iter().collect()
+    }
+
+    /// The embedders of the open spaces that are backed by files.
+    pub(crate) fn spaces_on_disk(&self) -> impl Iterator<Item = &EmbedderIdentity> {
+        self.others.iter().chain([&self.space]).filter(|space| space.dense.is_on_disk()).map(|space| &space.identity)
+    }
+
+    /// The best lessons for `query`.
+    #[must_use]
+    pub fn rank(&self, query: &str, options: &RankOptions<'_>) -> Ranked {
+        self.rank_with(query, options, &[])
+    }
+
+    /// Ranks the indexed lessons together with `externals`, with shared idf and normalisation. The caller must omit
+    /// externals that are also indexed.
+    #[must_use]
+    pub fn rank_with(&self, query: &str, options: &RankOptions<'_>, externals: &[External<'_>]) -> Ranked {
+        if self.is_empty() && externals.is_empty() {
+            return Ranked { reason: Some(EmptyReason::BankEmpty), ..Ranked::default() };
+        }
+        let words = LexicalQuery::new(query);
+        let counts = term_counts(externals);
+        let prepared =
+            options.prepared.and_then(|p| Some((self.others.iter().find(|other| other.identity == p.embedder)?, p)));
+        let (space, prepared) = prepared.map_or((&self.space, None), |(other, prepared)| (other, Some(prepared)));
+        let vector = prepared.map_or_else(|| self.embedder.embed_one(query), |p| Ok(Some(p.query.clone())));
+        let competing: Vec<TermCounts> =
+            externals.iter().zip(&counts).filter(|(e, _)| e.weight > 0.0).map(|(_, counts)| counts.clone()).collect();
+        let mut probe = self.probe(space, &words, &competing, options.corpus, vector);
+        let mut embedder_error = probe.error.take();
+        let vectors = match prepared {
+            Some(prepared) => prepared.externals.clone(),
+            None => self.external_vectors(&probe, externals).unwrap_or_else(|error| {
+                embedder_error = Some(error);
+                Vec::new()
+            }),
+        };
+        let candidates = external_candidates(&probe, externals, &counts, &vectors);
+        let outside = ExternalCandidates { counts, vectors, candidates };
+        let held = self.gather(&probe, options);
+        let selected = self.select(&probe, options, &held, &outside);
+        let reason = if !selected.hits.is_empty() {
+            None
+        } else if options.blames_filter && self.would_pass_unfiltered(&probe, options, &held, &outside) {
+            Some(EmptyReason::Filtered)
+        } else if embedder_error.is_some() {
+            Some(EmptyReason::EmbedderUnavailable)
+        } else {
+            Some(EmptyReason::BelowThreshold)
+        };
+        let query = QueryReading {
+            mass: probe.mass,
+            best_bm25: selected.best_bm25,
+            lessons: selected.lessons,
+            embedded: probe.vector.is_some(),
+            embedder: Some(space.identity.clone()),
+        };
+        let nearest = selected.nearest.filter(|_| selected.hits.is_empty());
+        let Selection { hits, folded, pool, .. } = selected;
+        Ranked { hits, folded, pool, nearest, reason, embedder_error, query }
+    }
+
+    /// Up to `k` slots that share the rarest terms of `text`, best first: cheap near-duplicate candidates.
+    #[must_use]
+    pub fn nearest_by_rare_words(&self, text: &str, k: usize, filter: Option<&SlotSet>) -> Vec<u32> {
+        let found = self.lexical.search_rarest(text, RARE_WORDS, k, filter);
+        found.into_iter().map(|(slot, _)| slot).collect()
+    }
+
+    /// Scores the task and the text of each of `lessons` separately, to explain a result. Term statistics include
+    /// `externals`. With an external embedder, `prepared` has the query vector and two vectors per lesson.
+    #[must_use]
+    pub fn keys(
+        &self,
+        query: &str,
+        lessons: &[(&str, &str)],
+        externals: &[External<'_>],
+        prepared: Option<&Prepared>,
+    ) -> Vec<Keys> {
+        let words = LexicalQuery::new(query);
+        let weighed = self.lexical.weigh(&words, &term_counts(externals));
+        let vectors = match prepared {
+            Some(made) => [&[Some(made.query.clone())], made.externals.as_slice()].concat(),
+            None => {
+                let mut texts = vec![query];
+                texts.extend(lessons.iter().flat_map(|(task, text)| [*task, *text]));
+                self.embedder.embed(&texts).unwrap_or_default()
+            }
+        };
+        let asked = vectors.first().and_then(Option::as_ref);
+        let near = |at: usize| Some(dot(asked?, vectors.get(at)?.as_ref()?));
+        let keys = |(at, (task, text)): (usize, &(&str, &str))| Keys {
+            task_cosine: near(2 * at + 1),
+            text_cosine: near(2 * at + 2),
+            task_bm25: weighed.score(&TermCounts::new(&[task])),
+            text_bm25: weighed.score(&TermCounts::new(&[text])),
+        };
+        lessons.iter().enumerate().map(keys).collect()
+    }
+
+    fn probe<'q>(
+        &'q self,
+        space: &'q Space,
+        words: &'q LexicalQuery,
+        counts: &[TermCounts],
+        corpus: Corpus<'_>,
+        vector: Result<Option<Vec<f32>>, EmbedError>,
+    ) -> Probe<'q> {
+        let without_cosine = if matches!(vector, Ok(None)) { Likeness::Unreadable } else { Likeness::Unknown };
+        let (vector, error) = match vector {
+            Ok(vector) => (vector, None),
+            Err(error) => (None, Some(error)),
+        };
+        let words = self.lexical.weigh_by(words, counts, corpus);
+        Probe { space, vector, error, mass: words.mass(), words, without_cosine }
+    }
+
+    /// Embeds the task and text of each external lesson, unless the query has no vector.
+    fn external_vectors(
+        &self,
+        probe: &Probe<'_>,
+        externals: &[External<'_>],
+    ) -> Result<Vec<Option<Vec<f32>>>, EmbedError> {
+        if probe.vector.is_none() || externals.is_empty() {
+            return Ok(Vec::new());
+        }
+        let texts: Vec<&str> = externals.iter().flat_map(|external| [external.task, external.text]).collect();
+        let vectors = self.embedder.embed(&texts)?;
+        if vectors.len() == texts.len() {
+            Ok(vectors)
+        } else {
+            Err(EmbedError::BadAnswer("expected one vector per text".into()))
+        }
+    }
+
+    /// The union of the candidates from both indexes, ordered by slot.
+    fn gather(&self, probe: &Probe<'_>, options: &RankOptions<'_>) -> Vec<Candidate> {
+        let pool = options.k.saturating_mul(POOL_PER_HIT).max(POOL_MIN);
+        let by_words = self.lexical.search(&probe.words, pool, options.filter);
+        let mut slots: BTreeSet<u32> = by_words.iter().map(|(slot, _)| *slot).collect();
+        if let Some(vector) = &probe.vector {
+            let by_meaning = match options.filter {
+                Some(open) => probe.space.dense.search_in(vector, pool, open),
+                None => probe.space.dense.search(vector, pool, None),
+            };
+            slots.extend(by_meaning.iter().map(|(slot, _)| *slot));
+        }
+        let slots: Vec<u32> = slots.into_iter().collect();
+        let candidate = |(at, &slot): (usize, &u32)| {
+            // Candidates are scattered in memory, so prefetch upcoming ones.
+            if let Some(&next) = slots.get(at + SLOTS_AHEAD) {
+                self.lexical.prefetch(next);
+                if probe.vector.is_some() {
+                    probe.space.dense.prefetch(next);
+                }
+            }
+            let matching = self.lexical.matching(&probe.words, slot);
+            Candidate {
+                source: Source::Slot(slot),
+                // Compare both of the slot's vectors: the search may have found the less similar one.
+                dense: probe.vector.as_ref().and_then(|vector| probe.space.dense.similarity(vector, slot)),
+                bm25: matching.bm25,
+                coverage: matching.coverage,
+                weight: options.weight.map_or(1.0, |weight| weight(slot)),
+            }
+        };
+        slots.iter().enumerate().map(candidate).collect()
+    }
+
+    /// Fuses scores, applies the gate, sorts, folds duplicates and truncates.
+    fn select(
+        &self,
+        probe: &Probe<'_>,
+        options: &RankOptions<'_>,
+        held: &[Candidate],
+        outside: &ExternalCandidates,
+    ) -> Selection {
+        let competing = || held.iter().chain(&outside.candidates).filter(|candidate| candidate.weight > 0.0);
+        let best = best_bm25(competing().map(|candidate| candidate.bm25));
+        // The gate's threshold rises with the number of lessons, so count only eligible ones.
+        let given = outside.candidates.iter().filter(|candidate| candidate.weight > 0.0).count();
+        let lessons = options.filter.map_or(self.len(), SlotSet::len) + given;
+        let mut passed: Vec<Scored> = Vec::new();
+        let mut nearest: Option<Scored> = None;
+        let lack = |scored: &Scored| scored.gate.bar - scored.gate.reached;
+        for candidate in competing() {
+            let scored = fuse_in(probe, candidate, best, lessons);
+            let reaches = options.min_score.is_none_or(|min| scored.score >= min);
+            if !is_gated(options.min_score) || (scored.relevant && reaches) {
+                passed.push(scored);
+            }
+            if nearest.is_none_or(|nearest| lack(&scored) < lack(&nearest)) {
+                nearest = Some(scored);
+            }
+        }
+        passed.sort_unstable_by(|a, b| better_first(a, b, options.tie));
+        let chosen = choose(&passed, options, &mut CandidateFeatures::new(self, probe.space, outside));
+        let at = |place: &usize| passed.get(*place).copied();
+        Selection {
+            hits: chosen.iter().filter_map(|choice| at(&choice.place)).collect(),
+            folded: chosen.iter().map(|c| c.folded.iter().filter_map(at).map(|s| s.source).collect()).collect(),
+            pool: held.iter().filter(|c| c.weight > 0.0).filter_map(|c| c.source.slot()).collect(),
+            nearest,
+            best_bm25: best,
+            lessons,
+        }
+    }
+
+    /// Whether there would be a hit without the filter and the weights. Searches again only if the filter excluded
+    /// slots.
+    fn would_pass_unfiltered(
+        &self,
+        probe: &Probe<'_>,
+        options: &RankOptions<'_>,
+        held: &[Candidate],
+        outside: &ExternalCandidates,
+    ) -> bool {
+        let refused = options.filter.is_some_and(|open| open.len() < self.len());
+        let is_out = |candidate: &Candidate| candidate.weight <= 0.0;
+        let weighed_out = options.weight.is_some() && options.filter.is_none();
+        if options.k == 0 || !(refused || weighed_out || outside.candidates.iter().any(is_out)) {
+            return false;
+        }
+        let open = RankOptions { k: 1, filter: None, weight: None, may_fold: None, ..*options };
+        let unweighted = |all: &[Candidate]| all.iter().map(|one| Candidate { weight: 1.0, ..*one }).collect();
+        let held: Vec<Candidate> = if refused { self.gather(probe, &open) } else { unweighted(held) };
+        let outside =
+            ExternalCandidates { candidates: unweighted(&outside.candidates), ..ExternalCandidates::default() };
+        !self.select(probe, &open, &held, &outside).hits.is_empty()
+    }
+}
+
+/// Lazily loaded vectors and terms for comparing candidates with each other.
+struct CandidateFeatures<'a> {
+    ranker: &'a Ranker,
+    space: &'a Space,
+    outside: &'a ExternalCandidates,
+    vectors: BTreeMap<Source, Option<Vec<f32>>>,
+    bags: BTreeMap<Source, Bag>,
+    strangers: Strangers,
+}
+
+impl<'a> CandidateFeatures<'a> {
+    fn new(ranker: &'a Ranker, space: &'a Space, outside: &'a ExternalCandidates) -> Self {
+        let (vectors, bags, strangers) = (BTreeMap::new(), BTreeMap::new(), Strangers::default());
+        CandidateFeatures { ranker, space, outside, vectors, bags, strangers }
+    }
+
+    /// Loads the text vector, or the task vector if there is none.
+    fn see(&mut self, source: Source) {
+        let (space, outside) = (self.space, self.outside);
+        self.vectors.entry(source).or_insert_with(|| match source {
+            Source::Slot(slot) => space.dense.last_vector(slot),
+            Source::External(at) => outside.vectors.get(2 * at..2 * at + 2)?.iter().flatten().next_back().cloned(),
+        });
+    }
+
+    fn read(&mut self, source: Source) {
+        let (ranker, outside, strangers) = (self.ranker, self.outside, &mut self.strangers);
+        self.bags.entry(source).or_insert_with(|| {
+            let bag = match source {
+                Source::Slot(slot) => ranker.lexical.bag(slot),
+                Source::External(at) => outside.counts.get(at).map(|counts| ranker.lexical.bag_of(counts, strangers)),
+            };
+            bag.unwrap_or_default()
+        });
+    }
+}
+
+impl Similarity for CandidateFeatures<'_> {
+    fn cosine(&mut self, a: Source, b: Source) -> Option<f32> {
+        self.see(a);
+        self.see(b);
+        let (a, b) = (self.vectors.get(&a)?.as_ref()?, self.vectors.get(&b)?.as_ref()?);
+        Some(self.space.gate.spread.to_builtin(dot(a, b)))
+    }
+
+    fn overlap(&mut self, a: Source, b: Source) -> f32 {
+        self.read(a);
+        self.read(b);
+        self.bags.get(&a).zip(self.bags.get(&b)).map_or(0.0, |(a, b)| self.ranker.lexical.overlap(a, b))
+    }
+}
+
+/// The query-level inputs of score fusion.
+pub(super) struct QueryContext {
+    pub(super) embedded: bool,
+    pub(super) without_cosine: Likeness,
+    pub(super) is_asynchronous: bool,
+    pub(super) mass: f32,
+    pub(super) lessons: usize,
+}
+
+/// Scores a candidate among `lessons` eligible lessons.
+fn fuse_in(probe: &Probe<'_>, candidate: &Candidate, best: f32, lessons: usize) -> Scored {
+    let asked = QueryContext {
+        embedded: probe.vector.is_some(),
+        without_cosine: probe.without_cosine,
+        is_asynchronous: probe.space.is_asynchronous,
+        mass: probe.mass,
+        lessons,
+    };
+    fuse(&probe.space.gate, &asked, candidate, best)
+}
+
+/// A candidate's score, once the best BM25 is known.
+pub(super) fn fuse(gate: &Gate, asked: &QueryContext, candidate: &Candidate, best: f32) -> Scored {
+    let lexical = if best > 0.0 { candidate.bm25 / best } else { 0.0 };
+    let scaled = match candidate.dense {
+        Some(cosine) => gate.spread.to_builtin(cosine),
+        // The vector is still pending, so coverage substitutes for the cosine.
+        None if asked.is_asynchronous => candidate.coverage,
+        None => 0.0,
+    };
+    let fused = if asked.embedded { DENSE_SHARE * scaled + LEXICAL_SHARE * lexical } else { lexical };
+    let likeness = candidate.dense.map_or(asked.without_cosine, Likeness::Cosine);
+    let gate = gate.read(likeness, candidate.coverage, asked.mass, asked.lessons);
+    Scored {
+        source: candidate.source,
+        score: fused * candidate.weight,
+        fused,
+        weight: candidate.weight,
+        dense: candidate.dense,
+        lexical,
+        bm25: candidate.bm25,
+        coverage: candidate.coverage,
+        gate,
+        relevant: gate.passes(),
+    }
+}
+
+/// Turns external lessons into candidates. Without `vectors`, only their terms are scored.
+fn external_candidates(
+    probe: &Probe<'_>,
+    externals: &[External<'_>],
+    counts: &[TermCounts],
+    vectors: &[Option<Vec<f32>>],
+) -> Vec<Candidate> {
+    let candidate = |(at, (external, counts)): (usize, (&External<'_>, &TermCounts))| {
+        let matching = probe.words.matching(counts);
+        Candidate {
+            source: Source::External(at),
+            dense: probe.vector.as_ref().and_then(|query| {
+                let keys = vectors.get(2 * at..2 * at + 2).unwrap_or_default();
+                keys.iter().flatten().map(|key| dot(key, query)).max_by(f32::total_cmp)
+            }),
+            bm25: matching.bm25,
+            coverage: matching.coverage,
+            weight: external.weight,
+        }
+    };
+    externals.iter().zip(counts).enumerate().map(candidate).collect()
+}
+
+fn term_counts(externals: &[External<'_>]) -> Vec<TermCounts> {
+    externals.iter().map(|external| TermCounts::new(&[external.task, external.text])).collect()
+}
+
+fn best_bm25(scores: impl Iterator<Item = f32>) -> f32 {
+    scores.fold(0.0, f32::max)
+}
+
+pub(super) fn dot(a: &[f32], b: &[f32]) -> f32 {
+    a.iter().zip(b).map(|(a, b)| a * b).sum()
+}
+
+pub(super) fn better_first(a: &Scored, b: &Scored, tie: Option<&dyn Fn(Source) -> [u8; 32]>) -> Ordering {
+    let by_key = || tie.map_or(Ordering::Equal, |key| key(a.source).cmp(&key(b.source)));
+    b.score.total_cmp(&a.score).then_with(by_key).then(a.source.cmp(&b.source))
+}

@@ -1,0 +1,7 @@
+//! Durable storage of records, lessons, runs and jobs. Independent of search and extraction.
+
+pub mod bank;
+pub mod error;
+pub mod frame;
+pub mod jobs;
+pub mod runs;

@@ -1,0 +1,504 @@
+//! The durable store, built on sled.
+//!
+//! All data is in one sled tree. A key is a letter for the kind of value and an *arrival number*, the store's log
+//! sequence number. The records, lessons and runs of one write form a *group*, which is one atomic sled batch. Values
+//! are checksummed ([`crate::frame`]), and a write is acknowledged only after sled's flush and an fsync.
+//!
+//! All calls block; use `spawn_blocking` from async code.
+
+pub(crate) mod checkpoints;
+mod compaction;
+mod count;
+mod facts;
+mod forget;
+mod group_commit;
+mod id_map;
+mod incoming;
+mod index;
+mod lost;
+mod maintenance;
+mod marker;
+mod missing;
+mod read;
+pub mod recover;
+mod remote_runs;
+mod scan;
+pub(crate) mod summary;
+mod verify;
+mod write;
+
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    path::Path,
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+};
+
+use folklore_protocol::{
+    bank::{BankId, BankSalt, MAX_BANK_NAME_BYTES, PUBLIC_SALT},
+    claim::Claim,
+    identity::AuthorId,
+    lesson::Lesson,
+    record::{Record, RecordId},
+};
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+pub use self::{
+    compaction::{RewriteError, Rewritten},
+    forget::{Forgotten, MAX_FORGOTTEN},
+    incoming::{Refused, check},
+    lost::Lost,
+    maintenance::Upkeep,
+    missing::Refilled,
+    read::MAX_UNREADABLE,
+    scan::Damaged,
+    verify::{VerifyProgress, VerifyReport, verify_files},
+};
+use self::{
+    count::{Count, CountFile},
+    group_commit::{Database, Disk, Queue},
+    index::Index,
+    maintenance::MaintenanceThread,
+    recover::{DirLock, Paths},
+};
+pub(crate) use self::{
+    count::{CountFileState, ValueCount},
+    group_commit::{panic_text, sled_text},
+    marker::sync_parent,
+    missing::Missing,
+    read::ContentDigest,
+    scan::Scan,
+    summary::{FileFingerprint, LoadedSummary, Summary},
+};
+use crate::storage::{
+    error::{OpenError, open_io},
+    runs::{RunRow, RunStored},
+};
+
+/// Longest value of a setting, bytes: sled keeps what is overwritten for long.
+pub const MAX_SETTING_BYTES: usize = 64 * 1024;
+/// Settings under this prefix belong to the bank itself.
+const SETTING_PREFIX: &str = "bank:";
+const SETTING_OWN: &str = "bank:own-authors";
+const SETTING_SEQ_FLOOR: &str = "bank:seq-floor";
+const SETTING_MARKER: &str = "bank:marker";
+/// Set while text that was forgotten is still in the database file.
+const SETTING_REWRITE_OWED: &str = "bank:rewrite-owed";
+/// Set while what was made of such text may still be in the catalogue's files.
+const SETTING_TRACES_OWED: &str = "bank:traces-owed";
+/// Copies of other nodes' runs that were dropped here by hand: their ids, the latest last.
+const SETTING_DROPPED_COPIES: &str = "bank:dropped-copies";
+/// Waste of less than this is not worth a rewrite: what sled takes for a few of its segments.
+const REWRITE_ABOVE_BYTES: u64 = 128 * 1024 * 1024;
+/// Room for an owner, a name and their lengths.
+const MAX_BANK_VALUE_BYTES: usize = MAX_BANK_NAME_BYTES + 64;
+/// After a restore numbering goes on at least this far above what the copy shows: more than any node writes between two
+/// copies. As many random numbers again keep two restores of one copy apart. 2^22 restores fit into a seq.
+const RESTORE_GAP: u64 = 1 << 40;
+
+/// A data directory's bank. Cheap to clone; all clones are the same bank. Closed when the last one is dropped.
+#[derive(Debug, Clone)]
+pub struct Store(Arc<Inner>, Option<Arc<MaintenanceThread>>);
+
+// Part of the public API, and not derived through `parking_lot` locks.
+impl std::panic::UnwindSafe for Store {}
+impl std::panic::RefUnwindSafe for Store {}
+
+/// Who holds several locks takes them in this order:
+///
+/// 1. `compacting`, `order`, the turn to write ([`Queue::pause`], or being the one that commits), the disk's `in_use`;
+/// 2. `wanted`, `index`;
+/// 3. of the disk: `base`, `log`, `count`, `summary`.
+///
+/// One exception: who holds `order` may wait for a commit while reading `index`, since `index` is locked for writing
+/// only by who holds `order` too. `upkeep` and the inside of the queue are held for a moment, and nothing is taken
+/// meanwhile.
+#[derive(Debug)]
+struct Inner {
+    // In the order in which they must be dropped: sled first, then our lock, then what tells that it is closed.
+    disk: Disk,
+    queue: Queue,
+    index: RwLock<Index>,
+    order: Mutex<()>,
+    session: AtomicU64,
+    /// Held by the one rewrite at a time.
+    compacting: Mutex<()>,
+    /// The last clone is gone: what takes long ends.
+    closing: AtomicBool,
+    upkeep: Mutex<Upkeep>,
+    unreadable: read::Unreadable,
+    wanted: missing::LossTracker,
+    options: OpenOptions,
+    last_rewrite_bytes: AtomicU64,
+    _lock: DirLock,
+    /// Gone only after the lock is: see [`BankWatch`].
+    open: Arc<()>,
+}
+
+/// Sees whether a bank is still open, without keeping it open. Once it is not, it can be opened again.
+#[derive(Debug, Clone)]
+pub struct BankWatch(Weak<()>);
+
+impl BankWatch {
+    /// Whether anybody still has the bank open, or is closing it.
+    pub fn is_open(&self) -> bool {
+        self.0.strong_count() > 0
+    }
+}
+
+/// What the caller brings to opening a bank.
+#[derive(Debug, Clone, Copy)]
+pub struct OpenOptions {
+    /// 64 random bits, new at each opening. They keep the numbers of two nodes restored from one copy apart.
+    pub entropy: u64,
+    /// Whether the caller knows that a bank was here before: an empty one is then a loss and not a beginning.
+    pub had_bank: bool,
+    /// A database file smaller than this is not rewritten, however much of it is waste.
+    pub rewrite_above_bytes: u64,
+}
+
+impl Default for OpenOptions {
+    fn default() -> Self {
+        Self { entropy: 0, had_bank: false, rewrite_above_bytes: REWRITE_ABOVE_BYTES }
+    }
+}
+
+/// An open bank, and what opening it took.
+#[derive(Debug)]
+pub struct Opened {
+    /// The bank.
+    pub store: Store,
+    /// What was done and found.
+    pub report: OpenReport,
+}
+
+/// What opening a bank took.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct OpenReport {
+    /// There was no bank before.
+    pub created: bool,
+    /// It was closed in good order, so its summary told what it holds and not every value was read.
+    pub from_summary: bool,
+    /// What was held when it was open.
+    pub counts: Counts,
+    /// Each step beyond a plain opening, in order, in words. Empty for a bank in good order.
+    pub steps: Vec<String>,
+    /// Values that were there and could not be read back; their bytes are kept in `bank.quarantine`.
+    pub damaged: Vec<Damaged>,
+    /// Values that the count says were there and that are gone, the damaged ones included.
+    pub lost: u64,
+    /// Which they are.
+    pub lost_values: Lost,
+    /// Set when own records go on with a gap in their numbers.
+    pub restored: Option<Restored>,
+}
+
+impl OpenReport {
+    /// Whether there is nothing to tell an operator.
+    pub fn is_clean(&self) -> bool {
+        self.steps.is_empty() && self.damaged.is_empty() && self.lost == 0 && self.restored.is_none()
+    }
+
+    /// The report in words, a line each; empty for a clean opening. What has come back since, [`Store::refilled`]
+    /// tells.
+    pub fn lines(&self) -> Vec<String> {
+        let mut out = self.steps.clone();
+        out.extend(self.damaged.iter().map(|d| format!("damaged: {}: {}", d.key, d.detail)));
+        if let Some(restored) = &self.restored {
+            out.push(format!(
+                "{}; this node's records continue at sequence number {}",
+                restored.why, restored.next_seq
+            ));
+        }
+        out
+    }
+}
+
+/// Own records go on with a gap, since numbers after the highest one held may be used already.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Restored {
+    /// What gave it away.
+    pub why: String,
+    /// The lowest number that an own record gets from now on.
+    pub next_seq: u64,
+}
+
+/// How much is held over all banks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// Banks known by name.
+    pub banks: usize,
+    /// Records.
+    pub records: usize,
+    /// Bodies of lessons.
+    pub lessons: usize,
+    /// Runs.
+    pub runs: usize,
+}
+
+/// A bank as a node knows it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BankInfo {
+    /// Its id: what [`BankId::new`] gives for owner, salt and name.
+    pub id: BankId,
+    /// Its name.
+    pub name: String,
+    /// Its owner.
+    pub owner: AuthorId,
+    /// What keeps its id from being guessed.
+    pub salt: BankSalt,
+}
+
+impl BankInfo {
+    /// The bank called `name` that `owner` made with `salt`.
+    pub fn new(owner: AuthorId, salt: BankSalt, name: &str) -> Self {
+        Self { id: BankId::new(&owner, &salt, name), name: name.to_owned(), owner, salt }
+    }
+
+    /// Whether anybody can know its id: strangers may find and read it, so no run that belongs to it leaves this node.
+    pub fn is_public(&self) -> bool {
+        self.salt == PUBLIC_SALT
+    }
+}
+
+/// A record of another node, its signature checked, and the body it names if that came along.
+#[derive(Debug, Clone)]
+pub struct Incoming {
+    /// The record.
+    pub record: Record,
+    /// The lesson it teaches.
+    pub body: Option<Lesson>,
+}
+
+/// What became of a record that was to be admitted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Admission {
+    /// New, and durable now.
+    Stored,
+    /// It was there already. Its body was stored if it was missing.
+    Known,
+    /// Not stored.
+    Declined {
+        /// Why.
+        reason: String,
+    },
+}
+
+/// What is to be written together.
+#[derive(Debug, Clone, Default)]
+pub struct Batch {
+    /// Claims of our own, each with the body it teaches, if it teaches one.
+    pub claims: Vec<(Claim, Option<Lesson>)>,
+    /// Runs.
+    pub runs: Vec<RunRow>,
+    /// Leave out a teaching of a lesson that this author already teaches in this bank and has not withdrawn since.
+    pub skip_if_taught: bool,
+}
+
+/// What a [`Batch`] came to. Durable.
+#[derive(Debug, Clone, Default)]
+pub struct Written {
+    /// For each claim, in order.
+    pub claims: Vec<ClaimOutcome>,
+    /// For each run, in order.
+    pub runs: Vec<RunStored>,
+}
+
+/// What happened to a claim that was to be written.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ClaimOutcome {
+    /// Signed and stored.
+    Written(Record),
+    /// Left out: this record of the author teaches the lesson already.
+    Known(RecordId),
+}
+
+impl Written {
+    /// The new records, in order.
+    pub fn records(&self) -> impl Iterator<Item = &Record> {
+        self.claims.iter().filter_map(|claim| match claim {
+            ClaimOutcome::Written(record) => Some(record),
+            ClaimOutcome::Known(_) => None,
+        })
+    }
+}
+
+/// What an opening writes before anybody else does.
+struct Settling {
+    /// What becomes of the keys of damaged values.
+    damaged: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    marker: marker::Identity,
+    floor: Option<Restored>,
+}
+
+impl Inner {
+    fn upkeep(&self) -> MutexGuard<'_, Upkeep> {
+        self.upkeep.lock()
+    }
+}
+
+impl Store {
+    /// Opens the bank of a data directory, making both if they are absent, and repairs what it can.
+    ///
+    /// # Errors
+    /// See [`OpenError`]; nothing is lost by a failed attempt.
+    pub fn open(dir: &Path, options: OpenOptions) -> Result<Opened, OpenError> {
+        let paths = Paths::new(dir);
+        if !dir.exists() {
+            std::fs::create_dir_all(dir)
+                .and_then(|()| sync_parent(dir))
+                .map_err(|e| open_io("create the data directory", dir, e))?;
+        }
+        let lock = recover::lock(&paths)?;
+        let (mut count_file, found) =
+            CountFile::open(&paths.count).map_err(|e| open_io("open the count file", &paths.count, e))?;
+        let recovered = recover::open(&paths, found)?;
+        let mut scan = recovered.scan;
+        let before = if let CountFileState::Count(count) = found { count } else { Count::default() };
+        let session = before.session.max(scan.session) + 1;
+        let count = Count { session, tally: scan.tally, ..before };
+        // From here on only the list of what is missing tells of a loss. Should it stop before the numbers have jumped,
+        // the next opening has them jump: after a loss the database is another file than the marker's setting knows.
+        count_file.write(count, true).map_err(|e| open_io("write the count file", &paths.count, e))?;
+        recover::drop_helpers(&paths)?;
+
+        let mut report = OpenReport {
+            // Nothing was ever stored: the first opening, or one that was cut short.
+            created: scan.tally.items == 0 && before.tally.items == 0,
+            steps: recovered.steps,
+            from_summary: scan.from_summary,
+            damaged: scan.damaged,
+            lost: recovered.lost,
+            lost_values: recovered.lost_values,
+            ..OpenReport::default()
+        };
+        let file = File::open(&paths.database).map_err(|e| open_io("open", &paths.database, e))?;
+        let inner = Inner {
+            queue: Queue::new(scan.index.next_arrival),
+            disk: Disk {
+                base: RwLock::new(Some(Database { db: recovered.db, file })),
+                in_use: RwLock::default(),
+                count: Mutex::new((count_file, count)),
+                summary: Mutex::new(scan.summary.take()),
+                syncs: AtomicU64::new(0),
+                paths: paths.clone(),
+                doubtful: AtomicBool::new(false),
+                live: AtomicU64::new(scan.bytes),
+                log: Mutex::default(),
+            },
+            index: RwLock::new(scan.index),
+            order: Mutex::new(()),
+            session: AtomicU64::new(session),
+            compacting: Mutex::new(()),
+            closing: AtomicBool::new(false),
+            upkeep: Mutex::default(),
+            unreadable: read::Unreadable::default(),
+            wanted: missing::LossTracker::new(recovered.missing, &paths.lost, recovered.amiss),
+            options,
+            last_rewrite_bytes: AtomicU64::new(0),
+            _lock: lock,
+            open: Arc::new(()),
+        };
+        let mut store = Self(Arc::new(inner), None);
+        store.settle(store.order(), before.seq_bound, &mut report)?;
+        let maintenance =
+            MaintenanceThread::start(store.clone()).map_err(|e| open_io("start a thread for", &paths.dir, e))?;
+        store.1 = Some(Arc::new(maintenance));
+        report.counts = store.counts();
+        Ok(Opened { store, report })
+    }
+
+    /// Takes damaged values out of the way, and jumps in numbering if this may be an old copy of the bank, or own
+    /// records may be lost. Whoever holds `order` has nothing written before; should this fail, nothing is written at
+    /// all.
+    fn settle(&self, order: MutexGuard<'_, ()>, seq_bound: u64, report: &mut OpenReport) -> Result<(), OpenError> {
+        let Settling { damaged, marker, floor } = match self.to_settle(seq_bound, report) {
+            Ok(Some(settling)) => settling,
+            Ok(None) => return Ok(()),
+            Err(error) => {
+                self.0.queue.stop(error.to_string());
+                return Err(error);
+            }
+        };
+        let settled = self.group_next(order, |_, plan| {
+            damaged.into_iter().for_each(|(key, keep)| plan.change(key, keep));
+            plan.setting(SETTING_MARKER, &marker)?;
+            floor.iter().try_for_each(|restored| plan.seq_floor(restored.next_seq))
+        });
+        let path = &self.0.disk.paths.bank;
+        settled.map_err(|e| OpenError::Unrecoverable { path: path.clone(), detail: e.to_string() })?;
+        if floor.is_some() {
+            self.0.wanted.doubt();
+        }
+        report.restored = floor;
+        Ok(())
+    }
+
+    /// What is to be settled; `None` where all is in order.
+    fn to_settle(&self, seq_bound: u64, report: &mut OpenReport) -> Result<Option<Settling>, OpenError> {
+        let (paths, options) = (&self.0.disk.paths, &self.0.options);
+        let read = |key: &[u8]| self.0.disk.with(|db| db.get(key)).ok().flatten().map(|bytes| bytes.to_vec());
+        let mut damaged = BTreeMap::new();
+        if !report.damaged.is_empty() {
+            let kept = recover::quarantine(paths, self.0.session.load(Ordering::Relaxed), read, &report.damaged)?;
+            report.steps.push(format!("{} damaged values were moved to {}", report.damaged.len(), kept.display()));
+            damaged = scan::without_damaged(&report.damaged, read);
+        }
+
+        let marker_io = |e| open_io("read the marker", &paths.marker, e);
+        let seen = marker::identity(&paths.marker, &paths.database).map_err(marker_io)?;
+        let held = self.setting(SETTING_MARKER);
+        let why = match (&held, &seen) {
+            _ if report.created && options.had_bank => Some("the previous database is gone, so a new one was created"),
+            _ if report.created => None,
+            _ if report.lost > 0 || !report.damaged.is_empty() => {
+                Some("values were lost, possibly including this node's own records")
+            }
+            (Some(held), Some(seen)) if held.chunks(seen.len()).any(|held| held == seen) => None,
+            (_, None) => Some("the marker file is missing, so the bank may have been restored from a copy"),
+            (None, Some(_)) => {
+                Some("the marker file is not recorded in the bank, which may have been restored from an old copy")
+            }
+            (Some(_), Some(_)) => Some("the bank was restored from a copy or copied from another location"),
+        };
+        if why.is_none() && held.is_some() {
+            return Ok(None);
+        }
+        // A new marker first: if it stops here, the next opening finds a marker it does not know and jumps again.
+        marker::renew(&paths.marker).map_err(|e| open_io("write the marker", &paths.marker, e))?;
+        let marker = marker::identity(&paths.marker, &paths.database).map_err(marker_io)?;
+        let floor = why.map(|why| {
+            let index = self.index();
+            let used = index.highest_own_seq().max(index.seq_floor).max(seq_bound);
+            let next_seq = used.saturating_add(RESTORE_GAP).saturating_add(options.entropy % RESTORE_GAP);
+            Restored { why: why.to_owned(), next_seq }
+        });
+        Ok(Some(Settling { damaged, marker: marker.unwrap_or([0; marker::IDENTITY_BYTES]), floor }))
+    }
+
+    /// Sees whether this bank is still open.
+    pub fn watch(&self) -> BankWatch {
+        BankWatch(Arc::downgrade(&self.0.open))
+    }
+
+    /// Durable syncs since the bank was opened.
+    pub fn syncs(&self) -> u64 {
+        self.0.disk.syncs.load(Ordering::Relaxed)
+    }
+
+    /// The lock under which numbers are given out.
+    fn order(&self) -> MutexGuard<'_, ()> {
+        self.0.order.lock()
+    }
+
+    fn index(&self) -> RwLockReadGuard<'_, Index> {
+        self.0.index.read()
+    }
+
+    fn index_mut(&self) -> RwLockWriteGuard<'_, Index> {
+        self.0.index.write()
+    }
+}

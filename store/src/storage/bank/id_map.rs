@@ -1,0 +1,73 @@
+//! A sharded map from ids to arrival numbers, sized for millions of entries.
+
+use std::hash::Hash;
+
+use folklore_protocol::{lesson::LessonId, record::RecordId};
+
+use super::index::IdMap;
+
+/// An id that is a hash, so that its first byte tells nothing but spreads evenly.
+pub(crate) trait Hashed: Copy + Eq + Hash {
+    fn first_byte(&self) -> u8;
+}
+
+impl Hashed for RecordId {
+    fn first_byte(&self) -> u8 {
+        self.0[0]
+    }
+}
+
+impl Hashed for LessonId {
+    fn first_byte(&self) -> u8 {
+        self.0[0]
+    }
+}
+
+/// Arrival numbers by id, in a table for each first byte of an id. A table that is full moves everything it holds: with
+/// four million values in one that is a second in which the whole bank stands still, in these a few milliseconds at a
+/// time.
+#[derive(Debug)]
+pub(crate) struct ShardedIdMap<K>(Box<[IdMap<K, u64>]>);
+
+impl<K: Hashed> Default for ShardedIdMap<K> {
+    fn default() -> Self {
+        Self((0..=u8::MAX).map(|_| IdMap::default()).collect())
+    }
+}
+
+impl<K: Hashed> ShardedIdMap<K> {
+    pub fn len(&self) -> usize {
+        self.0.iter().map(|table| table.len()).sum()
+    }
+
+    /// Makes room for so many more, if they are spread as hashes are.
+    pub fn reserve(&mut self, more: usize) {
+        let each = more / self.0.len();
+        // None of the tables gets much more than its part: four times the square root of it, once in thousands.
+        let each = each + 4 * each.isqrt();
+        self.0.iter_mut().for_each(|table| table.reserve(each));
+    }
+
+    pub fn contains_key(&self, id: &K) -> bool {
+        self.get(id).is_some()
+    }
+
+    pub fn get(&self, id: &K) -> Option<&u64> {
+        self.0[usize::from(id.first_byte())].get(id)
+    }
+
+    /// Returns the number that the id had.
+    pub fn insert(&mut self, id: K, arrival: u64) -> Option<u64> {
+        self.0[usize::from(id.first_byte())].insert(id, arrival)
+    }
+
+    /// Returns the number that the id had.
+    pub fn remove(&mut self, id: &K) -> Option<u64> {
+        self.0[usize::from(id.first_byte())].remove(id)
+    }
+
+    /// In no order.
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &u64)> {
+        self.0.iter().flatten()
+    }
+}

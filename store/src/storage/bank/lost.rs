@@ -1,0 +1,146 @@
+//! Identifies the values that were found missing at open.
+//!
+//! The intact part of the summary file maps arrival numbers to ids. The count file gives the totals per kind.
+
+use std::{
+    collections::BTreeMap,
+    fmt::{self, Write as _},
+    path::Path,
+};
+
+use folklore_protocol::{claim::RunDigest, lesson::LessonId, record::RecordId};
+
+use super::{
+    count::{Kinds, ValueCount},
+    facts::Fact,
+    scan::Scan,
+    summary::Summary,
+};
+use crate::{run::digest_hex, storage::frame::Tree};
+
+/// Ids of each kind that a line names; a bank that lost its whole file lost millions.
+const MAX_LISTED: usize = 20;
+
+/// Values that the count says were there and that are gone, by name where it is known.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Lost {
+    /// Records, each with the lesson that it teaches or withdraws.
+    pub records: Vec<(RecordId, Option<LessonId>)>,
+    /// Bodies of lessons.
+    pub lessons: Vec<LessonId>,
+    /// Runs.
+    pub runs: Vec<RunDigest>,
+    /// How many more are gone of each kind; those of which not even that is known have none.
+    pub unnamed: Vec<(Option<Tree>, u64)>,
+}
+
+impl Lost {
+    /// What of the values that were `counted` a database lacks that was read whole. `names` is the summary file from
+    /// before.
+    pub(crate) fn find(counted: &ValueCount, scan: &Scan, names: &Path) -> Self {
+        let gaps = scan.gaps();
+        let is_gone = |arrival: u64| {
+            let after = gaps.partition_point(|(first, _)| *first <= arrival);
+            after.checked_sub(1).is_some_and(|at| arrival <= gaps[at].1)
+        };
+        let mut gone = BTreeMap::new();
+        let read = Summary::read_intact(names, |fact| {
+            // Of a value that was erased later the later word holds.
+            if let Some(arrival) = fact.arrival().filter(|arrival| is_gone(*arrival)) {
+                gone.insert(arrival, fact);
+            }
+        });
+        if let Err(error) = read {
+            tracing::warn!(%error, "cannot read the summary file, so the lost values cannot be identified");
+        }
+        let mut lost = Self::default();
+        for fact in gone.into_values() {
+            match fact {
+                Fact::Record(_, record) if !scan.index.records.contains_key(&record.id) => {
+                    lost.records.push((record.id, record.word.map(|(lesson, _)| lesson)));
+                }
+                Fact::Lesson(_, id) if !scan.index.lessons.contains_key(&id) => lost.lessons.push(id),
+                Fact::Run(digest, ..) if !scan.index.runs.contains_key(&digest) => lost.runs.push(digest),
+                _ => {}
+            }
+        }
+        let total = counted.items.saturating_sub(scan.below.items);
+        lost.unnamed = lost.without_names(total, counted.kinds().zip(scan.below.kinds()));
+        lost
+    }
+
+    /// How many are gone beside those that are named, of each kind if it is known how many there were and are.
+    fn without_names(&self, total: u64, kinds: Option<(Kinds, Kinds)>) -> Vec<(Option<Tree>, u64)> {
+        let named = |tree: Tree| match tree {
+            Tree::Record => self.records.len() as u64,
+            Tree::Lesson => self.lessons.len() as u64,
+            Tree::Run => self.runs.len() as u64,
+            Tree::Bank | Tree::Log | Tree::Note | Tree::Setting => 0,
+        };
+        let mut unnamed: Vec<(Option<Tree>, u64)> = match kinds {
+            Some((were, are)) => {
+                let gone = were.into_iter().zip(are).map(|(were, are)| were.saturating_sub(are));
+                let rest = Tree::ALL.into_iter().zip(gone).map(|(tree, gone)| (tree, gone.saturating_sub(named(tree))));
+                rest.map(|(tree, count)| (Some(tree), count)).collect()
+            }
+            None => vec![(None, total.saturating_sub(Tree::ALL.into_iter().map(named).sum()))],
+        };
+        unnamed.retain(|(_, count)| *count > 0);
+        unnamed
+    }
+
+    /// Whether more are named than a line shows.
+    pub(crate) fn is_cut(&self) -> bool {
+        self.records.len().max(self.lessons.len()).max(self.runs.len()) > MAX_LISTED
+    }
+}
+
+/// What a fact is about, as a report names it.
+pub(super) fn name_of(fact: &Fact) -> Option<String> {
+    match fact {
+        Fact::Record(_, record) => Some(record_line(&(record.id, record.word.map(|(lesson, _)| lesson)))),
+        Fact::Lesson(_, id) => Some(lesson_line(id)),
+        Fact::Run(digest, ..) => Some(run_line(digest)),
+        Fact::Pack(_) | Fact::Erased(..) => None,
+    }
+}
+
+pub(super) fn record_line((record, lesson): &(RecordId, Option<LessonId>)) -> String {
+    lesson.map_or_else(|| format!("record {record}"), |lesson| format!("record {record} about lesson {lesson}"))
+}
+
+pub(super) fn lesson_line(lesson: &LessonId) -> String {
+    format!("the text of lesson {lesson}")
+}
+
+pub(super) fn run_line(run: &RunDigest) -> String {
+    format!("run {}", digest_hex(run))
+}
+
+impl fmt::Display for Lost {
+    /// The first of each kind by name, and how many more there are.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts: Vec<String> = self.records.iter().take(MAX_LISTED).map(record_line).collect();
+        parts.extend(self.lessons.iter().take(MAX_LISTED).map(lesson_line));
+        parts.extend(self.runs.iter().take(MAX_LISTED).map(run_line));
+        let counted =
+            [(Tree::Record, self.records.len()), (Tree::Lesson, self.lessons.len()), (Tree::Run, self.runs.len())];
+        let more = counted.into_iter().map(|(tree, all)| (Some(tree), all.saturating_sub(MAX_LISTED) as u64));
+        parts.extend(more.filter(|(_, count)| *count > 0).map(|more| format!("{} more", count_of(&more))));
+        parts.extend(self.unnamed.iter().map(|unnamed| format!("{} of unknown id", count_of(unnamed))));
+        f.write_str(&parts.join("; "))
+    }
+}
+
+/// `3 records`, `1 value`.
+pub(super) fn count_of((tree, count): &(Option<Tree>, u64)) -> String {
+    let mut out = format!("{count} ");
+    let written = match tree {
+        Some(tree) => write!(out, "{tree}"),
+        None => write!(out, "value"),
+    };
+    if written.is_ok() && *count != 1 {
+        out.push('s');
+    }
+    out
+}

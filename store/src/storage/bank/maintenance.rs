@@ -1,0 +1,369 @@
+//! The maintenance thread. It re-enables writes after a full disk, and starts compaction when the database file has too
+//! much garbage or still contains forgotten text.
+
+use std::{
+    fs::File,
+    sync::{Arc, atomic::Ordering},
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+use parking_lot::{Condvar, Mutex};
+
+use super::{
+    OpenReport, Store,
+    count::{Count, CountFileState},
+    group_commit::Database,
+    summary::Summary,
+};
+use crate::storage::bank::recover;
+
+/// How often the keeper looks round.
+const ROUND: Duration = Duration::from_secs(2);
+/// First pause before writing is tried again after a failure, and the longest; it doubles in between.
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+const LONGEST_RETRY: Duration = Duration::from_secs(60);
+/// After a rewrite that came to nothing the next one waits.
+const REWRITE_PAUSE: Duration = Duration::from_secs(600);
+
+/// Lines that are kept of what taking up writing took.
+const MAX_RECOVERED: usize = 100;
+
+/// How the bank's files are kept, for an operator.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Upkeep {
+    /// Bytes of the database file.
+    pub file_bytes: u64,
+    /// Bytes of the values in it, runs rounded up to whole parts after a quick opening.
+    pub live_bytes: u64,
+    /// Rewrites into a fresh database since the bank was opened.
+    pub rewrites: u32,
+    /// Whether one is under way.
+    pub rewriting: bool,
+    /// Why the last rewrite came to nothing.
+    pub rewrite_failed: Option<String>,
+    /// Times that writing was taken up again after it had stopped.
+    pub resumed: u32,
+    /// Why the last attempt to take up writing failed.
+    pub resume_failed: Option<String>,
+    /// What taking it up took beyond a plain opening, in words, the latest last.
+    pub recovered: Vec<String>,
+}
+
+/// The running thread; dropping it ends it.
+#[derive(Debug)]
+pub(super) struct MaintenanceThread {
+    signal: Arc<Signal>,
+    store: Arc<super::Inner>,
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+#[derive(Debug, Default)]
+struct Signal {
+    stop: Mutex<bool>,
+    wake: Condvar,
+}
+
+impl MaintenanceThread {
+    /// Starts the thread over a store without a keeper of its own.
+    pub fn start(store: Store) -> std::io::Result<Self> {
+        let signal = Arc::new(Signal::default());
+        let (seen, inner) = (signal.clone(), store.0.clone());
+        let thread = thread::Builder::new().name("bank-keeper".into()).spawn(move || run(&store, &seen))?;
+        Ok(Self { signal, store: inner, thread: Mutex::new(Some(thread)) })
+    }
+}
+
+impl Drop for MaintenanceThread {
+    fn drop(&mut self) {
+        self.store.closing.store(true, Ordering::Relaxed);
+        *self.signal.stop.lock() = true;
+        self.signal.wake.notify_all();
+        if let Some(thread) = self.thread.lock().take()
+            && thread.join().is_err()
+        {
+            tracing::error!("the maintenance thread panicked");
+        }
+    }
+}
+
+fn run(store: &Store, signal: &Signal) {
+    let (mut retry, mut retry_at) = (FIRST_RETRY, None);
+    let mut no_rewrite_before = Instant::now();
+    loop {
+        {
+            let mut stop = signal.stop.lock();
+            signal.wake.wait_while_for(&mut stop, |stop| !*stop, ROUND.min(retry));
+            if *stop {
+                return;
+            }
+        }
+        if store.writable().is_err() {
+            let now = Instant::now();
+            if *retry_at.get_or_insert(now + retry) > now {
+                continue;
+            }
+            match store.resume_writing() {
+                Ok(()) => tracing::info!("the bank accepts writes again"),
+                Err(error) => {
+                    retry = (retry * 2).min(LONGEST_RETRY);
+                    retry_at = Some(Instant::now() + retry);
+                    tracing::warn!(error, "the bank is still read-only");
+                    store.0.upkeep().resume_failed = Some(error);
+                    continue;
+                }
+            }
+        }
+        (retry, retry_at) = (FIRST_RETRY, None);
+        let owed = store.rewrite_owed().is_some();
+        if (owed || store.wasteful()) && Instant::now() >= no_rewrite_before {
+            // What a forgetting is rewriting just now is not owed any more once its turn is over.
+            let done = if owed { store.rewrite_if_owed().map(|()| None) } else { store.rewrite().map(Some) };
+            match done {
+                Ok(Some(done)) => tracing::info!("compacted the database: {done}"),
+                Ok(None) => tracing::info!("purged forgotten lessons from the database"),
+                Err(error) => {
+                    no_rewrite_before = Instant::now() + REWRITE_PAUSE;
+                    tracing::warn!(%error, "compaction failed; continuing with the existing database");
+                }
+            }
+        }
+    }
+}
+
+impl Store {
+    /// How the bank's files are kept.
+    pub fn upkeep(&self) -> Upkeep {
+        let mut upkeep = self.0.upkeep().clone();
+        upkeep.file_bytes = self.0.disk.file_bytes();
+        upkeep.live_bytes = self.0.disk.live.load(Ordering::Relaxed);
+        upkeep
+    }
+
+    /// Opens the database again after a write failed, if the disk has room now. sled takes nothing more after an error
+    /// of the disk, so this does what a restart would do, and no less: what turns out to be lost is listed, damaged
+    /// values are put aside and own records get other numbers, all before anything else is written. What was
+    /// acknowledged is there; of what was not, some may be.
+    fn resume_writing(&self) -> Result<(), String> {
+        recover::room_to_go_on(&self.0.disk.paths).map_err(|e| e.to_string())?;
+        // A rewrite that is under way fails by itself.
+        let _one = self.0.compacting.try_lock().ok_or("compaction is in progress")?;
+        let order = self.order();
+        let (seq_bound, mut report) = self.open_again()?;
+        let settled = self.settle(order, seq_bound, &mut report).map_err(|e| e.to_string());
+        let mut lines = report.lines();
+        if report.lost > 0 {
+            lines.push("restart the node to fetch the lost data from peers".into());
+        }
+        let recovered = &mut self.0.upkeep().recovered;
+        lines.retain(|line| !recovered.contains(line));
+        recovered.extend(lines);
+        let old = recovered.len().saturating_sub(MAX_RECOVERED);
+        recovered.drain(..old);
+        settled
+    }
+
+    /// Puts the database opened anew in the place of the one that failed. Readers wait in between, and writers for the
+    /// lock of whoever calls. Returns what no own record was ever numbered at or above, and what it took.
+    fn open_again(&self) -> Result<(u64, OpenReport), String> {
+        let disk = &self.0.disk;
+        // Whoever waits has been told that it failed, or is being told now.
+        let _pause = self.0.queue.pause();
+        let _alone = disk.in_use.try_write().ok_or("a full database scan is in progress")?;
+        let mut index = self.index_mut();
+        let mut base = disk.base.write();
+        let old = base.take();
+        // sled may panic while it closes a file that failed it.
+        drop(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| drop(old))));
+        // It has the names of what may turn out to be lost.
+        disk.summary().iter_mut().for_each(Summary::flush);
+        let before = disk.count().1;
+        let recovered = recover::open(&disk.paths, CountFileState::Count(before)).map_err(|e| e.to_string())?;
+        let mut scan = recovered.scan;
+        let file = File::open(&disk.paths.database).map_err(|e| e.to_string())?;
+        // What failed had numbers and a generation that must not come again.
+        let session = self.0.session.load(Ordering::Relaxed).max(scan.session) + 1;
+        let count = Count { session, tally: scan.tally, ..before };
+        {
+            let (count_file, last) = &mut *disk.count();
+            // Only once it is written: until then another attempt is to find the same loss.
+            count_file.write(count, true).map_err(|e| e.to_string())?;
+            *last = count;
+        }
+        recover::drop_helpers(&disk.paths).map_err(|e| e.to_string())?;
+        self.0.session.store(session, Ordering::Relaxed);
+        *disk.summary() = scan.summary.take();
+        disk.live.store(scan.bytes, Ordering::Relaxed);
+        disk.doubtful.store(false, Ordering::Relaxed);
+        let next_arrival = scan.index.next_arrival;
+        *index = scan.index;
+        *base = Some(Database { db: recovered.db, file });
+        drop((base, index));
+        self.0.wanted.renew(recovered.missing, recovered.amiss);
+        {
+            let mut upkeep = self.0.upkeep();
+            upkeep.resumed += 1;
+            upkeep.resume_failed = None;
+        }
+        self.0.queue.resume(next_arrival);
+        let report = OpenReport {
+            steps: recovered.steps,
+            damaged: scan.damaged,
+            lost: recovered.lost,
+            lost_values: recovered.lost_values,
+            ..OpenReport::default()
+        };
+        Ok((before.seq_bound, report))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, os::unix::fs::FileExt, path::Path, sync::mpsc};
+
+    use folklore_protocol::{
+        claim::{Claim, Evidence},
+        identity::Keypair,
+        lesson::{Lesson, LessonDraft, LessonKind},
+        record::{Record, RecordId, UnverifiedRecord},
+    };
+
+    use super::*;
+    use crate::storage::{
+        bank::{BankInfo, Batch, OpenOptions, Refilled, compaction::NAMING},
+        frame::{self, Tree},
+    };
+
+    fn taught(n: u32) -> (Claim, Option<Lesson>) {
+        let lesson = Lesson::new(LessonDraft {
+            kind: LessonKind::Pitfall,
+            title: format!("Lesson {n}"),
+            applies_when: String::new(),
+            not_when: String::new(),
+            content: "Look twice.".into(),
+            task: "Refund an order".into(),
+            domain: "shop".into(),
+            tags: Vec::new(),
+        })
+        .unwrap();
+        (Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("test") }, Some(lesson))
+    }
+
+    fn teach(store: &Store, lessons: std::ops::Range<u32>) -> Vec<Record> {
+        let key = Keypair::from_seed(&[1; 32]);
+        let home = BankInfo::new(key.author(), [0; 16], "home");
+        store.add_bank(home.clone()).unwrap();
+        let batch = Batch { claims: lessons.map(taught).collect(), ..Batch::default() };
+        store.write(home.id, &key, 1, batch).unwrap().records().cloned().collect()
+    }
+
+    /// Damages every copy of a record that the raw file has.
+    fn rot(dir: &Path, id: RecordId) {
+        let path = dir.join("bank/db");
+        let raw = fs::read(&path).unwrap();
+        let is_it = |payload: &[u8]| UnverifiedRecord::parse(payload).is_ok_and(|record| record.id() == id);
+        let copies = frame::carve(&raw).filter(|(_, frame)| frame.key.tree == Tree::Record && is_it(frame.payload));
+        let copies: Vec<usize> = copies.map(|(at, _)| at + frame::HEADER_BYTES + 10).collect();
+        assert!(!copies.is_empty());
+        let file = File::options().write(true).open(path).unwrap();
+        copies.iter().for_each(|at| file.write_all_at(&[raw[*at] ^ 0x10], *at as u64).unwrap());
+    }
+
+    #[test]
+    fn a_check_of_the_bank_and_taking_up_writing_do_not_wait_for_each_other() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        teach(&store, 0..2_000);
+        let (done, ended) = mpsc::channel();
+        let (checked, resumed) = (store.clone(), store.clone());
+        let also_done = done.clone();
+        thread::spawn(move || {
+            // What it reads while the database is away is an error, and no matter here.
+            (0..30).for_each(|_| drop(checked.verify(|_| ())));
+            done.send(()).unwrap();
+        });
+        thread::spawn(move || {
+            let taken_up = (0..30).filter(|_| resumed.resume_writing().is_ok()).count();
+            println!("taken up {taken_up} times");
+            also_done.send(()).unwrap();
+        });
+        for _ in 0..2 {
+            ended.recv_timeout(Duration::from_secs(120)).expect("neither waits for the other for ever");
+        }
+        while let Err(error) = store.resume_writing() {
+            println!("{error}");
+        }
+        assert!(store.verify(|_| ()).unwrap().ok());
+    }
+
+    #[test]
+    fn a_loss_found_while_writing_is_taken_up_is_listed_and_no_number_is_used_twice() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        let records = teach(&store, 0..50);
+        // The last one: no other shows that its number is used.
+        let lost = records[49].id();
+        rot(dir.path(), lost);
+        store.resume_writing().unwrap();
+        let told = store.upkeep().recovered;
+        println!("{told:#?}");
+        assert!(told.iter().any(|line| line.starts_with("lost: ") && line.contains(&lost.to_string())), "{told:?}");
+        assert!(store.may_lack() && store.refilled() == Refilled { back: 0, of: 1 });
+        assert!(teach(&store, 100..101)[0].seq() > 1 << 40);
+        // Another full disk does not wipe it out, nor does a restart.
+        store.resume_writing().unwrap();
+        assert_eq!((store.upkeep().recovered, store.upkeep().resumed), (told, 2));
+        drop(store);
+        let opened = Store::open(dir.path(), OpenOptions::default()).unwrap();
+        assert!(opened.report.is_clean(), "{:?}", opened.report);
+        assert!(opened.store.still_lost().is_some_and(|told| told.contains(&lost.to_string())));
+        assert!(teach(&opened.store, 101..102)[0].seq() > 1 << 40);
+    }
+
+    #[test]
+    fn what_is_acknowledged_after_a_rewrite_could_not_name_its_copy_is_there_after_reopening() {
+        for steps in [0, 1] {
+            let dir = tempfile::tempdir().unwrap();
+            let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+            let mut acknowledged = teach(&store, 0..50);
+            NAMING.set(steps);
+            let failed = store.rewrite().unwrap_err();
+            NAMING.set(usize::MAX);
+            println!("{failed}");
+            // Reads go on. Writes do once the database is open anew, which the keeper sees to, or this does.
+            assert!(store.records(&[acknowledged[7].id()]).unwrap()[0].1.is_some());
+            while let Err(error) = store.writable().map_err(|e| e.to_string()).or_else(|_| store.resume_writing()) {
+                println!("{error}");
+            }
+            acknowledged.extend(teach(&store, 50..60));
+            let numbers: Vec<u64> = acknowledged.iter().map(Record::seq).collect();
+            assert!(numbers.is_sorted() && numbers[59] < 100, "no copy was put back: {numbers:?}");
+            drop(store);
+            let opened = Store::open(dir.path(), OpenOptions::default()).unwrap();
+            assert!(opened.report.is_clean(), "{:?}", opened.report);
+            let ids: Vec<RecordId> = acknowledged.iter().map(Record::id).collect();
+            assert_eq!(opened.store.records(&ids).unwrap().len(), 60);
+            opened.store.rewrite().unwrap();
+            assert!(opened.store.verify(|_| ()).unwrap().ok());
+        }
+    }
+
+    #[test]
+    fn nothing_is_written_while_a_loss_is_not_settled() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        let records = teach(&store, 0..50);
+        rot(dir.path(), records[49].id());
+        // Where a new marker is to be written.
+        fs::create_dir(dir.path().join("bank.marker-new")).unwrap();
+        store.resume_writing().unwrap_err();
+        store.writable().unwrap_err();
+        fs::remove_dir(dir.path().join("bank.marker-new")).unwrap();
+        // The keeper tries too.
+        while let Err(error) = store.writable().map_err(|e| e.to_string()).or_else(|_| store.resume_writing()) {
+            println!("{error}");
+        }
+        assert_eq!(store.refilled(), Refilled { back: 0, of: 1 });
+        assert!(teach(&store, 100..101)[0].seq() > 1 << 40);
+    }
+}
