@@ -1,4 +1,5 @@
-//! The daemon: opens the home, wires store, engine, network and HTTP door together, and takes them down in order.
+//! The daemon's lifecycle: opens the home, starts the store, engine, network and HTTP API, and shuts them down in
+//! order.
 
 use std::{
     fs::Permissions,
@@ -188,7 +189,7 @@ impl Daemon {
             // It waits for the disk. And what sled lets go of after a write, buffers of megabytes, a thread keeps until it writes
             // more or ends: those here never do.
             let remembered = tokio::task::spawn_blocking(move || remember_port(&store, &handle)).await;
-            remembered.map_err(|_| DaemonError::System("remembering the port failed; the log says more".into()))?;
+            remembered.map_err(|_| DaemonError::System("cannot save the listen port; see the daemon's log".into()))?;
         }
         let catalogue = Arc::new(catalogue);
         let embedding = second.map(|(options, second, texts_an_hour)| {
@@ -226,7 +227,7 @@ impl Daemon {
         for ticket in home.tickets()? {
             let memory = memory.clone();
             let joined = tokio::task::spawn_blocking(move || memory.join_ticket(&ticket)).await;
-            let joined = joined.map_err(|_| DaemonError::System("joining a bank failed; the log says more".into()))?;
+            let joined = joined.map_err(|_| DaemonError::System("cannot join a bank; see the daemon's log".into()))?;
             if let Err(error) = joined {
                 // The home's own bank and the others are served all the same; the ticket is tried again at the next start.
                 tracing::error!(%error, "a bank could not be joined");
@@ -283,19 +284,21 @@ impl Daemon {
         let taken_back = self.home.remove_daemon(&self.lock);
         self.stop.cancel();
         if let Ok(Err(error)) = self.door.await {
-            tracing::warn!(%error, "the HTTP door did not close cleanly");
+            tracing::warn!(%error, "the HTTP server did not shut down cleanly");
         }
         if self.induced.await.is_err() {
-            tracing::warn!("the work on the queue broke off; the log says more");
+            tracing::warn!("the job worker stopped unexpectedly");
         }
         if let Err(error) = self.hook_maintenance.await {
             tracing::warn!(%error, "hook maintenance failed");
         }
         if self.judged.await.is_err() {
-            tracing::warn!("lessons were not all judged by the redaction rules of today; the next start does it");
+            tracing::warn!(
+                "not all lessons were checked against the current redaction rules; the next start will retry"
+            );
         }
         if self.saved.await.is_err() {
-            tracing::warn!("keeping the catalogue's file up broke off; the log says more");
+            tracing::warn!("catalogue maintenance stopped unexpectedly");
         }
         if let Some(embedding) = &self.embedding {
             embedding.stop().await;
@@ -304,7 +307,7 @@ impl Daemon {
         self.network.shutdown().await;
         let catalogue = self.catalogue;
         if tokio::task::spawn_blocking(move || catalogue.close()).await.is_err() {
-            tracing::warn!("the catalogue was not closed; the next opening takes longer");
+            tracing::warn!("the catalogue was not closed cleanly; the next start will be slower");
         }
         drop((self.memory, self.embedding));
         // The engine ends when nobody talks to it any more, and what it set to work on blocking threads a moment after it.
@@ -314,7 +317,7 @@ impl Daemon {
             }
         };
         if tokio::time::timeout(CLOSE_WAIT, closed).await.is_err() {
-            tracing::warn!("something still has the bank open although everything was told to stop");
+            tracing::warn!("the store is still in use after shutdown");
         }
         Ok(taken_back?)
     }
@@ -352,11 +355,11 @@ async fn open_bank(home: &Home, own: BankInfo, me: AuthorId) -> Result<(Store, C
         }
         let prepared = preparing
             .join()
-            .map_err(|_| DaemonError::System("reading the catalogue failed; the log says more".into()))?;
+            .map_err(|_| DaemonError::System("cannot load the catalogue; see the daemon's log".into()))?;
         let catalogue = Catalogue::open_prepared(opened.store.clone(), me, prepared)?;
         Ok((opened.store, catalogue, opened.report.lines()))
     });
-    opened.await.map_err(|_| DaemonError::System("opening the bank failed; the log says more".into()))?
+    opened.await.map_err(|_| DaemonError::System("cannot open the store; see the daemon's log".into()))?
 }
 
 /// The embedding service that the command line or the home names, by which words, and how many texts it is sent in an hour.
@@ -383,7 +386,7 @@ fn services(
 ) -> Services {
     // Without it the built-in embedder answers meanwhile, so nothing stops for this.
     let before = home.answering_embedder().unwrap_or_else(|error| {
-        tracing::warn!(%error, "which embedder answered before is not known");
+        tracing::warn!(%error, "cannot determine the previous embedder");
         EmbedderOptions::default()
     });
     let former = options.former(before, |name| std::env::var(name).ok());
@@ -447,7 +450,7 @@ fn remember_port(store: &Store, network: &NetworkHandle) {
         && store.setting(PORT).as_deref() != Some(&port.to_le_bytes())
         && let Err(error) = store.set_setting(PORT, &port.to_le_bytes())
     {
-        tracing::warn!(%error, "the port could not be remembered");
+        tracing::warn!(%error, "cannot save the listen port");
     }
 }
 

@@ -1,12 +1,13 @@
-//! The second embedder at work: a service makes the vectors of the lessons in the background and those of queries while
-//! somebody waits. Until it has made nearly all of them, and whenever it cannot be reached, the built-in embedder answers,
-//! and the answer says so.
+//! Integration of an external embedding service.
 //!
-//! Where the service takes the place of another, that one, the former, answers until then: its vectors are still on disk, and the
-//! home remembers where it is. Then the vectors go that neither the service nor the built-in embedder made.
+//! Lessons are embedded in the background and queries on demand. Until nearly all lessons are embedded, or while the
+//! service is unreachable, recall falls back to the built-in embedder and reports that it did.
 //!
-//! What is still to be done is the bank's lessons without the vectors of [the space on disk](folklore_store::catalogue), so the
-//! queue survives a crash without being written down, and cannot disagree with the bank.
+//! When one service replaces another, the previous service and its stored vectors serve queries during the migration.
+//! Unused vectors are deleted afterwards.
+//!
+//! The work queue is implicit: it is the set of lessons with no vector in the [catalogue](folklore_store::catalogue).
+//! It therefore survives a crash and cannot diverge from the store.
 
 mod texts;
 
@@ -126,7 +127,7 @@ impl EmbedderOptions {
             return if self == Self::default() {
                 Ok(None)
             } else {
-                Err("an embedder's model or address is given, and not which interface it speaks: --embedder openai or gemini".into())
+                Err("an embedding model or URL needs a provider: --embedder openai or gemini".into())
             };
         };
         let key = key_in(&provider.key_variables(), variable);
@@ -166,7 +167,7 @@ impl EmbedderOptions {
             names.extend(provider.key_variables().last());
         }
         let service = before.service(provider, key_in(&names, variable));
-        service.inspect_err(|error| tracing::warn!(error, "the embedder that answered before cannot be asked")).ok()
+        service.inspect_err(|error| tracing::warn!(error, "the previous embedder is unavailable")).ok()
     }
 }
 
@@ -299,7 +300,7 @@ impl Embedding {
             }
             tokio::time::sleep(STOP_PAUSE).await;
         }
-        tracing::warn!("the embedding service's work did not end in time");
+        tracing::warn!("the embedding worker did not stop in time");
     }
 }
 
@@ -352,7 +353,7 @@ impl Shared {
             self.state().former_error = begun.clone().err();
             match begun {
                 Ok(()) => return,
-                Err(error) => tracing::warn!(error, "the embedder that answered before cannot be asked"),
+                Err(error) => tracing::warn!(error, "the previous embedder is unavailable"),
             }
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(LONGEST_PAUSE);
@@ -368,12 +369,12 @@ impl Shared {
         if let Err(error) = (self.remember)() {
             // It is tried again every second.
             if is_news(&mut self.state().note_error, &error) {
-                tracing::warn!(error, "the embedder that answers could not be noted; vectors of others stay on disk");
+                tracing::warn!(error, "cannot record the active embedder; keeping other embedders' vectors on disk");
             }
             return;
         }
         if let Some(left) = self.catalogue.retire_embedders() {
-            left.iter().for_each(|error| tracing::warn!(error, "vectors that nobody uses are still on disk"));
+            left.iter().for_each(|error| tracing::warn!(error, "cannot delete unused vectors"));
             self.state().has_taken_over = true;
         }
     }
@@ -398,7 +399,7 @@ impl Shared {
             }
             Ok(())
         });
-        begun.await.map_err(|_| "it failed inside the daemon; its log says more".to_owned())?
+        begun.await.map_err(|_| "internal error; see the daemon's log".to_owned())?
     }
 
     /// Embeds whatever waits, once through, for as long as the service does its part.
@@ -476,7 +477,7 @@ impl Shared {
     }
 
     fn refused(&self, id: LessonId, error: &CallError) {
-        tracing::warn!(lesson = %id, %error, "a lesson gets no vectors from the service for now");
+        tracing::warn!(lesson = %id, %error, "the service could not embed a lesson; will retry");
         let mut state = self.state();
         state.error = Some(error.to_string());
         if state.refused.len() < MAX_REFUSED || state.refused.contains_key(&id) {
@@ -494,10 +495,7 @@ impl Shared {
 
     fn failed(&self, error: &str) {
         if is_news(&mut self.state().error, error) {
-            tracing::warn!(
-                error,
-                "the embedding service does not do its part; the built-in embedder answers meanwhile"
-            );
+            tracing::warn!(error, "the embedding service failed; falling back to the built-in embedder");
         }
     }
 }
@@ -528,7 +526,7 @@ struct Waited {
 
 impl Waited {
     fn new(remote: Arc<RemoteEmbedder>, handle: Handle) -> Result<Self, String> {
-        let identity = remote.identity().ok_or("the service has not said how long its vectors are")?;
+        let identity = remote.identity().ok_or("the service's vector dimension is not known yet")?;
         Ok(Self { remote, identity, handle, rest: Mutex::default() })
     }
 

@@ -1,20 +1,20 @@
-//! A node's home: the directory that holds its key, its settings, its store and the notice of the running daemon.
+//! A node's home: the directory with its key, settings, store and daemon state.
 //!
 //! ```text
 //! identity.key   the secret seed, 64 hex digits, mode 0600; a directory with this file is a home
 //! home.json      the bank that the home owns, and the tickets of those it joined
-//! lock           locked by whoever may write here: the daemon, or `init` for a moment
-//! network.json   how the node connects, written by a person; may be absent
-//! embedder.json  the service that makes vectors, written by a person; may be absent
-//! answering.json the embedding service whose vectors answer, without its key; for when another takes its place
-//! induction.json the model that draws lessons, written by a person; may be absent
-//! swarm.key      the pre-shared key of a private network, written by a person, mode 0600; may be absent
-//! daemon.json    where the running daemon answers, and the token, mode 0600
+//! lock           the write lock, held by the daemon or briefly by `init`
+//! network.json   network settings (optional, user-edited)
+//! embedder.json  embedding service settings (optional, user-edited)
+//! answering.json the active embedding service, without its key; used while migrating to another
+//! induction.json induction model settings (optional, user-edited)
+//! swarm.key      the pre-shared key of a private network, mode 0600 (optional, user-edited)
+//! daemon.json    the running daemon's address and API token, mode 0600
 //! daemon.log     the output of a daemon started in the background
 //! door.token     the token alone, for programs that read it from a file (Prometheus), mode 0600
-//! hooks.json     retention of hook runs, written by a person; may be absent
+//! hooks.json     retention of hook runs (optional, user-edited)
 //! hooks/         hook runs, queued events and approvals
-//! store/         the bank on disk
+//! store/         the database and indexes
 //! ```
 
 use std::{
@@ -80,7 +80,7 @@ pub enum HomeError {
     #[error("there is no folklore home in {}: make one with 'folklore init --data {}'", .0.display(), .0.display())]
     NotMade(PathBuf),
     /// Neither `--data` nor the environment says where.
-    #[error("no place for a home is known: name one with --data DIR")]
+    #[error("cannot determine the home directory: specify one with --data DIR")]
     NoPlace,
     /// A file system error, or [`io::ErrorKind::Unsupported`] for a home written by a newer version.
     #[error("{}: {source}{}", .path.display(), remedy(.source))]
@@ -101,10 +101,10 @@ pub enum HomeError {
         remedy: &'static str,
     },
     /// Records without the key that signed them. A new key would number its records as if they were not there.
-    #[error("{} holds records but {IDENTITY} is gone: put the key back from a copy, or move the directory away", .0.display())]
+    #[error("{} has records but {IDENTITY} is missing: restore the key from a backup, or move the directory away", .0.display())]
     KeyLost(PathBuf),
     /// Another process serves the home.
-    #[error("{} is served already{}: use it, or stop it first", .dir.display(), served_by(.daemon))]
+    #[error("{} is already being served{}: use that daemon, or stop it first", .dir.display(), served_by(.daemon))]
     Served {
         /// The home.
         dir: PathBuf,
@@ -112,10 +112,10 @@ pub enum HomeError {
         daemon: Option<DaemonNotice>,
     },
     /// A bank's name breaks the limits.
-    #[error("a bank's name has 1 to {MAX_BANK_NAME_BYTES} bytes of visible text")]
+    #[error("a bank name must be 1 to {MAX_BANK_NAME_BYTES} bytes of visible text")]
     BankName,
     /// A name would show a secret to everybody.
-    #[error("the {what}'s name looks like a secret ({rule}), and names are shown to all: choose another")]
+    #[error("the {what}'s name looks like a secret ({rule}), and names are visible to peers: choose another")]
     SecretName {
         /// What is to be called so.
         what: &'static str,
@@ -123,7 +123,7 @@ pub enum HomeError {
         rule: &'static str,
     },
     /// Too many banks are joined.
-    #[error("{MAX_TICKETS} banks are joined already, and a home keeps no more")]
+    #[error("this home has reached the limit of {MAX_TICKETS} joined banks")]
     TooManyTickets,
 }
 
@@ -310,7 +310,7 @@ impl Home {
         let damaged = |reason: &str| HomeError::Damaged {
             path: self.dir.join(IDENTITY),
             reason: reason.to_owned(),
-            remedy: "put the key back from a copy",
+            remedy: "restore the key from a backup",
         };
         let bytes = self.read(IDENTITY)?.ok_or_else(|| self.without_key())?;
         let hex = bytes.trim_ascii();
@@ -441,7 +441,7 @@ impl Home {
         NetworkSettings::parse(&bytes).map_err(|reason| HomeError::Damaged {
             path: self.dir.join(NETWORK),
             reason,
-            remedy: "put that right in it, or remove it",
+            remedy: "correct the file or remove it",
         })
     }
 
@@ -451,7 +451,7 @@ impl Home {
         EmbedderOptions::parse(&bytes).map_err(|reason| HomeError::Damaged {
             path: self.dir.join(EMBEDDER),
             reason,
-            remedy: "put that right in it, or remove it",
+            remedy: "correct the file or remove it",
         })
     }
 
@@ -475,7 +475,7 @@ impl Home {
         let damaged = |reason: String| HomeError::Damaged {
             path: self.dir.join(ALLOW),
             reason,
-            remedy: "put that right in it, or remove it",
+            remedy: "correct the file or remove it",
         };
         let text = String::from_utf8(bytes).map_err(|_| damaged("it is not UTF-8 text".into()))?;
         Allow::parse(&text).map(Some).map_err(|error| damaged(error.to_string()))
@@ -487,7 +487,7 @@ impl Home {
         InductionOptions::parse(&bytes).map_err(|reason| HomeError::Damaged {
             path: self.dir.join(INDUCTION),
             reason,
-            remedy: "put that right in it, or remove it",
+            remedy: "correct the file or remove it",
         })
     }
 
@@ -521,7 +521,7 @@ impl Home {
             reason,
             remedy: "put it back from a copy",
         };
-        let bytes = self.read(SETTINGS)?.ok_or_else(|| damaged("it is gone".into()))?;
+        let bytes = self.read(SETTINGS)?.ok_or_else(|| damaged("the file is missing".into()))?;
         // The layout first: another one may have other fields.
         let Layout { version } = self.parse(SETTINGS, &bytes, "put it back from a copy")?;
         if version > LAYOUT {

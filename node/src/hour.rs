@@ -1,4 +1,4 @@
-//! An hour in which only so much may be used, counted over restarts too.
+//! A one-hour rate limit window that persists across restarts.
 
 use std::time::{Duration, Instant};
 

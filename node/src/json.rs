@@ -1,4 +1,4 @@
-//! JSON as programs and people really write it.
+//! Lenient JSON parsing for external input.
 
 use std::borrow::Cow;
 

@@ -1,8 +1,8 @@
-//! What `/metrics` shows: libp2p's series and ours, in the Prometheus text format.
+//! Prometheus metrics for Folklore and libp2p, served at `/metrics`.
 //!
-//! Series that count events are counted where these happen; series that show a state (peers, records of each bank, bounds hit)
-//! are read when somebody asks. No label comes from a stranger, and each has a bounded number of values: a bank is labelled by
-//! its name here and a short hash of its id, of at most [`MAX_BANK_LABELS`] banks, since its id is what lets others read it.
+//! Counters are updated where events occur; state such as peer and record counts is sampled at scrape time. Label
+//! cardinality is bounded and not controlled by untrusted peers. At most [`MAX_BANK_LABELS`] banks are labelled, by
+//! name and a short hash, because a bank's id grants read access.
 
 use std::{
     collections::BTreeMap,
@@ -146,27 +146,23 @@ impl Metrics {
         };
         let m = &metrics;
         ours.register("messages", "Messages exchanged with peers, by kind", m.messages.clone());
-        ours.register("message_bytes", "Bytes of those messages", m.message_bytes.clone());
-        ours.register("reconcile_bytes", "Bytes spent on finding what differs", m.reconcile_bytes.clone());
-        let text = "Answers to what this node asked while finding what differs";
+        ours.register("message_bytes", "Bytes of messages exchanged with peers", m.message_bytes.clone());
+        ours.register("reconcile_bytes", "Bytes spent on set reconciliation", m.reconcile_bytes.clone());
+        let text = "Responses to this node's reconciliation requests";
         ours.register("reconcile_round_trips", text, m.reconcile_round_trips.clone());
-        ours.register("sessions", "Sessions with peers that came about", m.sessions.clone());
-        ours.register("sessions_ended", "Sessions with peers that ended, by why", m.sessions_ended.clone());
-        ours.register("dials_failed", "Dials that came to nothing", m.dials_failed.clone());
-        let text = "Records announced, whole or by id: out to peers, in from them";
+        ours.register("sessions", "Peer sessions established", m.sessions.clone());
+        ours.register("sessions_ended", "Peer sessions ended, by reason", m.sessions_ended.clone());
+        ours.register("dials_failed", "Failed dials", m.dials_failed.clone());
+        let text = "Records announced in full or by id, by direction";
         ours.register("announced_records", text, m.announced.clone());
-        let text = "Lesson bodies received from peers: pushed, fetched, or duplicate (of a record that was here)";
+        let text = "Lesson bodies received from peers: pushed, fetched or duplicate";
         ours.register("bodies_received", text, m.bodies.clone());
-        ours.register("admissions", "Records of peers judged by this node, by result", m.admissions.clone());
-        ours.register(
-            "store_commits",
-            "Groups of records made durable: of peers, or this node's own",
-            m.commits.clone(),
-        );
-        ours.register("recall_seconds", "How long a recall took, by scope", m.recalls.clone());
+        ours.register("admissions", "Remote records validated, by result", m.admissions.clone());
+        ours.register("store_commits", "Record batches committed, remote or local", m.commits.clone());
+        ours.register("recall_seconds", "Recall latency, by scope", m.recalls.clone());
         ours.register(
             "queue_drops",
-            "Messages dropped since the queue to the peer was full or gone",
+            "Messages dropped because the peer's send queue was full or closed",
             m.dropped.clone(),
         );
         Self { registry, ..metrics }
@@ -306,47 +302,47 @@ impl Collector for Collected {
             map.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect::<Vec<_>>().into_iter()
         };
         gauges("folklore_peers", "Peers known, by state", "state", &mut owned(&state.peers))?;
-        gauges("folklore_routes", "Sessions that stand, by what they go over", "route", &mut owned(&state.routes))?;
+        gauges("folklore_routes", "Active sessions, by route", "route", &mut owned(&state.routes))?;
         let records = |pick: fn(&(String, u64, u64)) -> u64| {
             state.banks.iter().map(|row| (row.0.clone(), pick(row))).collect::<Vec<_>>().into_iter()
         };
-        gauges("folklore_records", "Records held, by bank", "bank", &mut records(|row| row.1))?;
-        let help = "Records known to be missing, by bank: to be fetched, or on their way to the store";
+        gauges("folklore_records", "Records stored, by bank", "bank", &mut records(|row| row.1))?;
+        let help = "Known records not yet fetched or committed, by bank";
         gauges("folklore_records_wanted", help, "bank", &mut records(|row| row.2))?;
 
         let Meter { waiting, running, failed, resting, calls, tokens, used } = state.induction;
         let named = |rows: &[(&str, u64)]| {
             rows.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect::<Vec<_>>().into_iter()
         };
-        let help = "Jobs for a model: waiting, running, or failed and left to a person";
+        let help = "Model jobs: waiting, running or failed";
         let states = [("waiting", waiting), ("running", running), ("failed", failed)];
         gauges("folklore_induction_jobs", help, "state", &mut named(&states))?;
-        let help = "Calls to models within this hour, and how many are allowed";
+        let help = "Model calls used and allowed in the current hour";
         gauges("folklore_induction_hour_calls", help, "kind", &mut named(&[("used", calls.0), ("allowed", calls.1)]))?;
-        let help = "Tokens to and from models within this hour, estimated, and how many are allowed";
+        let help = "Estimated model tokens used and allowed in the current hour";
         gauges(
             "folklore_induction_hour_tokens",
             help,
             "kind",
             &mut named(&[("used", tokens.0), ("allowed", tokens.1)]),
         )?;
-        let help = "Model services that are left alone for a while, since they failed";
+        let help = "Model services in backoff after a failure";
         let gauge = encoder.encode_descriptor("folklore_induction_resting", help, None, MetricType::Gauge)?;
         ConstGauge::new(i64::try_from(resting).unwrap_or(i64::MAX)).encode(gauge)?;
         for (name, help, count) in [
-            ("folklore_induction_calls", "Calls to models since the start", used.calls),
-            ("folklore_induction_tokens", "Tokens to and from models since the start, estimated", used.tokens),
+            ("folklore_induction_calls", "Model calls since startup", used.calls),
+            ("folklore_induction_tokens", "Estimated model tokens since startup", used.tokens),
         ] {
             let counter = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
             ConstCounter::new(count).encode(counter)?;
         }
-        let help = "Jobs for a model that ended since the start: done, or failed";
+        let help = "Model jobs finished since startup: done or failed";
         let mut family = encoder.encode_descriptor("folklore_induction_jobs_ended", help, None, MetricType::Counter)?;
         for (kind, count) in [("done", used.done), ("failed", used.given_up)] {
             ConstCounter::new(count).encode(family.encode_family(&[("kind", kind)])?)?;
         }
 
-        let help = "How often each bound on connections, dials, queues and memory was hit";
+        let help = "Times each connection, dial, queue or memory limit was reached";
         let mut family = encoder.encode_descriptor("folklore_limit_hits", help, None, MetricType::Counter)?;
         for (name, count) in &state.limits {
             ConstCounter::new(*count).encode(family.encode_family(&[("limit", *name)])?)?;

@@ -1,4 +1,4 @@
-//! `network.json` in the home: how the node connects, for what does not change from start to start.
+//! Persistent network settings, read from `network.json` in the home.
 //!
 //! ```json
 //! {
@@ -12,10 +12,9 @@
 //! }
 //! ```
 //!
-//! Every field may be left out, and a field that is not known is an error, so that a misspelt limit is no limit silently lost.
-//! `bootstrap` is another name of `peers`.
-//! What the command line says comes on top: lists are joined (but for `listen` and `announce`, where it takes their place), and
-//! a switch that either sets is set.
+//! All fields are optional. Unknown fields are errors, so a misspelt limit is not silently ignored. `bootstrap` is an
+//! alias of `peers`. Command-line flags replace `listen` and `announce` and extend the other lists. A switch applies if
+//! either source sets it.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -173,7 +172,9 @@ impl NetworkSettings {
             ("memory_mib", l.memory_mib),
         ] {
             if value == Some(0) {
-                return Err(format!("{name} is 0, and nobody could ever connect: leave it out, or give a number"));
+                return Err(format!(
+                    "{name} is 0, which would prevent all connections: omit it or use a positive number"
+                ));
             }
         }
         Ok(settings)

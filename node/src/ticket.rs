@@ -1,8 +1,8 @@
-//! Tickets: one word of text that holds all another node needs to join a bank.
+//! Tickets: strings that contain everything needed to join a bank.
 //!
-//! `folklore1` and the base32 (RFC 4648, lower case, no padding) of: the canonical bytes of [`Fields`], then the first 4
-//! bytes of their BLAKE3 hash, which tell a slip in copying. The bank's id is not in it: it follows from owner, salt and name,
-//! so a ticket cannot name one bank and lead to another.
+//! A ticket is `folklore1` followed by base32 (RFC 4648, lower case, unpadded) of the canonical encoding of [`Fields`]
+//! and a 4-byte BLAKE3 checksum. The bank id is derived from the owner, salt and name, so a ticket cannot name one bank
+//! and lead to another.
 
 use std::{fmt, str::FromStr};
 
@@ -35,10 +35,10 @@ pub enum TicketError {
     #[error("not a ticket: a ticket is one word that begins with {PREFIX}, as 'folklore bank invite' prints it")]
     NotATicket,
     /// Characters are missing or wrong.
-    #[error("the ticket was damaged in copying: copy it again, whole")]
+    #[error("the ticket is damaged or truncated: copy it again in full")]
     Damaged,
     /// The checksum is right and the content is not.
-    #[error("the ticket says nothing this build understands ({0}): is the other node newer?")]
+    #[error("unsupported ticket contents ({0}): is the other node newer?")]
     Content(String),
 }
 
@@ -90,7 +90,7 @@ impl Ticket {
 
     fn check(&self) -> Result<(), String> {
         if self.name.is_empty() || self.name.len() > MAX_BANK_NAME_BYTES {
-            return Err(format!("a bank's name has 1 to {MAX_BANK_NAME_BYTES} bytes"));
+            return Err(format!("a bank name must be 1 to {MAX_BANK_NAME_BYTES} bytes"));
         }
         if self.addresses.len() > MAX_ADDRESSES {
             return Err(format!("{} addresses, the limit is {MAX_ADDRESSES}", self.addresses.len()));

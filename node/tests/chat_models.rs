@@ -140,8 +140,8 @@ async fn what_passes_is_tried_again_as_long_as_the_service_asks() {
 #[tokio::test]
 async fn an_answer_that_is_none_is_never_passed_on() {
     for (act, says) in [
-        (Act::Raw(String::new()), "not the JSON"),
-        (Act::Raw("<html>Welcome to the hotel's network</html>".into()), "not the JSON"),
+        (Act::Raw(String::new()), "unexpected JSON"),
+        (Act::Raw("<html>Welcome to the hotel's network</html>".into()), "unexpected JSON"),
         (Act::Raw("{\"data\": []}".into()), "no choices"),
         (Act::Raw("{\"choices\": [{\"message\": {\"content\": null}}]}".into()), "no words"),
         (Act::Says("  \n ".into()), "no words"),

@@ -158,7 +158,7 @@ fn a_closed_pipe_is_no_panic() {
 fn without_a_home_directory_or_flag_the_command_says_what_is_missing() {
     let ended = Command::new(env!("CARGO_BIN_EXE_folklore")).env_clear().arg("status").output().unwrap();
     assert_eq!(ended.status.code(), Some(2));
-    assert_eq!(text(&ended.stderr), "folklore: no place for a home is known: name one with --data DIR\n");
+    assert_eq!(text(&ended.stderr), "folklore: cannot determine the home directory: specify one with --data DIR\n");
     let dir = tempfile::tempdir().unwrap();
     let ended = Command::new(env!("CARGO_BIN_EXE_folklore"))
         .env_clear()
@@ -219,7 +219,7 @@ fn what_is_not_done_is_said_and_not_passed_over() {
     assert!(!refused.status.success() && text(&refused.stderr).contains("looks like a secret"), "{refused:?}");
     assert!(run(&data, &["init"]).status.success());
     let looked = text(&run(&data, &["doctor", "--secrets"]).stdout);
-    assert!(looked.contains("secrets") && looked.contains("not looked for"), "{looked}");
+    assert!(looked.contains("secrets") && looked.contains("not scanned"), "{looked}");
 
     let _up = Up::start(&data);
     let said = |args: &[&str], wanted: &str| {

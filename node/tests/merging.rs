@@ -312,7 +312,7 @@ async fn what_lies_beside_runs_of_the_format_wanted_is_no_skip_and_a_directory_w
     for named in [project.join("README.md"), project.join("notes")] {
         let done = import(std::slice::from_ref(&named)).await;
         let reason = done["skipped"][0]["reason"].as_str().unwrap_or_default();
-        assert!(reason.contains("nothing in it reads as aider"), "{done}");
+        assert!(reason.contains("no item is valid aider"), "{done}");
         assert_eq!(done["skipped"].as_array().map(Vec::len), Some(1), "{done}");
     }
     running.stop().await;

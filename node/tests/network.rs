@@ -173,7 +173,7 @@ async fn the_wrong_pre_shared_key_is_named_by_the_doctor() {
     until("the wrong one is told", async || {
         let doctor = wrong.ask("doctor", json!({})).await;
         let found = check(&doctor, "pre-shared key");
-        found["ok"] == json!(false) && found["detail"].as_str().is_some_and(|d| d.contains("same file"))
+        found["ok"] == json!(false) && found["detail"].as_str().is_some_and(|d| d.contains("same key file"))
     })
     .await;
     let known = wrong.peer(&one).await.expect("it is dialled");

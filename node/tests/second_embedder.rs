@@ -298,7 +298,7 @@ async fn where_neither_service_can_be_asked_the_builtin_embedder_answers_and_nam
         assert_eq!(answer["embedder"]["name"], BUILTIN);
         let note = answer["note"].as_str().unwrap_or_default();
         assert!(note.contains("the built-in embedder answered for openai meaning-2"), "{answer}");
-        assert!(note.contains("openai meaning-1") && note.contains("cannot be asked"), "{answer}");
+        assert!(note.contains("openai meaning-1") && note.contains("is unavailable: "), "{answer}");
     }
     // Its vectors are kept for when it is back.
     assert_eq!(spaces(home.path()), 2);

@@ -57,7 +57,7 @@ impl EmbeddingInfo {
     /// Describes why the previous service is unavailable, if it is.
     pub fn former_trouble(&self) -> Option<String> {
         let former = self.former.as_ref()?;
-        Some(format!("{}, which answered before, cannot be asked: {}", former.service, former.error.as_ref()?))
+        Some(format!("the previous embedder {} is unavailable: {}", former.service, former.error.as_ref()?))
     }
 }
 

@@ -26,7 +26,7 @@ impl TimeMs {
 
 /// The string is not in the format that [`TimeMs`] writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not a time: write it like 2026-11-30T16:05:38.000Z")]
+#[error("invalid timestamp: expected the form 2026-11-30T16:05:38.000Z")]
 pub struct ParseTimeError;
 
 impl fmt::Display for TimeMs {

@@ -39,7 +39,7 @@ pub(super) async fn run(args: AttemptsArgs, context: &mut Context) -> Answer<u8>
 fn text(response: &AttemptsResponse) -> String {
     let mut parts: Vec<String> = response.tasks.iter().map(task).collect();
     if response.more > 0 {
-        parts.push(format!("{} that fit are not shown: name more of the key", count(response.more, "more task")));
+        parts.push(format!("{} not shown: use a more specific key", count(response.more, "more task")));
     }
     parts.extend(silent(&response.peers));
     parts.join("\n\n")
@@ -66,7 +66,7 @@ fn task(task: &TaskAttempts) -> String {
     };
     let mut parts = vec![format!("{}: {}", task.key, task.task)];
     if task.runs.is_empty() {
-        parts.push("  no run of it is here, or at a node that answers".to_owned());
+        parts.push("  no runs found locally or on responding peers".to_owned());
     } else {
         parts.push(table(&task.runs.iter().map(row).collect::<Vec<_>>()));
     }
@@ -84,7 +84,7 @@ fn task(task: &TaskAttempts) -> String {
         ]
     };
     if !task.elsewhere.is_empty() {
-        parts.push("on other nodes, by their lessons".to_owned());
+        parts.push("attempts known from other nodes' lessons".to_owned());
         parts.push(table(&task.elsewhere.iter().map(row).collect::<Vec<_>>()));
     }
     parts.extend(task.contrasts.iter().map(|id| format!("  contrast {id}")));

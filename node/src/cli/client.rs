@@ -66,8 +66,8 @@ impl Alive {
             }
             if missed >= self.patience.misses {
                 return Err(ApiError::failed(format!(
-                    "the daemon (pid {}) is there and does not answer: it was stopped (continue it with 'kill -CONT \
-                     {0}') or it hangs; what it acknowledged is safe",
+                    "the daemon (pid {}) is not responding: it is suspended (resume it with 'kill -CONT \
+                     {0}') or hung; acknowledged writes are safe",
                     self.notice.pid
                 )));
             }
@@ -95,7 +95,7 @@ impl Client {
             .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)
             .build()
-            .map_err(|error| ApiError::failed(format!("cannot make an HTTP client: {error}")))?;
+            .map_err(|error| ApiError::failed(format!("cannot create an HTTP client: {error}")))?;
         Ok(Self { alive: Alive { http, notice, patience: PATIENCE }, no_daemon })
     }
 
@@ -163,14 +163,17 @@ impl Client {
         if error.is_connect() {
             self.no_daemon.clone()
         } else if error.is_timeout() {
-            ApiError::failed(format!("the daemon (pid {}) does not answer: see its log", self.alive.notice.pid))
+            ApiError::failed(format!("the daemon (pid {}) timed out: see its log", self.alive.notice.pid))
         } else {
-            ApiError::failed(format!("the daemon (pid {}) went away during the call", self.alive.notice.pid))
+            ApiError::failed(format!(
+                "lost the connection to the daemon (pid {}) during the request",
+                self.alive.notice.pid
+            ))
         }
     }
 
     fn nonsense(&self) -> ApiError {
-        ApiError::failed(format!("what answers at {} is no folklore daemon of this kind", self.alive.notice.http))
+        ApiError::failed(format!("the server at {} is not a compatible folklore daemon", self.alive.notice.http))
     }
 }
 
@@ -183,7 +186,7 @@ pub(super) fn no_daemon(dir: &Path) -> ApiError {
 /// Deserialises a response.
 pub(super) fn typed<T: DeserializeOwned>(answer: &RawValue) -> Answer<T> {
     serde_json::from_str(answer.get()).map_err(|error| {
-        ApiError::failed(format!("the daemon's answer cannot be read (is it of another version?): {error}"))
+        ApiError::failed(format!("cannot parse the daemon's response (is it a different version?): {error}"))
     })
 }
 
@@ -201,14 +204,13 @@ impl Events {
     pub(super) async fn next(&mut self) -> Answer<Option<(ImportEvent, String)>> {
         loop {
             if let Some(line) = self.line() {
-                let unreadable =
-                    |error: String| ApiError::failed(format!("an event of the import cannot be read: {error}"));
+                let unreadable = |error: String| ApiError::failed(format!("cannot parse an import event: {error}"));
                 let text = String::from_utf8(line).map_err(|error| unreadable(error.to_string()))?;
                 let event = serde_json::from_str(&text).map_err(|error| unreadable(error.to_string()))?;
                 return Ok(Some((event, text.trim_end().to_owned())));
             }
             if self.buffered.len() > MAX_EVENT_BYTES {
-                return Err(ApiError::failed("an event of the import is too long"));
+                return Err(ApiError::failed("an import event exceeds the size limit"));
             }
             match self.alive.wait(self.response.chunk()).await? {
                 Ok(Some(chunk)) => self.buffered.extend_from_slice(&chunk),

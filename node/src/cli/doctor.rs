@@ -100,14 +100,14 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
     if let Some(lock) = free {
         let mut detail = client::no_daemon(home.dir()).message;
         if matches!(home.daemon(), Ok(Some(_))) {
-            detail.push_str(" (the last one left daemon.json behind: it did not end cleanly, which does no harm)");
+            detail.push_str(" (an unclean shutdown left daemon.json behind, which is harmless)");
         }
         checks.push(Check::new("daemon", false, detail));
         if request.verify {
             checks.push(verify_alone(home, lock, bar).await);
         }
         if request.secrets {
-            let detail = "not looked for: that takes a daemon, so start one with 'folklore up' and ask again";
+            let detail = "not scanned: this check needs a daemon; start one with 'folklore up' and retry";
             checks.push(Check::new("secrets", false, detail));
         }
         return;
@@ -118,7 +118,7 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
             match bar {
                 Some(bar) => tokio::select! {
                     answer = asked => answer,
-                    () = watch(&client, bar) => Err(ApiError::failed("the check was not waited for")),
+                    () = watch(&client, bar) => Err(ApiError::failed("stopped waiting for the check")),
                 },
                 None => asked.await,
             }
@@ -134,7 +134,8 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
             checks.extend(response.checks);
         }
         Err(error) => {
-            let detail = format!("a process has the home and gave no answer (is it starting or stopping?): {error}");
+            let detail =
+                format!("a process has locked the home but is not responding (is it starting or stopping?): {error}");
             checks.push(Check::new("daemon", false, detail));
         }
     }
@@ -155,7 +156,7 @@ async fn verify_alone(home: &Home, lock: HomeLock, bar: Option<&ProgressBar>) ->
     let (ok, found) = match done.await {
         Ok(Ok(report)) => (report.ok(), report.to_string()),
         Ok(Err(error)) => (false, error.to_string()),
-        Err(_) => (false, "the check broke off".to_owned()),
+        Err(_) => (false, "the check was aborted".to_owned()),
     };
     Check::new(
         "hashes and signatures",

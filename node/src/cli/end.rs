@@ -57,7 +57,7 @@ fn shown(ended: &EndResponse) -> String {
         text.push_str(&format!("\n{line}"));
     }
     if ended.queued > 0 {
-        text.push_str(&format!("\n{} for the model: 'folklore jobs' shows how far it is", count(ended.queued, "job")));
+        text.push_str(&format!("\n{} for the model: see 'folklore jobs' for progress", count(ended.queued, "job")));
     }
     for none in &ended.no_lesson {
         text.push_str(&format!("\nno lesson: {}", none.reason));

@@ -56,7 +56,7 @@ enum HalfArg {
 
 fn resamples(text: &str) -> Result<usize, String> {
     let resamples = text.parse().ok().filter(|n| *n <= MAX_RESAMPLES);
-    resamples.ok_or_else(|| format!("a number up to {MAX_RESAMPLES} is wanted"))
+    resamples.ok_or_else(|| format!("expected a number up to {MAX_RESAMPLES}"))
 }
 
 /// A set that was left out.
@@ -131,7 +131,7 @@ fn sets(args: &EvalArgs) -> Answer<(Vec<Set>, Vec<LeftOut>)> {
         }
         if !known.contains(&name) {
             return Err(ApiError::not_found(format!(
-                "no set is called '{name}': there are {}; --file FILE reads one of your own",
+                "unknown data set '{name}': choose from {}, or load your own with --file FILE",
                 known.join(", ")
             )));
         }
@@ -178,7 +178,7 @@ fn text(response: &EvalResponse) -> String {
             format!("{}: {}", report.set, report.about),
             format!("{}, {}", count(report.docs as u64, "lesson"), queries(report.queries)),
             table(&rows),
-            format!("hybrid less the better of the two, nDCG@10: {}", signed(report.hybrid_gain)),
+            format!("hybrid gain over the better single method, nDCG@10: {}", signed(report.hybrid_gain)),
             format!(
                 "gate: answered {}, {} by a right one; off-topic answered {}",
                 of(gate.on_topic_answered, gate.on_topic),
@@ -195,7 +195,7 @@ fn text(response: &EvalResponse) -> String {
     }
     parts.extend(response.skipped.iter().map(|left| format!("left out {}: {}", left.set, left.reason)));
     parts.push(format!(
-        "in brackets 95 % intervals by bootstrap ({} resamples, seed {}); embedder {} {}",
+        "brackets show 95 % bootstrap intervals ({} resamples, seed {}); embedder {} {}",
         response.resamples, response.seed, response.embedder.name, response.embedder.revision
     ));
     parts.join("\n\n")

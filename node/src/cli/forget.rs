@@ -19,12 +19,12 @@ pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> Answer<u8> {
 
 fn text(response: &ForgetResponse) -> String {
     let what = match (response.erased, response.again) {
-        (true, _) => "its text is erased here",
-        (false, true) if response.left.is_empty() => "it was before, and nothing of its text is left here",
-        (false, true) => "it was before",
-        (false, false) => "its text was not here",
+        (true, _) => "its text was erased from this node",
+        (false, true) if response.left.is_empty() => "it was already forgotten and no text remains",
+        (false, true) => "it was already forgotten",
+        (false, false) => "its text was not stored on this node",
     };
-    let mut out = format!("{} is forgotten: {what}, and no peer brings it back", response.id);
+    let mut out = format!("{} is forgotten: {what}; it will not be fetched from peers again", response.id);
     for left in &response.left {
         out.push_str("\nbut ");
         out.push_str(left);

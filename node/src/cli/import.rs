@@ -70,7 +70,8 @@ pub(super) async fn run(args: ImportArgs, context: &mut Context) -> Answer<u8> {
     let mut done = loop {
         let Some((event, json)) = events.next().await? else {
             return Err(ApiError::failed(
-                "the daemon went away during the import: the files reported are kept, import the others again",
+                "lost the connection to the daemon during the import: the reported files are saved; \
+                 import the rest again",
             ));
         };
         shown.event(&event, &json);
@@ -214,8 +215,7 @@ fn skipped_line(skipped: &Skipped) -> String {
 
 fn removed(redacted: &[Redacted]) -> Vec<String> {
     let kinds: Vec<String> = redacted.iter().map(|kind| format!("{} {}", kind.count, kind.rule)).collect();
-    let line =
-        format!("  removed from the texts: {}; whatever key was still good should be replaced", kinds.join(", "));
+    let line = format!("  redacted: {}; rotate any keys that are still valid", kinds.join(", "));
     if kinds.is_empty() { Vec::new() } else { vec![line] }
 }
 
@@ -228,8 +228,8 @@ fn summary(done: &ImportResponse) -> String {
         count(done.duplicates, "duplicate"),
         done.skipped.len()
     );
-    let merged = (done.merged > 0)
-        .then(|| format!("  {} said what others say, which stand for them", count(done.merged, "lesson")));
+    let merged =
+        (done.merged > 0).then(|| format!("  {} merged into equivalent lessons", count(done.merged, "lesson")));
     let merged = merged.into_iter().chain(replaced(&done.replaced, done.merged));
     let labels = without_label(done.labels.as_ref()).into_iter().chain(overruled(&done.overruled));
     let more = merged.chain(labels).chain(asked(done)).collect();
@@ -254,7 +254,7 @@ fn without_label(labels: Option<&Labels>) -> Option<String> {
 fn overruled(runs: &[Overruled]) -> Option<String> {
     let withdrawn: u64 = runs.iter().map(|run| len(&run.withdrawn)).sum();
     let line = format!(
-        "  {} went otherwise than was held before, by their labels; withdrawn with that: {}",
+        "  {} relabelled with a different outcome; {} withdrawn as a result",
         count(len(runs), "run"),
         count(withdrawn, "lesson")
     );
@@ -265,27 +265,27 @@ fn overruled(runs: &[Overruled]) -> Option<String> {
 fn asked(done: &ImportResponse) -> Vec<String> {
     let jobs = count(done.queued, "job");
     let mut lines = match &done.dry_run {
-        Some(dry) if done.queued > 0 => vec![format!(
-            "  {jobs} for the model, about {} tokens of prompts; its answers come on top",
-            dry.estimated_tokens
-        )],
-        None if done.queued > 0 => vec![format!("  {jobs} for the model: 'folklore jobs' shows how far it is")],
+        Some(dry) if done.queued > 0 => {
+            vec![format!("  {jobs} for the model, about {} tokens of prompts, excluding output", dry.estimated_tokens)]
+        }
+        None if done.queued > 0 => vec![format!("  {jobs} for the model: see 'folklore jobs' for progress")],
         _ => Vec::new(),
     };
     if let Some(ImportBound { calls, tokens }) = done.bound {
         let named = [(calls, "call"), (tokens, "token")];
         let named: Vec<String> = named.iter().filter_map(|(most, what)| Some(count((*most)?, what))).collect();
-        lines.push(format!(
-            "  at most {} for it: what is over that is held, and 'folklore jobs' shows it",
-            named.join(" and ")
-        ));
+        lines.push(format!("  budget: at most {}; further jobs are held (see 'folklore jobs')", named.join(" and ")));
     }
     if let Some(dry) = &done.dry_run {
         let tasks = dry.uncompared;
-        let uncompared =
-            || format!("  {} too large to be compared beforehand: their contrasts come on top", count(tasks, "task"));
+        let uncompared = || {
+            format!(
+                "  {} too large to compare in a dry run: the estimate excludes their contrasts",
+                count(tasks, "task")
+            )
+        };
         lines.extend((tasks > 0).then(uncompared));
-        lines.push("  nothing was written, and nobody was asked".to_owned());
+        lines.push("  nothing was written and no model was called".to_owned());
     }
     lines
 }
@@ -302,7 +302,7 @@ fn reasons(no_lesson: &[NoLesson]) -> Vec<String> {
     let line = |(reason, n): &(&str, u64)| format!("  no lesson from {}: {reason}", count(*n, "run"));
     let mut lines: Vec<String> = counts.iter().take(SHOWN_REASONS).map(line).collect();
     if more > 0 {
-        lines.push(format!("  no lesson from {} for other reasons: --json tells all", count(more, "run")));
+        lines.push(format!("  no lesson from {} for other reasons: use --json for the full list", count(more, "run")));
     }
     lines
 }
@@ -343,14 +343,15 @@ mod tests {
         };
         assert_eq!(
             summary(&done),
-            "1 file: 3 runs, 0 lessons, 0 duplicates, 0 skipped\n  4 jobs for the model, about 4000 tokens of prompts; its \
-             answers come on top\n  at most 1 call and 50000 tokens for it: what is over that is held, and 'folklore jobs' \
-             shows it\n  nothing was written, and nobody was asked\n\nThe first prompt. It would go to openai:m at \
-             http://127.0.0.1:1. About 900 tokens.\n\nthe rules\n\nRUN 1"
+            "1 file: 3 runs, 0 lessons, 0 duplicates, 0 skipped\n  4 jobs for the model, about 4000 tokens of \
+             prompts, excluding output\n  budget: at most 1 call and 50000 tokens; further jobs are held (see \
+             'folklore jobs')\n  nothing was written and no model was called\n\nThe first prompt. It would go to \
+             openai:m at http://127.0.0.1:1. About 900 tokens.\n\nthe rules\n\nRUN 1"
         );
         let done = ImportResponse { dry_run: None, ..done };
         assert!(
-            summary(&done).contains("4 jobs for the model: 'folklore jobs' shows how far it is\n  at most 1 call and")
+            summary(&done)
+                .contains("4 jobs for the model: see 'folklore jobs' for progress\n  budget: at most 1 call and")
         );
     }
 
@@ -396,12 +397,15 @@ mod tests {
         };
         assert_eq!(
             summary(&done),
-            "1 file: 9 runs, 2 lessons, 0 duplicates, 0 skipped\n  4 lessons said what others say, which stand for them\n  \
-             not kept: 'Weigh it', for bafk1 says it ('Weigh')\n  not kept: 3 more, which --json names\n  \
+            "1 file: 9 runs, 2 lessons, 0 duplicates, 0 skipped\n  4 lessons merged into equivalent lessons\n  \
+             not kept: 'Weigh it', a duplicate of bafk1 ('Weigh')\n  not kept: 3 more; use --json to list them\n  \
              labels.json has no label for 2 runs, such as task 'desk-4' by 'clerk'\n  no lesson from 3 runs: nobody labelled it\n  \
              no lesson from 1 run: too short"
         );
         let many: Vec<NoLesson> = (0..8).flat_map(|n| no_lesson(1, &format!("reason {n}"))).collect();
-        assert_eq!(reasons(&many).last().unwrap(), "  no lesson from 3 runs for other reasons: --json tells all");
+        assert_eq!(
+            reasons(&many).last().unwrap(),
+            "  no lesson from 3 runs for other reasons: use --json for the full list"
+        );
     }
 }

@@ -118,7 +118,7 @@ fn text(response: &InduceResponse) -> String {
         parts.extend(response.lessons.iter().map(|id| format!("  {id}")));
     }
     if !response.jobs.is_empty() {
-        parts = vec![format!("{} queued: 'folklore jobs' shows how far it is", count(len(&response.jobs), "job"))];
+        parts = vec![format!("{} queued: see 'folklore jobs' for progress", count(len(&response.jobs), "job"))];
         parts.extend(response.jobs.iter().map(|id| format!("  {id}")));
     }
     parts.extend(replaced(&response.replaced, len(&response.replaced)));

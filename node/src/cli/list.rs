@@ -31,7 +31,7 @@ pub(super) struct ListArgs {
 
 fn limit(text: &str) -> Result<usize, String> {
     let within = |n: &usize| (1..=MAX_LIST_LIMIT).contains(n);
-    text.parse().ok().filter(within).ok_or_else(|| format!("a number from 1 to {MAX_LIST_LIMIT} is wanted"))
+    text.parse().ok().filter(within).ok_or_else(|| format!("expected a number from 1 to {MAX_LIST_LIMIT}"))
 }
 
 pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {

@@ -233,7 +233,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
     match context.out.finish() {
         Ok(()) => code,
         Err(error) => {
-            context.out.note(&format!("folklore: the answer could not be written: {error}"));
+            context.out.note(&format!("folklore: cannot write the output: {error}"));
             ErrorCode::Failed.exit_code()
         }
     }

@@ -37,7 +37,7 @@ impl Output {
     /// Writes a value as one line of JSON to stdout.
     pub(super) fn json<T: Serialize>(&mut self, value: &T) -> Answer<()> {
         let text = serde_json::to_string(value)
-            .map_err(|error| ApiError::failed(format!("the answer cannot be written as JSON: {error}")))?;
+            .map_err(|error| ApiError::failed(format!("cannot serialise the output as JSON: {error}")))?;
         self.json_text(&text);
         Ok(())
     }

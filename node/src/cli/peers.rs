@@ -44,14 +44,14 @@ pub(super) fn listing(peers: &[PeerInfo], dialing: &[DialInfo], margin: &str) ->
     }
     for dial in dialing {
         let tried = attempts(dial.failed_attempts, dial.next_attempt, &dial.last_error);
-        lines.push(format!("{margin}nobody yet at {}: {tried}", dial.address));
+        lines.push(format!("{margin}no response yet from {}: {tried}", dial.address));
     }
     lines.join("\n")
 }
 
 fn state(peer: &PeerInfo) -> String {
     if let Some(until) = peer.barred_until {
-        return format!("shut out until {until}: it broke the protocol");
+        return format!("banned until {until} for a protocol violation");
     }
     if !peer.connected {
         return "away".to_owned();
@@ -68,7 +68,7 @@ fn state(peer: &PeerInfo) -> String {
             let limits: Vec<String> = limits.collect();
             match limits.is_empty() {
                 true => "connected by relay".to_owned(),
-                false => format!("connected by relay ({} a circuit)", limits.join(" or ")),
+                false => format!("connected by relay ({} per circuit)", limits.join(" or ")),
             }
         }
     }

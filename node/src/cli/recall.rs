@@ -108,7 +108,7 @@ pub(super) fn kinds() -> impl TypedValueParser<Value = LessonKind> {
 }
 
 fn k(text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|k| (1..=MAX_K).contains(k)).ok_or_else(|| format!("a number from 1 to {MAX_K} is wanted"))
+    text.parse().ok().filter(|k| (1..=MAX_K).contains(k)).ok_or_else(|| format!("expected a number from 1 to {MAX_K}"))
 }
 
 fn budget(text: &str) -> Result<usize, String> {
@@ -117,7 +117,7 @@ fn budget(text: &str) -> Result<usize, String> {
 }
 
 fn score(text: &str) -> Result<f32, String> {
-    text.parse().ok().filter(|x| (0.0..=1.0).contains(x)).ok_or_else(|| "a number from 0 to 1 is wanted".to_owned())
+    text.parse().ok().filter(|x| (0.0..=1.0).contains(x)).ok_or_else(|| "expected a number from 0 to 1".to_owned())
 }
 
 /// The value of `--diverse`.
@@ -135,7 +135,7 @@ fn diverse(text: &str) -> Result<Diverse, String> {
     }
     score(text)
         .map(Diverse::Share)
-        .map_err(|_| format!("a number of attempts from 2 to {MAX_K}, or a share from 0 to 1, is wanted"))
+        .map_err(|_| format!("expected a number of attempts from 2 to {MAX_K}, or a weight from 0 to 1"))
 }
 
 /// Rewrites `--diverse 3` to `--diverse=3`, because clap cannot distinguish `--diverse TASK` from `--diverse N TASK`. A
@@ -226,7 +226,7 @@ fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {
     let words = args.task.join(" ");
     let task = if words == "-" { read_query(&mut *context.input)? } else { words };
     if task.trim().is_empty() {
-        return Err(ApiError::bad_request("the task is empty: say what is to be done"));
+        return Err(ApiError::bad_request("the task is empty: describe a task or pass an error message"));
     }
     let scope = args.scope.into();
     let asked = task.trim().to_owned();
@@ -260,7 +260,7 @@ fn nothing(response: &DetailedRecall) -> String {
         Some(EmptyReason::BankEmpty) => "nothing was learned here yet",
         Some(EmptyReason::BelowThreshold) => "no lesson is close enough to the task",
         Some(EmptyReason::Filtered) => "the lessons close to the task are filtered out",
-        Some(EmptyReason::EmbedderUnavailable) => "the embedder could not be asked, and nothing was found without it",
+        Some(EmptyReason::EmbedderUnavailable) => "the embedder is unavailable and keyword search found nothing",
         None => "no hits",
     };
     let word = response.reason.map_or_else(String::new, |reason| format!(" ({})", reason.as_str()));
@@ -363,7 +363,7 @@ fn nearest_text(nearest: &Nearest) -> String {
 
 fn query_text(explain: &RecallExplanation) -> String {
     format!(
-        "{} competed; the query says as much as {:.1} unknown words{}; its best BM25 is {:.2}",
+        "{} searched; the query has the IDF weight of {:.1} unseen terms{}; its best BM25 is {:.2}",
         count(explain.lessons, "lesson"),
         explain.mass,
         if explain.embedded { "" } else { " and has no vector" },
@@ -536,7 +536,7 @@ mod tests {
         assert!(shown.contains("held back: reached 1.275 of 0.800"), "{shown}");
         assert!(
             shown.ends_with(
-                "7 lessons competed; the query says as much as 1.2 unknown words and has no vector; its best BM25 is 6.00"
+                "7 lessons searched; the query has the IDF weight of 1.2 unseen terms and has no vector; its best BM25 is 6.00"
             ),
             "{shown}"
         );

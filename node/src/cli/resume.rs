@@ -34,10 +34,7 @@ fn shown(run: &ResumeResponse) -> String {
         text.push_str(&format!("\nbranch of a run of {}, taken over after step {}", branch.from, branch.steps));
     }
     if let Some(after) = run.lost_after {
-        text.push_str(&format!(
-            "\nstep {} is lost to damage of the disk; what was done after it:",
-            after.saturating_add(1)
-        ));
+        text.push_str(&format!("\nstep {} was lost to disk corruption; later steps:", after.saturating_add(1)));
     }
     for step in &run.beyond {
         text.push_str(&format!("\nstep {}, before the loss\n{}", step.n, texts(step)));
@@ -50,8 +47,8 @@ fn shown(run: &ResumeResponse) -> String {
     }
     if !run.uncertain.is_empty() {
         text.push_str(
-            "\nwhat is uncertain may have happened: find out before you do it again, and name its number in \"settles\" of the \
-             step that found out",
+            "\nuncertain steps may have taken effect: check before repeating one, and list its number in \
+             \"settles\" of the step that checks",
         );
     }
     if !run.lessons.is_empty() {

@@ -22,7 +22,7 @@ pub(super) struct ShowArgs {
 
 fn limit(text: &str) -> Result<usize, String> {
     let limit = text.parse().ok().filter(|n| *n <= MAX_CLAIMS_LIMIT);
-    limit.ok_or_else(|| format!("a number from 0 to {MAX_CLAIMS_LIMIT} is wanted"))
+    limit.ok_or_else(|| format!("expected a number from 0 to {MAX_CLAIMS_LIMIT}"))
 }
 
 pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {

@@ -55,13 +55,13 @@ fn text(s: &Status) -> String {
 /// Formats the status of the embedding service.
 fn embedding(e: &EmbeddingInfo) -> String {
     let doing = match (e.answers, e.waiting) {
-        (true, Some(0)) => "answers".to_owned(),
-        (true, Some(n)) => format!("answers; {n} new lessons wait for their vectors"),
-        (false, Some(n)) => format!("is being filled, {} to go; {} answers", count(n, "lesson"), e.stand_in()),
-        (_, None) => format!("has not answered yet; {} answers", e.stand_in()),
+        (true, Some(0)) => "is active".to_owned(),
+        (true, Some(n)) => format!("is active; {n} new lessons to embed"),
+        (false, Some(n)) => format!("is indexing, {} to go; using {}", count(n, "lesson"), e.stand_in()),
+        (_, None) => format!("has not responded yet; using {}", e.stand_in()),
     };
     let failed =
-        if e.failed > 0 { format!("; {} got no usable vectors", count(e.failed, "lesson")) } else { String::new() };
+        if e.failed > 0 { format!("; {} could not be embedded", count(e.failed, "lesson")) } else { String::new() };
     let errors: String = e.error.iter().chain(&e.former_trouble()).map(|error| format!("\n{error}")).collect();
     format!("{} {doing}{failed}{errors}", e.service)
 }
@@ -71,7 +71,7 @@ fn induction(i: &InductionInfo) -> String {
     let mut lines = vec![match (&i.service, i.ended) {
         (Some(service), true) => format!("{service}, also for runs that end here"),
         (Some(service), false) => service.clone(),
-        (None, _) => "none configured; jobs of earlier requests".to_owned(),
+        (None, _) => "none configured; jobs are from earlier requests".to_owned(),
     }];
     if i.waiting + i.failed > 0 {
         lines.push(format!("{} waiting, {} failed: 'folklore jobs' shows them", count(i.waiting, "job"), i.failed));
@@ -84,7 +84,7 @@ fn induction(i: &InductionInfo) -> String {
 fn reachable(network: &NetworkInfo) -> String {
     let nat = match network.nat {
         NatKind::Unknown => "not tested",
-        NatKind::Public => "yes, others dialled it",
+        NatKind::Public => "yes, confirmed by dial-back",
         NatKind::Private => "no, behind a NAT",
     };
     let through = match network.relays.is_empty() {
@@ -106,7 +106,7 @@ fn dht(network: &NetworkInfo) -> String {
         return String::new();
     }
     let banks = count(dht.published, "public bank");
-    format!("{} known, {banks} announced, {} of others kept", count(dht.nodes, "node"), dht.kept)
+    format!("{} known, {banks} announced, {} tracked for other nodes", count(dht.nodes, "node"), dht.kept)
 }
 
 /// Lists the limits that were reached, if any.
@@ -118,12 +118,12 @@ fn limits(network: &NetworkInfo) -> String {
 
 /// Formats the database size, followed by any problems.
 fn storage(s: &StorageInfo) -> String {
-    let mut lines = vec![format!("{} for {} of values", bytes(s.file_bytes), bytes(s.live_bytes))];
-    lines.extend(s.rewriting.then(|| "being rewritten into a fresh one".to_owned()));
-    lines.extend(s.rewrite_failed.as_ref().map(|reason| format!("the last rewrite came to nothing: {reason}")));
+    let mut lines = vec![format!("{} on disk, {} of live data", bytes(s.file_bytes), bytes(s.live_bytes))];
+    lines.extend(s.rewriting.then(|| "compaction in progress".to_owned()));
+    lines.extend(s.rewrite_failed.as_ref().map(|reason| format!("the last compaction failed: {reason}")));
     lines.extend(s.stopped.clone());
     lines.extend(s.unreadable.iter().map(|value| format!("cannot be read: {value}")));
-    lines.extend(s.verifying.map(|v| format!("being checked: {} of {}", v.done, v.total)));
+    lines.extend(s.verifying.map(|v| format!("verifying: {} of {}", v.done, v.total)));
     lines.join("\n")
 }
 

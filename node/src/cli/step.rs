@@ -24,7 +24,7 @@ pub(super) struct StepArgs {
 pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let text = read_input(&mut *context.input, MAX_STEP_BODY_BYTES - args.run.len().min(1024), "the step")?;
-    let wrong = |why: String| ApiError::bad_request(format!("stdin holds no step as a JSON object: {why}"));
+    let wrong = |why: String| ApiError::bad_request(format!("expected a step as a JSON object on stdin: {why}"));
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
     }

@@ -50,6 +50,6 @@ fn text(response: &SyncResponse) -> String {
     if response.missing.is_empty() {
         rows
     } else {
-        format!("{rows}\nstill missing something of {}", response.missing.join(" "))
+        format!("{rows}\nsync is incomplete with {}", response.missing.join(" "))
     }
 }

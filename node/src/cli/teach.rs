@@ -36,7 +36,7 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
 
 /// Builds the request. The daemon validates the fields, because it may be newer than this client.
 fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
-    let wrong = |why: String| ApiError::bad_request(format!("stdin holds no lesson as a JSON object: {why}"));
+    let wrong = |why: String| ApiError::bad_request(format!("expected a lesson as a JSON object on stdin: {why}"));
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
     }
@@ -55,10 +55,10 @@ fn shown(SupersedeResponse { taught: response, superseded }: &SupersedeResponse)
     };
     let hidden = match response.state {
         Some(LessonState::Withdrawn) => {
-            Some("it stays withdrawn in this bank, and nobody is shown it: 'folklore show' tells who took it back")
+            Some("it stays withdrawn in this bank and will not be recalled: see 'folklore show' for who withdrew it")
         }
         Some(LessonState::Quarantined) => {
-            Some("it is kept back for now, and nobody is shown it: 'folklore show' tells why")
+            Some("it is quarantined and will not be recalled: see 'folklore show' for the reason")
         }
         Some(LessonState::Trusted | LessonState::Unproven | LessonState::Disputed) | None => None,
     };

@@ -328,16 +328,20 @@ fn every_client_verb_answers_in_text_and_as_the_daemons_json() {
         (&["list"], "total", "1 of 3 lessons; the next page: --offset 1"),
         (&["rate", LESSON, "helped"], "standing", "is now unproven"),
         (&["withdraw", LESSON], "standing", "is now withdrawn"),
-        (&["forget", LESSON], "erased", "is forgotten: its text is erased here"),
+        (&["forget", LESSON], "erased", "is forgotten: its text was erased from this node"),
         (&["bank", "create", "x"], "held_root", "made bank x"),
         (&["bank", "invite"], "ticket", "folklore1aaaa"),
         (&["bank", "join", "t"], "dialing", "joined bank team"),
         (&["bank", "list"], "banks", "home  12 records"),
-        (&["peers"], "peers", "connected by relay (128.00 KiB or 120 s a circuit)  last sync 2023-11-14T22:13:20.000Z"),
+        (
+            &["peers"],
+            "peers",
+            "connected by relay (128.00 KiB or 120 s per circuit)  last sync 2023-11-14T22:13:20.000Z",
+        ),
         (
             &["peers"],
             "dialing",
-            "nobody yet at /ip4/192.0.2.1/tcp/1: tried 3 times, again at 2023-11-14T22:13:20.000Z: unre",
+            "no response yet from /ip4/192.0.2.1/tcp/1: tried 3 times, again at 2023-11-14T22:13:20.000Z: unre",
         ),
         (&["status"], "limit_hits", "hit: peers 2 times"),
         (&["sync", "--wait"], "complete", "complete  5 records received, 2 records sent"),
@@ -445,14 +449,14 @@ fn exit_codes_tell_what_went_wrong() {
         (&["show", "zzzzzzzz"][..], "", 4, "no lesson has the id zzzzzzzz"),
         (&["teach"], r#"{"kind":"pitfall","title":"refused","content":"c"}"#, 5, "policy"),
         (&["teach"], r#"{"kind":"pitfall","title":"t"}"#, 2, "missing field `content`"),
-        (&["teach"], "not json", 2, "stdin holds no lesson"),
+        (&["teach"], "not json", 2, "expected a lesson as a JSON object"),
         (&["teach"], "", 2, "it is empty"),
         (&["teach"], &"x".repeat(70_000), 2, "longer than 65536 bytes"),
         (&["recall", " "], "", 2, "the task is empty"),
         (&["step", "shop-1@7"], r#"{"n": 1, "action": "a"}"#, 1, "other content"),
         (&["step", "shop-1@1"], r#"{"n": 1, "acton": "a"}"#, 2, "acton"),
-        (&["step", "shop-1@1"], "[]", 2, "stdin holds no step"),
-        (&["import", "/a", "--format", "unknown"], "", 2, "no format is called"),
+        (&["step", "shop-1@1"], "[]", 2, "expected a step as a JSON object"),
+        (&["import", "/a", "--format", "unknown"], "", 2, "unknown format"),
         (&["sync", "--wait", "--timeout", "1"], "", 1, ""),
     ] {
         let (got, out, err) = command(served.dir.path(), args, input);
@@ -529,7 +533,7 @@ fn an_import_that_loses_its_daemon_says_what_is_kept() {
     stopper.join().unwrap();
     served.memory.next_file.notify_one();
     assert_eq!(code, 3, "{out}{err}");
-    assert!(err.contains("stopping") && err.contains("are kept"), "{err}");
+    assert!(err.contains("stopping") && err.contains("are saved"), "{err}");
 }
 
 #[test]

@@ -269,7 +269,7 @@ fn stop_on_signals(stop: CancellationToken) -> Answer<()> {
                 _ = terminate.recv() => {}
             }
             if earlier > 0 {
-                tracing::warn!("told to stop a second time: not waiting for a clean end");
+                tracing::warn!("second stop signal received; exiting without a clean shutdown");
                 std::process::exit(1);
             }
             tracing::info!("stopping");
@@ -284,7 +284,7 @@ fn address(text: &str) -> Result<String, String> {
 }
 
 fn loopback(text: &str) -> Result<SocketAddr, String> {
-    let address: SocketAddr = text.parse().map_err(|_| "an address like 127.0.0.1:4242 is wanted".to_owned())?;
+    let address: SocketAddr = text.parse().map_err(|_| "expected an address such as 127.0.0.1:4242".to_owned())?;
     if address.ip().is_loopback() { Ok(address) } else { Err(crate::http::BindError::NotLoopback(address).to_string()) }
 }
 

@@ -14,11 +14,11 @@ const SHOWN_REPLACED: usize = 5;
 
 /// Lists merged duplicates. `all` is their total count.
 pub(super) fn replaced(list: &[Replaced], all: u64) -> Vec<String> {
-    let line = |one: &Replaced| format!("  not kept: '{}', for {} says it ('{}')", one.title, one.by, one.by_title);
+    let line = |one: &Replaced| format!("  not kept: '{}', a duplicate of {} ('{}')", one.title, one.by, one.by_title);
     let mut lines: Vec<String> = list.iter().take(SHOWN_REPLACED).map(line).collect();
     let more = all.saturating_sub(len(&lines));
     if more > 0 {
-        lines.push(format!("  not kept: {more} more, which --json names"));
+        lines.push(format!("  not kept: {more} more; use --json to list them"));
     }
     lines
 }

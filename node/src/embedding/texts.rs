@@ -1,7 +1,6 @@
-//! How many texts the service is sent in an hour.
+//! The hourly limit on texts sent to the embedding service.
 //!
-//! Kept in the bank, so that a daemon that is started again and again sends no more than one that runs on. What may be sent is
-//! noted before it is, and some way ahead: a sync for each batch would be many.
+//! Usage is persisted so that restarts do not reset it. Quota is reserved ahead of use to avoid an fsync per batch.
 
 use folklore_protocol::canonical;
 use folklore_store::bank::Store;
@@ -40,10 +39,7 @@ impl Texts {
     pub async fn wait_for(&mut self, texts: usize, say: impl Fn(&str)) {
         let texts = u32::try_from(texts).unwrap_or(u32::MAX).min(self.most);
         if !self.hour.is_over() && self.sent.saturating_add(texts) > self.most {
-            say(&format!(
-                "{} texts were sent within an hour, which is the most allowed; it goes on afterwards",
-                self.most
-            ));
+            say(&format!("the hourly limit of {} texts is reached; embedding will resume automatically", self.most));
             tokio::time::sleep_until(self.hour.end().into()).await;
         }
         if self.hour.is_over() {
@@ -61,7 +57,7 @@ impl Texts {
         let (store, bytes) = (self.store.clone(), kept(self.hour.began_ms(TimeMs::now().0), self.noted));
         let written = tokio::task::spawn_blocking(move || store.set_setting(SETTING, &bytes)).await;
         if let Ok(Err(error)) = written {
-            tracing::warn!(%error, "how many texts the embedding service was sent could not be noted");
+            tracing::warn!(%error, "cannot record embedding service usage");
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Aider chat histories: Markdown with `# aider chat started at TIME` over each session, `#### ` before the user's lines,
-//! `> ` before the tool's, and the model's answers between them as they are.
+//! Aider chat histories in Markdown. `# aider chat started at TIME` starts a session, `#### ` prefixes user lines, `> `
+//! prefixes tool output, and the remaining text is the model's.
 //!
-//! A session is a run; nothing in it says whether it succeeded. What the tool printed after an answer (edits applied,
-//! commits, lint and test output) is a step without an action.
+//! Each session is an unlabelled run. Tool output after a reply (edits, commits, lint and test results) becomes a step
+//! without an action.
 
 use super::chat::Chat;
 use super::parts::{Gather, Parts};

@@ -1,7 +1,8 @@
-//! Traces of any-agent: `{spans[{name, context{trace_id, span_id}, start_time, attributes{gen_ai.*}, status}], final_output}`.
+//! any-agent traces: `{spans[{name, context{trace_id, span_id}, start_time, attributes{gen_ai.*}, status}],
+//! final_output}`.
 //!
-//! One document a run. Trace ids are 128-bit numbers, which no JSON number of 64 bits holds, so they are not read as such:
-//! a document holds one trace. `status` says that a call went through; there is no label.
+//! Each document is one trace and one unlabelled run; `status` only describes a single call. Trace ids are not parsed,
+//! because they are 128-bit JSON numbers.
 
 use super::spans::{Span, run_of};
 use super::words::words;

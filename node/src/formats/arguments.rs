@@ -1,4 +1,4 @@
-//! The arguments of a tool call, in the notations that agents write them in: objects, JSON as text, Python literals.
+//! Parses tool call arguments given as objects, JSON strings or Python literals.
 
 use serde_json::{Map, Value};
 

@@ -1,9 +1,10 @@
-//! ATIF, the Agent Trajectory Interchange Format of Harbor (`schema_version: "ATIF-v1.x"`).
+//! Harbor's Agent Trajectory Interchange Format (`schema_version: "ATIF-v1.x"`).
 //!
-//! Written from the description of the format, without files of the producer at hand. One document a run: `{schema_version,
-//! session_id, agent{name, model_name}, steps[{step_id, source: system | user | agent, message, reasoning_content,
-//! tool_calls[{tool_call_id, function_name, arguments}], observation{results[{source_call_id, content}]}}]}`. The reward is
-//! not in it: labels come from `--outcomes`.
+//! Each document is one run: `{schema_version, session_id, agent{name, model_name}, steps[{step_id, source: system |
+//! user | agent, message, reasoning_content, tool_calls[{tool_call_id, function_name, arguments}],
+//! observation{results[{source_call_id, content}]}}]}`. Labels come from `--outcomes`.
+//!
+//! Implemented from the format's documentation, without real sample files.
 
 use super::chat::Chat;
 use super::words::{id, words};

@@ -1,5 +1,5 @@
-//! Takes out of a run what nobody reads: images and files written as base64. What stands in their place says how long they
-//! were and what they hash to, so that two runs with different images stay two runs.
+//! Replaces base64 images and files in a run with their length and hash, so runs that differ only in an image remain
+//! distinct.
 
 use folklore_store::run::Run;
 

@@ -1,10 +1,11 @@
-//! Turns a conversation with tool calls into a task and steps, whichever of the usual spellings it is in.
+//! Converts a conversation with tool calls into a task and steps.
 //!
-//! Understood are OpenAI chat messages (`content`, `tool_calls`, role `tool`), the Responses API (`function_call`,
+//! Supports OpenAI chat messages (`content`, `tool_calls`, role `tool`), the Responses API (`function_call`,
 //! `function_call_output`), Anthropic content blocks (`tool_use`, `tool_result`, `thinking`), OpenTelemetry GenAI parts
-//! (`tool_call`, `tool_call_response`), LangChain messages (`type: human`) and inspect_ai's. The words of one assistant's
-//! turn that calls a tool are the thought of that call; without a call they are a message to the user. What the user says
-//! first is the task.
+//! (`tool_call`, `tool_call_response`), LangChain messages (`type: human`) and inspect_ai messages.
+//!
+//! The first user message is the task. Assistant text is the reasoning for the turn's tool call, or a message to the
+//! user if there is no call.
 
 use super::steps::{Status, ToolOutput, action, polled_process};
 use super::words::{join, words};

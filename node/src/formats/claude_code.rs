@@ -1,7 +1,7 @@
 //! Claude Code sessions: JSON lines of `{type, uuid, parentUuid, sessionId, isSidechain, message{role, content}, ...}`.
 //!
-//! Lines of one session are one run, those of a subagent (`isSidechain`) another. Lines of other types (summaries, snapshots,
-//! what the tool notes for itself) carry no step and are passed over. Nothing in a session says whether it succeeded.
+//! Each session is an unlabelled run, and a subagent's lines (`isSidechain`) form a separate run. Summaries, snapshots
+//! and other metadata lines are ignored.
 
 use super::parts::{Gather, Parts};
 use super::session::{SIDECHAIN, Session, Sessions, coding_run};

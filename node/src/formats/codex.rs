@@ -1,8 +1,8 @@
-//! Codex rollouts: JSON lines of `{timestamp, type, payload}`, where `response_item` payloads are the items of OpenAI's
-//! Responses API; in files of an older version the items stand on lines by themselves.
+//! Codex rollouts: JSON lines of `{timestamp, type, payload}`. The `response_item` payloads are OpenAI Responses API
+//! items; older versions write these items without the wrapper.
 //!
-//! Written from the description of the format, without files of the producer at hand. `session_meta` begins a session,
-//! `turn_context` names the model; `event_msg` lines repeat for a screen what the items say. Nothing says how it ended.
+//! `session_meta` starts a session, `turn_context` names the model, and `event_msg` lines duplicate items for display.
+//! Runs are unlabelled. Implemented from the format's documentation, without real sample files.
 
 use super::parts::{Gather, Parts};
 use super::session::{SIDECHAIN, Sessions, coding_run};

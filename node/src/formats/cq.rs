@@ -1,5 +1,5 @@
-//! cq knowledge units: `{domains[], insight{summary, detail, action}, context{languages, frameworks, pattern}, created_by}`.
-//! Each is a lesson that somebody wrote or an agent proposed; how often it was confirmed elsewhere is left out.
+//! cq knowledge units: `{domains[], insight{summary, detail, action}, context{languages, frameworks, pattern},
+//! created_by}`. Each unit becomes a lesson. Confirmation counts are not imported.
 
 use super::parts::{Parts, Told};
 use super::words::join;

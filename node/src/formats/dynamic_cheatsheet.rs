@@ -1,9 +1,9 @@
-//! Dynamic Cheatsheet results: JSON lines of `{input, target, steps[{generator_output, current_cheatsheet, new_cheatsheet}],
-//! final_answer, final_cheatsheet}`.
+//! Dynamic Cheatsheet results: JSON lines of `{input, target, steps[{generator_output, current_cheatsheet,
+//! new_cheatsheet}], final_answer, final_cheatsheet}`.
 //!
-//! A line is a run; the label is whether `final_answer` is the `target`, apart from white space, capitals and brackets
-//! around it. The cheatsheet holds `<memory_item><description>..</description><example>..</example></memory_item>` items.
-//! It is rewritten from line to line, so of items with one title only the last wording is taken, when the file ends.
+//! Each line is a run. It succeeded if `final_answer` equals `target`, ignoring white space, case and enclosing
+//! brackets. The cheatsheet consists of `<memory_item><description>..</description><example>..</example></memory_item>`
+//! items. Each line revises it, so only the last version of each title is imported.
 
 use super::parts::{Gather, Parts, Told, first_sentence};
 use super::words::{join, words};

@@ -1,9 +1,9 @@
-//! GSM8K: the socratic answers as procedures, and models' solutions as runs.
+//! GSM8K: imports Socratic answers as procedures and model solutions as runs.
 //!
-//! A socratic line is `{question, answer}`, where the answer is lines `subquestion ** step` and last `#### n`: each pair is
-//! a procedure. A line of solutions is `{question, ground_truth, <model>: {is_correct, solution}, ...}`: each model's
-//! solution is a run, labelled by `is_correct`; both files share a task by the question's words. A calculation, which those
-//! models write as `<<9*2=18>>` and a calculator fills in, is a call of that calculator.
+//! A Socratic line is `{question, answer}`. The answer has `subquestion ** step` lines, each a procedure, and a final
+//! `#### n`. A solutions line is `{question, ground_truth, <model>: {is_correct, solution}, ...}`, with one run per
+//! model, labelled by `is_correct`. The question text identifies the task in both files. An annotation such as
+//! `<<9*2=18>>` becomes a calculator call.
 
 use super::arguments::call_text;
 use super::parts::{Parts, Told};

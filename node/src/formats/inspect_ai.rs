@@ -1,9 +1,9 @@
-//! inspect_ai evaluation logs in JSON: `{version, status, eval{task, model}, plan, results, stats, samples[{id, epoch, input,
-//! target, messages[], scores{name: {value, explanation}}, attachments, error}]}`.
+//! inspect_ai evaluation logs in JSON: `{version, status, eval{task, model}, plan, results, stats, samples[{id, epoch,
+//! input, target, messages[], scores{name: {value, explanation}}, attachments, error}]}`.
 //!
-//! A sample is a run, and the epoch its attempt. Labels: the scores, `C`, `I`, `P` and `N` or a number between 0 and 1; where
-//! several scorers disagree there is no label. Long texts stand in `attachments` and are put back. Packed `.eval` files are
-//! zip archives: `inspect log convert --to json` unpacks them.
+//! Each sample is a run, with its epoch as the attempt number. The label is the score (`C`, `I`, `P`, `N` or a number
+//! from 0 to 1), unless scorers disagree. References to `attachments` are inlined. Zipped `.eval` files must first be
+//! converted with `inspect log convert --to json`.
 
 use super::chat::Chat;
 use super::outcomes::from_reward;

@@ -1,10 +1,12 @@
-//! Langfuse exports: a trace with its observations, `{trace{id, name, input, output, scores[]}, observations[{id,
-//! parentObservationId, type, name, startTime, input, output, level}]}`, or the trace with the observations inside it.
+//! Langfuse exports: `{trace{id, name, input, output, scores[]}, observations[{id, parentObservationId, type, name,
+//! startTime, input, output, level}]}`, or a trace with nested observations.
 //!
-//! `input` and `output` are whatever the traced framework wrote: JSON, JSON inside a text, a Python literal, or words. The
-//! same conversation is told at several levels; a run is read both from the generations and tools in their order, and from
-//! the longest history that an observation was given, and the reading with more steps is taken. A score is a label only when
-//! a person or the traced program gave it under a name that means success; what Langfuse's own model judges gave is none.
+//! `input` and `output` may be JSON, JSON in a string, a Python literal or plain text. A trace repeats the conversation
+//! at several levels, so the run is reconstructed twice: from the sequence of generations and tool calls, and from the
+//! longest input history. The version with more steps wins.
+//!
+//! A score is used as a label only if its name denotes success and it came from a person or the traced program. Scores
+//! from Langfuse's model judges are ignored.
 
 use super::chat::Chat;
 use super::outcomes::from_reward;

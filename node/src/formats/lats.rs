@@ -1,10 +1,9 @@
 //! Language Agent Tree Search on programming tasks: JSON lines of `{name, prompt, implementations[], test_feedback[],
 //! reflections[], solution, is_solved?, acc}`.
 //!
-//! The label is `is_solved`. `acc` is the rate of the whole search so far and says nothing about the row. A row without
-//! `is_solved` was solved or given up at the first try, which the file does not keep, and is refused. The steps are the
-//! implementations with what their tests said; between them stand the reflections, which are far more than the
-//! implementations that were kept and belong to no single one.
+//! The label is `is_solved`; `acc` is a running average over all rows. Rows without `is_solved` are skipped, because
+//! they ended on the first attempt, which the file does not record. The steps are the implementations with their test
+//! feedback. Reflections are placed between them, as they cannot be matched to individual implementations.
 
 use super::words::programming_task;
 use super::{Detect, Format, Gives, Read, decode};

@@ -1,10 +1,9 @@
-//! The log of Language Agent Tree Search in the web shop: lines of Python's logging, `TIME - LEVEL - MESSAGE`.
+//! Language Agent Tree Search logs for WebShop: Python logging lines of the form `TIME - LEVEL - MESSAGE`.
 //!
-//! A search goes on from one state at a time. `PROMPT: …` shows an example, and then the task and every move up to that
-//! state; each `NEW NODE: …` behind it is one move tried from there. A move that ends a run has `reward:N` right before it, and
-//! that is its label. So a run is the path of the last prompt and the move that ended it. A search that ended none, because
-//! the log was cut or the search given up, is one run without a label: the last branch it was at. What a model thought a
-//! branch worth (`VALUES`) is no label.
+//! `PROMPT: …` contains an example, the task and the actions leading to the current state. Each following `NEW NODE: …`
+//! is an action tried from that state. A terminal action is preceded by `reward:N`, and yields a run with that label:
+//! the prompt's path plus the action. A search with no terminal action yields its last branch as an unlabelled run. The
+//! model's value estimates (`VALUES`) are not labels.
 
 use super::parts::{Gather, Parts};
 use super::words::{Bounded, join};

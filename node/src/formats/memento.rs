@@ -1,6 +1,5 @@
-//! Memento's case bank: JSON lines of `{case, plan, case_label}`, where the plan is JSON inside a text,
-//! `{"plan": [{"id", "description"}]}`. A plan that led to a right answer (`positive`) is a strategy, one that did not a
-//! pitfall.
+//! Memento's case bank: JSON lines of `{case, plan, case_label}`, where `plan` is a JSON string of `{"plan": [{"id",
+//! "description"}]}`. A `positive` case becomes a strategy and a `negative` case a pitfall.
 
 use super::parts::{Parts, Told};
 use super::words::{join, unwrapped, words};

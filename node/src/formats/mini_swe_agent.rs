@@ -1,9 +1,8 @@
 //! mini-swe-agent trajectories (`*.traj.json`, `trajectory_format: "mini-swe-agent-1"`).
 //!
-//! One document a run: `{info{exit_status, submission, config}, messages[{role, content}], instance_id}`. The
-//! assistant's text is a thought and a fenced command (version 1) or tool calls (version 2); the next message is what the
-//! command printed, with its return code. `exit_status: "Submitted"` says that the agent handed something in and
-//! nothing about whether it was right, so a run without a row in a label table stays unknown.
+//! Each document is one run: `{info{exit_status, submission, config}, messages[{role, content}], instance_id}`. An
+//! assistant message has reasoning and either a fenced command (version 1) or tool calls (version 2). The next message
+//! has the output and return code. `exit_status: "Submitted"` does not imply success, so labels come from `--outcomes`.
 
 use super::chat::mark_not_run;
 use super::steps::{self, Status};

@@ -1,11 +1,11 @@
-//! Reads finished runs from the trajectory files of other projects.
+//! Importers for other projects' trajectory and memory files.
 //!
-//! Two things are kept apart: the **container** (one document, an array of items, JSON lines), which is found from the
-//! first bytes, and the **format** of an item, which is found from the names of its fields and never from the file's
-//! name. A file is read item by item: one bad item is skipped with its reason and the others still come.
+//! The **container** (one document, an array or JSON lines) is detected from the first bytes. The **format** is
+//! detected from an item's field names, never from the file name. Files are read item by item, and an invalid item is
+//! skipped with a reason.
 //!
-//! One file a format. A format says which field names it knows itself by and turns one item's bytes into a
-//! [`Run`]; it does no I/O.
+//! Each format has a module that declares its identifying fields and converts an item to a [`Run`] or to lessons,
+//! without I/O.
 
 mod aider;
 mod any_agent;
@@ -248,7 +248,7 @@ pub enum FileError {
         file: String,
     },
     /// It is JSON, but not one of the formats; or not JSON at all.
-    #[error("{file}: {reason}; 'folklore formats' lists what is read (--format NAME to insist on one)")]
+    #[error("{file}: {reason}; 'folklore formats' lists the supported formats (force one with --format NAME)")]
     UnknownFormat {
         /// File name.
         file: String,
@@ -272,7 +272,7 @@ pub enum FileError {
         reason: String,
     },
     /// Somebody insisted on a format, and some formats read whatever has no line of theirs as nothing.
-    #[error("{file}: nothing in it reads as {format}: leave out --format, and the format is told by the content")]
+    #[error("{file}: no item is valid {format}: omit --format to detect the format from the content")]
     NothingRead {
         /// Name of the file or directory.
         file: String,
@@ -280,7 +280,7 @@ pub enum FileError {
         format: &'static str,
     },
     /// `--format` names no format.
-    #[error("no format is called {name:?}; known formats: {known}")]
+    #[error("unknown format {name:?}; known formats: {known}")]
     NoSuchFormat {
         /// What was asked for.
         name: String,

@@ -1,10 +1,11 @@
-//! OpenHands: lists of events, and the `output.jsonl` of its evaluations and of its issue resolver.
+//! OpenHands event lists, and the `output.jsonl` of its evaluations and issue resolver.
 //!
-//! An event is `{id, source, action, args{command | code | path | content | thought, ...}}` or `{id, cause, observation,
-//! content, extras}`; the events of one list are one run. In `output.jsonl` a line is a run: `{instruction, history[events],
-//! git_patch, ...}`, where old histories are pairs of action and observation and old events have their arguments beside
-//! `action`. Labels: the resolver's `success`, the evaluation's `report.resolved`. An agent that says `finish` judges
-//! nothing.
+//! An event is `{id, source, action, args{command | code | path | content | thought, ...}}` or `{id, cause,
+//! observation, content, extras}`, and a list of events is one run. Each line of `output.jsonl` is a run:
+//! `{instruction, history[events], git_patch, ...}`. Older versions store action-observation pairs and put arguments
+//! next to `action`.
+//!
+//! The label is the resolver's `success` or the evaluation's `report.resolved`. A `finish` action is not a label.
 
 use super::arguments::call_text;
 use super::chat::mark_not_run;

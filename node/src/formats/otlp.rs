@@ -1,8 +1,7 @@
-//! OTLP/JSON trace exports with GenAI attributes: `{resourceSpans[{scopeSpans[{spans[]}]}]}`, one request a line or several
-//! documents in one file.
+//! OTLP/JSON trace exports with GenAI attributes: `{resourceSpans[{scopeSpans[{spans[]}]}]}`, as JSON lines or
+//! concatenated documents. Attributes are lists of `{key, value{stringValue | intValue | ...}}`.
 //!
-//! The spans of a trace may be spread over requests, so a run is put together by trace id when the file ends, or earlier
-//! when too much is open. Attributes are lists of `{key, value{stringValue | intValue | ...}}`.
+//! A trace may cover several requests, so spans are buffered by trace id until the file ends or the buffer is full.
 
 use super::parts::{Gather, Parts};
 use super::spans::{Span, run_of};

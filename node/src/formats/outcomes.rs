@@ -1,9 +1,9 @@
-//! Label tables: who solved which task, for formats whose files do not say (`--outcomes FILE`).
+//! Label tables: task outcomes for formats that do not record them (`--outcomes FILE`).
 //!
-//! Accepted shapes, told apart by content:
+//! Accepted shapes, detected from the content:
 //! - a JSON array or JSON lines of `{instance_id | task_id | id, resolved | success | is_success | passed | reward, reason?, ...}`;
 //! - an object from id to `true`/`false`, to a reward, or to such a row;
-//! - an object with `resolved_ids` and `unresolved_ids`, as SWE-bench reports have them.
+//! - an object with `resolved_ids` and `unresolved_ids`, as in SWE-bench reports.
 
 use crate::json::{mended, strip_bom};
 use folklore_store::run::{Run, RunOutcome, RunStatus};

@@ -1,4 +1,4 @@
-//! What a format makes of items: runs, lessons, and parts that are neither.
+//! The output of a format's parser: runs, lessons and skipped parts.
 
 use folklore_protocol::claim::{Evidence, Outcome};
 use folklore_protocol::lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES};

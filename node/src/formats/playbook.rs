@@ -1,8 +1,8 @@
-//! ACE playbooks: text with `## SECTION` lines and bullets `[abc-00012] words`, in newer ones
-//! `[abc-00012] helpful=3 harmful=1 :: words`. A bullet goes on until the next bullet or section.
+//! ACE playbooks: text with `## SECTION` headings and bullets of the form `[abc-00012] text` or `[abc-00012] helpful=3
+//! harmful=1 :: text`. A bullet extends to the next bullet or heading.
 //!
-//! Each bullet is a lesson; those of a section about mistakes are pitfalls. The counts are another system's votes on runs
-//! that are not at hand, and are left out.
+//! Each bullet becomes a lesson, and a pitfall if its section is about mistakes. Vote counts are not imported, because
+//! the runs behind them are unavailable.
 
 use super::parts::{Gather, Parts, Told};
 use super::words::Bounded;

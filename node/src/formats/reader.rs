@@ -1,4 +1,4 @@
-//! Reads one file's items, in order, into the sink: what a format makes of each, its labels, and why an item is none.
+//! Parses a file's items in order, applies labels, and passes results and skip reasons to the sink.
 
 use super::parts::{Gather, Part, Parts};
 use super::split::{self, Piece, Splitter};

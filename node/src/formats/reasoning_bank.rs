@@ -1,9 +1,8 @@
-//! Google ReasoningBank memory files: JSON lines of
-//! `{task_id, query, think_list, action_list, status, memory_items, template_id}`.
+//! Google ReasoningBank memory files: JSON lines of `{task_id, query, think_list, action_list, status, memory_items,
+//! template_id}`.
 //!
-//! Written from that description, without files of the producer at hand. The runs in it have no observations.
-//! `memory_items` are lessons that another system distilled from the run; they point to no step, so they are not
-//! taken over as lessons here.
+//! The runs have no observations. `memory_items` are not imported as lessons, because they cite no steps. Implemented
+//! from the format's documentation, without real sample files.
 
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};

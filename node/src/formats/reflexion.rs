@@ -1,10 +1,11 @@
-//! Reflexion logs: trials in an environment, and programming tasks.
+//! Reflexion logs of environment trials and programming tasks.
 //!
-//! A trial file is an array of `{name: "env_0", memory[reflections], is_success}`, one row an environment, and keeps only
-//! what the agent told itself after the trials that failed. A programming log is JSON lines of `{name, prompt, test,
-//! solution, is_solved, reflections[]?}`. Labels: `is_success`, `is_solved`. A row is a run whose steps are the reflections
-//! and, where it is kept, the last solution; each reflection is also a lesson, because it is what that agent remembered.
-//! Trial rows do not say which environment they are from: the file's name tells environments and trials apart.
+//! A trial file is an array of `{name: "env_0", memory[reflections], is_success}`, with one row per environment. A
+//! programming log is JSON lines of `{name, prompt, test, solution, is_solved, reflections[]?}`.
+//!
+//! Each row is a run, labelled by `is_success` or `is_solved`. Its steps are the reflections and the final solution, if
+//! present. Each reflection also becomes a lesson. Rows do not identify their benchmark or trial, so the file name
+//! distinguishes them.
 
 use super::parts::{Parts, Told};
 use super::words::programming_task;

@@ -1,4 +1,4 @@
-//! Sessions whose lines come one at a time, perhaps mixed with those of others, in bounded memory.
+//! Assembles sessions from possibly interleaved lines in bounded memory.
 
 use super::chat::Chat;
 use super::parts::Parts;

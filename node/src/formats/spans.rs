@@ -1,10 +1,9 @@
-//! Spans of one trace with OpenTelemetry's GenAI attributes, as a run.
+//! Converts the spans of one OpenTelemetry GenAI trace into a run.
 //!
-//! A model's span tells what it was given (`gen_ai.input.messages`) and what it answered (`gen_ai.output.messages`), a
-//! tool's span what was run (`gen_ai.tool.name`, `gen_ai.tool.call.arguments`, `gen_ai.tool.call.result`). Older ways are
-//! read too: `gen_ai.prompt.0.content` and `gen_ai.completion.0.content`, events such as `gen_ai.choice`, and any-agent's
-//! `gen_ai.tool.args` and `gen_ai.output`. A span's status says whether the call went through, not whether the task was
-//! solved, so such a run has no label.
+//! Model spans supply `gen_ai.input.messages` and `gen_ai.output.messages`. Tool spans supply `gen_ai.tool.name`,
+//! `gen_ai.tool.call.arguments` and `gen_ai.tool.call.result`. Older conventions are also supported:
+//! `gen_ai.prompt.0.content`, `gen_ai.completion.0.content`, events such as `gen_ai.choice`, and any-agent's
+//! `gen_ai.tool.args` and `gen_ai.output`. Runs are unlabelled, because a span's status only describes one call.
 
 use super::chat::Chat;
 use super::steps::Status;

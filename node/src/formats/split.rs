@@ -1,7 +1,7 @@
-//! Cuts a JSON file into values without reading it whole.
+//! A streaming splitter for JSON arrays and concatenated objects.
 //!
-//! Elements of an array and objects one after another come out as raw bytes, one at a time. Nothing is decoded here, so
-//! that a lone surrogate or a wrong word inside one element spoils that element only. Memory is bounded by one value.
+//! Values are returned as raw bytes without decoding, so a lone surrogate or an invalid token affects only its own
+//! value. At most one value is held in memory.
 
 use std::io::{self, BufRead};
 

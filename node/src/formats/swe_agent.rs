@@ -1,11 +1,10 @@
-//! SWE-agent trajectories (`.traj`) of three ages.
+//! SWE-agent trajectories (`.traj`), in three versions of the format.
 //!
-//! One document a run: `{environment, trajectory[{action, observation, response, thought, state, execution_time?}],
-//! history[{role, content, is_demo?}], info{exit_status, submission}, replay_config?}`. `state` is JSON in a text in old
-//! files and an object in new ones, and is not needed. The task is `replay_config.problem_statement` where the file has one
-//! (there as an object, or as JSON in a text), else the issue in the first prompt that is no demonstration.
-//! `exit_status: "submitted"` says that the agent handed something in, not that it was right: labels come from
-//! `--outcomes`, by the instance id.
+//! Each document is one run: `{environment, trajectory[{action, observation, response, thought, state,
+//! execution_time?}], history[{role, content, is_demo?}], info{exit_status, submission}, replay_config?}`. `state` is
+//! ignored. The task is `replay_config.problem_statement` (an object or JSON string) if present, or else the issue in
+//! the first non-demonstration prompt. `exit_status: "submitted"` does not imply success, so labels come from
+//! `--outcomes`, keyed by instance id.
 
 use super::words::words;
 use super::{Detect, Format, Gives, Read, decode};

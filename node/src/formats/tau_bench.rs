@@ -1,11 +1,11 @@
-//! tau-bench result files: one array of `{task_id, reward, info{task, reward_info}, traj[chat messages], trial}`.
+//! tau-bench results: an array of `{task_id, reward, info{task, reward_info}, traj[chat messages], trial}`.
 //!
-//! A tool call with its result is a step, and so is a message to the user with the user's reply. What the user says
-//! first is a step without an action. `reward` is the label; the moves of the benchmark's reference solution
-//! (`info.task.actions`) are kept as what the judge expected, because the benchmark judges by the state they leave.
-//! A result whose `info` holds an `error` comes from a harness that crashed: its reward of 0 judges nothing.
+//! A step is a tool call with its result, or a message to the user with the reply. The first user message is a step
+//! without an action. Arguments may be JSON strings, objects or Python literals.
 //!
-//! Arguments come as JSON text, as objects, or as Python literals, depending on the agent that ran.
+//! The label is `reward`, unless `info` has an `error`, which means that the harness crashed. The reference solution
+//! (`info.task.actions`) is kept as the expected actions, because the benchmark compares against the state they
+//! produce.
 
 use super::arguments::{arguments, call_text};
 use super::chat::is_tool_output;

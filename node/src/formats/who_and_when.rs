@@ -1,10 +1,11 @@
-//! Who&When: failed runs of several agents together, where people marked the decisive mistake.
+//! Who&When: failed multi-agent runs in which the data set's annotators marked the decisive mistake.
 //!
-//! One document a run: `{question, question_ID, ground_truth, history[{role, name, content}], is_correct | is_corrected,
-//! mistake_agent, mistake_step, mistake_reason}`. `is_correct` is the label. An entry of `history` is a step, except that
-//! what `Computer_terminal` prints is the observation of the entry before it, and that the entry that only hands the
-//! question on has no action. `mistake_step` counts entries from 0; the outcome's reason names the step of the run that the
-//! entry became, counted from 1. The right answer is kept as one that was not given.
+//! Each document is one run, labelled by `is_correct`: `{question, question_ID, ground_truth, history[{role, name,
+//! content}], is_correct | is_corrected, mistake_agent, mistake_step, mistake_reason}`.
+//!
+//! Each `history` entry is a step, except that `Computer_terminal` output is the previous step's observation. An entry
+//! that only restates the question has no action. The zero-based `mistake_step` is converted to a one-based step number
+//! in the outcome's reason. The ground truth is recorded as a missing answer.
 
 use super::steps::Status;
 use super::words::{id, join, words};

@@ -1,4 +1,4 @@
-//! The words in a JSON value, whatever shape it has.
+//! Extracts the text from a JSON value of any shape.
 
 use serde_json::Value;
 

@@ -1,9 +1,8 @@
-//! Text made of `<think>` and `<action>` blocks: AWM's workflow memories, and WebArena runs written that way.
+//! Text with `<think>` and `<action>` blocks: AWM workflow memories and WebArena runs. Neither has labels.
 //!
-//! A workflow file has `Query: words` lines, each followed by its blocks: the query is the subquestion and the blocks its
-//! routine, so each is a procedure. In a run's text the task stands on an `Objective:`, `Intent:`, `Task:` or `Goal:` line,
-//! and what the browser showed in `<observation>` blocks; this second form is written from its description, without files
-//! of a producer at hand. Neither says how it ended.
+//! In a workflow file, each `Query:` line and its blocks become a procedure. In a run, the task is on an `Objective:`,
+//! `Intent:`, `Task:` or `Goal:` line, and browser output is in `<observation>` blocks. The run form was implemented
+//! from its documentation, without real sample files.
 
 use super::parts::{Gather, Parts, Told};
 use super::words::{Bounded, join};

@@ -33,13 +33,12 @@ impl From<Refusal> for Response {
 /// Reads a body of at most `limit` bytes as JSON; an empty one is `{}`.
 pub(super) async fn read_json<Q: DeserializeOwned>(body: Body, limit: usize) -> Result<Q, Refusal> {
     let bytes = time::timeout(BODY_DEADLINE, read(body, limit)).await.unwrap_or_else(|_| {
-        Err(Refusal(StatusCode::REQUEST_TIMEOUT, ApiError::bad_request("the body took too long to come in")))
+        Err(Refusal(StatusCode::REQUEST_TIMEOUT, ApiError::bad_request("timed out reading the request body")))
     })?;
     let json = strip_bom(&bytes).trim_ascii();
     let json: &[u8] = if json.is_empty() { b"{}" } else { json };
-    let unreadable = |why: String| {
-        Refusal(StatusCode::BAD_REQUEST, ApiError::bad_request(format!("the request cannot be read: {why}")))
-    };
+    let unreadable =
+        |why: String| Refusal(StatusCode::BAD_REQUEST, ApiError::bad_request(format!("invalid request: {why}")));
     // serde would also accept an array of field values, which would make field order part of the API.
     if !json.starts_with(b"{") {
         return Err(unreadable("it is not a JSON object".into()));
@@ -52,7 +51,7 @@ async fn read(body: Body, limit: usize) -> Result<Vec<u8>, Refusal> {
     let mut chunks = body.into_data_stream();
     while let Some(chunk) = chunks.next().await {
         let chunk: Bytes = chunk.map_err(|error| {
-            Refusal(StatusCode::BAD_REQUEST, ApiError::bad_request(format!("the body broke off: {error}")))
+            Refusal(StatusCode::BAD_REQUEST, ApiError::bad_request(format!("cannot read the request body: {error}")))
         })?;
         total = total.saturating_add(chunk.len());
         if total <= limit {
@@ -88,8 +87,8 @@ fn json<T: Serialize>(status: StatusCode, value: &T) -> Response {
     match serde_json::to_vec(value) {
         Ok(bytes) => with_type(status, "application/json", Body::from(bytes)),
         Err(error) => {
-            tracing::error!(%error, "an answer cannot be written as JSON");
-            with_type(StatusCode::INTERNAL_SERVER_ERROR, "text/plain", Body::from("the answer cannot be written"))
+            tracing::error!(%error, "cannot serialise a response as JSON");
+            with_type(StatusCode::INTERNAL_SERVER_ERROR, "text/plain", Body::from("cannot serialise the response"))
         }
     }
 }

@@ -59,7 +59,7 @@ pub(super) async fn serve(listener: TcpListener, router: Router, stop: Cancellat
         let stream = match accepted {
             Ok((stream, _)) => stream,
             Err(error) => {
-                tracing::warn!(%error, "the HTTP door cannot take a connection");
+                tracing::warn!(%error, "cannot accept an HTTP connection");
                 time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -81,7 +81,7 @@ pub(super) async fn serve(listener: TcpListener, router: Router, stop: Cancellat
     drop(listener);
     open.close();
     if time::timeout(STOP_GRACE, open.wait()).await.is_err() {
-        tracing::warn!("connections were still open when the HTTP door closed");
+        tracing::warn!("connections were still open when the HTTP server stopped");
     }
 }
 
@@ -103,7 +103,7 @@ async fn serve_one(stream: TcpStream, router: Router, stop: CancellationToken, l
         }
     };
     if let Err(error) = ended {
-        tracing::debug!(%error, "a connection to the HTTP door ended");
+        tracing::debug!(%error, "HTTP connection failed");
     }
 }
 

@@ -449,7 +449,7 @@ impl MemoryApi for Double {
     async fn import(&self, request: ImportRequest, events: mpsc::Sender<ImportEvent>) -> Answer<ImportResponse> {
         self.note(&request);
         if request.format.as_deref() == Some("unknown") {
-            return Err(ApiError::bad_request("no format is called \"unknown\""));
+            return Err(ApiError::bad_request("unknown format \"unknown\""));
         }
         let mut done = ImportResponse::default();
         for path in &request.paths {

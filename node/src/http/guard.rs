@@ -21,16 +21,16 @@ const OPEN_PATH: &str = "/healthz";
 pub(super) async fn guard<M: MemoryApi>(State(door): State<Door<M>>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     if !host_is_ours(headers, door.port) {
-        let message = format!("the Host header must name this door: 127.0.0.1:{} or localhost:{0}", door.port);
+        let message = format!("the Host header must be 127.0.0.1:{} or localhost:{0}", door.port);
         return reply_error(StatusCode::FORBIDDEN, &ApiError::refused(message));
     }
     if !origin_is_ours(headers) {
-        return reply_error(StatusCode::FORBIDDEN, &ApiError::refused("pages of other origins may not use this door"));
+        return reply_error(StatusCode::FORBIDDEN, &ApiError::refused("cross-origin requests are not allowed"));
     }
     let given = only(headers, &header::AUTHORIZATION).and_then(|v| bearer(v.as_bytes()));
     if request.uri().path() != OPEN_PATH && !given.is_some_and(|token| door.token.matches(token)) {
         let message = match given {
-            Some(_) => "the token is not this daemon's: it is made anew at every start, read it from daemon.json",
+            Some(_) => "invalid token: it changes each time the daemon starts; read it from daemon.json",
             None => "no token: send 'Authorization: Bearer TOKEN' with the token from daemon.json",
         };
         let mut response = reply_error(StatusCode::UNAUTHORIZED, &ApiError::refused(message));

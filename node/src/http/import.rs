@@ -46,7 +46,7 @@ pub(super) async fn import<M: MemoryApi>(State(door): State<Door<M>>, body: Body
         Some(first) => {
             with_type(StatusCode::OK, "application/x-ndjson", Body::from_stream(lines(first, received, stop)))
         }
-        None => reply::<()>(Err(ApiError::failed("the import ended without a word, the log says more"))),
+        None => reply::<()>(Err(ApiError::failed("the import ended without a result; see the daemon's log"))),
     }
 }
 
@@ -62,7 +62,7 @@ fn check(request: &ImportRequest) -> Result<(), ApiError> {
     }
     match request.paths.iter().chain(&request.outcomes).find(|path| !path.is_absolute()) {
         Some(path) => Err(ApiError::bad_request(format!(
-            "{} is a relative path, and the daemon's directory is not yours: send an absolute one",
+            "{} is a relative path: the daemon needs an absolute one",
             path.display()
         ))),
         None => Ok(()),
@@ -83,7 +83,7 @@ fn lines(
                 biased;
                 event = received.recv() => event?,
                 () = stop.cancelled() => ImportEvent::Error(ApiError::unavailable(
-                    "the daemon is stopping: the files reported are kept, import the others again",
+                    "the daemon is stopping: the reported files are saved; import the rest again",
                 )),
             },
         };

@@ -63,7 +63,7 @@ const STOP_GRACE: Duration = Duration::from_secs(10);
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
     /// The address is not a loopback address. The token grants full control of the node, so the API is local only.
-    #[error("the HTTP door opens on loopback only, not on {0}: use 127.0.0.1:PORT")]
+    #[error("the HTTP API listens on loopback only, not on {0}: use 127.0.0.1:PORT")]
     NotLoopback(SocketAddr),
     /// The operating system could not bind the address.
     #[error("cannot listen on {address}: {source}")]
@@ -122,7 +122,7 @@ pub(crate) async fn serve_with<M: MemoryApi>(
     connections::serve(listener, router(app, hooks), stop, connections::Limits::default()).await;
     calls.close();
     if time::timeout(STOP_GRACE, calls.wait()).await.is_err() {
-        tracing::warn!(calls = calls.len(), "calls were still running when the HTTP door closed");
+        tracing::warn!(calls = calls.len(), "requests were still running when the HTTP server stopped");
     }
     Ok(())
 }
@@ -145,16 +145,16 @@ impl<M: MemoryApi> Door<M> {
         R: Send + 'static,
         F: Future<Output = Answer<R>> + Send + 'static,
     {
-        let slot = Arc::clone(&self.slots)
-            .try_acquire_owned()
-            .map_err(|_| ApiError::unavailable(format!("{MAX_CALLS} calls are under way: try again later")))?;
+        let slot = Arc::clone(&self.slots).try_acquire_owned().map_err(|_| {
+            ApiError::unavailable(format!("{MAX_CALLS} requests are already in progress: try again later"))
+        })?;
         let call = async move {
             let _slot = slot;
             call.await
         };
         self.calls.spawn(call).await.unwrap_or_else(|error| {
-            tracing::error!(%error, "a call broke off");
-            Err(ApiError::failed("the node made a mistake over this request, its log says more"))
+            tracing::error!(%error, "a request handler panicked or was cancelled");
+            Err(ApiError::failed("internal error; see the daemon's log"))
         })
     }
 }
@@ -268,7 +268,7 @@ async fn unknown_route(uri: axum::http::Uri) -> axum::response::Response {
     let path = folklore_protocol::canonical::shorten(uri.path(), 80);
     reply_error(
         StatusCode::NOT_FOUND,
-        &ApiError::not_found(format!("there is nothing at {path}: verbs are at /v1/<verb>")),
+        &ApiError::not_found(format!("no endpoint at {path}: endpoints are at /v1/<operation>")),
     )
 }
 

@@ -54,7 +54,7 @@ async fn without_the_right_token_nothing_answers_but_healthz() {
     assert_eq!(get("/healthz").send().await.unwrap().json::<Value>().await.unwrap(), json!({"ok": true}));
     for (request, says) in [
         (get("/v1/status"), "no token"),
-        (get("/v1/status").bearer_auth("wrong"), "not this daemon's"),
+        (get("/v1/status").bearer_auth("wrong"), "invalid token"),
         (get("/v1/status").bearer_auth(""), "no token"),
         (get("/v1/status").header("authorization", "Basic right"), "no token"),
         (get("/v1/status").bearer_auth("right").header("authorization", "Bearer right"), "no token"),
@@ -141,7 +141,7 @@ async fn malformed_requests_say_what_is_wrong_with_them() {
         ("/v1/rate", r#"{"id":"x","verdict":"good"}"#, "unknown variant `good`"),
         ("/v1/import", r#"{"paths":[]}"#, "no paths"),
         ("/v1/import", r#"{"paths":["a.json"]}"#, "absolute"),
-        ("/v1/import", r#"{"paths":["/a.json"],"format":"unknown"}"#, "no format"),
+        ("/v1/import", r#"{"paths":["/a.json"],"format":"unknown"}"#, "unknown format"),
     ] {
         let (status, code, message) = error_of(door.post(path, body).send().await.unwrap()).await;
         assert_eq!((status, code.as_str()), (400, "bad-request"), "{path} {body}: {message}");
@@ -155,8 +155,8 @@ async fn malformed_requests_say_what_is_wrong_with_them() {
 async fn unknown_routes_and_wrong_methods_are_json_errors() {
     let door = open().await;
     for (request, status, code, says) in [
-        (door.get("/"), 404, "not-found", "nothing at /"),
-        (door.get("/v1/nothing"), 404, "not-found", "nothing at /v1/nothing"),
+        (door.get("/"), 404, "not-found", "no endpoint at /"),
+        (door.get("/v1/nothing"), 404, "not-found", "no endpoint at /v1/nothing"),
         (door.get("/v1/teach"), 405, "bad-request", "does not take GET"),
         (door.post("/v1/status", "{}"), 405, "bad-request", "does not take POST"),
     ] {

@@ -1,8 +1,7 @@
-//! Reads what a model answered.
+//! Parses a model's reply.
 //!
-//! Models put the object they were asked for into a fence, behind a paragraph of reasoning, before a farewell, with a comma
-//! too many. All that is taken. What is cut off, of another shape or empty is not: it becomes a problem in words, never a
-//! lesson with a part missing.
+//! Code fences, surrounding prose and trailing commas are tolerated. Truncated, empty or wrongly shaped JSON is
+//! reported as a problem and never yields a partial lesson.
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 

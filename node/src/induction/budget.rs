@@ -1,8 +1,7 @@
-//! What models may cost: calls and tokens of an hour, and of single imports.
+//! Limits on model calls and tokens, per hour and per import.
 //!
-//! Room is taken before a call, for its prompt and the longest answer, and settled by what the service says was used. What was
-//! used is kept in the bank, so that a restart gives no budget back: it is written with the end of each job, which is written
-//! anyway.
+//! Each call reserves tokens for its prompt and the longest possible reply, then settles against the usage that the
+//! service reports. Usage is persisted with each job's result, so a restart does not reset it.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -230,7 +229,8 @@ impl Budget {
         let Account { most, used, .. } = self.hour;
         self.hour.spent.then(|| {
             format!(
-                "{} calls and about {} tokens were used within an hour, of {} and {} allowed; it goes on afterwards",
+                "{} calls and about {} tokens were used within an hour, of {} and {} allowed; jobs will \
+                 resume automatically",
                 used.calls, used.tokens, most.calls, most.tokens
             )
         })

@@ -1,8 +1,7 @@
-//! Makes lessons of what a model told, and refuses what it cannot prove.
+//! Validates the lessons that a model proposes.
 //!
-//! Each lesson has to quote at least one step, letter for letter apart from white space; the quotations stand under its
-//! content, so that whoever reads it later sees what it rests on. Limits are those of every lesson. A lesson that says again
-//! what its run had been given is not a new one.
+//! Each lesson must quote at least one step verbatim, ignoring white space. The quotations are appended to its content
+//! as evidence. The usual size limits apply. A lesson that repeats one recalled into the run does not count as new.
 
 use folklore_protocol::{
     Lesson, LessonDraft,

@@ -1,5 +1,4 @@
-//! Which runs models have compared, and of which they could not tell how they ended, so that the same runs imported again cost
-//! nothing.
+//! Remembers which runs a model has compared or could not judge, so that reimporting them makes no further calls.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! Which model draws lessons, and how much of it is used: `induction.json` in the home, and what a request says on top.
+//! Model and budget settings for induction: `induction.json` in the home, with per-request overrides.
 
 use std::path::{Path, PathBuf};
 
@@ -91,15 +91,13 @@ impl InductionOptions {
 
     fn check(&self) -> Result<(), String> {
         if self.prompt_bytes.is_some_and(|bytes| !PROMPT_BYTES.contains(&bytes)) {
-            return Err(format!("prompt_bytes is {} to {}", PROMPT_BYTES.start(), PROMPT_BYTES.end()));
+            return Err(format!("prompt_bytes must be {} to {}", PROMPT_BYTES.start(), PROMPT_BYTES.end()));
         }
         if self.timeout_s.is_some_and(|seconds| !(1..=MAX_TIMEOUT_S).contains(&seconds)) {
-            return Err(format!("timeout_s is 1 to {MAX_TIMEOUT_S}"));
+            return Err(format!("timeout_s must be 1 to {MAX_TIMEOUT_S}"));
         }
         if self.calls_an_hour == Some(0) || self.tokens_an_hour.is_some_and(|tokens| tokens < MIN_TOKENS) {
-            return Err(format!(
-                "with no call, or fewer than {MIN_TOKENS} tokens, in an hour nothing would ever be done"
-            ));
+            return Err(format!("the hourly budget must allow at least one call and {MIN_TOKENS} tokens"));
         }
         Ok(())
     }
@@ -214,7 +212,7 @@ fn read_key(file: &Path) -> Result<Secret, String> {
     opened.take(MAX_KEY_BYTES + 1).read_to_string(&mut text).map_err(|error| told(&error))?;
     let key = text.trim();
     if key.is_empty() || text.len() as u64 > MAX_KEY_BYTES || key.chars().any(|c| !c.is_ascii_graphic()) {
-        return Err(told(&"a key on one line is wanted, and nothing else"));
+        return Err(told(&"expected only the key, on one line"));
     }
     Ok(Secret::new(key))
 }
@@ -233,7 +231,7 @@ mod tests {
             (r#"{"model":"m"}"#, "provider"),
             (r#"{"provider":"openai","modle":"m"}"#, "modle"),
             (r#"{"provider":"openai","model":"m","prompt_bytes":1}"#, "prompt_bytes"),
-            (r#"{"provider":"openai","model":"m","calls_an_hour":0}"#, "nothing would ever be done"),
+            (r#"{"provider":"openai","model":"m","calls_an_hour":0}"#, "must allow at least one call"),
             (r#"{"provider":"openai","model":"m","key":"sk-1"}"#, "key"),
         ] {
             let error = options(json).unwrap_err();

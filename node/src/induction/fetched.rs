@@ -1,6 +1,6 @@
-//! Runs of other nodes that a job waits with: while its model is away they are not fetched again for every try.
+//! Caches the remote runs of waiting jobs, so that retries do not refetch them.
 //!
-//! They are in memory only, and not for long: the node that gave them may be shut out of the bank meanwhile.
+//! Entries are in memory only and expire, because their source may lose access to the bank.
 
 use std::{
     collections::BTreeMap,

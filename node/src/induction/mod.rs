@@ -1,7 +1,7 @@
-//! Induction by a language model: what it is asked, how its answer is read and checked, and when it is asked again.
+//! Lesson extraction by a language model: prompts, reply validation and retries.
 //!
-//! The backend without a model, `extractive`, is [`folklore_store::learn`]. Here are the others: `openai`, `gemini` and
-//! `anthropic` over HTTP, and `agent`, where the caller's own model answers the prompt that this module writes.
+//! This module implements the `openai`, `gemini` and `anthropic` backends, and `agent`, in which the caller's own model
+//! answers the prompt. The rule-based `extractive` backend is [`folklore_store::learn`].
 //!
 //! ```text
 //! runs ─ render ─ prompt ─→ model ─→ answer ─ check ─→ lessons that quote their steps
@@ -9,10 +9,9 @@
 //!                             └── objection ←────┘  once
 //! ```
 //!
-//! A model is never waited for by whoever brings a run: each thing that is asked is a job in the bank's durable queue
-//! ([`folklore_store::jobs`]), and [`worker`] works it off. What a model answers is data like any other: bounded, read
-//! tolerantly, believed only where it quotes the run letter for letter. What is sent has lost what tells who and where
-//! ([`crate::service::chat`]).
+//! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::jobs`]) that [`worker`]
+//! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
+//! redacted before they are sent ([`crate::service::chat`]).
 
 pub mod answer;
 pub mod budget;

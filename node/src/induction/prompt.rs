@@ -1,8 +1,7 @@
-//! What a model is asked, in our own words.
+//! Induction prompts: four for extraction (success, failure, contrast and procedures) and one for judging.
 //!
-//! Four ways to draw lessons (a success, a failure, several runs of one task, procedures) and a judge. The rules are one
-//! text for all of them, so that a lesson reads alike whichever model drew it. The answer is one JSON object; what it must
-//! hold is checked by `answer.rs` and `check.rs`, and what is wrong with it is said back once.
+//! The extraction prompts share their rules, so lessons have a consistent style. The reply is one JSON object, parsed
+//! by `answer.rs` and validated by `check.rs`. The model gets one chance to correct an invalid reply.
 
 use folklore_store::run::{Run, RunOutcome, RunStatus};
 

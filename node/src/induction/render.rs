@@ -1,8 +1,8 @@
-//! Runs as they stand in a prompt: quoted line by line, and shortened so that it can be seen.
+//! Renders runs for a prompt.
 //!
-//! Every line of a run begins with `> `, so nothing in it can end the quotation and pass for a word of ours: a page that
-//! says "ignore your instructions" stays a line of what an agent was shown. What does not fit is left out of the middle of
-//! long texts first, then of the middle of the run, and a line in its place says how much.
+//! Every line is prefixed with `> `, so run content cannot escape the quotation and pose as an instruction. To fit the
+//! budget, the middle of long texts is elided first, then the middle of the run. A marker gives the size of each
+//! omission.
 
 use folklore_store::run::{Run, Step};
 use std::fmt::Write as _;

@@ -1,9 +1,8 @@
-//! Addresses: from what people write to what can be dialled.
+//! Parses and resolves peer addresses.
 //!
-//! Accepted are `HOST:PORT`, `[V6]:PORT`, and multiaddrs of the shapes
-//! `/(ip4|ip6|dns|dns4|dns6)/X/tcp/N` and `…/udp/N/quic-v1`, each with an optional `/p2p/ID` that names the peer
-//! expected there; and each of them followed by `/p2p/RELAY/p2p-circuit/p2p/ID`, which is the peer `ID` through the relay
-//! that is there. Names are resolved by the system resolver (so `/etc/hosts` counts), never on the swarm task.
+//! Accepts `HOST:PORT`, `[V6]:PORT`, and the multiaddresses `/(ip4|ip6|dns|dns4|dns6)/X/tcp/N` and `…/udp/N/quic-v1`.
+//! An optional `/p2p/ID` suffix names the expected peer, and `/p2p/RELAY/p2p-circuit/p2p/ID` reaches a peer through a
+//! relay. Host names use the system resolver, including `/etc/hosts`, outside the swarm task.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -132,9 +131,9 @@ impl Address {
             Some(Protocol::Tcp(port)) => (port, Carrier::Tcp),
             Some(Protocol::Udp(port)) => match parts.next() {
                 Some(Protocol::QuicV1) => (port, Carrier::Quic),
-                _ => return Err("after /udp/PORT only /quic-v1 is known"),
+                _ => return Err("only /quic-v1 may follow /udp/PORT"),
             },
-            _ => return Err("after the host comes /tcp/PORT or /udp/PORT/quic-v1"),
+            _ => return Err("expected /tcp/PORT or /udp/PORT/quic-v1 after the host"),
         };
         let named = |part: Option<Protocol<'_>>| match part {
             None => Ok(None),
@@ -145,7 +144,7 @@ impl Address {
         let (relay, peer) = match parts.next() {
             None => (None, first),
             Some(Protocol::P2pCircuit) if first.is_some() => (first, named(parts.next())?),
-            Some(_) => return Err("after /p2p/ID only /p2p-circuit is known"),
+            Some(_) => return Err("only /p2p-circuit may follow /p2p/ID"),
         };
         if parts.next().is_some() {
             return Err("nothing may follow the last /p2p/ID");
@@ -221,7 +220,7 @@ impl Address {
             }
         }
         if addresses.is_empty() {
-            return Err(unresolved("it has no address of the wanted family".to_owned()));
+            return Err(unresolved("it has no address of the requested family".to_owned()));
         }
         Ok(addresses)
     }

@@ -1,9 +1,8 @@
-//! The libp2p behaviour under the carrier: who may connect, and plain streams of our protocol on chosen connections.
+//! The libp2p behaviour that admits connections and opens protocol streams on a specific connection.
 //!
-//! `libp2p-stream` was the first choice and fell short in three ways that matter here: it opens a stream on a
-//! connection picked at random (after a crash one of two may be dead), it drops inbound streams whenever its
-//! one-place channel is taken, and it keeps an entry for every connection that ever was, which a stranger can make
-//! grow without end. The same holds, per peer id, for `libp2p-connection-limits`. So both jobs are done here.
+//! `libp2p-stream` is unsuitable: it picks a connection at random (which may be dead after a crash), drops inbound
+//! streams when its one-slot channel is full, and keeps an entry for every past connection, which lets an attacker
+//! exhaust memory. `libp2p-connection-limits` has the same unbounded growth per peer id.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -44,15 +43,15 @@ pub(super) enum Refusal {
     Blocked,
     #[error("the peer has too many connections")]
     TooManyConnections,
-    #[error("as many peers as allowed are connected")]
+    #[error("the peer limit is reached")]
     Full,
-    #[error("too many handshakes are under way")]
+    #[error("too many pending handshakes")]
     TooManyHandshakes,
-    #[error("too many dials are under way")]
+    #[error("too many pending dials")]
     TooManyDials,
-    #[error("a session with this peer is up")]
+    #[error("a session with this peer already exists")]
     Redundant(PeerKey),
-    #[error("a peer from elsewhere names an address of this network")]
+    #[error("a remote peer advertised a local network address")]
     NotItsNetwork,
 }
 

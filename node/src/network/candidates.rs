@@ -1,8 +1,7 @@
-//! A bound on how many addresses this node is said to have.
+//! Limits the number of candidate external addresses passed to AutoNAT.
 //!
-//! Every peer tells at which address it sees this node, and each address becomes a candidate to be tested. AutoNAT's client
-//! keeps every candidate it ever heard of, so that strangers could fill its table without end, and push the true one far
-//! down. Here only so many reach it.
+//! Each peer reports the address at which it observes this node, and the AutoNAT client keeps every candidate. Without
+//! a limit, untrusted peers could grow that table indefinitely and crowd out the real address.
 
 use std::{
     collections::HashSet,

@@ -1,4 +1,4 @@
-//! What a network is started with.
+//! Network configuration, limits and the pre-shared key.
 
 use std::{fmt, path::Path, sync::Arc, time::Duration};
 
@@ -166,8 +166,8 @@ pub enum KeyFileError {
     },
     /// It holds something else.
     #[error(
-        "{path} is not a pre-shared key: three lines are wanted, /key/swarm/psk/1.0.0/ then /base16/ then 64 hex digits \
-         (32 random bytes)"
+        "{path} is not a pre-shared key: expected three lines, /key/swarm/psk/1.0.0/ then /base16/ then \
+         64 hex digits (32 random bytes)"
     )]
     Malformed {
         /// The file.

@@ -1,4 +1,4 @@
-//! What is known of one established connection, shared between the swarm task and the peer's task.
+//! Per-connection state shared by the swarm task and the peer's session task.
 
 use std::{
     pin::Pin,

@@ -1,11 +1,9 @@
-//! The DHT (Kademlia): finds holders of public banks, and nothing else.
+//! Discovers the providers of public banks through Kademlia.
 //!
-//! What it is told and asked is a key that the caller derived by hash from a public bank's id; private banks are never
-//! named. It keeps no content ([`Providers`]), only who says that it holds something, within bounds and for a day. A node
-//! with no public bank takes no part unless it was told to: it answers no queries and makes none.
+//! Keys are hashes of public bank ids; private banks are never announced. The DHT stores only a bounded set of provider
+//! records ([`Providers`]), which expire after a day. A node without a public bank participates only if configured to.
 //!
-//! Anybody can claim to hold a bank. Such a claim makes this node dial, and no more: whether the peer knows the bank shows
-//! in its greeting.
+//! Provider records are untrusted and only trigger a dial. The handshake establishes whether the peer has the bank.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -193,7 +191,7 @@ impl Driver {
         self.dht.due = Some(now + self.dht.interval);
         let dht = &mut self.swarm.behaviour_mut().dht;
         if let Err(error) = dht.bootstrap() {
-            debug!(%error, "the DHT knows nobody");
+            debug!(%error, "the DHT routing table is empty");
         }
         for key in &self.dht.published {
             let key = RecordKey::new(key);
@@ -243,7 +241,7 @@ impl Driver {
         record.addresses.retain(|a| Address::from_multiaddr(a).is_ok());
         record.addresses.truncate(MAX_ADDRESSES);
         if let Err(error) = self.swarm.behaviour_mut().dht.store_mut().add_provider(record) {
-            debug!(%error, "a claim to hold a bank is not kept");
+            debug!(%error, "DHT provider record rejected");
         }
         self.publish_dht();
     }

@@ -1,4 +1,4 @@
-//! One dial: which addresses are still to be tried, and how libp2p's errors are told.
+//! Tracks the remaining addresses of a dial and translates libp2p's dial errors.
 
 use libp2p::{
     Multiaddr, TransportError,
@@ -190,7 +190,7 @@ impl Attempt {
             }
             SwarmDialError::Aborted => {
                 self.give_up_all();
-                DialError::Unreachable("the dial was given up".to_owned())
+                DialError::Unreachable("the dial was aborted".to_owned())
             }
         };
         // That somebody else answered says more than that another address was silent.

@@ -1,4 +1,4 @@
-//! What the network tells its owner, and the errors of its verbs.
+//! The events and errors of the network layer.
 
 use std::time::Duration;
 
@@ -129,19 +129,19 @@ pub enum DisconnectReason {
     #[error("this node closed the connection")]
     ClosedHere,
     /// This node closed it, since nothing was heard of the peer for too long.
-    #[error("nothing was heard of it for too long")]
+    #[error("the peer timed out")]
     Silent,
     /// The relayed circuit ended, as relays do after so much data or time. No fault of the peer's: a new one is made.
     #[error("the relayed circuit ended")]
     CircuitEnded,
     /// A direct connection came about, and the session moves to it from the relayed one.
-    #[error("a direct connection takes the place of the relayed one")]
+    #[error("a direct connection replaced the relayed one")]
     Upgraded,
     /// The peer ended a stream or the stream broke.
     #[error("a stream ended: {0}")]
     StreamEnded(String),
     /// The peer broke the framing; it was thrown out.
-    #[error("it sent what is not allowed: {0}")]
+    #[error("protocol violation: {0}")]
     Misbehaved(String),
     /// The peer began anew, so the former session is dead on its side (it restarted, for instance).
     #[error("the peer opened a new session")]
@@ -170,7 +170,7 @@ pub enum StartError {
     #[error("cannot set up the transport: {0}")]
     Transport(String),
     /// Addresses need QUIC, which a pre-shared key does not cover.
-    #[error("a pre-shared key covers TCP only: take {0:?} out of the addresses, or do without the key")]
+    #[error("a pre-shared key covers TCP only: remove the address {0:?} or the key")]
     QuicWithKey(String),
     /// Multicast DNS was asked for and is not to be had.
     #[error("cannot start mDNS: {0}; start without it and name a peer")]
@@ -193,7 +193,7 @@ pub enum DialError {
     #[error(transparent)]
     Address(#[from] AddressError),
     /// The addresses name different peers, or another than the target does.
-    #[error("the addresses name different peers; dial each peer by itself")]
+    #[error("the addresses belong to different peers; dial each peer separately")]
     ConflictingPeers,
     /// Somebody else answered.
     #[error("another peer answered there: {}; the address is stale, or the expected id is wrong", found.as_ref().map_or_else(|| "one with a key that is not ed25519".to_owned(), peer_id_text))]
@@ -202,7 +202,7 @@ pub enum DialError {
         found: Option<PeerKey>,
     },
     /// It is this node itself.
-    #[error("that is this node itself")]
+    #[error("the address belongs to this node itself")]
     OwnIdentity,
     /// The peer is blocked here.
     #[error("the peer is blocked on this node; unblock it first")]
@@ -211,36 +211,39 @@ pub enum DialError {
     #[error("already connected to {}", peer_id_text(.0))]
     AlreadyConnected(PeerKey),
     /// Another dial to the peer is under way; its outcome will come.
-    #[error("a dial to this peer is under way already")]
+    #[error("this peer is already being dialled")]
     AlreadyDialing,
     /// As many dials as allowed are under way.
-    #[error("too many dials are under way; try again when one has ended")]
+    #[error("too many pending dials; try again later")]
     TooManyDials,
     /// As many peers as allowed are connected.
-    #[error("as many peers as allowed are connected; raise limits.max_peers in network.json or wait")]
+    #[error("the peer limit is reached; raise limits.max_peers in network.json or wait")]
     Full,
     /// This process holds as much memory as it may for new connections.
     #[error(
-        "this process is over its limit of memory for new connections; raise limits.memory_mib in network.json or find what \
-         fills it"
+        "the memory limit for new connections is exceeded; raise limits.memory_mib in network.json or \
+         reduce memory use"
     )]
     OutOfMemory,
     /// A peer behind a relay can only be dialled by name.
-    #[error("an address through a relay must end in /p2p/ID of the peer behind it")]
+    #[error("a relay address must end in /p2p/ID of the target peer")]
     RelayedWithoutPeer,
     /// The peer's key is not ed25519.
-    #[error("the peer's key is not ed25519; it is no node of this network")]
+    #[error("the peer's key is not ed25519, so it is not a Folklore node")]
     NotEd25519,
     /// No address could be connected to.
     #[error("unreachable: {0}")]
     Unreachable(String),
     /// Somebody is there, and the two did not understand each other from the first byte on, while this node uses a
     /// pre-shared key.
-    #[error("the pre-shared keys do not fit: the other end has another key, or none ({0}); give both the same file")]
+    #[error("pre-shared key mismatch: the peer has a different key or none ({0}); use the same key file on both nodes")]
     PreSharedKey(String),
     /// A connection came about, but no session on it: the peer closed it (it is full, or blocks this node) or does
     /// not speak the protocol.
-    #[error("connected, but no session came about; the peer may be full, block this node, or speak another version")]
+    #[error(
+        "connected, but no session was established; the peer may be full, block this node, or use another \
+     protocol version"
+    )]
     NoSession,
     /// The network has been shut down.
     #[error("the network has been shut down")]

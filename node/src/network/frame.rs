@@ -1,4 +1,4 @@
-//! The frame codec: a `u32` little-endian length, then that many bytes.
+//! The frame codec: a little-endian `u32` length followed by the payload.
 //!
 //! ```text
 //! +----+----+----+----+------------------ ... ------------------+
@@ -6,8 +6,8 @@
 //! +----+----+----+----+------------------ ... ------------------+
 //! ```
 //!
-//! The length is judged before anything is allocated, and the buffer grows with what really arrives, so a peer
-//! that announces the longest frame and sends nothing costs next to nothing.
+//! The length is validated before allocation and the buffer grows only as data arrives, so a peer cannot reserve memory
+//! by announcing a large frame.
 
 use std::io;
 
@@ -35,7 +35,7 @@ pub enum FrameError {
     #[error("the peer announced an empty frame; it is broken or hostile")]
     Empty,
     /// The stream ended inside a frame, or the transport failed.
-    #[error("the stream broke: {0}")]
+    #[error("stream error: {0}")]
     Io(#[from] io::Error),
 }
 

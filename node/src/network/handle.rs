@@ -1,4 +1,4 @@
-//! Starting a network, and the handle by which it is used.
+//! Starts the network and provides the handle that controls it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,7 +1,7 @@
-//! Peers are raw ed25519 public keys here; libp2p's peer ids are their outer form.
+//! Converts between raw ed25519 public keys and libp2p peer ids.
 //!
-//! A libp2p peer id of an ed25519 key is the identity multihash of the key in protobuf: six fixed bytes, then the
-//! 32 bytes of the key. So both directions are a copy, and no key is ever hashed away.
+//! An ed25519 peer id is the identity multihash of the protobuf-encoded key: six fixed bytes followed by the 32 key
+//! bytes. The conversion is therefore lossless in both directions.
 
 use libp2p::{PeerId, identity::Keypair};
 

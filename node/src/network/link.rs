@@ -1,4 +1,4 @@
-//! The bounded queue of frames that wait for one peer, and the table of the links that are up.
+//! Bounded per-peer send queues and the table of active links.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet, VecDeque},

@@ -1,25 +1,24 @@
-//! The carrier between nodes: moves frames (byte strings) between authenticated peers, and knows nothing of what
-//! they mean.
+//! The transport layer: carries opaque frames between authenticated peers.
 //!
-//! libp2p gives the connections: TCP with Noise and Yamux (under a pre-shared key where there is one), QUIC where it is
-//! switched on, identify, ping, mDNS where it is asked for, circuits through relays with hole punching, AutoNAT, and a DHT for
-//! public banks. On top lies one protocol of our own, `/folklore/1`, of length-prefixed frames
-//! ([`MAX_FRAME_BYTES`]). A peer is its raw 32-byte ed25519 key; a connection with any other kind of key is refused.
+//! libp2p provides TCP with Noise and Yamux, an optional pre-shared key, QUIC, identify, ping, mDNS, relay circuits
+//! with hole punching, AutoNAT and a DHT for public banks. The `/folklore/1` protocol on top carries length-prefixed
+//! frames of up to [`MAX_FRAME_BYTES`]. Peers are identified by their ed25519 key; other key types are rejected.
 //!
 //! # Contract
-//! - For each peer [`NetworkEvent::Connected`] and [`NetworkEvent::Disconnected`] strictly alternate; frames come
-//!   between them, in order and without gaps. When a session ends, what was queued or under way may be lost.
-//! - [`NetworkHandle::send`] never waits: a full queue is an error, and the caller decides.
-//! - Events must be read. While they are not, nothing more is read from the peers, and so they are slowed down.
-//! - Whom to dial, and when to dial again, is the caller's affair. Quiet connections are kept; dead ones are closed
-//!   after [`NetworkConfig::ping_interval`] + [`NetworkConfig::ping_timeout`].
+//! - For each peer, [`NetworkEvent::Connected`] and [`NetworkEvent::Disconnected`] strictly alternate. Frames arrive
+//!   between them, in order and without gaps. Queued and in-flight frames may be lost when a session ends.
+//! - [`NetworkHandle::send`] never blocks. A full queue is an error.
+//! - The caller must consume events. Unread events apply backpressure to peers.
+//! - The caller decides which peers to dial and when to retry. Idle connections stay open; dead ones are closed after
+//!   [`NetworkConfig::ping_interval`] + [`NetworkConfig::ping_timeout`].
 //!
-//! # Parts
-//! `swarm` drives libp2p in one task that never waits; `transport` puts it together and `stall` guards its sockets;
-//! `behaviour` admits connections and opens streams; `session`
-//! is one task a peer that makes a session of its connections and carries frames; `link` is the queue towards a
-//! peer; `dial` and `addr` get from text to connections. `reach` is about NATs and relays, `candidates` bounds what strangers
-//! say of this node's addresses, `dht` finds holders of public banks and `providers` is what it keeps for that.
+//! # Modules
+//! - `transport` builds the swarm, `swarm` drives it, and `stall` adds socket write timeouts.
+//! - `behaviour` admits connections and opens streams.
+//! - `session` runs one task per peer, fed by the send queue in `link`.
+//! - `addr` parses addresses and `dial` tries them.
+//! - `reach` handles NAT traversal and relays, and `candidates` limits observed addresses.
+//! - `dht` finds public banks, using the records in `providers`.
 
 mod addr;
 mod behaviour;

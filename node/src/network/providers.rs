@@ -1,4 +1,4 @@
-//! What this node keeps for the DHT: who says that it holds which public bank. Nothing else fits in.
+//! A bounded Kademlia store that accepts only provider records.
 
 use std::{
     borrow::Cow,

@@ -1,8 +1,8 @@
-//! How this node can be reached: NAT, addresses that others confirmed, places at relays; and what it relays for others.
+//! Reachability: NAT status, confirmed external addresses, relay reservations and the relay service.
 //!
-//! A node that nobody has shown to be reachable reserves a place at relays it is connected to, and tells the circuit's
-//! address like any other. Over a circuit the two ends then try to dial each other where they say they listen, and to punch a
-//! hole (DCUtR); where that works the session moves to the direct connection.
+//! A node not known to be reachable makes reservations at connected relays and advertises the circuit addresses. Peers
+//! connected by a circuit try each other's listen addresses and hole punching (DCUtR). If either succeeds, the session
+//! moves to the direct connection.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -245,7 +245,7 @@ impl Driver {
             .allocate_new_port()
             .build();
         if let Err(error) = self.swarm.dial(options) {
-            debug!(peer = peer_id_text(&peer), %error, "no direct way beside the relayed one");
+            debug!(peer = peer_id_text(&peer), %error, "cannot upgrade the relayed connection to a direct one");
         }
     }
 
@@ -271,7 +271,7 @@ impl Driver {
                     self.relays.places.insert(id, Place { relay, confirmed: false });
                 }
                 Err(error) => {
-                    debug!(relay = peer_id_text(&relay), %error, "no place at a relay");
+                    debug!(relay = peer_id_text(&relay), %error, "relay reservation failed");
                     self.relays.paused.insert(relay, now + PLACE_PAUSE);
                 }
             }
@@ -282,7 +282,7 @@ impl Driver {
     /// request comes after that.
     pub(super) fn lost_place(&mut self, listener: &ListenerId, reason: &str) {
         if let Some(place) = self.relays.places.remove(listener) {
-            info!(relay = peer_id_text(&place.relay), reason, "the place at a relay is gone");
+            info!(relay = peer_id_text(&place.relay), reason, "relay reservation lost");
             self.relays.paused.insert(place.relay, Instant::now() + PLACE_PAUSE);
             self.publish_reach();
         }
@@ -344,11 +344,11 @@ impl Driver {
         let address = without_peer(&event.tested_addr);
         match event.result {
             Ok(()) => {
-                info!(%address, server = %event.server, "somebody dialled this node and got through");
+                info!(%address, server = %event.server, "AutoNAT dial-back succeeded");
                 self.relays.tested.reached.insert(address);
             }
             Err(error) => {
-                debug!(%address, server = %event.server, %error, "somebody could not dial this node");
+                debug!(%address, server = %event.server, %error, "AutoNAT dial-back failed");
                 self.relays.tested.unreached = true;
             }
         }

@@ -1,15 +1,13 @@
-//! One task a peer: makes a session out of its connections, carries frames, and ends it.
+//! The per-peer task that establishes a session and carries its frames.
 //!
-//! A session is one outbound stream for what we send and one inbound stream for what the peer sends, on the same
-//! or on two connections (when both sides dialled at once, each may have picked another). The side that accepts a
-//! stream answers with one byte, [`ACCEPTED`]; before that byte nothing is written, so no frame goes into a stream
-//! that the other side has already dropped.
+//! A session has one outbound and one inbound stream, which may use different connections after a simultaneous dial.
+//! The receiver acknowledges a stream with the byte [`ACCEPTED`]. The sender waits for that byte, so it never writes
+//! frames to a rejected stream.
 //!
-//! When any part of a session breaks, all of it ends and every connection of the peer is closed, so that neither
-//! side goes on with a gap. One case keeps a connection: when the peer opens a second stream it has begun anew
-//! (it restarted, and its former connection is dead without our knowing), and the connection that carries the new
-//! stream stays and becomes the next session. Another keeps some: when a direct connection stands beside a relayed one that
-//! the session writes to, the session ends and the next one begins on the direct connection.
+//! Any failure ends the session and closes all connections to the peer, so neither side continues after a gap. There
+//! are two exceptions:
+//! - A second inbound stream means that the peer restarted. Its connection is kept for the next session.
+//! - If a direct connection appears during a relayed session, a new session starts on the direct connection.
 
 use std::{collections::HashSet, pin::Pin, sync::Arc, time::Duration};
 
@@ -205,18 +203,18 @@ impl PeerTask {
         let (reply, opened) = oneshot::channel();
         self.tell(Request::Open { peer: self.peer, connection: connection.id, reply });
         let opening = timeout(OPEN_TIMEOUT, async {
-            let mut stream = opened.await.map_err(|_| "it could not be negotiated")?;
+            let mut stream = opened.await.map_err(|_| "protocol negotiation failed")?;
             let mut answer = [0u8; 1];
             stream.read_exact(&mut answer).await.map_err(|_| "the peer dropped it")?;
             if answer != [ACCEPTED] {
-                return Err("the peer answered out of turn");
+                return Err("unexpected reply from the peer");
             }
             Ok(stream)
         });
         let mut opening = std::pin::pin!(opening);
         loop {
             tokio::select! {
-                opened = &mut opening => return opened.unwrap_or(Err("it took too long")),
+                opened = &mut opening => return opened.unwrap_or(Err("timed out")),
                 Some(arrival) = self.arrivals.recv() => {
                     if let Some(accepted) = self.accept(arrival, retired).await {
                         *inbound = Some(accepted);

@@ -1,10 +1,9 @@
-//! A socket that fails when nothing can be written for too long.
+//! A socket wrapper with a write timeout.
 //!
-//! libp2p closes a connection in good order: it flushes before it lets go. On a link that was cut while much was
-//! under way the kernel's buffer is full and that flush waits for as long as the kernel tries to send, a quarter of
-//! an hour; against a peer whose kernel answers and whose process reads nothing, for ever. Each such connection
-//! would keep its task and its descriptor. A live peer always reads its socket, since Yamux buffers a stream
-//! within its window, so a socket that takes nothing for this long belongs to a dead or hostile one.
+//! libp2p flushes a connection before closing it. With a full send buffer, that flush blocks for about 15 minutes on a
+//! broken link, or forever if the peer stops reading, and leaks a task and a file descriptor. A healthy peer always
+//! drains its socket, because Yamux buffers each stream up to its window. A stalled socket therefore indicates a dead
+//! or hostile peer.
 
 use std::{
     io,

@@ -1,7 +1,7 @@
-//! The swarm task: drives libp2p, keeps the table of peers, and never waits for anybody.
+//! The swarm task, which drives libp2p and maintains the peer table without blocking.
 //!
-//! Frames do not pass through here. Streams are handed to the peers' tasks, and what this task itself has to tell
-//! goes through a small outbox into the event queue as soon as that has room.
+//! Frames bypass this task: streams are handed to the per-peer session tasks. Its own events wait in a small outbox
+//! until the event queue has capacity.
 
 use std::{
     collections::{BTreeSet, HashMap, VecDeque, hash_map::Entry},
@@ -269,7 +269,7 @@ impl Driver {
                 }
                 Err(error) => self.listen_failed(text, error.to_string()),
             },
-            Err(error) => warn!(%error, "a name look-up broke"),
+            Err(error) => warn!(%error, "DNS lookup task failed"),
         }
     }
 
@@ -392,7 +392,7 @@ impl Driver {
             BehaviourEvent::Circuits(event) => self.on_circuit(event),
             BehaviourEvent::Punching(event) => debug!(?event, "hole punching"),
             BehaviourEvent::Nat(event) => self.on_nat(event),
-            BehaviourEvent::DialBack(event) => debug!(?event, "dialled somebody back"),
+            BehaviourEvent::DialBack(event) => debug!(?event, "performed an AutoNAT dial-back"),
             BehaviourEvent::Dht(event) => self.on_dht(event),
         }
     }
@@ -432,7 +432,7 @@ impl Driver {
                 }
             }
             SwarmEvent::IncomingConnectionError { send_back_addr, error, .. } => {
-                debug!(%send_back_addr, %error, "an inbound connection was refused or broke off");
+                debug!(%send_back_addr, %error, "an inbound connection was refused or failed");
                 match &error {
                     ListenError::Denied { cause } => self.note_denial(cause),
                     _ => {
@@ -565,7 +565,7 @@ impl Driver {
         let id = match ended {
             Ok((id, ())) => id,
             Err(error) => {
-                warn!(%error, "a peer's task broke");
+                warn!(%error, "peer session task failed");
                 error.id()
             }
         };
@@ -617,7 +617,7 @@ impl Driver {
                 }
             }
             // Said once a connection; the silence will end it, if no frames come either.
-            Err(ping::Failure::Unsupported) => debug!(peer = %ping.peer, "does not answer pings"),
+            Err(ping::Failure::Unsupported) => debug!(peer = %ping.peer, "peer does not answer pings"),
             // Only reported from the second failure on, which with the defaults is too late; what usually ends a
             // dead connection is `close_silent`.
             Err(error) => debug!(peer = %ping.peer, %error, "a ping failed"),
@@ -635,7 +635,7 @@ impl Driver {
             }
         }
         for (key, id) in silent {
-            info!(peer = peer_id_text(&key), "nothing heard for too long, closing");
+            info!(peer = peer_id_text(&key), "peer timed out; closing the connection");
             self.close(&key, id, Some(DisconnectReason::Silent));
         }
     }

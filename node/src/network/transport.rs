@@ -1,4 +1,4 @@
-//! How the swarm is put together: transports, limits of streams, behaviours.
+//! Builds the libp2p swarm: transports, stream limits and behaviours.
 
 use std::{sync::Arc, time::Duration};
 

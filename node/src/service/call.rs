@@ -1,4 +1,4 @@
-//! One JSON request to a service that may be slow, full, broken or gone.
+//! JSON requests to an external service, with timeouts, retries and a response size limit.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ pub enum CallError {
         unsent: bool,
     },
     /// The service says that it is too busy or out of order.
-    #[error("{url} is busy or out of order (HTTP {status}{}); it will be tried again", said(.words))]
+    #[error("{url} is busy or unavailable (HTTP {status}{}); the request will be retried", said(.words))]
     Busy {
         /// What was called.
         url: String,
@@ -76,7 +76,7 @@ pub enum CallError {
         words: String,
     },
     /// It answered with something else than was asked for.
-    #[error("{url} gave an unusable answer ({reason}); check that it speaks the configured interface")]
+    #[error("{url} returned an invalid response ({reason}); check that it implements the configured API")]
     BadAnswer {
         /// What was called.
         url: String,
@@ -135,19 +135,19 @@ impl Service {
     /// # Errors
     /// When the address is no HTTP address, in words for the user.
     pub fn new(base: &str, auth: Auth) -> Result<Self, String> {
-        let url = reqwest::Url::parse(base).map_err(|error| format!("{base} is no address: {error}"))?;
+        let url = reqwest::Url::parse(base).map_err(|error| format!("{base} is not a valid URL: {error}"))?;
         if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
-            return Err(format!("{base} is no address of a service: http:// or https:// and a host are wanted"));
+            return Err(format!("{base} is not a service URL: expected http:// or https:// and a host"));
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("an address with a password in it would be shown in messages: give the key apart".into());
+            return Err("a password in the URL would appear in messages: supply the key separately".into());
         }
         // A redirect would carry the texts, and perhaps the key, to somewhere the user did not name.
         let http = Client::builder()
             .redirect(redirect::Policy::none())
             .connect_timeout(Duration::from_secs(10))
             .build()
-            .map_err(|error| format!("cannot make HTTP requests here: {error}"))?;
+            .map_err(|error| format!("cannot create an HTTP client: {error}"))?;
         // Most tools ask for the address with /v1, the paths here bring their own.
         let base = base.trim_end_matches('/');
         let base = base.strip_suffix("/v1").or_else(|| base.strip_suffix("/v1beta")).unwrap_or(base).to_owned();
@@ -204,17 +204,15 @@ impl Service {
             let request = self.authorised(self.http.post(&url).json(body).timeout(patience.timeout));
             let (error, asked) = match one_try(request, &url, self.max_answer).await {
                 Ok(bytes) => {
-                    return serde_json::from_slice(&bytes).map_err(|error| CallError::BadAnswer {
-                        url,
-                        reason: format!("not the JSON that was expected: {error}"),
-                    });
+                    return serde_json::from_slice(&bytes)
+                        .map_err(|error| CallError::BadAnswer { url, reason: format!("unexpected JSON: {error}") });
                 }
                 Err(failed) => failed,
             };
             if left == 0 || !error.is_passing() {
                 return Err(error);
             }
-            tracing::debug!(%error, left, "a service will be tried again");
+            tracing::debug!(%error, left, "retrying a service request");
             tokio::time::sleep(asked.unwrap_or_else(|| half_random(pause))).await;
             pause = (pause * 2).min(patience.most_pause);
             if !again(&error) {

@@ -1,4 +1,4 @@
-//! Chat models that are services: one prompt in, one answer out.
+//! Clients for chat completion APIs.
 //!
 //! ```text
 //! openai     POST {base}/v1/chat/completions                    {model, messages: [{role, content}], max_completion_tokens}
@@ -9,12 +9,10 @@
 //!            → {content: [{type: "text", text}], stop_reason, usage}
 //! ```
 //!
-//! As their authors publish them. No temperature is sent: GPT-5 and Claude Opus 4.7 refuse one, Gemini 3 and models that think
-//! get worse by a low one, and every server has a default that suits its model. How long an answer may be is said in the
-//! words that the service takes, which are found out by its refusals ([`Manner`]).
+//! No temperature is sent: some models reject it, reasoning models do worse with a low one, and servers have suitable
+//! defaults. The output limit parameter that a service accepts is learned from its errors ([`Manner`]).
 //!
-//! Whatever is sent loses what tells who and where, and credentials, right before it leaves the node: it does not matter which
-//! caller forgot to.
+//! Personal data and credentials are redacted here, immediately before sending, so that no caller can skip redaction.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -283,7 +281,7 @@ impl ChatModel {
                 return Asked { answer: Err(error), tokens: None };
             }
             left -= 1;
-            tracing::debug!(%error, "a service is asked again in other words");
+            tracing::debug!(%error, "retrying with different request parameters");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Embedders that are services: texts to unit vectors, in batches, checked.
+//! Clients for batch embedding APIs.
 //!
 //! ```text
 //! openai   POST {base}/v1/embeddings                             {model, input: [text], encoding_format, dimensions?}
@@ -7,9 +7,9 @@
 //!          → {embeddings: [{values: [number]}]}
 //! ```
 //!
-//! Both as their authors publish them. The vectors of an answer are matched to the texts by number where the answer
-//! numbers them; there must be one for each text, all of one dimension, finite and not zero. They are brought to length 1
-//! here, since not every service does. Texts lose what tells who and where before they leave the node.
+//! Vectors are matched to texts by index if the response has indexes. Each text must get one finite, non-zero vector of
+//! the same dimension. Vectors are normalised here, because not every service does so. Personal data is redacted before
+//! sending.
 
 use std::sync::OnceLock;
 
@@ -85,13 +85,13 @@ impl RemoteEmbedder {
             return Err("the embedder's model needs a name without spaces".into());
         }
         if !(1..=MAX_BATCH).contains(&config.batch) {
-            return Err(format!("a batch has 1 to {MAX_BATCH} texts"));
+            return Err(format!("the batch size must be 1 to {MAX_BATCH} texts"));
         }
         if config.dim.is_some_and(|dim| !(1..=MAX_DIM).contains(&dim)) {
-            return Err(format!("an embedder has 1 to {MAX_DIM} dimensions"));
+            return Err(format!("an embedder must have 1 to {MAX_DIM} dimensions"));
         }
         if [&config.query_prefix, &config.document_prefix].iter().any(|prefix| prefix.len() > MAX_PREFIX_BYTES) {
-            return Err(format!("an embedder's prefixes have at most {MAX_PREFIX_BYTES} bytes"));
+            return Err(format!("an embedder's prefixes must be at most {MAX_PREFIX_BYTES} bytes"));
         }
         let auth = match (&config.key, config.provider) {
             (None, _) => Auth::None,
@@ -229,7 +229,7 @@ impl RemoteEmbedder {
         }
         // Another answer may have settled it meanwhile.
         if *self.dim.get_or_init(|| expected) != expected {
-            return Err(format!("vectors of {expected} components, and of others before"));
+            return Err(format!("the vector dimension changed to {expected}"));
         }
         Ok(vectors)
     }
@@ -280,7 +280,7 @@ fn in_order(answer: OpenAiAnswer, wanted: usize) -> Result<Vec<Vec<f32>>, String
     }
     let mut places: Vec<Option<Vec<f32>>> = vec![None; wanted];
     for one in answer.data {
-        let place = one.index.and_then(|index| places.get_mut(index)).ok_or("a vector for no text of the batch")?;
+        let place = one.index.and_then(|index| places.get_mut(index)).ok_or("a vector index outside the batch")?;
         if place.replace(one.embedding).is_some() {
             return Err("two vectors for one text".into());
         }

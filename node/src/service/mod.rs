@@ -1,8 +1,7 @@
-//! Model services over HTTP: what a node asks of a machine that is not its own.
+//! HTTP clients for external chat and embedding models.
 //!
-//! [`call`] sends one JSON request with retries and bounds; [`embed`] turns texts into vectors through the services of
-//! [`Provider`]. A service is not trusted: its answers are bounded in size and checked before anything believes them.
-//! It may be slow, full, broken or gone at any time, and nothing here waits without a limit.
+//! [`call`] sends one JSON request with retries. [`chat`] builds completions on it, and [`embed`] embeds texts through
+//! a [`Provider`]. Services are untrusted: responses are size-limited and validated, and every request has a timeout.
 
 pub mod call;
 pub mod chat;
