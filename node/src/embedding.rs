@@ -13,7 +13,7 @@ mod texts;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -24,6 +24,7 @@ use folklore_store::{
     embed::{EmbedError, Embedder, EmbedderIdentity},
     recall::gate::Gate,
 };
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
 
@@ -271,7 +272,7 @@ impl Embedding {
     pub fn progress(&self) -> Progress {
         let shared = &self.shared;
         let (embedding, answers_by) = (shared.catalogue.embedding(), shared.catalogue.answers_by());
-        let state = shared.state();
+        let state = shared.state.lock();
         let former = shared.former.as_ref().filter(|_| !state.has_taken_over).map(|former| Former {
             service: former.describe(),
             answers: former.identity().is_some_and(|identity| identity == answers_by),
@@ -314,10 +315,6 @@ impl Drop for Embedding {
 type Take = fn(&Catalogue, Arc<dyn Embedder>, Gate) -> Vec<String>;
 
 impl Shared {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-    }
-
     async fn work(self: Arc<Self>) {
         let mut pause = FIRST_PAUSE;
         while let Err(error) = Arc::clone(&self).begin(Arc::clone(&self.remote), Catalogue::use_embedder).await {
@@ -325,7 +322,7 @@ impl Shared {
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(LONGEST_PAUSE);
         }
-        self.state().error = None;
+        self.state.lock().error = None;
         let mut texts = Texts::read(self.store.clone(), self.texts_an_hour);
         loop {
             self.try_to_take_over().await;
@@ -337,7 +334,7 @@ impl Shared {
     }
 
     async fn try_to_take_over(self: &Arc<Self>) {
-        if !self.state().has_taken_over {
+        if !self.state.lock().has_taken_over {
             let shared = Arc::clone(self);
             // When it fails it is tried again.
             let _ = tokio::task::spawn_blocking(move || shared.take_over()).await;
@@ -348,9 +345,9 @@ impl Shared {
     async fn bring_back(self: Arc<Self>) {
         let Some(former) = &self.former else { return };
         let mut pause = FIRST_PAUSE;
-        while !self.state().has_taken_over {
+        while !self.state.lock().has_taken_over {
             let begun = Arc::clone(&self).begin(Arc::clone(former), Catalogue::use_former_embedder).await;
-            self.state().former_error = begun.clone().err();
+            self.state.lock().former_error = begun.clone().err();
             match begun {
                 Ok(()) => return,
                 Err(error) => tracing::warn!(error, "the previous embedder is unavailable"),
@@ -368,14 +365,14 @@ impl Shared {
         // Before the former's vectors go: what is remembered is then always what has some.
         if let Err(error) = (self.remember)() {
             // It is tried again every second.
-            if is_news(&mut self.state().note_error, &error) {
+            if is_news(&mut self.state.lock().note_error, &error) {
                 tracing::warn!(error, "cannot record the active embedder; keeping other embedders' vectors on disk");
             }
             return;
         }
         if let Some(left) = self.catalogue.retire_embedders() {
             left.iter().for_each(|error| tracing::warn!(error, "cannot delete unused vectors"));
-            self.state().has_taken_over = true;
+            self.state.lock().has_taken_over = true;
         }
     }
 
@@ -464,7 +461,7 @@ impl Shared {
         if let Ok(Err(error)) = taken {
             return Err(CallError::BadAnswer { url: self.remote.describe(), reason: error.to_string() });
         }
-        let mut state = self.state();
+        let mut state = self.state.lock();
         for lesson in batch {
             state.refused.remove(&lesson.id);
         }
@@ -473,12 +470,12 @@ impl Shared {
 
     /// Whether a lesson was refused lately.
     fn was_refused(&self, id: &LessonId) -> bool {
-        self.state().refused.get(id).is_some_and(|at| at.elapsed() < REFUSED_PAUSE)
+        self.state.lock().refused.get(id).is_some_and(|at| at.elapsed() < REFUSED_PAUSE)
     }
 
     fn refused(&self, id: LessonId, error: &CallError) {
         tracing::warn!(lesson = %id, %error, "the service could not embed a lesson; will retry");
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.error = Some(error.to_string());
         if state.refused.len() < MAX_REFUSED || state.refused.contains_key(&id) {
             state.refused.insert(id, Instant::now());
@@ -487,14 +484,14 @@ impl Shared {
 
     /// Nothing is wrong any more, unless there are lessons that were refused.
     fn went_well(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.refused.is_empty() {
             state.error = None;
         }
     }
 
     fn failed(&self, error: &str) {
-        if is_news(&mut self.state().error, error) {
+        if is_news(&mut self.state.lock().error, error) {
             tracing::warn!(error, "the embedding service failed; falling back to the built-in embedder");
         }
     }
@@ -529,10 +526,6 @@ impl Waited {
         let identity = remote.identity().ok_or("the service's vector dimension is not known yet")?;
         Ok(Self { remote, identity, handle, rest: Mutex::default() })
     }
-
-    fn rest(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
-        self.rest.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-    }
 }
 
 impl Embedder for Waited {
@@ -551,7 +544,7 @@ impl Embedder for Waited {
 
 impl Waited {
     fn ask(&self, texts: &[&str], purpose: Purpose) -> Result<Vec<Option<Vec<f32>>>, EmbedError> {
-        if let Some((until, why)) = &*self.rest()
+        if let Some((until, why)) = &*self.rest.lock()
             && Instant::now() < *until
         {
             return Err(EmbedError::Unavailable(why.clone()));
@@ -560,7 +553,7 @@ impl Waited {
         let answer = self.handle.block_on(async { tokio::time::timeout(QUERY_TIME, asked).await });
         let failed = match answer {
             Ok(Ok(vectors)) => {
-                *self.rest() = None;
+                *self.rest.lock() = None;
                 return Ok(vectors.into_iter().map(Some).collect());
             }
             Ok(Err(error @ CallError::BadAnswer { .. })) => EmbedError::BadAnswer(error.to_string()),
@@ -571,7 +564,7 @@ impl Waited {
             Ok(Err(error)) => EmbedError::Unavailable(error.to_string()),
             Err(_) => EmbedError::Unavailable(format!("{} did not answer in time", self.remote.describe())),
         };
-        *self.rest() = Some((Instant::now() + QUERY_REST, failed.to_string()));
+        *self.rest.lock() = Some((Instant::now() + QUERY_REST, failed.to_string()));
         Err(failed)
     }
 }
@@ -594,7 +587,7 @@ mod tests {
 
     impl Write for Log {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-            self.0.lock().unwrap().write(bytes)
+            self.0.lock().write(bytes)
         }
 
         fn flush(&mut self) -> std::io::Result<()> {
@@ -630,8 +623,8 @@ mod tests {
         let writer = log.clone();
         let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone()).finish();
         tracing::subscriber::with_default(subscriber, || (0..7).for_each(|_| shared.take_over()));
-        assert!(shared.state().has_taken_over);
-        let log = String::from_utf8(log.0.lock().unwrap().clone()).unwrap();
+        assert!(shared.state.lock().has_taken_over);
+        let log = String::from_utf8(log.0.lock().clone()).unwrap();
         assert_eq!((log.matches("no space left").count(), log.matches("read-only").count()), (1, 1), "{log}");
     }
 

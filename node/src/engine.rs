@@ -15,15 +15,11 @@ mod snapshot;
 mod storage;
 mod transport;
 
-use std::{
-    collections::BTreeMap,
-    panic::AssertUnwindSafe,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use folklore_protocol::{Admission, AuthorId, Config, Effect, Event, Node};
 use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use crate::{

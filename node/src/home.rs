@@ -23,7 +23,6 @@ use std::{
     net::SocketAddr,
     os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -36,6 +35,7 @@ use folklore_store::{
     bank::BankInfo,
     redact::{Allow, Classes, redact},
 };
+use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -228,10 +228,13 @@ pub struct HomeLock {
     changing: Mutex<()>,
 }
 
+// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
+impl std::panic::RefUnwindSafe for HomeLock {}
+
 impl HomeLock {
     fn change(&self) -> MutexGuard<'_, ()> {
         // What a panicking writer leaves is the old file or the new one.
-        self.changing.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        self.changing.lock()
     }
 }
 

@@ -4,14 +4,10 @@
 //! cardinality is bounded and not controlled by untrusted peers. At most [`MAX_BANK_LABELS`] banks are labelled, by
 //! name and a short hash, because a bank's id grants read access.
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use folklore_protocol::{Admission, BankId, Message};
+use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric, text},
@@ -175,7 +171,7 @@ impl Metrics {
 
     /// Everything, as text; `state` is how things stand now.
     pub fn encode(&self, state: State) -> Result<String, fmt::Error> {
-        *self.state.lock().unwrap_or_else(PoisonError::into_inner) = state;
+        *self.state.lock() = state;
         let mut out = String::new();
         text::encode(&mut out, &self.registry)?;
         Ok(out)
@@ -287,7 +283,7 @@ struct Collected(Arc<Mutex<State>>);
 
 impl Collector for Collected {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let state = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let state = self.0.lock().clone();
         let mut gauges =
             |name: &str, help: &str, label: &'static str, rows: &mut dyn Iterator<Item = (String, u64)>| {
                 let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;

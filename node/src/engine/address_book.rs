@@ -1,9 +1,6 @@
 //! Persists the peers to dial after a restart.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{AuthorId, Event};
 use folklore_store::error::WriteError;
@@ -79,7 +76,7 @@ impl Engine {
         let (version, written) = (self.book_version, Arc::clone(&self.book_written));
         self.spawn_blocking(None, move |store, _| {
             // Locked during the write, so an older version never overwrites a newer one.
-            let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut written = written.lock();
             let done = if *written > version { Ok(()) } else { store.set_setting(SETTING, &bytes) };
             if let Err(error) = &done {
                 tracing::warn!(%error, "the address book could not be written");

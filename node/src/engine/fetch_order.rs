@@ -1,12 +1,10 @@
 //! Suggests which records a peer that is far behind should fetch first.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, PoisonError},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, BankId, RecordId};
 use folklore_store::{bank::Store, catalogue::Catalogue, error::ReadError};
+use parking_lot::Mutex;
 
 /// Most recent records indexed per bank, at about 50 bytes each.
 const MAX_ORDERED: usize = 100_000;
@@ -75,7 +73,7 @@ impl FetchOrder {
             let found = catalogue.search(bank, text, MAX_NEAR_HITS / near.len())?;
             order.extend(found.iter().map(|(record, _)| record.id()));
         }
-        let mut banks = self.banks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut banks = self.banks.lock();
         let ours = banks.entry(*bank).or_default();
         ours.catch_up(store, bank)?;
         let mut seen = BTreeSet::new();

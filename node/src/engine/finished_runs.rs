@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -21,6 +21,7 @@ use folklore_store::{
     redact::{Classes, fires},
     run::Run,
 };
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Engine, run_access::policy_allows};
 use crate::{
@@ -96,7 +97,7 @@ impl TaskNames {
     }
 
     fn words(&self) -> MutexGuard<'_, BTreeMap<BankId, NamesByKey>> {
-        self.words.lock().unwrap_or_else(PoisonError::into_inner)
+        self.words.lock()
     }
 }
 
@@ -217,7 +218,7 @@ pub(super) struct RunTransfers(Mutex<Vec<Transfer>>);
 
 impl RunTransfers {
     fn entries(&self) -> MutexGuard<'_, Vec<Transfer>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn evict_idle(&self) {

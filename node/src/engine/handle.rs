@@ -1,12 +1,10 @@
 //! The handle through which other modules use the engine.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::VecDeque, sync::Arc};
 
 use folklore_protocol::{AuthorId, BankId, Event, Lesson, Record, RunDigest, attempts::TaskName, message::MAX_NEAR};
 use folklore_store::error::WriteError;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Answers, Clock, Snapshot, TaskAnswers, TaskNames};
@@ -61,6 +59,10 @@ pub struct EngineHandle {
     pub task_names: Arc<TaskNames>,
 }
 
+// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
+impl std::panic::RefUnwindSafe for EngineHandle {}
+impl std::panic::UnwindSafe for EngineHandle {}
+
 impl EngineHandle {
     /// Hands the state machine an event.
     pub async fn event(&self, event: Event) -> Result<(), Stopped> {
@@ -88,7 +90,7 @@ impl EngineHandle {
     pub async fn working_on(&self, task: String) -> Result<(), Stopped> {
         let Some(recent_tasks) = &self.recent_tasks else { return Ok(()) };
         let texts = {
-            let mut latest = recent_tasks.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut latest = recent_tasks.lock();
             latest.retain(|known| *known != task);
             latest.push_front(task);
             latest.truncate(MAX_NEAR);

@@ -1,121 +1,100 @@
-//! Turns the paths a user names into files to read: files as they are, directories walked in sorted order.
+//! Expands the paths given to `import` into a list of files, walking directories in sorted order.
 
 use super::{FileError, file_name};
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use walkdir::WalkDir;
 
-/// Directories deep that a walk goes.
+/// Maximum directory depth of a walk.
 pub const MAX_WALK_DEPTH: usize = 32;
-/// Files one call may find. Ten times the largest public collection of trajectories.
+/// Maximum number of files per call: ten times the largest public collection of trajectories.
 pub const MAX_WALK_FILES: usize = 200_000;
 
-/// One file to read, or why there is none at a path.
+/// A file to import, or a path that cannot be imported.
 #[derive(Debug)]
 pub struct Found {
-    /// Where.
+    /// The path as given or as found.
     pub path: PathBuf,
-    /// Found by walking a directory, not named by the user: a side file there is passed over, not a fault.
+    /// Whether it was found in a directory rather than named by the user.
     pub walked: bool,
-    /// Found by walking, and of a kind that is more often a readme than a run: passed over if no format knows it.
+    /// Whether it is a text file found in a directory, and so more likely documentation than a run.
     pub aside: bool,
-    /// Why it is not to be read.
+    /// Why it cannot be imported, if it cannot.
     pub problem: Option<FileError>,
 }
 
 impl Found {
-    /// Whether an error is no fault, because nobody named the file and it only lies beside runs.
+    /// Whether to ignore `error`, because this is an unrelated file that the user did not name.
     #[must_use]
     pub fn passes_over(&self, error: &FileError) -> bool {
         (self.walked && (error.is_side_file() || error.is_of_another())) || (self.aside && error.is_unknown())
     }
+
+    fn in_directory(path: &Path) -> Self {
+        let file = file_name(path);
+        let problem = is_manifest(&file).then(|| FileError::NotARunFile { file, what: "a manifest".to_owned() });
+        Self { path: path.to_owned(), walked: true, aside: has_extension(path, &["md", "txt"]), problem }
+    }
+
+    fn unreadable(path: &Path, walked: bool, reason: impl Display) -> Self {
+        let problem = FileError::Unreadable { file: file_name(path), reason: reason.to_string() };
+        Self { path: path.to_owned(), walked, aside: false, problem: Some(problem) }
+    }
 }
 
-/// The files behind `paths`: a file stands for itself, a directory for every `*.json`, `*.jsonl`, `*.ndjson`, `*.traj`,
-/// `*.md` and `*.txt` in it, in sorted order. Directories reached twice (links that go round) are entered once. A manifest that lies beside runs is
-/// in the list as [`FileError::NotARunFile`].
+/// Replaces each directory in `paths` with its `*.json`, `*.jsonl`, `*.ndjson`, `*.traj`, `*.md` and `*.txt` files,
+/// recursively and in sorted order. Symbolic links are followed, and each directory is entered once. Manifests are
+/// listed as [`FileError::NotARunFile`].
 #[must_use]
 pub fn expand(paths: &[PathBuf]) -> Vec<Found> {
-    let mut walk = Walk { found: Vec::new(), seen: BTreeSet::new() };
+    let (mut found, mut visited) = (Vec::new(), BTreeSet::new());
     for path in paths {
         match fs::metadata(path) {
             Ok(meta) if meta.is_dir() => {
-                let before = walk.found.len();
-                // One that was reached before gave its files then.
-                if walk.directory(path, 0) && walk.found.len() == before {
+                let (files, directories) = (found.len(), visited.len());
+                walk(path, &mut found, &mut visited);
+                // A directory that was already visited adds no files, but need not be empty.
+                if found.len() == files && visited.len() > directories {
                     let problem = Some(FileError::NoFiles { file: file_name(path) });
-                    walk.found.push(Found { path: path.clone(), walked: false, aside: false, problem });
+                    found.push(Found { path: path.clone(), walked: false, aside: false, problem });
                 }
             }
-            Ok(_) => walk.found.push(Found { path: path.clone(), walked: false, aside: false, problem: None }),
-            Err(error) => walk.problem(path, false, &error),
+            Ok(_) => found.push(Found { path: path.clone(), walked: false, aside: false, problem: None }),
+            Err(error) => found.push(Found::unreadable(path, false, error)),
         }
     }
-    walk.found
+    found
 }
 
-struct Walk {
-    found: Vec<Found>,
-    /// Directories entered, by their real path.
-    seen: BTreeSet<PathBuf>,
-}
-
-impl Walk {
-    fn problem(&mut self, path: &Path, walked: bool, error: &io::Error) {
-        let problem = FileError::Unreadable { file: file_name(path), reason: error.to_string() };
-        self.found.push(Found { path: path.to_owned(), walked, aside: false, problem: Some(problem) });
-    }
-
-    /// Walks a directory. False when it was entered before.
-    fn directory(&mut self, path: &Path, depth: usize) -> bool {
-        let real = match fs::canonicalize(path) {
-            Ok(real) => real,
-            Err(error) => {
-                self.problem(path, depth > 0, &error);
-                return true;
-            }
-        };
-        if !self.seen.insert(real) {
-            return false;
+/// Appends the files under `root` to `found`, skipping directories whose canonical path is in `visited`.
+fn walk(root: &Path, found: &mut Vec<Found>, visited: &mut BTreeSet<PathBuf>) {
+    let mut entries = WalkDir::new(root).follow_links(true).sort_by_file_name().into_iter();
+    while let Some(entry) = entries.next() {
+        if found.len() >= MAX_WALK_FILES {
+            found.push(Found::unreadable(root, true, format!("more than {MAX_WALK_FILES} files; import it in parts")));
+            return;
         }
-        if depth >= MAX_WALK_DEPTH {
-            let error = io::Error::other(format!("more than {MAX_WALK_DEPTH} directories deep"));
-            self.problem(path, true, &error);
-            return true;
-        }
-        let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-        let mut entries: Vec<PathBuf> = match entries {
-            Ok(entries) => entries,
-            Err(error) => {
-                self.problem(path, depth > 0, &error);
-                return true;
-            }
-        };
-        entries.sort();
-        for entry in entries {
-            if self.found.len() >= MAX_WALK_FILES {
-                let error = io::Error::other(format!("more than {MAX_WALK_FILES} files; import it in parts"));
-                self.problem(path, true, &error);
-                return true;
-            }
-            match fs::metadata(&entry) {
-                Ok(meta) if meta.is_dir() => {
-                    self.directory(&entry, depth + 1);
+        match entry {
+            Ok(entry) if entry.file_type().is_dir() => {
+                let path = entry.path();
+                if !visited.insert(fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())) {
+                    entries.skip_current_dir();
+                } else if entry.depth() >= MAX_WALK_DEPTH {
+                    found.push(Found::unreadable(path, true, format!("more than {MAX_WALK_DEPTH} directories deep")));
+                    entries.skip_current_dir();
                 }
-                Ok(_) if is_candidate(&entry) => {
-                    let file = file_name(&entry);
-                    let aside = has_extension(&entry, &["md", "txt"]);
-                    let problem =
-                        is_manifest(&file).then(|| FileError::NotARunFile { file, what: "a manifest".to_owned() });
-                    self.found.push(Found { path: entry, walked: true, aside, problem });
-                }
-                Ok(_) => {}
-                Err(error) if is_candidate(&entry) => self.problem(&entry, true, &error),
-                Err(_) => {}
+            }
+            Ok(entry) if is_candidate(entry.path()) => found.push(Found::in_directory(entry.path())),
+            Ok(_) => {}
+            Err(error) => {
+                // Ignore link cycles, which have no I/O error, and broken links that would not be imported anyway.
+                let path = error.path().unwrap_or(root);
+                let cause = error.io_error().filter(|_| is_candidate(path) || path.is_dir());
+                found.extend(cause.map(|cause| Found::unreadable(path, error.depth() > 0, cause)));
             }
         }
-        true
     }
 }
 

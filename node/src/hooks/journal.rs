@@ -7,10 +7,10 @@ use std::{
     fs::{self, File},
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde_json::json;
 
 use super::{
@@ -49,7 +49,7 @@ impl Journals {
     /// Runs `work` with exclusive access to a journal, which may not exist yet.
     pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<T> {
         let (stem, shard) = (self.dir.join(id), id.bytes().map(usize::from).sum::<usize>() % SHARDS);
-        let mut cache = self.shards[shard].lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.shards[shard].lock();
         // After an error or a panic the journal stays out of the cache and is read from disk again.
         let mut journal = match cache.iter().position(|journal| journal.stem == stem) {
             Some(position) => cache.remove(position),

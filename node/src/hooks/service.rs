@@ -2,12 +2,13 @@
 
 use std::{
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Outcome};
 use folklore_store::{bank::BankInfo, run::one_line};
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -100,7 +101,7 @@ impl Hooks {
     }
 
     fn replay(&self) -> Answer<()> {
-        self.spool.lock().unwrap_or_else(PoisonError::into_inner).drain(|Spooled { event, reply_lost }| {
+        self.spool.lock().drain(|Spooled { event, reply_lost }| {
             self.journals.with(&event.origin.run_id(), |journal| {
                 self.announce_later(&self.record(journal, &event, tool_call(&event).as_ref())?)?;
                 if reply_lost && journal.exists() && event.kind != Kind::SessionEnd {

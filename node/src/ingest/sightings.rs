@@ -2,17 +2,14 @@
 //!
 //! The counts are store settings: committed atomically with the lessons, and never replicated.
 
-use std::{
-    cmp::Reverse,
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use folklore_protocol::{LessonId, canonical};
 use folklore_store::{
     bank::{MAX_SETTING_BYTES, Store},
     jobs::Settings,
 };
+use parking_lot::{Mutex, MutexGuard};
 
 /// Lessons ranked per project. One that drops out keeps its count and can return at its next sighting.
 const MAX_RANKED: usize = 256;
@@ -46,7 +43,7 @@ impl Sightings {
     }
 
     pub fn update(&self) -> Update<'_> {
-        let _exclusive = self.lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _exclusive = self.lock.lock();
         Update { store: &self.store, changed: BTreeMap::new(), _exclusive }
     }
 }

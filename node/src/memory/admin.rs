@@ -4,14 +4,11 @@ mod doctor;
 mod recovery;
 mod secrets;
 
-use std::{
-    collections::BTreeMap,
-    net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use folklore_protocol::AuthorId;
 use folklore_store::{bank::Store, catalogue::Catalogue, redact::RULES_VERSION};
+use parking_lot::{Mutex, MutexGuard};
 
 pub use self::recovery::Opening;
 use super::{banks::Banks, embedders::Embedders, jobs::Jobs, peers::Peers};
@@ -77,7 +74,7 @@ impl Admin {
     }
 
     fn verifying(&self) -> MutexGuard<'_, Option<api::Verifying>> {
-        self.verifying.lock().unwrap_or_else(PoisonError::into_inner)
+        self.verifying.lock()
     }
 
     fn storage(&self) -> api::StorageInfo {

@@ -1,9 +1,6 @@
 //! Tracks the lessons delivered to each open run. An agent that resumes a run has not seen the earlier ones.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, PoisonError},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{Event, LessonId};
 use folklore_store::{
@@ -11,6 +8,7 @@ use folklore_store::{
     catalogue::Recalled,
     runs::log::{Lease, MAX_OPEN_RUNS},
 };
+use parking_lot::Mutex;
 
 use crate::{api::Answer, engine::EngineHandle};
 
@@ -44,7 +42,7 @@ impl Deliveries {
 
     /// Remembers lessons for a lease, discarding those of earlier leases.
     pub fn add(&self, lease: &Lease, lessons: &[LessonId]) {
-        let mut runs = self.by_run.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut runs = self.by_run.lock();
         if !runs.contains_key(&lease.name) && runs.len() >= MAX_OPEN_RUNS {
             // Eviction at worst repeats a lesson.
             runs.pop_first();
@@ -61,14 +59,14 @@ impl Deliveries {
     /// The lessons delivered under a lease. Fails if the lease is no longer current.
     pub fn delivered(&self, lease: &Lease) -> Answer<Vec<LessonId>> {
         self.store.note_given(lease, &[])?;
-        let runs = self.by_run.lock().unwrap_or_else(PoisonError::into_inner);
+        let runs = self.by_run.lock();
         let current = runs.get(&lease.name).filter(|(number, _)| *number == lease.number);
         Ok(current.map(|(_, lessons)| lessons.iter().copied().collect()).unwrap_or_default())
     }
 
     /// Discards the state of an ended run.
     pub fn forget(&self, name: &str) {
-        self.by_run.lock().unwrap_or_else(PoisonError::into_inner).remove(name);
+        self.by_run.lock().remove(name);
     }
 }
 

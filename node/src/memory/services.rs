@@ -1,12 +1,10 @@
 //! Constructs the services. Each may use only those constructed before it.
 
-use std::{
-    net::SocketAddr,
-    sync::{Arc, Mutex},
-};
+use std::{net::SocketAddr, sync::Arc};
 
 use folklore_protocol::Keypair;
 use folklore_store::{bank::Store, catalogue::Catalogue};
+use parking_lot::Mutex;
 
 use super::admin::Opening;
 use super::{

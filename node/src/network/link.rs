@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use libp2p::Multiaddr;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{
@@ -63,7 +64,7 @@ impl Link {
             return Err(SendError::TooLarge(frame.len()));
         }
         {
-            let mut queue = lock(&self.state);
+            let mut queue = self.state.lock();
             let bytes = queue.bytes.saturating_add(frame.len());
             if queue.frames.len() >= self.max_frames || bytes > self.max_bytes {
                 return Err(SendError::Full);
@@ -76,7 +77,7 @@ impl Link {
     }
 
     pub(super) fn queued(&self) -> Queued {
-        let queue = lock(&self.state);
+        let queue = self.state.lock();
         Queued { frames: queue.frames.len(), bytes: queue.bytes }
     }
 
@@ -85,7 +86,7 @@ impl Link {
     pub(super) async fn take(&self, batch_bytes: usize) -> Vec<Vec<u8>> {
         loop {
             {
-                let mut queue = lock(&self.state);
+                let mut queue = self.state.lock();
                 let mut batch = Vec::new();
                 let mut bytes = 0usize;
                 while let Some(next) = queue.frames.front() {
@@ -106,7 +107,7 @@ impl Link {
 
     /// Gives back the room of `bytes` that have been written.
     pub(super) fn written(&self, bytes: usize) {
-        let mut queue = lock(&self.state);
+        let mut queue = self.state.lock();
         queue.bytes = queue.bytes.saturating_sub(bytes);
     }
 }
@@ -124,34 +125,37 @@ pub(super) struct Registry {
     half_met: Mutex<HashSet<Multiaddr>>,
 }
 
+// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
+impl std::panic::RefUnwindSafe for Registry {}
+
 impl Registry {
     pub(super) fn link(&self, peer: &PeerKey) -> Option<Arc<Link>> {
-        lock(&self.links).get(peer).map(|(link, _)| link.clone())
+        self.links.lock().get(peer).map(|(link, _)| link.clone())
     }
 
     /// What the session with each connected peer goes over.
     pub(super) fn routes(&self) -> BTreeMap<PeerKey, Route> {
-        lock(&self.links).iter().map(|(peer, (_, route))| (*peer, *route)).collect()
+        self.links.lock().iter().map(|(peer, (_, route))| (*peer, *route)).collect()
     }
 
     pub(super) fn connected(&self) -> Vec<PeerKey> {
-        let mut peers: Vec<PeerKey> = lock(&self.links).keys().copied().collect();
+        let mut peers: Vec<PeerKey> = self.links.lock().keys().copied().collect();
         peers.sort_unstable();
         peers
     }
 
     pub(super) fn insert(&self, peer: PeerKey, link: Arc<Link>, route: Route) {
-        lock(&self.links).insert(peer, (link, route));
+        self.links.lock().insert(peer, (link, route));
     }
 
     pub(super) fn remove(&self, peer: &PeerKey) {
-        lock(&self.links).remove(peer);
+        self.links.lock().remove(peer);
     }
 
     /// The counts of `peer`, which go on where they were if it was here before.
     pub(super) fn traffic(&self, peer: PeerKey) -> Arc<Traffic> {
         let connected = self.connected();
-        let mut traffic = lock(&self.traffic);
+        let mut traffic = self.traffic.lock();
         if traffic.len() >= MAX_REMEMBERED_TRAFFIC && !traffic.contains_key(&peer) {
             let mut room = MAX_REMEMBERED_TRAFFIC / 2;
             traffic.retain(|known, _| {
@@ -167,21 +171,21 @@ impl Registry {
 
     pub(super) fn counters(&self) -> Counters {
         let peers: BTreeMap<_, _> =
-            lock(&self.traffic).iter().map(|(peer, traffic)| (*peer, traffic.snapshot())).collect();
+            self.traffic.lock().iter().map(|(peer, traffic)| (*peer, traffic.snapshot())).collect();
         Counters { total: self.total.snapshot(), peers }
     }
 
     pub(super) fn listening(&self) -> Vec<String> {
-        lock(&self.listening).clone()
+        self.listening.lock().clone()
     }
 
     pub(super) fn set_listening(&self, addresses: Vec<String>) {
-        *lock(&self.listening) = addresses;
+        *self.listening.lock() = addresses;
     }
 
     /// Somebody answered at a dialled address, under some pre-shared key: whether it is the same shows in what follows.
     pub(super) fn half_met(&self, address: &Multiaddr) {
-        let mut addresses = lock(&self.half_met);
+        let mut addresses = self.half_met.lock();
         if addresses.len() >= MAX_HALF_MET {
             addresses.clear();
         }
@@ -190,21 +194,16 @@ impl Registry {
 
     /// Whether somebody answered at an address and nothing more came of it. Asked once.
     pub(super) fn was_half_met(&self, address: &Multiaddr) -> bool {
-        lock(&self.half_met).remove(&without_peer(address))
+        self.half_met.lock().remove(&without_peer(address))
     }
 
     pub(super) fn reach(&self) -> Reach {
-        lock(&self.reach).clone()
+        self.reach.lock().clone()
     }
 
     pub(super) fn change_reach(&self, change: impl FnOnce(&mut Reach)) {
-        change(&mut lock(&self.reach));
+        change(&mut self.reach.lock());
     }
-}
-
-/// The guarded values are whole after every statement, so a panic elsewhere leaves nothing half done.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

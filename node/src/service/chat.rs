@@ -14,12 +14,13 @@
 //!
 //! Personal data and credentials are redacted here, immediately before sending, so that no caller can skip redaction.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use folklore_store::{
     redact::{Classes, redact},
     run,
 };
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -167,9 +168,12 @@ impl Told {
     }
 }
 
+// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
+impl std::panic::RefUnwindSafe for Manner {}
+
 impl Manner {
     fn told(&self) -> MutexGuard<'_, Told> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// A service that was told `so` refused it: what it is told from now on. False when nothing else can be tried.
