@@ -85,7 +85,7 @@ impl ToolKind {
             Self::Wait
         } else if among(program, READ)
             || program.is_empty()
-            || has_flag("--version -version --help -h -V --list")
+            || has_flag("--version -version --help -h -V --list --dry-run")
             || command.argv().any(|word| word.starts_with("--get"))
             || !among(program, "mkdir touch rm cp mv cd chmod")
                 && verbs.any(|verb| among(verb, QUERIES) || verb.starts_with("list-"))

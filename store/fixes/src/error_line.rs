@@ -13,8 +13,8 @@ const MAX_TERSE_LINES: usize = 4;
 /// How clearly a line states an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Confidence {
-    /// The last line, which has no sign of an error.
-    LastLine,
+    /// The wordiest line of a short output that has no sign of an error.
+    Guess,
     /// It has an error word or a source location, as prose and search results do too.
     Possible,
     /// A diagnostic of a compiler, a shell or another tool.
@@ -34,7 +34,7 @@ pub(crate) fn error_lines(output: &str) -> Vec<(Confidence, String)> {
     .replace_all(output, "");
     let lines: Vec<&str> =
         plain.split(['\n', '\r']).map(|line| head(line, MAX_LINE_CHARS)).filter(|l| !l.trim().is_empty()).collect();
-    let (mut found, mut last, mut in_traceback) = (Vec::new(), None, false);
+    let (mut found, mut longest, mut in_traceback) = (Vec::new(), None, false);
     for (at, raw) in lines.iter().enumerate() {
         let line = without_log_prefix(raw);
         if line.starts_with("File \"") {
@@ -48,10 +48,10 @@ pub(crate) fn error_lines(output: &str) -> Vec<(Confidence, String)> {
             found.push((Confidence::Exception, at));
         } else if !is_noise(line) {
             found.extend(confidence(line).map(|confidence| (confidence, at)));
-            last = Some(at);
+            longest = longest.max(Some((line.split_whitespace().count(), at)));
         }
     }
-    found.extend(last.filter(|_| lines.len() <= MAX_TERSE_LINES).map(|at| (Confidence::LastLine, at)));
+    found.extend(longest.filter(|_| lines.len() <= MAX_TERSE_LINES).map(|(_, at)| (Confidence::Guess, at)));
     found.sort_by_key(|&(confidence, at)| {
         (std::cmp::Reverse(confidence), if confidence == Confidence::Exception { lines.len() - at } else { at })
     });
@@ -100,7 +100,7 @@ fn is_noise(line: &str) -> bool {
         r"|exited with (exit )?code [0-9]+$|task failed$|elifecycle",
         r"|[0-9] (issue|problem|error)s?(\(s\)| found|:?$| \()",
         r"|^error\??: (\w+( \| \w+)*;|.*[,{])$|^\$ |\.\.\.$|^\S+\s+pass\b",
-        r"|child returned status|error is not recoverable|exiting with failure status",
+        r"|failed to push some refs|child returned status|error is not recoverable|exiting with failure status",
 r"|^for more information|^\((open file|current directory):|^bash-\$|^\[(the command|command finished|current w)",
     )
     .is_match(line)
@@ -115,7 +115,7 @@ fn confidence(line: &str) -> Option<Confidence> {
         r"|undefined reference|connection refused|address already in use|operation not permitted",
         r"|(invalid|illegal|unrecognized|unknown) (option|flag)",
         r"|bad substitution|bad interpreter|syntax error|no matches found)",
-        r"|^\S+: .*: not found$|^can't locate \S+|is not recognized as (an internal|the name)",
+        r"|^! \[[a-z ]*rejected\]|^\S+: .*: not found$|^can't locate \S+|is not recognized as (an internal|the name)",
     );
     let possible = regex!(
         r"(?i)^\S+\.\w+:[0-9]+(:[0-9]+)?: |\b(errors?|fail(s|ed|ure)?|cannot|can't|could not|couldn't|unable to|denied",

@@ -31,13 +31,13 @@ impl Outcome {
         let only_looks = matches!(action, Action::Shell(commands)
             if commands.iter().all(|c| c.program() == "cd" || ToolKind::of_command(c) != ToolKind::Execute));
         if has_failure_status(start) {
-            let at_least = if only_looks { Confidence::Diagnostic } else { Confidence::LastLine };
+            let at_least = if only_looks { Confidence::Diagnostic } else { Confidence::Guess };
             return ErrorSignature::best(observation, at_least).into_iter().next().map_or(Self::Unknown, Self::Failed);
         }
         // A pipe hides the exit code, and some agents do not record it.
         let error = match action {
             Action::Call(_) if starts_with_error(start) => {
-                ErrorSignature::best(observation, Confidence::LastLine).into_iter().next()
+                ErrorSignature::best(observation, Confidence::Guess).into_iter().next()
             }
             Action::Call(_) if action.kind() != ToolKind::Execute => None,
             _ if only_looks => regex!(r"^\S*sh: .*").find(start).and_then(|line| ErrorSignature::of(line.as_str())),

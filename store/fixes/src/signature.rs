@@ -57,7 +57,7 @@ impl Eq for ErrorSignature {}
 ///
 /// Unlike [`ErrorSignature::of`], this also covers errors in unusual wording.
 pub fn lookup_tags(output: &str) -> Vec<String> {
-    ErrorSignature::best(output, Confidence::LastLine).iter().flat_map(ErrorSignature::tags).collect()
+    ErrorSignature::best(output, Confidence::Guess).iter().flat_map(ErrorSignature::tags).collect()
 }
 
 impl ErrorSignature {
@@ -176,6 +176,10 @@ fn words(tokens: &[Token], limit: usize) -> String {
 
 /// The line without its source location, the reporting shell, the exception's package and any suggestions.
 fn message(line: &str) -> String {
+    // A redacted home directory is still part of a path, and any other placeholder is a volatile value.
+    let line = line.replace("[REDACTED:home-directory]", "user");
+    let line = &regex!(r"\[REDACTED:[\w-]+\]").replace_all(&line, "0");
+    let line = &regex!(r"^(! \[[a-z ]+\]) +\S+ -> \S+").replace(line, "$1");
     let line = regex!(
         r"^(Error: )?(\S*/)?(-?(ba|z|da|k)?sh|\(eval\)|make(\[[0-9]+\])?|\S+\.sh)(: -c|: eval)?: ?(line )?[0-9]+: ",
         r"|^(Error: )?(\S*/)?(-?(ba|z|da|k)?sh|python[0-9.]*|ld): ",

@@ -40,6 +40,7 @@ fn paths_lines_addresses_and_shells_do_not_change_a_signature() {
         ("Error: connect ECONNREFUSED 127.0.0.1:5432", "Error: connect ECONNREFUSED 10.0.0.7:6543"),
         ("OSError: bad handle at 0x7f3a2c", "E   OSError: bad handle at 0x55aa01"),
         ("Error: order #W2378156 is frozen", "Error: order #W0000011 is frozen"),
+        ("fatal: cannot lock /home/[REDACTED:home-directory]/a/x", "fatal: cannot lock /srv/b/x"),
     ] {
         assert_eq!(ErrorSignature::of(a).expect(a).tag(), ErrorSignature::of(b).expect(b).tag(), "{a}");
     }

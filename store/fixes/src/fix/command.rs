@@ -19,6 +19,11 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     let (old, new) = (words(episode, failed), words(episode, retry));
     let last = words(episode, episode.last.command?);
     let variables: Vec<&str> = environment(retry).filter(|word| !environment(failed).any(|old| old == *word)).collect();
+    // The error may come from a later stage of the pipeline.
+    let consumer = |command: &Command| command.display().split_once(" | ").map(|(_, rest)| rest.to_owned());
+    if failed.inline_script().is_none() && consumer(failed) != consumer(retry) {
+        return None;
+    }
     let mut fix = Vec::new();
     if !variables.is_empty() {
         fix.push(super::setup::set_variables(&variables));
@@ -72,7 +77,12 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
                 .collect::<Vec<_>>()
                 .join(" ")
         )
-    } else if added.is_empty() && same_program && !removed.is_empty() {
+    } else if (added.is_empty()
+        || added.len() > 2 && matches!(removed[..], [word] if word.starts_with("--") && is_blamed(&word)))
+        && same_program
+        && !removed.is_empty()
+    {
+        let new: Vec<&str> = old.iter().copied().filter(|word| new.contains(word)).collect();
         removed.first().filter(|word| word.starts_with('-'))?;
         format!("use `{}` without `{}`", without_targets(&new, &old), removed.join(" "))
     } else {

@@ -23,7 +23,9 @@ enum Relevance {
 }
 
 pub(super) fn set_variables(assignments: &[&str]) -> Instruction {
-    Instruction::new(format!("set `{}` in its environment", assignments.join(" ")))
+    let assignments = assignments.join(" ");
+    let assignments = regex!(r"(/private)?/tmp/[^/\s]+").replace_all(&assignments, "<tmpdir>");
+    Instruction::new(format!("set `{assignments}` in its environment"))
 }
 
 /// The set-up that fixed the error, if any. `None` if there was one that cannot be stated as advice.
@@ -36,7 +38,12 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
     let is_plain = |command: &Command| command.words.len() <= 5 && !command.display().contains(['|', '"', '\'']);
     let is_credible = match best {
         Some(Relevance::Named) => true,
-        _ if is_transient(episode.error) => false,
+        // No set-up repairs a command that was written wrongly.
+        _ if is_transient(episode.error)
+            || regex!(r"^[a-z]+: (invalid|illegal|unrecognized) ").is_match(episode.error.line()) =>
+        {
+            false
+        }
         Some(Relevance::Usual) => episode.is_within(if is_only_change { 10 } else { 4 }),
         _ => is_only_change && episode.is_within(4) && matches!(rated[..], [(_, command)] if is_plain(command)),
     };
