@@ -3,9 +3,9 @@
 use folklore_node::ticket::Ticket;
 use folklore_protocol::Keypair;
 
-#[path = "../../fuzz/src/replay.rs"]
+#[path = "../../tests/fuzz/src/replay.rs"]
 mod replay;
-#[path = "../../fuzz/src/node.rs"]
+#[path = "../../tests/fuzz/src/node.rs"]
 mod targets;
 
 use replay::{Allowance, mutated, replay};

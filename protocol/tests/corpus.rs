@@ -16,9 +16,9 @@ use folklore_protocol::{
     run_log::{RunAbout, RunHead, RunKey, RunMark, StepPiece},
 };
 
-#[path = "../../fuzz/src/replay.rs"]
+#[path = "../../tests/fuzz/src/replay.rs"]
 mod replay;
-#[path = "../../fuzz/src/protocol.rs"]
+#[path = "../../tests/fuzz/src/protocol.rs"]
 mod targets;
 
 use replay::{Allowance, mutated, replay};

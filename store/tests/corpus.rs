@@ -22,9 +22,9 @@ use folklore_store::{
     runs::log::{Branch, Ended, RunId, StateHash},
 };
 
-#[path = "../../fuzz/src/replay.rs"]
+#[path = "../../tests/fuzz/src/replay.rs"]
 mod replay;
-#[path = "../../fuzz/src/store.rs"]
+#[path = "../../tests/fuzz/src/store.rs"]
 mod targets;
 
 use replay::{Allowance, mutated, replay};
@@ -207,7 +207,7 @@ fn nothing_in_the_corpus_panics_or_allocates_beyond_its_size() {
 fn the_seeds_are_files_that_are_read_and_not_only_refused() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let committed = |target: &str, seed: &str| {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz/corpus").join(target).join(seed);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fuzz/corpus").join(target).join(seed);
         fs::read(path).unwrap()
     };
     let summary = committed("summary", "seed-00");

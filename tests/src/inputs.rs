@@ -6,16 +6,17 @@ use serde_json::{Value, json};
 
 use crate::program::workspace;
 
-/// A file or directory of the shared data, of which the root (`""`) is `FOLKLORE_SHARED_DATA`, else `../shared/data` beside the
-/// workspace. `None`, said on stdout, where it is absent: what needs it is skipped.
+/// A path in the shared data set, whose root is `FOLKLORE_SHARED_DATA`, else `../shared/data` beside the workspace.
+/// `None` if it is absent. For benchmarks that have a fallback; tests use [`required_data`].
 pub fn shared_data(below: &str) -> Option<PathBuf> {
     let named = std::env::var_os("FOLKLORE_SHARED_DATA").map(PathBuf::from);
-    let path = named.unwrap_or_else(|| workspace().join("../shared/data")).join(below);
-    let found = path.canonicalize();
-    if found.is_err() {
-        println!("skipped: {} is not there (set FOLKLORE_SHARED_DATA)", path.display());
-    }
-    found.ok()
+    named.unwrap_or_else(|| workspace().join("../shared/data")).join(below).canonicalize().ok()
+}
+
+/// [`shared_data`] for a test, which fails without it. Mark the test `#[ignore]`: CI runs it all the same.
+#[track_caller]
+pub fn required_data(below: &str) -> PathBuf {
+    shared_data(below).expect("the shared data set is missing: set FOLKLORE_SHARED_DATA")
 }
 
 /// The request that imports all runs of the shared data that the formats of this build read, with their labels.

@@ -16,8 +16,7 @@ pub fn is_inside() -> bool {
 }
 
 /// Runs the test called `test` of this executable again: in namespaces of the kinds that the `unshare(1)` flags name,
-/// after `setup` in a shell there. It must pass. Where such namespaces may not be made, that is said on stdout and nothing is
-/// run.
+/// after `setup` in a shell there. It must pass. `test` may leave out the module path.
 #[track_caller]
 pub fn inside(kinds: &[&str], setup: &str, test: &str) {
     // As root; else with a user namespace in which one is root.
@@ -37,7 +36,7 @@ pub fn inside(kinds: &[&str], setup: &str, test: &str) {
             }
         }
         let executable = std::env::current_exe().expect("a test knows its own path");
-        again.args(flags()).args(["sh", "-c", &format!("{setup} && exec \"$0\" --exact \"$1\" --nocapture")]);
+        again.args(flags()).args(["sh", "-c", &format!("{setup} && exec \"$0\" --include-ignored \"$1\" --nocapture")]);
         let ran = finish(
             {
                 again.arg(executable).arg(test);
@@ -46,9 +45,9 @@ pub fn inside(kinds: &[&str], setup: &str, test: &str) {
             None,
         )
         .ok();
-        assert!(ran.stdout.contains("1 passed"), "no test is called {test}: {}", ran.stdout);
+        assert!(ran.stdout.contains(" 1 passed"), "no test is called {test}: {}", ran.stdout);
         print!("{}", ran.stdout);
         return;
     }
-    println!("skipped: namespaces of the kinds {kinds:?} may not be made here");
+    panic!(" namespaces of the kinds {kinds:?} may not be made here");
 }

@@ -14,11 +14,10 @@ const CALLS: &str = "trace=fsync,fdatasync,msync,sync_file_range,sync,syncfs,wri
 /// Bytes shown of what is written: a whole buffer of the bank.
 const SHOWN_BYTES: &str = "1100000";
 
-/// What to put before a command so that its calls are written to `out`; none, said on stdout, where `strace` cannot run.
+/// What to put before a command so that its calls are written to `out`; `None` where `strace` cannot run.
 pub fn wrapper(out: &Path) -> Option<Vec<OsString>> {
     let probe = Command::new("strace").args(["-f", "-o", "/dev/null", "true"]).stderr(Stdio::null()).status();
     if !probe.is_ok_and(|status| status.success()) {
-        println!("skipped: strace is missing or may not trace here");
         return None;
     }
     let args = ["strace", "-f", "-yy", "-s", SHOWN_BYTES, "-e", CALLS, "-e", "signal=none", "-o"];

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use folklore_sim::{Arm, Observed, Scenario, agents::Families, experiment};
-use folklore_tests::inputs::shared_data;
+use folklore_tests::inputs::required_data;
 
 type Seen = Vec<(u64, Observed)>;
 
@@ -216,6 +216,7 @@ fn a_cut_that_cuts_nothing_is_told() {
 }
 
 #[test]
+#[ignore = "needs the shared data set"]
 fn real_tasks_are_drawn_from_files() {
     let files = [
         ("retrieval/webarena_tasks_even_templates.jsonl", 95, 1_000_000),
@@ -223,7 +224,7 @@ fn real_tasks_are_drawn_from_files() {
         ("tau-bench/retail_tool-calling.json", 3, 1_000_000),
     ];
     for (file, families_at_least, trap_at_most) in files {
-        let Some(path) = shared_data(file) else { continue };
+        let path = required_data(file);
         let mut families = Families::load(&path).unwrap();
         let traps: Vec<u32> = (0..families.len()).filter_map(|n| families.get(n)).map(|f| f.trap_ppm).collect();
         let tasks: usize = (0..families.len()).filter_map(|n| families.get(n)).map(|f| f.tasks.len()).sum();

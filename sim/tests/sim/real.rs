@@ -46,14 +46,6 @@ step = "2s"
 look_every = "100ms"
 "#;
 
-fn supported() -> bool {
-    if cfg!(target_os = "linux") {
-        return true;
-    }
-    println!("skipped: --real tells who dials from /proc, which only Linux has");
-    false
-}
-
 /// `folklore-sim` with its homes below a directory.
 fn folklore_sim(homes: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_folklore-sim"));
@@ -80,10 +72,8 @@ fn left(homes: &Path) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_scenario_runs_on_real_daemons_and_comes_out_beside_the_simulation_and_leaves_nothing() {
-    if !supported() {
-        return;
-    }
     let (homes, place) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (file, out) = (place.path().join("small.toml"), place.path().join("out"));
     std::fs::write(&file, SMALL).unwrap();
@@ -113,10 +103,8 @@ fn a_scenario_runs_on_real_daemons_and_comes_out_beside_the_simulation_and_leave
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn ctrl_c_ends_every_daemon_and_removes_their_homes() {
-    if !supported() {
-        return;
-    }
     let homes = tempfile::tempdir().unwrap();
     let mut command = folklore_sim(homes.path(), &["run", "five-nodes", "--seeds", "1", "--real"]);
     let mut running = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
@@ -128,10 +116,8 @@ fn ctrl_c_ends_every_daemon_and_removes_their_homes() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn what_real_processes_cannot_do_is_refused_by_name_before_anything_is_started() {
-    if !supported() {
-        return;
-    }
     let (homes, place) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let file = place.path().join("held.toml");
     std::fs::write(&file, SMALL.replace("drop-partition", "hold-partition")).unwrap();

@@ -3,7 +3,7 @@
 use super::samples::{Dice, SAMPLES, secret};
 use super::scanner::Scanner;
 use super::{Class, Classes, fires, is_all_redacted, redact};
-use folklore_tests::inputs::shared_data;
+use folklore_tests::inputs::{required_data, shared_data};
 use proptest::prelude::*;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -420,8 +420,9 @@ fn lines(directory: &Path) -> Vec<(String, String)> {
 }
 
 #[test]
+#[ignore = "needs the shared data set"]
 fn real_trajectories_raise_few_alarms() {
-    let Some(directory) = shared_data("") else { return };
+    let directory = required_data("");
     let lines = lines(&directory);
     // Both together last: what counts is how many lines are changed at all.
     for classes in [Classes::CREDENTIAL, Classes::IDENTITY, Classes::ALL] {
@@ -575,11 +576,12 @@ const CAUGHT_MIN_PERCENT: usize = 95;
 
 /// What other people's rules for the same providers catch in generated text and ours do not.
 #[test]
+#[ignore = "needs the shared data set"]
 fn samples_of_gitleaks_rules_are_caught() {
     use proptest::strategy::ValueTree;
     use proptest::test_runner::TestRunner;
     const TRIES: usize = 200;
-    let Some(directory) = shared_data("") else { return };
+    let directory = required_data("");
     let rules = gitleaks(&directory);
     let mut runner = TestRunner::deterministic();
     let (mut tried, mut caught, mut unmade, mut gaps) = (0, 0, Vec::new(), Vec::new());

@@ -581,7 +581,8 @@ const ANOTHER: u32 = 65_534;
 
 /// Not a test of its own: opens a bank that may not be opened, and says why not.
 #[test]
-fn opener_without_permission() {
+#[ignore = "started by another test"]
+fn subprocess_opener_without_permission() {
     let Some(dir) = env::var_os(OPENER) else { return };
     let error = refused(Path::new(&dir));
     let kind = if matches!(error, OpenError::Denied { .. }) { "Denied" } else { "Another error" };
@@ -596,7 +597,10 @@ fn refused_to_others(dir: &Path) -> String {
     let program = place.path().join("opener");
     fs::copy(env::current_exe().unwrap(), &program).unwrap();
     let mut opener = Command::new(&program);
-    opener.args(["damage::opener_without_permission", "--exact", "--nocapture"]).env(OPENER, dir).current_dir("/");
+    opener
+        .args(["damage::subprocess_opener_without_permission", "--ignored", "--exact", "--nocapture"])
+        .env(OPENER, dir)
+        .current_dir("/");
     if fs::metadata("/proc/self").unwrap().uid() == 0 {
         opener.uid(ANOTHER).gid(ANOTHER);
     }
@@ -640,11 +644,9 @@ impl Drop for SmallDisk {
 }
 
 #[test]
+#[ignore = "needs permission to mount"]
 fn a_full_disk_stops_writing_loses_nothing_and_opens_again_with_room() {
-    let Some(disk) = SmallDisk::mount("size=48m") else {
-        println!("skipped: no permission to mount a small file system");
-        return;
-    };
+    let disk = SmallDisk::mount("size=48m").expect("no permission to mount a small file system");
     let dir = disk.0.path().join("data");
     let store = open_clean(&dir);
     let mut acknowledged = Vec::new();
@@ -682,11 +684,9 @@ fn a_full_disk_stops_writing_loses_nothing_and_opens_again_with_room() {
 }
 
 #[test]
+#[ignore = "needs permission to mount"]
 fn after_a_full_disk_has_room_again_writing_goes_on_by_itself() {
-    let Some(disk) = SmallDisk::mount("size=64m") else {
-        println!("skipped: no permission to mount a small file system");
-        return;
-    };
+    let disk = SmallDisk::mount("size=64m").expect("no permission to mount a small file system");
     let dir = disk.0.path().join("data");
     let store = open_clean(&dir);
     let mut acknowledged = Vec::new();
@@ -718,11 +718,9 @@ fn after_a_full_disk_has_room_again_writing_goes_on_by_itself() {
 }
 
 #[test]
+#[ignore = "needs permission to mount"]
 fn a_read_only_disk_is_one_clear_error() {
-    let Some(disk) = SmallDisk::mount("size=64m") else {
-        println!("skipped: no permission to mount a small file system");
-        return;
-    };
+    let disk = SmallDisk::mount("size=64m").expect("no permission to mount a small file system");
     let dir = disk.0.path().join("data");
     let ids = fill(&dir, 2, 10);
     disk.remount("ro");

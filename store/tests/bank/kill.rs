@@ -80,7 +80,8 @@ fn read_on(store: &Store, mut dice: Dice) {
 
 /// Not a test of its own: what the parent starts and kills. Prints a line for each acknowledged group.
 #[test]
-fn writer_to_be_killed() {
+#[ignore = "started by another test"]
+fn subprocess_writer_to_be_killed() {
     let Ok(role) = env::var(ROLE) else { return };
     let (dir, round) = role.split_once('|').unwrap();
     let round: u32 = round.parse().unwrap();
@@ -132,7 +133,7 @@ impl Said {
 /// Starts the process, and kills it some time after it has written and begun to rewrite. False if it did not open the bank.
 fn kill_after(dir: &Path, round: u32, pause: Duration, said: &mut Said) -> bool {
     let mut child = Command::new(env::current_exe().unwrap())
-        .args(["kill::writer_to_be_killed", "--exact", "--nocapture", "--test-threads=1"])
+        .args(["kill::subprocess_writer_to_be_killed", "--ignored", "--exact", "--nocapture", "--test-threads=1"])
         .env(ROLE, format!("{}|{round}", dir.display()))
         .stdout(Stdio::piped())
         .stderr(Stdio::inherit())

@@ -46,7 +46,7 @@ const KILLED_RUNS: Bench = Bench {
     name: CRASHES.name,
     title: CRASHES.title,
     package: "folklore-tests",
-    bench: "runs",
+    bench: "system",
     args: &["steps_survive_kills"],
     quick: &[],
 };
@@ -273,7 +273,7 @@ fn crashes(quick: bool) -> Result<Vec<Value>, Failure> {
     let mut passed = true;
     for group in [CRASHES, KILLED_RUNS] {
         let mut tests = cargo();
-        tests.args(["test", "-p", group.package, "--test", group.bench, "--"]).args(group.args);
+        tests.args(["test", "-p", group.package, "--test", group.bench, "--", "--include-ignored"]).args(group.args);
         // One after the other: each has the machine's load to itself.
         tests.args(["--nocapture", "--test-threads=1"]).stdout(Stdio::piped());
         if !quick {

@@ -178,7 +178,7 @@ async fn a_connected_peer_tells_where_it_listens() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "a measurement; run it with --nocapture"]
-async fn how_fast_frames_go_over_loopback() {
+async fn manual_how_fast_frames_go_over_loopback() {
     let (mut one, mut two) = (Node::start(1).await, Node::start(2).await);
     one.join(&mut two).await;
     for (size, count) in [(200, 200_000u32), (16 * 1024, 20_000), (64 * 1024, 5_000)] {

@@ -289,7 +289,7 @@ async fn a_port_that_is_taken_is_reported() {
 /// veth1; ip addr add 10.9.9.1/24 dev veth0; ip link set veth0 up; ip link set veth1 up; …'`.
 #[tokio::test]
 #[ignore = "needs a network namespace with the address 10.9.9.1 on a multicast interface"]
-async fn neighbours_find_each_other_by_mdns() {
+async fn manual_neighbours_find_each_other_by_mdns() {
     let lan = |config: &mut NetworkConfig| {
         config.mdns = true;
         config.listen = vec!["10.9.9.1:0".to_owned()];

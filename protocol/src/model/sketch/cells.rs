@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     #[ignore = "a measurement"]
-    fn measure_cells() {
+    fn manual_measure_cells() {
         for (d, trials) in [
             (1, 2000u64),
             (2, 2000),

@@ -140,7 +140,8 @@ fn check(store: &Store, n: u32, acknowledged: u32) -> Result<(), String> {
 
 /// Not a test of its own: what the other traces. Says when each operation is acknowledged.
 #[test]
-fn writer_to_be_traced() {
+#[ignore = "started by another test"]
+fn subprocess_writer_to_be_traced() {
     let Ok(dir) = env::var(ROLE) else { return };
     let dir = Path::new(&dir);
     let mut store = open_clean(dir);
@@ -175,7 +176,7 @@ fn traced(dir: &Path, trace: &Path) -> Option<String> {
         ])
         .arg(trace)
         .arg(env::current_exe().unwrap())
-        .args(["faults::writer_to_be_traced", "--exact", "--nocapture", "--test-threads=1"])
+        .args(["faults::subprocess_writer_to_be_traced", "--ignored", "--exact", "--nocapture", "--test-threads=1"])
         .env(ROLE, dir)
         .output()
         .ok()?;
@@ -188,16 +189,14 @@ fn traced(dir: &Path, trace: &Path) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs strace"]
 fn a_crash_at_any_sync_loses_nothing_acknowledged_whatever_becomes_of_unsynced_writes() {
     let home_dir = tempfile::tempdir().unwrap();
     // As the kernel names it.
     let root = home_dir.path().canonicalize().unwrap();
     let dir = root.join("data");
     fs::create_dir(&dir).unwrap();
-    let Some(text) = traced(&dir, &root.join("trace")) else {
-        println!("skipped: there is no strace here, or it may not trace");
-        return;
-    };
+    let text = traced(&dir, &root.join("trace")).expect("there is no strace here, or it may not trace");
     let events = trace::read(&text, &dir);
     drop(text);
     let step = how_many(SOME, 1) as usize;

@@ -1,0 +1,9 @@
+//! Integration tests of the catalogue, recall and lesson extraction.
+
+mod catalogue;
+mod catalogue_allow;
+mod catalogue_file;
+mod eval;
+mod labelled;
+mod recall_gate;
+mod rules;

@@ -1,0 +1,30 @@
+//! System tests, which run the `folklore` program as a user does.
+
+mod attempts;
+mod background;
+mod bad_input;
+mod compat;
+mod damage;
+mod demo;
+mod durability;
+mod fleet;
+mod forget;
+mod full_disk;
+mod hooks;
+mod import_cases;
+mod imported;
+mod ingest;
+mod install;
+mod introductions;
+mod network_recall;
+mod offline;
+mod one_home;
+mod partition;
+mod queue;
+mod recall;
+mod relevance;
+mod restore;
+mod runs;
+mod secrets;
+mod sets;
+mod takeover;
