@@ -1,0 +1,63 @@
+"""Fixtures for tests against the binary in $FOLKLORE_PROGRAM (default: the debug build)."""
+
+import os
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from daemons import PROGRAM, Daemon
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Keep the frameworks offline and away from the user's files. They read these variables on import."""
+    scratch = tempfile.TemporaryDirectory()
+    config.add_cleanup(scratch.cleanup)
+    for name in [name for name in os.environ if name.startswith(("FOLKLORE_", "LANGCHAIN_", "LANGSMITH_"))]:
+        del os.environ[name]
+    os.environ.update(
+        FOLKLORE_PROGRAM=str(PROGRAM),
+        XDG_DATA_HOME=scratch.name,
+        MSWEA_GLOBAL_CONFIG_DIR=scratch.name,
+        MSWEA_SILENT_STARTUP="1",
+        LANGSMITH_TRACING="false",
+        LITELLM_LOCAL_MODEL_COST_MAP="True",
+        HF_HUB_OFFLINE="1",
+        DO_NOT_TRACK="1",
+    )
+
+
+@pytest.fixture(scope="session")
+def program() -> Path:
+    assert PROGRAM.is_file(), f"{PROGRAM} is missing: run `cargo build` or set FOLKLORE_PROGRAM"
+    return PROGRAM
+
+
+@pytest.fixture
+def new_daemon(program: Path, tmp_path: Path) -> Iterator[Callable[[], Daemon]]:
+    """Makes daemons that are not started yet. They are stopped after the test, whoever started them."""
+    made: list[Daemon] = []
+
+    def make() -> Daemon:
+        made.append(Daemon(tmp_path / f"home{len(made)}"))
+        return made[-1]
+
+    yield make
+    for daemon in made:
+        daemon.stop()
+
+
+@pytest.fixture
+def daemon(new_daemon: Callable[[], Daemon]) -> Daemon:
+    return new_daemon().start()
+
+
+@pytest.fixture
+def peer(daemon: Daemon, new_daemon: Callable[[], Daemon]) -> Daemon:
+    """A second node, which shares the private bank `team` with `daemon`."""
+    daemon.cli("bank", "create", "team")
+    peer = new_daemon()
+    peer.cli("init", "--join", daemon.cli("bank", "invite", "team")["ticket"])
+    peer.start().cli("sync", "--wait")
+    return peer

@@ -1,0 +1,61 @@
+"""Real daemons on loopback, each with a temporary home."""
+
+import json
+import os
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+ROOT = Path(__file__).resolve().parents[3]
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+PROGRAM = Path(os.environ.get("FOLKLORE_PROGRAM") or TARGET / "debug/folklore").resolve()
+TIMEOUT = 120
+
+
+def wait_for(condition: Callable[[], T | None], what: str) -> T:
+    """Poll until `condition` returns a true value, and return it."""
+    deadline = time.monotonic() + TIMEOUT
+    while not (value := condition()):
+        assert time.monotonic() < deadline, f"timed out waiting for {what}"
+        time.sleep(0.02)
+    return value
+
+
+class Daemon:
+    """A home and its daemon. `url`, `token` and `pid` change at every start."""
+
+    def __init__(self, home: Path) -> None:
+        self.home = home
+        self.url = ""
+        self.token = ""
+        self.pid = 0
+
+    @property
+    def headers(self) -> dict[str, str]:
+        return {"Authorization": f"Bearer {self.token}"}
+
+    def cli(self, *args: str, stdin: str = "") -> Any:
+        """Run a subcommand that must succeed, and return its JSON result."""
+        done = self._run(*args, stdin=stdin)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return json.loads(done.stdout)
+
+    def start(self, *flags: str) -> "Daemon":
+        self.pid = self.cli("up", "--detach", *flags)["pid"]
+        info = json.loads((self.home / "daemon.json").read_text())
+        self.url, self.token = f"http://{info['http']}", info["token"]
+        return self
+
+    def stop(self) -> None:
+        self._run("down")
+
+    def _run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        command = [str(PROGRAM), "--data", str(self.home), "--json", *args]
+        env = {name: value for name, value in os.environ.items() if not name.startswith("FOLKLORE_")}
+        return subprocess.run(
+            command, input=stdin, env=env, capture_output=True, text=True, timeout=TIMEOUT, check=False
+        )
