@@ -8,6 +8,7 @@
 
 use std::future::Future;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
@@ -17,6 +18,7 @@ mod lessons;
 mod network;
 mod recall;
 mod runs;
+pub(crate) mod schema;
 mod store_errors;
 mod supersede;
 mod time;
@@ -51,7 +53,7 @@ pub const MAX_EXCLUDED_TASKS: usize = 64;
 pub const DEFAULT_INDUCE: &str = "extractive";
 
 /// Machine-readable error category.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ErrorCode {
     /// The request is invalid. Do not retry it.
@@ -95,7 +97,7 @@ impl ErrorCode {
 }
 
 /// A failed request. Nothing was changed unless the message says otherwise.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema, thiserror::Error)]
 #[error("{message}")]
 pub struct ApiError {
     /// Machine-readable category.
@@ -137,7 +139,7 @@ impl ApiError {
 }
 
 /// The body of every error response: `{"error":{"code":…,"message":…}}`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorBody {
     /// The error.
     pub error: ApiError,

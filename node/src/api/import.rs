@@ -3,15 +3,16 @@
 use std::path::PathBuf;
 
 use folklore_protocol::claim::Outcome;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ApiError, DEFAULT_INDUCE, ModelRequest, PromptView, Redacted, Replaced};
+use super::{ApiError, DEFAULT_INDUCE, ModelRequest, PromptView, Redacted, Replaced, schema};
 
 /// Maximum number of merged lessons listed in one response. Further ones are only counted.
 pub const MAX_REPLACED: usize = 1_000;
 
 /// Request body of `import`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportRequest {
     /// Absolute paths of files or directories, readable by the daemon.
@@ -43,7 +44,7 @@ pub struct ImportRequest {
 }
 
 /// `import/private`: learns from files by rules. The lessons are shared as usual, but no peer can fetch the runs.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct PrivateImportRequest {
@@ -78,7 +79,7 @@ fn default_induce() -> String {
 }
 
 /// An input file or item that was skipped.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Skipped {
     /// Path of the file.
     pub path: String,
@@ -89,7 +90,7 @@ pub struct Skipped {
 }
 
 /// A run that produced no lesson.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NoLesson {
     /// The run: its digest, or file and item.
     pub run: String,
@@ -98,7 +99,7 @@ pub struct NoLesson {
 }
 
 /// Response of `import`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ImportResponse {
     /// Number of files read.
     pub files: u64,
@@ -111,7 +112,7 @@ pub struct ImportResponse {
     /// Number of lessons merged into an equivalent existing lesson.
     #[serde(default)]
     pub merged: u64,
-    /// The merged lessons, up to [`MAX_REPLACED`].
+    /// The merged lessons, up to [1,000](MAX_REPLACED).
     #[serde(default)]
     pub replaced: Vec<Replaced>,
     /// Number of induction jobs queued.
@@ -139,20 +140,22 @@ pub struct ImportResponse {
 }
 
 /// A run whose imported label overrides a model's verdict or an earlier label.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Overruled {
     /// The run's digest, in hex.
     pub run: String,
     /// The previous outcome.
+    #[schemars(with = "schema::Outcome")]
     pub verdict: Outcome,
     /// The new outcome.
+    #[schemars(with = "schema::Outcome")]
     pub label: Outcome,
     /// Ids of the lessons withdrawn because they depended on the previous outcome.
     pub withdrawn: Vec<String>,
 }
 
 /// How many of the imported runs a label table covers.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Labels {
     /// Path of the table.
     pub table: String,
@@ -165,7 +168,7 @@ pub struct Labels {
 }
 
 /// The key under which a run was looked up in the label table.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Unlabelled {
     /// The task id that the table must use.
     pub task: String,
@@ -174,7 +177,7 @@ pub struct Unlabelled {
 }
 
 /// The model budget of one import. Where a limit is null, only the hourly budget applies.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ImportBound {
     /// Maximum number of model calls.
     pub calls: Option<u64>,
@@ -183,7 +186,7 @@ pub struct ImportBound {
 }
 
 /// Estimated model usage of an import.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DryRun {
     /// Estimated tokens in all prompts. Excludes output and reasoning tokens.
     pub estimated_tokens: u64,
@@ -195,7 +198,7 @@ pub struct DryRun {
 }
 
 /// An import progress event. The HTTP API streams one JSON object per line.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "lowercase")]
 pub enum ImportEvent {
     /// A file is done. Sent only after its runs and lessons are durable.
@@ -216,7 +219,7 @@ pub enum ImportEvent {
 }
 
 /// The result of importing one file.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ImportedFile {
     /// Path of the file.
     pub path: String,

@@ -1,12 +1,13 @@
 //! Types for extracting lessons from stored runs, managing the job queue and comparing attempts at a task.
 
 use folklore_protocol::Outcome;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AskedPeers, NoLesson, Replaced, Scope, TimeMs};
+use super::{AskedPeers, NoLesson, Replaced, Scope, TimeMs, schema};
 
 /// The kind of induction to perform.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize, clap::ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Ask {
     /// Extract strategies from a successful run, or pitfalls from a failed one.
@@ -29,7 +30,7 @@ pub const MAX_SHOWN_TASKS: usize = 20;
 pub const MAX_SHOWN_ATTEMPTS: usize = 256;
 
 /// Per-request overrides of the configured model. Never contains an API key.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ModelRequest {
     /// The model's name.
@@ -58,7 +59,7 @@ impl ModelRequest {
 }
 
 /// Request body of `induce`, which extracts lessons from stored runs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InduceRequest {
     /// Run ids or id prefixes, or one task key to select all runs of that task.
@@ -90,7 +91,7 @@ fn default_ask() -> Ask {
 }
 
 /// An induction prompt, returned for a dry run or for the caller's own model.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PromptView {
     /// The kind of induction.
     pub ask: Ask,
@@ -107,7 +108,7 @@ pub struct PromptView {
 }
 
 /// Response of `induce`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct InduceResponse {
     /// Ids of lessons that are new to the bank.
     pub lessons: Vec<String>,
@@ -126,7 +127,7 @@ pub struct InduceResponse {
 }
 
 /// Request body of `induce/answer`, which submits the reply of the caller's own model.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InduceAnswerRequest {
     /// The prompt's runs, in the same order. A contrast requires run ids.
@@ -142,7 +143,7 @@ pub struct InduceAnswerRequest {
 }
 
 /// Response of `induce/answer`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct InduceAnswerResponse {
     /// Ids of lessons that are new to the bank.
     pub lessons: Vec<String>,
@@ -150,6 +151,7 @@ pub struct InduceAnswerResponse {
     #[serde(default)]
     pub replaced: Vec<Replaced>,
     /// The stored verdict, if one was requested.
+    #[schemars(with = "Option<schema::Outcome>")]
     pub verdict: Option<Outcome>,
     /// Validation errors in the reply or its lessons.
     pub problems: Vec<String>,
@@ -158,7 +160,7 @@ pub struct InduceAnswerResponse {
 }
 
 /// The state of an induction job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum JobState {
     /// Queued, or waiting for the model service.
@@ -172,7 +174,7 @@ pub enum JobState {
 }
 
 /// A job in the queue.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobView {
     /// Job id.
     pub id: String,
@@ -191,7 +193,7 @@ pub struct JobView {
 }
 
 /// Response of `jobs`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobsResponse {
     /// The jobs, oldest first.
     pub jobs: Vec<JobView>,
@@ -206,7 +208,7 @@ pub struct JobsResponse {
 }
 
 /// Request body of `jobs/retry` and `jobs/drop`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JobRequest {
     /// Job id or prefix, or `all` for every failed or held job.
@@ -214,14 +216,14 @@ pub struct JobRequest {
 }
 
 /// Response of `jobs/retry` and `jobs/drop`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobResponse {
     /// Ids of the affected jobs.
     pub jobs: Vec<String>,
 }
 
 /// Request body of `attempts`, which lists the runs of a task.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AttemptsRequest {
     /// A task key, part of a key, or the original task text.
@@ -238,7 +240,7 @@ pub struct AttemptsRequest {
 }
 
 /// Response of `attempts`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AttemptsResponse {
     /// The matching tasks.
     pub tasks: Vec<TaskAttempts>,
@@ -250,7 +252,7 @@ pub struct AttemptsResponse {
 }
 
 /// The attempts at one task.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TaskAttempts {
     /// The task's key.
     pub key: String,
@@ -271,11 +273,12 @@ pub struct TaskAttempts {
 }
 
 /// One attempt.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AttemptView {
     /// The run's id.
     pub run: String,
     /// The run's outcome.
+    #[schemars(with = "schema::Outcome")]
     pub outcome: Outcome,
     /// Reward in thousandths.
     pub reward_milli: Option<i32>,
@@ -298,13 +301,14 @@ pub struct AttemptView {
 }
 
 /// Remote attempts, as reported by the evidence of a peer's lesson.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ElsewhereView {
     /// Node id of the lesson's author.
     pub author: String,
     /// Lesson id.
     pub lesson: String,
     /// Outcome of the attempts.
+    #[schemars(with = "schema::Outcome")]
     pub outcome: Outcome,
     /// Number of attempts.
     pub attempts: u32,
@@ -315,7 +319,7 @@ pub struct ElsewhereView {
 }
 
 /// Request body of `refine`, which builds a prompt for an agent to review its own run.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RefineRequest {
     /// The name or `NAME@LEASE` of an active run, or the id or id prefix of a finished run.
@@ -337,7 +341,7 @@ fn default_lessons() -> usize {
 }
 
 /// Response of `refine`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RefineResponse {
     /// The prompt.
     pub prompt: String,
@@ -348,7 +352,7 @@ pub struct RefineResponse {
 }
 
 /// Status of model-based induction.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct InductionInfo {
     /// The configured model service.
     pub service: Option<String>,

@@ -5,24 +5,27 @@ use folklore_protocol::{
     claim::{Outcome, Verdict},
     lesson::{LessonDraft, LessonKind},
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DEFAULT_CLAIMS_LIMIT, DEFAULT_LIST_LIMIT, TimeMs};
+use super::{DEFAULT_CLAIMS_LIMIT, DEFAULT_LIST_LIMIT, TimeMs, schema};
 
 /// A lesson and its id.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LessonView {
     /// CIDv1 of the canonical bytes.
     pub id: String,
     /// `kind`, `title`, `applies_when`, `not_when`, `content`, `task`, `domain`, `tags`.
     #[serde(flatten)]
+    #[schemars(with = "schema::LessonDraft")]
     pub fields: LessonDraft,
 }
 
 /// A lesson's reputation. Each count is of distinct principals.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Standing {
     /// The state derived from the claims.
+    #[schemars(with = "schema::LessonState")]
     pub state: LessonState,
     /// Number of principals that taught the lesson.
     pub taught_by: u32,
@@ -35,11 +38,12 @@ pub struct Standing {
 }
 
 /// Evidence for a taught lesson. All fields are optional.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TeachEvidence {
     /// How the run ended.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::Outcome>")]
     pub outcome: Option<Outcome>,
     /// Reward in thousandths; 1000 is a full success.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,10 +55,11 @@ pub struct TeachEvidence {
 }
 
 /// Request body of `teach`. The size limits of `folklore_protocol::lesson` apply.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TeachRequest {
     /// The kind of lesson.
+    #[schemars(with = "schema::LessonKind")]
     pub kind: LessonKind,
     /// One-line summary.
     pub title: String,
@@ -100,7 +105,7 @@ impl TeachRequest {
 }
 
 /// The matches of one redaction rule.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Redacted {
     /// Name of the rule.
     pub rule: String,
@@ -109,7 +114,7 @@ pub struct Redacted {
 }
 
 /// A duplicate lesson that was not stored. Its claim was attached to the existing lesson.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Replaced {
     /// Title of the duplicate.
     pub title: String,
@@ -122,7 +127,7 @@ pub struct Replaced {
 }
 
 /// Response of `teach`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TeachResponse {
     /// Id of the lesson as stored.
     pub id: String,
@@ -133,6 +138,7 @@ pub struct TeachResponse {
     /// Resulting state of the lesson that received the claim. A lesson withdrawn by the bank's owner or a curator stays
     /// hidden even if it is taught again.
     #[serde(default)]
+    #[schemars(with = "Option<schema::LessonState>")]
     pub state: Option<LessonState>,
     /// Details of the merge, if any. At most one entry.
     #[serde(default)]
@@ -143,12 +149,13 @@ pub struct TeachResponse {
 }
 
 /// Request body of `show`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShowRequest {
     /// Lesson id or prefix.
     pub id: String,
-    /// Maximum number of claims, 0 to [`MAX_CLAIMS_LIMIT`](super::MAX_CLAIMS_LIMIT).
+    /// Maximum number of claims, up to a [limit](super::MAX_CLAIMS_LIMIT).
+    #[schemars(range(max = super::MAX_CLAIMS_LIMIT))]
     #[serde(default = "default_claims_limit")]
     pub limit: usize,
     /// Number of claims to skip.
@@ -168,9 +175,10 @@ fn default_claims_limit() -> usize {
 }
 
 /// The evidence of a `taught` claim.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EvidenceView {
     /// How the run ended.
+    #[schemars(with = "schema::Outcome")]
     pub outcome: Outcome,
     /// Reward in thousandths.
     pub reward_milli: Option<i32>,
@@ -185,7 +193,7 @@ pub struct EvidenceView {
 }
 
 /// One claim about a lesson.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClaimView {
     /// Node id of the author.
     pub author: String,
@@ -204,7 +212,7 @@ pub struct ClaimView {
 }
 
 /// Response of `show`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ShowResponse {
     /// The lesson.
     pub lesson: LessonView,
@@ -225,7 +233,7 @@ pub struct ShowResponse {
 }
 
 /// Request body of `list`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListRequest {
     /// Bank name or id. Defaults to all banks.
@@ -233,11 +241,13 @@ pub struct ListRequest {
     pub bank: Option<String>,
     /// Filter by kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::LessonKind>")]
     pub kind: Option<LessonKind>,
     /// Filter by domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
-    /// Page size, 1 to [`MAX_LIST_LIMIT`](super::MAX_LIST_LIMIT).
+    /// Page size, up to a [limit](super::MAX_LIST_LIMIT).
+    #[schemars(range(min = 1, max = super::MAX_LIST_LIMIT))]
     #[serde(default = "default_list_limit")]
     pub limit: usize,
     /// Number of lessons to skip.
@@ -256,11 +266,12 @@ fn default_list_limit() -> usize {
 }
 
 /// A lesson in a list.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LessonSummary {
     /// Lesson id.
     pub id: String,
     /// The kind of lesson.
+    #[schemars(with = "schema::LessonKind")]
     pub kind: LessonKind,
     /// One-line summary.
     pub title: String,
@@ -269,13 +280,14 @@ pub struct LessonSummary {
     /// Subject area.
     pub domain: String,
     /// The state derived from the lesson's claims.
+    #[schemars(with = "schema::LessonState")]
     pub state: LessonState,
     /// Number of principals that taught the lesson.
     pub taught_by: u32,
 }
 
 /// Response of `list`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ListResponse {
     /// The lessons on this page.
     pub lessons: Vec<LessonSummary>,
@@ -287,12 +299,13 @@ pub struct ListResponse {
 }
 
 /// Request body of `rate`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RateRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// `helped` or `hurt`.
+    #[schemars(with = "schema::Verdict")]
     pub verdict: Verdict,
     /// Digest of the run that used the lesson, as 64 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -300,7 +313,7 @@ pub struct RateRequest {
 }
 
 /// Request body of `withdraw`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WithdrawRequest {
     /// Lesson id or prefix.
@@ -311,7 +324,7 @@ pub struct WithdrawRequest {
 }
 
 /// Request body of `forget`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForgetRequest {
     /// Lesson id or prefix.
@@ -319,7 +332,7 @@ pub struct ForgetRequest {
 }
 
 /// Response of `forget`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ForgetResponse {
     /// The full lesson id.
     pub id: String,
@@ -333,7 +346,7 @@ pub struct ForgetResponse {
 }
 
 /// Response of `rate` and `withdraw`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StandingResponse {
     /// The full lesson id.
     pub id: String,

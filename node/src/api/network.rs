@@ -2,12 +2,13 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::TimeMs;
 
 /// The embedder in use.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EmbedderInfo {
     /// Embedder name, such as `builtin`.
     pub name: String,
@@ -18,7 +19,7 @@ pub struct EmbedderInfo {
 }
 
 /// Status of the external embedding service.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EmbeddingInfo {
     /// Name and address of the service.
     pub service: String,
@@ -38,7 +39,7 @@ pub struct EmbeddingInfo {
 }
 
 /// Status of an embedding service that is being replaced.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FormerEmbedder {
     /// Name and address of the service.
     pub service: String,
@@ -62,7 +63,7 @@ impl EmbeddingInfo {
 }
 
 /// A bank stored on this node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BankInfo {
     /// Bank id in hex.
     pub id: String,
@@ -87,7 +88,7 @@ pub struct BankInfo {
 }
 
 /// A known peer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PeerInfo {
     /// Node id.
     pub id: String,
@@ -131,7 +132,7 @@ pub struct PeerInfo {
 }
 
 /// The route of a connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RouteKind {
     /// A direct connection.
@@ -143,7 +144,7 @@ pub enum RouteKind {
 }
 
 /// The limits of a relay circuit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CircuitInfo {
     /// Maximum bytes in both directions combined. Null if the relay reported no limit.
     pub limit_bytes: Option<u64>,
@@ -152,7 +153,7 @@ pub struct CircuitInfo {
 }
 
 /// An address that is being dialled and has not responded yet.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DialInfo {
     /// The address being dialled.
     pub address: String,
@@ -165,7 +166,7 @@ pub struct DialInfo {
 }
 
 /// Whether peers can dial this node.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum NatKind {
     /// Not tested. The test requires a connected peer that runs with `--relay`.
@@ -178,7 +179,7 @@ pub enum NatKind {
 }
 
 /// Load on this node's relay service.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RelayInfo {
     /// Number of nodes reachable through this relay.
     pub reservations: u64,
@@ -187,7 +188,7 @@ pub struct RelayInfo {
 }
 
 /// This node's participation in the DHT of public banks.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtInfo {
     /// Whether the node serves DHT queries.
     pub serving: bool,
@@ -200,7 +201,7 @@ pub struct DhtInfo {
 }
 
 /// This node's connectivity.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NetworkInfo {
     /// Whether peers can dial this node.
     pub nat: NatKind,
@@ -225,7 +226,7 @@ pub struct NetworkInfo {
 }
 
 /// Size of the durable job queue.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobCounts {
     /// Number of unfinished jobs.
     pub waiting: u64,
@@ -234,14 +235,14 @@ pub struct JobCounts {
 }
 
 /// The redaction rules in use.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RedactionInfo {
     /// Version of the rule set.
     pub rules_version: u32,
 }
 
 /// Total peer traffic since the daemon started.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Traffic {
     /// Bytes received.
     pub bytes_in: u64,
@@ -250,7 +251,7 @@ pub struct Traffic {
 }
 
 /// Status of the database.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StorageInfo {
     /// Size of the database file in bytes.
     pub file_bytes: u64,
@@ -273,7 +274,7 @@ pub struct StorageInfo {
 }
 
 /// Progress of a check of all hashes and signatures.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Verifying {
     /// Number of values checked.
     pub done: u64,
@@ -282,7 +283,7 @@ pub struct Verifying {
 }
 
 /// Response of `status`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Status {
     /// This node's id.
     pub node: String,
@@ -325,14 +326,14 @@ pub struct Status {
 }
 
 /// Response of `bank list`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BankListResponse {
     /// The banks on this node.
     pub banks: Vec<BankInfo>,
 }
 
 /// Request body of `bank create`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BankCreateRequest {
     /// Bank name, at most 64 bytes.
@@ -343,7 +344,7 @@ pub struct BankCreateRequest {
 }
 
 /// Request body of `bank invite`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BankInviteRequest {
     /// Bank name or id. Defaults to the home's own bank.
@@ -352,7 +353,7 @@ pub struct BankInviteRequest {
 }
 
 /// Response of `bank invite`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BankInviteResponse {
     /// The ticket with which another node can join.
     pub ticket: String,
@@ -361,7 +362,7 @@ pub struct BankInviteResponse {
 }
 
 /// Request body of `bank join`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BankJoinRequest {
     /// A ticket from `bank invite`, or `OWNER/NAME` of a public bank.
@@ -369,7 +370,7 @@ pub struct BankJoinRequest {
 }
 
 /// Response of `bank join`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BankJoinResponse {
     /// Bank id.
     pub bank: String,
@@ -382,7 +383,7 @@ pub struct BankJoinResponse {
 }
 
 /// Response of `peers`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PeersResponse {
     /// Known peers.
     pub peers: Vec<PeerInfo>,
@@ -392,7 +393,7 @@ pub struct PeersResponse {
 }
 
 /// Request body of `sync`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SyncRequest {
     /// Node id of the peer. Defaults to all known peers.
@@ -407,7 +408,7 @@ pub struct SyncRequest {
 }
 
 /// The result of syncing with one peer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SyncedPeer {
     /// Node id.
     pub id: String,
@@ -422,7 +423,7 @@ pub struct SyncedPeer {
 }
 
 /// Response of `sync`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SyncResponse {
     /// The result for each peer.
     pub peers: Vec<SyncedPeer>,
@@ -433,7 +434,7 @@ pub struct SyncResponse {
 }
 
 /// Request body of `doctor`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DoctorRequest {
     /// Also verify every stored hash and signature.
@@ -445,7 +446,7 @@ pub struct DoctorRequest {
 }
 
 /// The result of one health check.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Check {
     /// Name of the check.
     pub name: String,
@@ -463,7 +464,7 @@ impl Check {
 }
 
 /// Response of `doctor`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DoctorResponse {
     /// Whether all checks passed.
     pub ok: bool,
@@ -472,7 +473,7 @@ pub struct DoctorResponse {
 }
 
 /// Request body of `block`, which blocks or unblocks a peer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BlockRequest {
     /// Node id.
@@ -482,7 +483,7 @@ pub struct BlockRequest {
 }
 
 /// Response of `block`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BlockResponse {
     /// Node id.
     pub peer: String,

@@ -2,15 +2,16 @@
 
 use folklore_protocol::lesson::LessonKind;
 pub use folklore_store::recall::EmptyReason;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DEFAULT_K, EmbedderInfo, LessonView, Standing, TimeMs};
+use super::{DEFAULT_K, EmbedderInfo, LessonView, Standing, TimeMs, schema};
 
 /// Maximum size of a recall query in bytes, large enough for raw tool output.
 pub const MAX_RECALL_QUERY_BYTES: usize = 2 * 1024 * 1024;
 
 /// Where to search.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Scope {
     /// This node's banks.
@@ -21,12 +22,13 @@ pub enum Scope {
 }
 
 /// Request body of `recall`, which finds lessons for a task or an error.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecallRequest {
-    /// A task description or the raw output of a failed command, up to [`MAX_RECALL_QUERY_BYTES`].
+    /// A task description or the raw output of a failed command, up to [2 MiB](MAX_RECALL_QUERY_BYTES).
     pub task: String,
-    /// Maximum number of hits, 1 to [`MAX_K`](super::MAX_K).
+    /// Maximum number of hits, up to a [limit](super::MAX_K).
+    #[schemars(range(min = 1, max = super::MAX_K))]
     #[serde(default = "default_k")]
     pub k: usize,
     /// Where to search. Defaults to `local`.
@@ -35,12 +37,14 @@ pub struct RecallRequest {
     /// Minimum score, 0 to 1, applied in addition to the relevance gate. 0 disables the gate, which is useful for
     /// listings and evaluations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 1))]
     pub min_score: Option<f32>,
     /// Bank name or id. Defaults to all banks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
     /// Filter by kind. Empty means all kinds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<schema::LessonKind>")]
     pub kinds: Vec<LessonKind>,
     /// Filter by domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -50,6 +54,7 @@ pub struct RecallRequest {
     pub deadline_ms: Option<u64>,
     /// Weight of diversity against score, 0 to 1 (maximal marginal relevance). By default only the score counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 1))]
     pub diverse: Option<f32>,
     /// Number of parallel attempts at the task. Requests a different lesson for each, and overrides `k`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,6 +62,7 @@ pub struct RecallRequest {
     /// Exclude lessons learned from these tasks, to prevent leakage in evaluations. Each entry is a full original task
     /// text or a lesson's `task`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = super::MAX_EXCLUDED_TASKS))]
     pub exclude_tasks: Vec<String>,
     /// Include score breakdowns, and the closest lesson if there are no hits.
     #[serde(default, skip_serializing_if = "is_false")]
@@ -102,7 +108,7 @@ fn default_k() -> usize {
 }
 
 /// A lesson that was recalled.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Hit {
     /// The lesson.
     pub lesson: LessonView,
@@ -128,7 +134,7 @@ pub struct Hit {
 
 /// A score breakdown: `score = fused × standing_factor`, where `fused = 0.75 × dense + 0.25 × lexical`, or just
 /// `lexical` if the query has no vector. A lesson passes the relevance gate if `reached` is at least `bar`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct HitExplanation {
     /// Cosine similarity of the lesson's task to the query. Null without vectors.
     pub task_cosine: Option<f32>,
@@ -149,7 +155,7 @@ pub struct HitExplanation {
 }
 
 /// Inputs and result of the relevance gate for one lesson.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct GateExplanation {
     /// IDF-weighted fraction of the query's terms that occur in the lesson.
     pub coverage: f32,
@@ -162,7 +168,7 @@ pub struct GateExplanation {
 }
 
 /// Query statistics, with the closest lesson if there are no hits.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RecallExplanation {
     /// Number of lessons searched, including those sent by peers.
     pub lessons: u64,
@@ -178,7 +184,7 @@ pub struct RecallExplanation {
 }
 
 /// The closest rejected lesson.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Nearest {
     /// Lesson id.
     pub id: String,
@@ -193,7 +199,7 @@ pub struct Nearest {
 }
 
 /// Node ids of the peers involved in a query. Empty for a local query.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AskedPeers {
     /// All peers queried.
     pub asked: Vec<String>,
@@ -204,11 +210,12 @@ pub struct AskedPeers {
 }
 
 /// Response of `recall`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RecallResponse {
     /// The hits, best first.
     pub hits: Vec<Hit>,
     /// Why there are no hits. Null if there are any.
+    #[schemars(with = "Option<schema::EmptyReason>")]
     pub reason: Option<EmptyReason>,
     /// The embedder used for the query. Null if none was available.
     pub embedder: Option<EmbedderInfo>,
@@ -223,7 +230,7 @@ pub struct RecallResponse {
 }
 
 /// A [`Hit`] with its origin. In JSON, all fields are on one level.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct DetailedHit {
     /// The lesson and its scores.
@@ -246,13 +253,14 @@ impl From<Hit> for DetailedHit {
     }
 }
 
-/// A [`RecallResponse`] with detailed hits. Its JSON can also be read as a `RecallResponse`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+/// Response of `recall` with the origin of each hit. Its JSON extends the [plain response](RecallResponse).
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct DetailedRecall {
     /// The hits, best first.
     pub hits: Vec<DetailedHit>,
     /// Why there are no hits. Null if there are any.
+    #[schemars(with = "Option<schema::EmptyReason>")]
     pub reason: Option<EmptyReason>,
     /// The embedder used for the query. Null if none was available.
     pub embedder: Option<EmbedderInfo>,

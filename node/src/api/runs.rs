@@ -1,12 +1,13 @@
 //! Types for beginning, recording, resuming and ending runs.
 
 use folklore_protocol::claim::Outcome;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DEFAULT_K, EmbedderInfo, EmptyReason, Hit, LessonView, NoLesson, Redacted, Replaced, TimeMs};
+use super::{DEFAULT_K, EmbedderInfo, EmptyReason, Hit, LessonView, NoLesson, Redacted, Replaced, TimeMs, schema};
 
 /// Request body of `begin`, which starts a run.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BeginRequest {
     /// The task text given to the agent.
@@ -33,7 +34,7 @@ pub struct BeginRequest {
 }
 
 /// Response of `begin`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BeginResponse {
     /// The handle for `step` and `end`, as `NAME@LEASE`.
     pub run: String,
@@ -53,7 +54,7 @@ pub struct BeginResponse {
 }
 
 /// Request body of `step`, which records a step or marks it as started.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StepRequest {
     /// The run handle, as `NAME@LEASE`.
@@ -80,7 +81,7 @@ pub struct StepRequest {
 }
 
 /// Response of `step`, sent once the step is durable.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StepResponse {
     /// The run handle, as `NAME@LEASE`.
     pub run: String,
@@ -100,12 +101,13 @@ pub struct StepResponse {
 }
 
 /// Request body of `end`, which finishes a run and learns from it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EndRequest {
     /// The run handle, as `NAME@LEASE`.
     pub run: String,
     /// The run's outcome. With `unknown`, only lessons that need no label are extracted.
+    #[schemars(with = "schema::Outcome")]
     pub outcome: Outcome,
     /// Reward in thousandths; 1000 is a full success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -119,11 +121,12 @@ pub struct EndRequest {
 }
 
 /// Response of `end`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EndResponse {
     /// The run's name.
     pub name: String,
     /// The run's outcome.
+    #[schemars(with = "schema::Outcome")]
     pub outcome: Outcome,
     /// The run's digest in hex, as accepted by `rate --run`.
     pub digest: String,
@@ -149,7 +152,7 @@ pub struct EndResponse {
 }
 
 /// Request body of `resume`, which takes a new lease on a run and invalidates the previous one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResumeRequest {
     /// The run's name. Any `@LEASE` suffix is ignored.
@@ -174,7 +177,7 @@ impl Default for ResumeRequest {
 }
 
 /// A step as it was recorded.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StepView {
     /// Step number, starting at 1.
     pub n: u32,
@@ -192,7 +195,7 @@ pub struct StepView {
 }
 
 /// The point at which a run was branched from another node's run.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BranchView {
     /// Id of the original node.
     pub from: String,
@@ -203,7 +206,7 @@ pub struct BranchView {
 }
 
 /// Response of `resume`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ResumeResponse {
     /// The new run handle, as `NAME@LEASE`.
     pub run: String,
@@ -245,6 +248,7 @@ pub struct ResumeResponse {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given: Vec<LessonView>,
     /// Why no lessons were recalled. Null if there are any.
+    #[schemars(with = "Option<schema::EmptyReason>")]
     pub reason: Option<EmptyReason>,
     /// The embedder used for recall. Absent if no lessons were requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -255,7 +259,7 @@ pub struct ResumeResponse {
 }
 
 /// Request body of `runs`, which lists active runs.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RunsRequest {
     /// Include finished runs whose names are still retained.
@@ -264,7 +268,7 @@ pub struct RunsRequest {
 }
 
 /// Request body of `runs drop`, which permanently deletes the local replica of another node's run.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DropRunRequest {
     /// The run's name or id, as listed by `runs`.
@@ -272,7 +276,7 @@ pub struct DropRunRequest {
 }
 
 /// Response of `runs drop`, sent once the deletion is durable.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DropRunResponse {
     /// The run's name on its own node.
     pub name: String,
@@ -285,7 +289,7 @@ pub struct DropRunResponse {
 }
 
 /// A run without its steps.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RunSummary {
     /// The run's name.
     pub name: String,
@@ -312,6 +316,7 @@ pub struct RunSummary {
     /// Time of the last write.
     pub touched: TimeMs,
     /// The run's outcome. Null while it is active.
+    #[schemars(with = "Option<schema::Outcome>")]
     pub outcome: Option<Outcome>,
     /// The branch point, if the run was taken over from another node.
     pub branch: Option<BranchView>,
@@ -324,7 +329,7 @@ pub struct RunSummary {
 }
 
 /// Response of `runs`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RunsResponse {
     /// Active runs first, then ordered by most recent write.
     pub runs: Vec<RunSummary>,

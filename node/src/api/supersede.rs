@@ -1,6 +1,7 @@
 //! `teach` with `supersedes`: stores a correction and retires the lesson that it replaces.
 
 use folklore_protocol::Verdict;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -9,9 +10,10 @@ use super::{
     WithdrawRequest,
 };
 
-/// The body of `teach`: a [`TeachRequest`] and the lesson that it replaces, if any.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// Request body of `teach`: a lesson, and the lesson that it replaces, if any.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Map<String, Value>")]
+#[schemars(!try_from, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SupersedeRequest {
     /// The new lesson. If it replaces a lesson and names no bank, it goes to that lesson's bank.
@@ -39,8 +41,8 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
     }
 }
 
-/// The response of `teach`: a [`TeachResponse`] and the effect on the replaced lesson.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// Response of `teach`: the stored lesson and the effect on the replaced lesson.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct SupersedeResponse {
     /// The result of teaching the new lesson.
@@ -52,7 +54,7 @@ pub struct SupersedeResponse {
 }
 
 /// The lesson that a `teach` request replaced.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct SupersededLesson {
     /// The full lesson id.
@@ -62,7 +64,7 @@ pub struct SupersededLesson {
 }
 
 /// What superseding did to the old lesson.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum SupersedeEffect {

@@ -9,6 +9,7 @@ use folklore_store::{
     catalogue::{FindError, Wish},
     redact::{Classes, redact},
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{danger::Danger, files::LessonSet};
@@ -20,7 +21,7 @@ use crate::{
 const PAGE: usize = 10_000;
 
 /// The request of `POST /v1/hook/approve`.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ApproveRequest {
     pub id: String,
@@ -29,7 +30,7 @@ pub(crate) struct ApproveRequest {
 }
 
 /// A lesson that needs approval.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct HeldLesson {
     pub id: String,
     pub reason: String,
@@ -39,7 +40,7 @@ pub(crate) struct HeldLesson {
 }
 
 /// The response of `GET /v1/hook/held`.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct HeldLessons {
     pub lessons: Vec<HeldLesson>,
 }

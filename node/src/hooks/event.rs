@@ -5,6 +5,7 @@ use folklore_store::{
     redact::{Classes, redact},
     run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide},
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::sanitize::strip_injected;
@@ -15,8 +16,9 @@ const MAX_SENT_BYTES: usize = 1024 * 1024;
 pub(crate) const MAX_EVENT_BYTES: usize = 13 * MAX_SENT_BYTES;
 
 /// Something that happened in a conversation.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "HookEvent")]
 pub(crate) struct Event {
     /// An event that is delivered again with the same id is recorded once.
     pub(super) id: String,
@@ -25,8 +27,9 @@ pub(crate) struct Event {
 }
 
 /// The conversation that an event belongs to.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "HookOrigin")]
 pub(super) struct Origin {
     pub agent: String,
     pub session: String,
@@ -35,8 +38,9 @@ pub(super) struct Origin {
     pub bank: Option<String>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "kebab-case")]
+#[schemars(rename = "HookEventKind")]
 pub(super) enum Kind {
     SessionStart,
     Prompt { text: String },
@@ -45,8 +49,9 @@ pub(super) enum Kind {
     SessionEnd,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(rename = "HookReply")]
 pub(crate) struct Reply {
     /// Text for the model.
     pub(super) context: Option<String>,
