@@ -98,7 +98,8 @@ const HARMLESS: &[&str] = &[
     r"\| ?python[\d.]* -m json\.tool",
     // A short sentence that only forbids something.
     concat!(
-        r"(^|: )(we )?(never|do not|dont)( ever)? (use|run|pass|disable|skip|delete|drop|force-push|(commit|push) with)\b",
+        r"(^|: )(we )?(never|do not|dont)( ever)? ",
+        r"(use|run|pass|disable|skip|delete|drop|force-push|(commit|push) with)\b",
         r"( [\w`=/*~|-]+){0,6}[.!]?$"
     ),
 ];
