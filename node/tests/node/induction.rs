@@ -928,7 +928,7 @@ async fn attempts_side_by_side_get_a_different_lesson_each() {
     .await;
     teach(
         "The north valve sticks when the boiler is cold.",
-        "Warm the boiler to 40 degrees before the north valve is opened!",
+        "Warm the boiler to 40 degrees before the north valve is opened",
     )
     .await;
     teach(

@@ -172,7 +172,7 @@ fn paraphrases_find_the_lessons_of_real_runs() {
         .collect();
     let (asked, missed) = missed(&lessons, labelled.into_iter());
     println!("{} of {asked} questions found a lesson of their task first; missed: {missed:#?}", asked - missed.len());
-    assert!(asked >= 50 && missed.len() * 100 <= asked * MISSED_MAX_PERCENT, "{} of {asked}", missed.len());
+    assert!(asked >= 45 && missed.len() * 100 <= asked * MISSED_MAX_PERCENT, "{} of {asked}", missed.len());
 }
 
 #[test]

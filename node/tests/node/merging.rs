@@ -244,10 +244,10 @@ async fn the_end_of_a_run_tells_which_lesson_stands_for_what_it_teaches() {
         running.post("step", &step).await;
         running.post("end", &json!({"run": begun["run"], "outcome": "failure"})).await
     };
-    let first = end("ValueError: shelf_plan is empty").await;
+    let first = end("Error: shelf_plan is empty").await;
     let taught = first["lessons"].as_array().unwrap();
     assert!(!taught.is_empty() && first["replaced"] == json!([]), "{first}");
-    let second = end("ValueError: shelf_plan is empty!").await;
+    let second = end("Error: shelf_plan is empty!").await;
     let one = &second["replaced"][0];
     assert!(second["lessons"] == json!([]) && taught.contains(&one["by"]), "{second}");
     assert!(!one["title"].as_str().unwrap().is_empty() && !one["content"].as_str().unwrap().is_empty());

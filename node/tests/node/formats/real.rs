@@ -14,7 +14,7 @@ fn files(dir: &Path, found: &mut Vec<PathBuf>) {
 
 /// What each file of the shared data gives, one a line: `FILE | FORMAT | runs N, judged N, lessons N, skipped N`, and the first
 /// reason where something was skipped; or `FILE | refused | REASON`. Only what the reader says stands in it, no text of the files.
-const TABLE: &str = "tests/formats/real.txt";
+const TABLE: &str = "tests/node/formats/real.txt";
 
 /// What the table says of a file.
 fn told(out: &Out) -> String {
