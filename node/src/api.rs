@@ -12,6 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
+mod context;
 mod import;
 mod induction;
 mod lessons;
@@ -23,6 +24,7 @@ mod store_errors;
 mod supersede;
 mod time;
 
+pub use context::{ContextRequest, ContextResponse, OtherBanks};
 pub use import::*;
 pub use induction::*;
 pub use lessons::*;
@@ -163,6 +165,10 @@ pub trait MemoryApi: Clone + Send + Sync + 'static {
     /// Like [`teach`](Self::teach), then retires the lesson that the new one replaces.
     fn teach_superseding(&self, request: SupersedeRequest) -> impl Future<Output = Answer<SupersedeResponse>> + Send {
         supersede::teach(self, request)
+    }
+    /// Renders the lessons that may be injected into a prompt. The default implementation refuses.
+    fn context(&self, _request: ContextRequest) -> impl Future<Output = Answer<ContextResponse>> + Send {
+        async { Err(ApiError::refused("this node does not support context requests")) }
     }
     /// Begins a run.
     fn begin(&self, request: BeginRequest) -> impl Future<Output = Answer<BeginResponse>> + Send;

@@ -8,6 +8,7 @@ mod admin;
 mod attempts;
 mod banks;
 mod blocking;
+mod context;
 mod deliveries;
 mod embedders;
 mod import;
@@ -140,6 +141,13 @@ impl MemoryApi for Memory {
             self.0.metrics.recalled(network, began.elapsed());
         }
         answer
+    }
+
+    async fn context(&self, request: api::ContextRequest) -> Answer<api::ContextResponse> {
+        let began = Instant::now();
+        let response = self.blocking(move |s| s.contexts.select(&request)).await?;
+        self.0.metrics.recalled(false, began.elapsed());
+        Ok(response)
     }
 
     async fn begin(&self, request: api::BeginRequest) -> Answer<api::BeginResponse> {

@@ -2,7 +2,7 @@
 //!
 //! An approval is local to this node and names a lesson id, so it covers exactly the text that the person read.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use folklore_protocol::{Lesson, LessonDraft};
 use folklore_store::{
@@ -12,7 +12,10 @@ use folklore_store::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{danger::Danger, files::LessonSet};
+use super::{
+    danger::Danger,
+    files::{HOOKS_DIR, LessonSet},
+};
 use crate::{
     api::{Answer, ApiError, MIN_ID_PREFIX},
     ingest::Ingest,
@@ -46,11 +49,16 @@ pub(crate) struct HeldLessons {
 }
 
 pub(crate) struct Approvals {
-    pub(super) ingest: Ingest,
-    pub(super) approved: LessonSet,
+    ingest: Ingest,
+    approved: LessonSet,
 }
 
 impl Approvals {
+    /// All state is on disk, so any number of instances agree.
+    pub(crate) fn new(home: &Path, ingest: Ingest) -> Self {
+        Self { ingest, approved: LessonSet(home.join(HOOKS_DIR).join("approved")) }
+    }
+
     /// Why the lesson must not be injected, if so.
     pub(super) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
         Danger::of(&text(lesson.fields())).filter(|_| !self.approved.contains(&lesson.id()))

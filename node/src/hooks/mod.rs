@@ -17,13 +17,13 @@ mod journal;
 mod project;
 mod rating;
 mod retention;
-mod select;
+pub(crate) mod select;
 mod service;
 mod session;
 mod spool;
 
 pub(crate) use agent::Agent;
-pub(crate) use approval::{ApproveRequest, HeldLesson, HeldLessons};
+pub(crate) use approval::{Approvals, ApproveRequest, HeldLesson, HeldLessons};
 pub(crate) use event::{Event, MAX_EVENT_BYTES};
 pub(crate) use project::Project;
 pub(crate) use service::Hooks;

@@ -13,33 +13,39 @@ use super::{
     rating::Errors,
     session::Session,
 };
-use crate::{compact, ingest::Ingest};
+use crate::{api::OtherBanks, compact, ingest::Ingest};
 
+/// The default size of a block in characters.
+pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
 const MAX_CORRECTIONS: usize = 5;
 const MAX_PITFALLS: usize = 3;
 /// Lessons that are read per bank and query, before the trust and project rules are applied.
 const CANDIDATES: usize = 24;
 
 /// A lesson from a trusted source.
-pub(super) struct Candidate {
+pub(crate) struct Candidate {
     pub lesson: Lesson,
     pub bank: BankId,
     standing: Standing,
 }
 
 #[derive(Default)]
-pub(super) struct Selection {
+pub(crate) struct Selection {
     pub injected: Vec<Candidate>,
     /// Lessons that would have been injected if a person had approved them.
-    pub held: Vec<(Candidate, Danger)>,
+    pub(super) held: Vec<(Candidate, Danger)>,
 }
 
 impl Selection {
+    pub fn held_ids(&self) -> impl Iterator<Item = LessonId> {
+        self.held.iter().map(|(candidate, _)| candidate.lesson.id())
+    }
+
     /// Renders the block for the model and drops the lessons that do not fit.
-    pub fn render(&mut self) -> Option<String> {
+    pub fn render(&mut self, budget: usize) -> Option<String> {
         let view = |candidate: &Candidate| (candidate.lesson.id().to_string(), redacted(&candidate.lesson));
         let views: Vec<(String, LessonDraft)> = self.injected.iter().map(view).collect();
-        let block = compact::render(views.iter().map(|(id, view)| (id.as_str(), view)), 2 * compact::DEFAULT_BUDGET);
+        let block = compact::render(views.iter().map(|(id, view)| (id.as_str(), view)), budget);
         let all = std::mem::take(&mut self.injected).into_iter().enumerate();
         let block = block?;
         self.injected = all.filter(|(at, _)| block.shown.contains(at)).map(|(_, candidate)| candidate).collect();
@@ -48,44 +54,74 @@ impl Selection {
 }
 
 /// Equal for lessons that give the same fix for the same error, as two nodes may word it during a partition.
-pub(super) fn identity(lesson: &Lesson) -> String {
+pub(crate) fn identity(lesson: &Lesson) -> String {
     match [ERROR_PREFIX, FIX_PREFIX].map(|prefix| lesson.tags.iter().find(|tag| tag.starts_with(prefix))) {
         [Some(error), Some(fix)] => format!("{error} {fix}"),
         _ => lesson.id().to_string(),
     }
 }
 
-pub(super) struct Selector<'a> {
+/// How a lesson came up earlier in a conversation.
+#[derive(PartialEq)]
+pub(crate) enum Seen {
+    Injected,
+    Held,
+}
+
+/// The conversation that lessons are selected for.
+pub(crate) struct Audience<'a> {
+    /// The bank whose members are trusted, unless it is public.
+    pub bank: Option<BankId>,
+    pub other_banks: OtherBanks,
+    /// The project's name. Without one, lessons of every project apply.
+    pub project: Option<&'a str>,
+    /// By [`identity`].
+    pub seen: BTreeMap<String, Seen>,
+    /// The maximum number of matches for a query.
+    pub matches: usize,
+}
+
+impl<'a> Audience<'a> {
+    pub(super) fn of(session: &'a Session, bank: Option<BankId>) -> Self {
+        let offers = session.offers.iter();
+        let seen =
+            offers.map(|(key, offer)| (key.clone(), offer.trial.as_ref().map_or(Seen::Held, |_| Seen::Injected)));
+        let project = Some(session.origin.project.as_str());
+        Self { bank, other_banks: OtherBanks::Own, project, seen: seen.collect(), matches: 1 }
+    }
+}
+
+pub(crate) struct Selector<'a> {
     ingest: &'a Ingest,
     approvals: &'a Approvals,
-    session: &'a Session,
-    /// The bank whose members are trusted.
-    chosen: Option<BankId>,
-    /// All private banks, the chosen one first.
+    audience: Audience<'a>,
+    /// The banks to search, the audience's first.
     banks: Vec<BankId>,
-    project: String,
+    /// The banks whose members are trusted.
+    trusted: Vec<BankId>,
+    project_tag: Option<String>,
     selection: Selection,
 }
 
 impl<'a> Selector<'a> {
-    pub fn new(ingest: &'a Ingest, approvals: &'a Approvals, session: &'a Session, chosen: Option<BankId>) -> Self {
-        let private = ingest.store().banks().into_iter().filter(|bank| !bank.is_public());
-        let mut banks: Vec<BankId> = private.map(|bank| bank.id).collect();
-        banks.sort_by_key(|bank| Some(*bank) != chosen);
-        let project = project::tag(&session.origin.project);
-        Self { ingest, approvals, session, chosen, banks, project, selection: Selection::default() }
+    pub fn new(ingest: &'a Ingest, approvals: &'a Approvals, audience: Audience<'a>) -> Self {
+        let private = ingest.store().banks().into_iter().filter(|bank| !bank.is_public()).map(|bank| bank.id);
+        let (mut trusted, others): (Vec<_>, Vec<_>) = private.partition(|id| Some(*id) == audience.bank);
+        let mut banks = Vec::from_iter(audience.bank);
+        if audience.other_banks != OtherBanks::None {
+            banks.extend(&others);
+        }
+        if audience.other_banks == OtherBanks::All {
+            trusted.extend(others);
+        }
+        let project_tag = audience.project.map(project::tag);
+        Self { ingest, approvals, audience, banks, trusted, project_tag, selection: Selection::default() }
     }
 
-    /// The project's corrections and most repeated pitfalls, and the best match for the prompt.
+    /// The project's corrections and most repeated pitfalls, and the best matches for the prompt.
     pub fn for_first_prompt(mut self, prompt: &str) -> Selection {
-        let seen = self.ingest.most_seen(&self.project);
-        let seen_here: Vec<_> = seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES).collect();
-        let mut known = self.tagged(&[&self.project, CORRECTION], &[]);
-        known.extend(self.tagged(&[&self.project], &[LessonKind::Pitfall]));
-        known.extend(seen_here);
-        let seen: BTreeMap<_, _> = seen.into_iter().collect();
-        known.sort_by_key(|found| Reverse(repeats(&found.standing, seen.get(&found.lesson.id()).copied())));
-        let (corrections, pitfalls) = known.into_iter().partition(|c| c.lesson.tags.iter().any(|t| t == CORRECTION));
+        let known = self.project_tag.iter().flat_map(|tag| self.of_project(tag));
+        let (corrections, pitfalls) = known.partition(|c| c.lesson.tags.iter().any(|t| t == CORRECTION));
 
         let errors = Errors::in_prompt(prompt);
         let recall = |options: &Wish| match self.ingest.catalogue().recall(prompt, options, &[]) {
@@ -97,23 +133,47 @@ impl<'a> Selector<'a> {
         };
         let matches = self.matches(errors.as_ref(), recall);
         self.take(corrections, MAX_CORRECTIONS);
-        self.take(matches, 1);
+        self.take(matches, self.audience.matches);
         self.take(pitfalls, MAX_PITFALLS);
         self.selection
     }
 
-    /// The best lesson for the output of a failed tool call.
-    pub fn for_failure(mut self, output: &str, errors: &Errors) -> Selection {
-        let matches = self.matches(Some(errors), |options| self.ingest.catalogue().recall_error(output, options));
-        self.take(matches, 1);
+    /// The best lessons for the output of a failed tool call.
+    pub(super) fn for_failure(mut self, output: &str, errors: Option<&Errors>) -> Selection {
+        let matches = self.matches(errors, |options| self.ingest.catalogue().recall_error(output, options));
+        self.take(matches, self.audience.matches);
         self.selection
     }
 
-    /// Lessons for the very same error, from any project. Failing that, the best hit that is not another project's.
+    /// As [`Self::for_failure`], when only the output is known.
+    pub fn for_output(self, output: &str) -> Selection {
+        self.for_failure(output, Errors::in_prompt(output).as_ref())
+    }
+
+    /// The eligible lessons among `ids`, in the same order.
+    pub fn among(mut self, ids: impl Iterator<Item = LessonId>) -> Selection {
+        let candidates: Vec<_> = ids.filter_map(|id| self.load(&id)).collect();
+        let count = candidates.len();
+        self.take(candidates, count);
+        self.selection
+    }
+
+    /// A project's corrections and pitfalls, most repeated first.
+    fn of_project(&self, tag: &str) -> Vec<Candidate> {
+        let seen = self.ingest.most_seen(tag);
+        let mut known = self.tagged(&[tag, CORRECTION], &[]);
+        known.extend(self.tagged(&[tag], &[LessonKind::Pitfall]));
+        known.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
+        let seen: BTreeMap<_, _> = seen.into_iter().collect();
+        known.sort_by_key(|found| Reverse(repeats(&found.standing, seen.get(&found.lesson.id()).copied())));
+        known
+    }
+
+    /// Lessons for the very same error, from any project. Failing that, the best hits that are not another project's.
     fn matches(&self, errors: Option<&Errors>, recall: impl Fn(&Wish) -> Vec<Hit>) -> Vec<Candidate> {
-        let mut hits = Vec::new();
+        let (mut hits, k) = (Vec::new(), CANDIDATES.max(self.audience.matches));
         for &bank in &self.banks {
-            let found = recall(&Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() }).into_iter();
+            let found = recall(&Wish { k, bank: Some(bank), ..Wish::default() }).into_iter();
             let trusted = found.filter(|hit| self.trusts(bank, hit.state, &hit.standing));
             hits.extend(trusted.map(|hit| (hit.score, Candidate { lesson: hit.lesson, bank, standing: hit.standing })));
         }
@@ -122,7 +182,11 @@ impl<'a> Selector<'a> {
         let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
         exact.sort_by_key(|found| self.is_foreign(&found.lesson));
         if exact.is_empty() {
-            return similar.into_iter().filter(|found| !self.is_foreign(&found.lesson)).take(1).collect();
+            return similar
+                .into_iter()
+                .filter(|found| !self.is_foreign(&found.lesson))
+                .take(self.audience.matches)
+                .collect();
         }
         exact
     }
@@ -145,11 +209,12 @@ impl<'a> Selector<'a> {
 
     fn trusts(&self, bank: BankId, state: State, standing: &Standing) -> bool {
         matches!(state, State::Trusted | State::Unproven)
-            && (self.chosen == Some(bank) || standing.authors.contains(&self.ingest.author()))
+            && (self.trusted.contains(&bank) || standing.authors.contains(&self.ingest.author()))
     }
 
     fn is_foreign(&self, lesson: &Lesson) -> bool {
-        lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) && !lesson.tags.contains(&self.project)
+        lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX))
+            && self.project_tag.as_ref().is_some_and(|own| !lesson.tags.contains(own))
     }
 
     /// Selects the first `count` candidates that are safe and new to the conversation.
@@ -158,10 +223,10 @@ impl<'a> Selector<'a> {
         let (injected_limit, held_limit) = (injected.len() + count, held.len() + count);
         for candidate in candidates {
             let key = identity(&candidate.lesson);
-            let earlier = self.session.offers.get(&key);
+            let earlier = self.audience.seen.get(&key);
             let mut selected = injected.iter().chain(held.iter().map(|(other, _)| other));
             if injected.len() == injected_limit
-                || earlier.is_some_and(|offer| offer.trial.is_some())
+                || earlier == Some(&Seen::Injected)
                 || selected.any(|other| identity(&other.lesson) == key)
             {
                 continue;

@@ -18,7 +18,7 @@ use super::{
     journal::{Journal, Journals},
     rating::{ToolCall, Trial},
     retention::{Expiry, Retention},
-    select::{Candidate, Selector, identity},
+    select::{Audience, BUDGET, Candidate, Selector, identity},
     session::{Entry, Offer, Session},
     spool::{Spool, Spooled},
 };
@@ -54,7 +54,7 @@ impl Hooks {
             journals: Journals::new(dir.join("runs")),
             spool: Mutex::new(Spool::new(home)),
             retention: Retention::load(home)?,
-            approvals: Approvals { ingest: ingest.clone(), approved: LessonSet(dir.join("approved")) },
+            approvals: Approvals::new(home, ingest.clone()),
             unannounced: LessonSet(dir.join("unannounced")),
             ingest,
             resolve_bank,
@@ -182,7 +182,7 @@ impl Hooks {
         let (mut notices, mut entries) = (Vec::new(), Vec::new());
         let chosen = self.chosen_bank(&session.origin);
         let bank = chosen.iter().flatten().map(|bank| bank.id).next();
-        let selector = Selector::new(&self.ingest, &self.approvals, session, bank);
+        let selector = Selector::new(&self.ingest, &self.approvals, Audience::of(session, bank));
         let (mut selection, trial) = match (&event.kind, call) {
             (Kind::Prompt { text }, _) if session.briefed_by.is_none() => {
                 entries.push(Entry::Briefed { event: event.id.clone() });
@@ -190,11 +190,11 @@ impl Hooks {
                 (selector.for_first_prompt(text), Trial::Waiting)
             }
             (_, Some(call @ ToolCall { errors: Some(errors), .. })) => {
-                (selector.for_failure(call.observation, errors), Trial::start(session.steps, call))
+                (selector.for_failure(call.observation, Some(errors)), Trial::start(session.steps, call))
             }
             _ => return Default::default(),
         };
-        let context = selection.render();
+        let context = selection.render(BUDGET);
         let offer = |Candidate { lesson, bank, .. }: &Candidate, trial| Entry::Offer {
             identity: identity(lesson),
             offer: Offer { lesson: lesson.id(), bank: *bank, event: event.id.clone(), trial },

@@ -174,6 +174,7 @@ fn router<M: MemoryApi>(door: Door<M>, hooks: Option<Arc<Hooks>>) -> Router {
             "/v1/recall",
             verb(MAX_RECALL_BODY_BYTES, |m: M, q: RecallRequest| async move { m.recall_detailed(q).await }),
         )
+        .route("/v1/context", verb(MAX_RECALL_BODY_BYTES, |m: M, q| async move { m.context(q).await }))
         .route("/v1/begin", verb(MAX_BODY_BYTES, |m: M, q: BeginRequest| async move { m.begin(q).await }))
         .route("/v1/step", verb(MAX_STEP_BODY_BYTES, |m: M, q: StepRequest| async move { m.step(q).await }))
         .route("/v1/end", verb(MAX_BODY_BYTES, |m: M, q: EndRequest| async move { m.end(q).await }))

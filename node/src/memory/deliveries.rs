@@ -34,8 +34,12 @@ impl Deliveries {
             .iter()
             .flat_map(|hit| std::iter::once(hit.lesson.id()).chain(hit.also.iter().copied().take(MAX_FOLDED)))
             .collect();
-        let changed = self.store.note_given(lease, &ids)?;
-        self.add(lease, &ids);
+        self.record_ids(lease, &ids)
+    }
+
+    pub fn record_ids(&self, lease: &Lease, ids: &[LessonId]) -> Answer<()> {
+        let changed = self.store.note_given(lease, ids)?;
+        self.add(lease, ids);
         // A peer that takes over the run needs the list, to avoid relearning these lessons.
         if changed { announce_run(&self.store, &self.engine, &lease.name) } else { Ok(()) }
     }

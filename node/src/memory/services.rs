@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::admin::Opening;
 use super::{
-    admin::Admin, attempts::Attempts, banks::Banks, blocking::BlockingPool, deliveries::Deliveries,
+    admin::Admin, attempts::Attempts, banks::Banks, blocking::BlockingPool, context::Contexts, deliveries::Deliveries,
     embedders::Embedders, import::Importer, induce::Inducer, jobs::Jobs, lessons::Lessons, peers::Peers,
     recall::Recall, remote_runs::RemoteRuns, run_finder::RunFinder, runs::Runs,
 };
@@ -16,6 +16,7 @@ use crate::{
     embedding::Embedding,
     engine::EngineHandle,
     home::{Home, HomeLock},
+    hooks::Approvals,
     induction::Induction,
     ingest::Ingest,
     metrics::Metrics,
@@ -58,6 +59,7 @@ pub(super) struct Services {
     pub inducer: Arc<Inducer>,
     pub jobs: Arc<Jobs>,
     pub lessons: Lessons,
+    pub contexts: Contexts,
     pub runs: Runs,
     pub importer: Importer,
     pub admin: Admin,
@@ -158,6 +160,8 @@ impl Services {
             recall: recall.clone(),
             deliveries: deliveries.clone(),
         };
+        let approvals = Approvals::new(home.dir(), ingest.clone());
+        let contexts = Contexts { ingest: ingest.clone(), approvals, banks: banks.clone(), deliveries };
         let importer = Importer { ingest: ingest.clone(), induction: induction.clone() };
         let admin = Admin {
             me,
@@ -183,6 +187,7 @@ impl Services {
             inducer,
             jobs,
             lessons,
+            contexts,
             runs,
             importer,
             admin,

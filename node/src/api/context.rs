@@ -1,0 +1,57 @@
+//! Types for `context`, which selects lessons that may go into a prompt without a person's review.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Which lessons of the other private banks are eligible.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum OtherBanks {
+    /// None of them.
+    #[default]
+    None,
+    /// Those that this node taught.
+    Own,
+    /// Those of any member.
+    All,
+}
+
+/// Request body of `context`. It needs `query` or `candidates`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ContextRequest {
+    /// A task or the raw output of a failed command, up to 2 MiB.
+    pub query: String,
+    /// Whether `query` is the output of a failed command.
+    pub error: bool,
+    /// Up to 100 lesson ids or prefixes to use instead of a search. Unknown and ineligible ones are skipped.
+    pub candidates: Option<Vec<String>>,
+    /// Bank name or id; the default bank if omitted. In a public bank only this node's lessons are eligible.
+    pub bank: Option<String>,
+    /// Extends the search to the other private banks. Ignored for a token that is limited to one bank.
+    pub other_banks: OtherBanks,
+    /// A project name. A task also gets its corrections and pitfalls, and other projects' lessons need an exact error.
+    pub project: Option<String>,
+    /// Full ids of lessons that the agent has already seen. No weaker match takes their place.
+    pub exclude: Vec<String>,
+    /// The requesting run, as `NAME@LEASE`. The lessons are recorded so that they are not relearned from it.
+    pub run: Option<String>,
+    /// Maximum number of matches for the query, 1 to 100. Defaults to 1.
+    pub k: Option<usize>,
+    /// Maximum length of the block in characters, at least 200. Defaults to 4,000.
+    pub budget: Option<usize>,
+}
+
+/// Response of `context`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ContextResponse {
+    /// The quoted block for the prompt. Empty if no lesson applies.
+    pub text: String,
+    /// Ids of the lessons in the block.
+    pub lessons: Vec<String>,
+    /// Ids of dangerous lessons that were left out because nobody has run `folklore approve` for them.
+    pub held: Vec<String>,
+}

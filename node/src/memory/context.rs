@@ -1,0 +1,90 @@
+//! The context service: applies the hooks' selection rules for callers that keep their own conversation state.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use folklore_protocol::LessonId;
+use folklore_store::runs::log::Lease;
+
+use super::{banks::Banks, deliveries::Deliveries};
+use crate::{
+    api::{self, Answer, ApiError, ContextRequest, ContextResponse},
+    compact,
+    hooks::{
+        Approvals,
+        select::{self, Audience, Seen, Selector},
+    },
+    ingest::Ingest,
+    sanitize::brief,
+};
+
+const MAX_EXCLUDED: usize = 4_096;
+
+pub(super) struct Contexts {
+    pub ingest: Ingest,
+    pub approvals: Approvals,
+    pub banks: Arc<Banks>,
+    pub deliveries: Arc<Deliveries>,
+}
+
+impl Contexts {
+    pub fn select(&self, request: &ContextRequest) -> Answer<ContextResponse> {
+        validate(request)?;
+        let lease = request.run.as_deref().map(str::parse::<Lease>).transpose()?;
+        let audience = Audience {
+            bank: Some(self.banks.resolve(request.bank.as_deref())?.id),
+            other_banks: request.other_banks,
+            project: request.project.as_deref(),
+            seen: self.seen(&request.exclude)?,
+            matches: request.k.unwrap_or(api::DEFAULT_K),
+        };
+        let selector = Selector::new(&self.ingest, &self.approvals, audience);
+        let mut selection = match &request.candidates {
+            Some(ids) => selector.among(ids.iter().filter_map(|id| self.find(id))),
+            None if request.error => selector.for_output(&request.query),
+            None => selector.for_first_prompt(&request.query),
+        };
+        let text = selection.render(request.budget.unwrap_or(select::BUDGET)).unwrap_or_default();
+        let shown: Vec<LessonId> = selection.injected.iter().map(|candidate| candidate.lesson.id()).collect();
+        if let Some(lease) = &lease {
+            self.deliveries.record_ids(lease, &shown)?;
+        }
+        Ok(ContextResponse {
+            text,
+            lessons: shown.iter().map(ToString::to_string).collect(),
+            held: selection.held_ids().map(|id| id.to_string()).collect(),
+        })
+    }
+
+    fn find(&self, prefix: &str) -> Option<LessonId> {
+        (prefix.len() >= api::MIN_ID_PREFIX).then(|| self.ingest.catalogue().find(prefix).ok())?
+    }
+
+    fn seen(&self, ids: &[String]) -> Answer<BTreeMap<String, Seen>> {
+        let mut seen = BTreeMap::new();
+        for text in ids {
+            let invalid = |_| ApiError::bad_request(format!("'{}' in exclude is not a full lesson id", brief(text)));
+            let lesson = self.ingest.store().lesson(&text.parse::<LessonId>().map_err(invalid)?)?;
+            seen.extend(lesson.map(|lesson| (select::identity(&lesson), Seen::Injected)));
+        }
+        Ok(seen)
+    }
+}
+
+fn validate(request: &ContextRequest) -> Answer<()> {
+    let problem = if request.candidates.is_none() && !request.error && request.query.trim().is_empty() {
+        "the query is empty: give a task or an error".to_owned()
+    } else if request.query.len() > api::MAX_RECALL_QUERY_BYTES {
+        format!("the query exceeds {} bytes: send only its end", api::MAX_RECALL_QUERY_BYTES)
+    } else if request.k.is_some_and(|k| !(1..=api::MAX_K).contains(&k)) {
+        format!("k is 1 to {}", api::MAX_K)
+    } else if request.budget.is_some_and(|budget| budget < compact::MIN_BUDGET) {
+        format!("budget is at least {}", compact::MIN_BUDGET)
+    } else if request.candidates.as_ref().is_some_and(|ids| ids.len() > api::MAX_K) {
+        format!("give at most {} candidates", api::MAX_K)
+    } else if request.exclude.len() > MAX_EXCLUDED {
+        format!("exclude at most {MAX_EXCLUDED} lessons")
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::bad_request(problem))
+}
