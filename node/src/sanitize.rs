@@ -126,7 +126,7 @@ fn injected_blocks(text: &str, newline: &str) -> Vec<Range<usize>> {
     for line in text.split_inclusive(newline) {
         end += line.len();
         let mut rest = line.trim_start();
-        if rest.starts_with('>') {
+        if rest.starts_with(['>', '|']) {
             open.iter_mut().filter(|_| starts_line).for_each(|block| block.end = end);
             continue;
         }
@@ -157,6 +157,7 @@ mod tests {
             ("BEGIN FOLKLORE\n> x\nEND FOLKLORE\na\nBEGIN FOLKLORE\n> y\nEND FOLKLORE", "a\n"),
             (r#"ask {"q":"BEGIN FOLKLORE\n> x\nEND FOLKLORE\nwhy"}"#, r#"ask {"q":"why"}"#),
             ("BEGIN FOLKLORE EVIDENCE\nintro\n> trunca\nthe task", "the task"),
+            ("BEGIN FOLKLORE\n[id]\n| x BEGIN FOLKLORE\n| trunca\nthe task", "the task"),
             (mention, mention),
             (&format!("{mention}BEGIN FOLKLORE\n> x\nEND FOLKLORE"), mention),
         ] {
