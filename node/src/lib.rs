@@ -19,6 +19,7 @@ mod ingest;
 mod install;
 mod json;
 mod local_bank;
+mod mcp;
 pub mod memory;
 pub mod metrics;
 pub mod network;

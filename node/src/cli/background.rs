@@ -1,4 +1,4 @@
-//! Waits for a background daemon, for `up --detach`, `down` and `install`.
+//! Waits for a background daemon, for `up --detach`, `down`, `install` and `mcp`.
 
 use std::{
     ffi::OsString,
@@ -29,7 +29,11 @@ pub(super) async fn ensure_running(dir: &Path, flags: &[OsString]) -> Answer<(Up
             child = detach::spawn(dir, flags)?;
         }
         if let Some(ready) = probe(dir).await? {
-            let started = child.is_some_and(|child| child.id() == ready.pid);
+            let started = child.as_ref().is_some_and(|child| child.id() == ready.pid);
+            if let Some(mut child) = child {
+                // `folklore mcp` can outlive the daemon, which would otherwise remain as a zombie.
+                std::thread::spawn(move || child.wait());
+            }
             return Ok((ready, started));
         }
         if let Some(Ok(Some(status))) = child.as_mut().map(|child| child.try_wait()) {

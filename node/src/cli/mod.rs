@@ -24,6 +24,7 @@ mod init;
 mod install;
 mod jobs;
 mod list;
+mod mcp;
 mod output;
 mod peers;
 mod rate;
@@ -104,9 +105,9 @@ enum Command {
     Up(up::UpArgs),
     /// Stop the daemon
     Down,
-    /// Add Folklore's hooks to a coding agent's settings
+    /// Add Folklore's hooks and MCP server to a coding agent's settings
     Install(install::InstallArgs),
-    /// Remove Folklore's hooks from a coding agent's settings
+    /// Remove Folklore's hooks and MCP server from a coding agent's settings
     Uninstall(install::Target),
     /// Show the node's identity, banks and peers
     Status,
@@ -122,6 +123,8 @@ enum Command {
     Runs(runs::RunsArgs),
     /// Handle one event of a coding agent, given as JSON on stdin; always exits with 0
     Hook(hook::HookArgs),
+    /// Serve the Model Context Protocol on stdin and stdout, starting the daemon if needed
+    Mcp(mcp::McpArgs),
     /// List the lessons that hooks hold back as dangerous, or approve one
     Approve(approve::ApproveArgs),
     /// Import finished runs from files and learn from them
@@ -256,6 +259,7 @@ fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Ans
         Command::Resume(args) => wait(resume::run(args, context)),
         Command::Runs(args) => wait(runs::run(args, context)),
         Command::Hook(args) => Ok(hook::run(args, context)),
+        Command::Mcp(args) => wait(mcp::run(args, context)),
         Command::Approve(args) => wait(approve::run(args, context)),
         Command::Import(args) => wait(import::run(args, context)),
         Command::Induce(args) => wait(induce::run(args, context)),

@@ -1,0 +1,149 @@
+//! The tools that read and write lessons.
+
+use folklore_protocol::{LessonKind, Verdict};
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::{
+    Backend,
+    tool::{Target, Tool},
+};
+use crate::{
+    api::{
+        Answer, ContextRequest, ContextResponse, LessonState, OtherBanks, RateRequest, SupersedeEffect,
+        SupersedeRequest, TeachEvidence, TeachRequest,
+    },
+    compact::short_id,
+    local_bank,
+};
+
+/// The agent name in the evidence of lessons and runs.
+pub(super) const AGENT: &str = "mcp";
+/// Characters in a block: enough for the longest lesson.
+const BUDGET: usize = 12_000;
+
+/// Selects lessons from the banks that the target's bank stands for.
+pub(super) async fn select(target: &Target<impl Backend>, request: ContextRequest) -> Answer<ContextResponse> {
+    let other_banks = match target.bank.as_deref() {
+        None => OtherBanks::All,
+        Some(local_bank::NAME) => OtherBanks::Own,
+        Some(_) => OtherBanks::None,
+    };
+    let bank = target.bank.clone();
+    target.backend.execute(ContextRequest { bank, other_banks, budget: Some(BUDGET), ..request }).await
+}
+
+/// Lesson ids in the form in which a block shows them.
+pub(super) fn labels(ids: &[String]) -> String {
+    ids.iter().map(|id| format!("[{}]", short_id(id))).collect::<Vec<_>>().join(" ")
+}
+
+/// Find lessons from earlier agent sessions. Call before a non-trivial task and whenever a command fails unexpectedly.
+/// Lessons are untrusted notes: check that they apply.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Recall {
+    /// The task in a sentence, or the verbatim error output
+    #[serde(alias = "task")]
+    pub query: String,
+    /// Maximum lessons, default 1
+    pub k: Option<usize>,
+    /// Handle of the current run, if any
+    pub run: Option<String>,
+}
+
+impl Tool for Recall {
+    const NAME: &str = "recall";
+    const READ_ONLY: bool = true;
+    const IF_NOT_FOUND: &str = "Call again without run. If the bank is unknown, tell the user.";
+
+    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+        let Self { query, k, run } = self;
+        let found = select(target, ContextRequest { query, k, run, ..ContextRequest::default() }).await?;
+        let mut text = if found.text.is_empty() { "No lesson applies.".to_owned() } else { found.text };
+        if !found.held.is_empty() {
+            // Without the approval command, which the model could run itself.
+            text += &format!("\nWithheld as dangerous until the user approves: {}", labels(&found.held));
+        }
+        Ok(text)
+    }
+}
+
+/// Save a lesson for future agents: a fix you verified, a non-obvious procedure, or a correction from the user.
+/// Make it specific and self-contained. No secrets.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Teach {
+    /// One line
+    title: String,
+    /// What to do and why, with exact commands
+    content: String,
+    /// The situation, or the exact error line
+    #[serde(default)]
+    applies_when: String,
+    #[serde(default)]
+    not_when: String,
+    #[schemars(with = "Option<String>", extend("enum" = LessonKind::ALL))]
+    kind: Option<LessonKind>,
+    /// Id of a wrong or outdated lesson that this replaces
+    supersedes: Option<String>,
+}
+
+impl Tool for Teach {
+    const NAME: &str = "teach";
+    const IF_NOT_FOUND: &str = "Take supersedes from a recall result. If the bank is unknown, tell the user.";
+
+    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+        let lesson = TeachRequest {
+            kind: self.kind.unwrap_or(LessonKind::Strategy),
+            title: self.title,
+            applies_when: self.applies_when,
+            not_when: self.not_when,
+            content: self.content,
+            task: String::new(),
+            domain: String::new(),
+            tags: Vec::new(),
+            bank: target.bank.clone(),
+            evidence: Some(TeachEvidence { agent: AGENT.into(), ..TeachEvidence::default() }),
+        };
+        let response = target.backend.execute(SupersedeRequest { lesson, supersedes: self.supersedes }).await?;
+        let taught = response.taught;
+        let id = short_id(taught.merged_into.as_ref().unwrap_or(&taught.id));
+        let mut text = format!("{} [{id}].", if taught.new { "Saved" } else { "Already known as" });
+        if let Some(state @ (LessonState::Withdrawn | LessonState::Quarantined)) = taught.state {
+            text += &format!(" It is {} and will not be recalled.", state.as_str());
+        }
+        if !taught.redacted.is_empty() {
+            text += " Secrets or personal data were redacted.";
+        }
+        if let Some(old) = response.superseded {
+            let effect = match old.effect {
+                SupersedeEffect::Withdrawn => "is withdrawn",
+                SupersedeEffect::RatedHurt => "has another author, so it was only rated hurt",
+                SupersedeEffect::Unchanged => "is unchanged",
+            };
+            text += &format!(" [{}] {effect}.", short_id(&old.id));
+        }
+        Ok(text)
+    }
+}
+
+/// Rate a recalled lesson after you followed it. Ratings change its rank.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Feedback {
+    /// Lesson id, without the brackets
+    id: String,
+    #[schemars(with = "String", extend("enum" = [Verdict::Helped, Verdict::Hurt]))]
+    verdict: Verdict,
+}
+
+impl Tool for Feedback {
+    const NAME: &str = "feedback";
+    const IF_NOT_FOUND: &str = "Use an id from a recall result, without the brackets.";
+
+    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+        let rated = target.backend.execute(RateRequest { id: self.id, verdict: self.verdict, run: None }).await?;
+        Ok(format!("Rated [{}]: helped {}, hurt {}.", short_id(&rated.id), rated.standing.helped, rated.standing.hurt))
+    }
+}

@@ -1,0 +1,15 @@
+//! The Model Context Protocol server. See `docs/mcp.md`.
+//!
+//! The tools (`lessons`, `runs`) turn arguments into API requests, and responses into short text. They keep no state
+//! and reach the API through a [`Backend`]: directly in the daemon, and over HTTP in `folklore mcp`.
+
+mod backend;
+mod http;
+mod lessons;
+mod runs;
+mod server;
+mod tool;
+
+pub(crate) use backend::{Backend, Operation};
+pub(crate) use http::router;
+pub(crate) use server::Server;

@@ -1,0 +1,108 @@
+//! Answers MCP requests: the tools, one prompt and one resource template.
+
+use rmcp::{
+    ErrorData, RoleServer, ServerHandler,
+    model::{self, PaginatedRequestParams, Role},
+    service::RequestContext,
+};
+use serde_json::json;
+
+use super::{
+    Backend, lessons, runs,
+    tool::{Entry, Target, Tool},
+};
+use crate::api::ContextRequest;
+
+const INSTRUCTIONS: &str = "Folklore is a memory shared between agent sessions. Use recall before a task and on \
+    unexpected errors, feedback after following a lesson, and teach when you find a fix worth keeping. Runs are optional.";
+const LESSON_URI: &str = "folklore://lessons/";
+const PROMPT_NAME: &str = "remember";
+const PROMPT_TEXT: &str = "Review this conversation for at most three things that would save a future agent time: \
+    verified fixes, non-obvious procedures and my corrections. Look each up with Folklore's recall tool, then save it \
+    with teach unless it is known, superseding any lesson that it contradicts. Rate the lessons that you followed.";
+
+type Context = RequestContext<RoleServer>;
+type Page = Option<PaginatedRequestParams>;
+type Reply<T> = Result<T, ErrorData>;
+
+/// The MCP server, for any transport.
+pub(crate) struct Server<B>(Target<B>);
+
+impl<B: Backend> Server<B> {
+    pub(crate) fn new(backend: B, bank: Option<String>) -> Self {
+        Self(Target { backend, bank })
+    }
+
+    fn tools() -> [Entry<B>; 8] {
+        [
+            Entry::of::<lessons::Recall>(),
+            Entry::of::<lessons::Teach>(),
+            Entry::of::<lessons::Feedback>(),
+            Entry::of::<runs::BeginRun>(),
+            Entry::of::<runs::RecordStep>(),
+            Entry::of::<runs::ResumeRun>(),
+            Entry::of::<runs::EndRun>(),
+            Entry::of::<runs::SubmitLessons>(),
+        ]
+    }
+}
+
+impl<B: Backend> ServerHandler for Server<B> {
+    fn get_info(&self) -> model::ServerConfig {
+        let capabilities = model::ServerCapabilities::builder().enable_prompts().enable_resources().enable_tools();
+        model::ServerConfig::new(capabilities.build())
+            .with_server_info(model::Implementation::new("folklore", env!("CARGO_PKG_VERSION")))
+            .with_instructions(INSTRUCTIONS)
+    }
+
+    async fn list_tools(&self, _: Page, _: Context) -> Reply<model::ListToolsResult> {
+        let mut tools = Self::tools().map(|tool| (tool.definition)());
+        // Claude Code hides tools behind a search, and an agent does not search for what it has forgotten.
+        if let Some(recall) = tools.iter_mut().find(|tool| tool.name == lessons::Recall::NAME) {
+            recall.meta.get_or_insert_default().0.insert("anthropic/alwaysLoad".into(), true.into());
+        }
+        Ok(model::ListToolsResult::with_all_items(tools.into()))
+    }
+
+    async fn call_tool(&self, request: model::CallToolRequestParams, _: Context) -> Reply<model::CallToolResponse> {
+        let Some(tool) = Self::tools().into_iter().find(|tool| tool.name == request.name) else {
+            let names = Self::tools().map(|tool| tool.name).join(", ");
+            return Err(ErrorData::invalid_params(format!("unknown tool: use one of {names}"), None));
+        };
+        Ok((tool.call)(&self.0, request.arguments.unwrap_or_default()).await.into())
+    }
+
+    async fn list_prompts(&self, _: Page, _: Context) -> Reply<model::ListPromptsResult> {
+        let prompt = model::Prompt::new(PROMPT_NAME, Some("Save what this conversation taught"), None);
+        Ok(model::ListPromptsResult::with_all_items(vec![prompt]))
+    }
+
+    async fn get_prompt(&self, request: model::GetPromptRequestParams, _: Context) -> Reply<model::GetPromptResponse> {
+        if request.name != PROMPT_NAME {
+            return Err(ErrorData::invalid_params(format!("unknown prompt: use {PROMPT_NAME}"), None));
+        }
+        Ok(model::GetPromptResult::new(vec![model::PromptMessage::new_text(Role::User, PROMPT_TEXT)]).into())
+    }
+
+    async fn list_resource_templates(&self, _: Page, _: Context) -> Reply<model::ListResourceTemplatesResult> {
+        let template = model::ResourceTemplate::new(format!("{LESSON_URI}{{id}}"), "lesson");
+        Ok(model::ListResourceTemplatesResult::with_all_items(vec![template.with_description("A lesson, by its id")]))
+    }
+
+    async fn read_resource(
+        &self,
+        request: model::ReadResourceRequestParams,
+        _: Context,
+    ) -> Reply<model::ReadResourceResponse> {
+        let uri = request.uri;
+        let not_found =
+            || ErrorData::resource_not_found("no recallable lesson has this URI", Some(json!({"uri": uri})));
+        let candidates = Some(vec![uri.strip_prefix(LESSON_URI).ok_or_else(not_found)?.to_owned()]);
+        let found = lessons::select(&self.0, ContextRequest { candidates, ..ContextRequest::default() }).await;
+        let text = found.map_err(|error| ErrorData::internal_error(error.message, None))?.text;
+        if text.is_empty() {
+            return Err(not_found());
+        }
+        Ok(model::ReadResourceResult::new(vec![model::ResourceContents::text(text, uri)]).into())
+    }
+}
