@@ -1,4 +1,4 @@
-//! `folklore install` and `uninstall`: connect a coding agent through its hooks.
+//! `folklore install` and `uninstall`: connect a coding agent through its hooks and MCP.
 
 mod bank;
 mod import;
@@ -13,10 +13,10 @@ use super::{Context, EXIT_SKIPPED};
 use crate::{
     api::{Answer, ApiError},
     hooks::Agent,
-    install::{HookCommand, SettingsFile, hooks_file, remove_hooks},
+    install::{HookCommand, McpCommand, SettingsFile, hooks_file, mcp_file, remove_hooks, set_mcp_server},
 };
 
-/// The settings file to edit.
+/// The settings files to edit.
 #[derive(Debug, Args)]
 pub(super) struct Target {
     /// The coding agent
@@ -24,6 +24,9 @@ pub(super) struct Target {
     /// Edit the settings of the project in the current directory instead of the user's
     #[arg(long)]
     project: bool,
+    /// Edit only the hooks, and leave the client's MCP servers as they are
+    #[arg(long)]
+    no_mcp: bool,
     /// Show what would change, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -48,8 +51,18 @@ pub(super) struct InstallArgs {
 struct Edit {
     client: &'static str,
     settings: String,
+    mcp_settings: Option<String>,
     changed: bool,
     dry_run: bool,
+}
+
+impl Edit {
+    fn files(&self) -> String {
+        match &self.mcp_settings {
+            Some(other) if *other != self.settings => format!("{} and {other}", self.settings),
+            _ => self.settings.clone(),
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -67,17 +80,25 @@ impl Target {
         self.project.then(|| locate("the current directory", std::env::current_dir())).transpose()
     }
 
-    fn edit(&self, change: impl FnOnce(&SettingsFile) -> Answer<()>) -> Answer<Edit> {
-        let path = hooks_file(self.client, self.project_dir()?.as_deref())?;
+    /// Applies `change` to the hooks and sets or removes the MCP server. Neither file is written if one is invalid.
+    fn edit(&self, server: Option<&McpCommand>, change: impl FnOnce(&SettingsFile) -> Answer<()>) -> Answer<Edit> {
+        let project = self.project_dir()?;
+        let path = hooks_file(self.client, project.as_deref())?;
         let settings = SettingsFile::open(&path)?;
         change(&settings)?;
+        let mcp_path = Some(mcp_file(self.client, project.as_deref())?).filter(|_| !self.no_mcp);
+        let edit_mcp = |dry_run| mcp_path.as_ref().map_or(Ok(false), |path| set_mcp_server(path, server, dry_run));
+        let mcp_changed = edit_mcp(true).map_err(|error| ApiError::failed(format!("{error}, or use --no-mcp")))?;
         if !self.dry_run {
             settings.save()?;
+            // Reads its file again, which for Gemini CLI is the one just saved.
+            edit_mcp(false).map_err(|error| ApiError::failed(format!("only the hooks were updated: {error}")))?;
         }
         Ok(Edit {
             client: self.client.name(),
             settings: path.display().to_string(),
-            changed: settings.is_changed(),
+            mcp_settings: mcp_path.map(|path| path.display().to_string()),
+            changed: settings.is_changed() || mcp_changed,
             dry_run: self.dry_run,
         })
     }
@@ -89,7 +110,8 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
     let program = locate("this program", program_path())?;
     let sharing = bank::choose(&args, context).await?;
     let command = HookCommand::new(target.client, &program, &data, sharing.bank_id())?;
-    let edit = target.edit(|settings| Ok(command.add_to(settings)?))?;
+    let server = McpCommand::new(&program, &data, sharing.bank_id())?;
+    let edit = target.edit(Some(&server), |settings| Ok(command.add_to(settings)?))?;
     let transcripts = import::offer(&args, &sharing, context).await.map_err(|error| {
         ApiError::new(error.code, format!("the hooks are installed, but importing transcripts failed: {error}"))
     })?;
@@ -100,16 +122,15 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
 }
 
 pub(super) fn uninstall(target: &Target, context: &mut Context) -> Answer<u8> {
-    let edit = target.edit(|settings| {
+    let edit = target.edit(None, |settings| {
         remove_hooks(settings, target.client);
         Ok(())
     })?;
-    context.show_own(&edit, |Edit { settings, changed, dry_run, .. }| match (changed, dry_run) {
-        (false, _) => format!("{settings} has no Folklore hooks."),
-        (true, true) => format!("Would remove the Folklore hooks from {settings}."),
-        (true, false) => {
-            format!("Removed the Folklore hooks from {settings}.\nLessons are kept. 'folklore down' stops the daemon.")
-        }
+    let files = edit.files();
+    context.show_own(&edit, |edit| match (edit.changed, edit.dry_run) {
+        (false, _) => format!("Found nothing to remove in {files}."),
+        (true, true) => format!("Would remove Folklore from {files}."),
+        (true, false) => format!("Removed Folklore from {files}.\nLessons are kept. 'folklore down' stops the daemon."),
     })?;
     Ok(0)
 }
@@ -128,18 +149,22 @@ fn locate(what: &str, path: io::Result<PathBuf>) -> Answer<PathBuf> {
 
 fn text(Installed { edit, command, sharing, transcripts }: &Installed, target: &Target) -> String {
     let action = match (edit.changed, edit.dry_run) {
-        (false, _) => "Hooks are already installed",
-        (true, true) => "Would install hooks",
-        (true, false) => "Installed hooks",
+        (false, _) => "Already installed:",
+        (true, true) => "Would install",
+        (true, false) => "Installed",
     };
+    let parts = if target.no_mcp { "hooks" } else { "hooks and the MCP server" };
     let mut lines = vec![
-        format!("{action} in {}", edit.settings),
+        format!("{action} {parts} in {}", edit.files()),
         format!("  events:  {}", target.client.events().join(", ")),
         format!("  command: {command}"),
         sharing.to_string(),
         "To exclude a project, create a file named .folklore-ignore in it.".to_owned(),
     ];
     lines.extend(transcripts.as_ref().map(ToString::to_string));
+    if target.no_mcp {
+        lines.push("An MCP server that was registered earlier keeps its own bank.".to_owned());
+    }
     if target.project {
         lines.push("The command holds paths of this machine, so keep it out of version control.".to_owned());
     }

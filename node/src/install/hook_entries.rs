@@ -119,7 +119,7 @@ fn remove_from(list: &CstArray, agent: Agent) -> bool {
 }
 
 /// Whether a container holds neither values nor comments.
-fn is_blank(children: &[CstNode]) -> bool {
+pub(super) fn is_blank(children: &[CstNode]) -> bool {
     children.iter().all(|node| node.is_token() || node.is_whitespace() || node.is_newline())
 }
 
@@ -143,7 +143,7 @@ fn folklore_command(handler: &CstObject, agent: Agent) -> Option<String> {
     (operands == ["hook", agent.name()] && is_folklore(Path::new(&program))).then_some(line)
 }
 
-fn is_folklore(program: &Path) -> bool {
+pub(super) fn is_folklore(program: &Path) -> bool {
     program.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"folklore"))
         || std::env::current_exe().is_ok_and(|own| own == program)
 }

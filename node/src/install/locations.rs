@@ -14,6 +14,21 @@ pub(crate) fn hooks_file(agent: Agent, project: Option<&Path>) -> Result<PathBuf
     }))
 }
 
+/// The file that lists a client's MCP servers for one project, or else for the user.
+pub(crate) fn mcp_file(agent: Agent, project: Option<&Path>) -> Result<PathBuf, InstallError> {
+    let hooks = hooks_file(agent, project)?;
+    Ok(match (agent, project) {
+        (Agent::ClaudeCode, Some(project)) => project.join(".mcp.json"),
+        (Agent::ClaudeCode, None) => {
+            let dir = variable("CLAUDE_CONFIG_DIR").or_else(|| variable("HOME"));
+            dir.ok_or(InstallError::NoUserHome)?.join(".claude.json")
+        }
+        (Agent::Codex, _) => hooks.with_file_name("config.toml"),
+        (Agent::Gemini, _) => hooks,
+        (Agent::Cursor, _) => hooks.with_file_name("mcp.json"),
+    })
+}
+
 /// The folder with a client's transcripts, if `import` reads their format.
 pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
     match agent {
@@ -23,8 +38,11 @@ pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
     }
 }
 
+fn variable(name: &str) -> Option<PathBuf> {
+    std::path::absolute(std::env::var_os(name)?).ok()
+}
+
 fn user_dir(agent: Agent) -> Option<PathBuf> {
-    let variable = |name| std::path::absolute(std::env::var_os(name)?).ok();
     let overridden = match agent {
         Agent::ClaudeCode => variable("CLAUDE_CONFIG_DIR"),
         Agent::Codex => variable("CODEX_HOME"),

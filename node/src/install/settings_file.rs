@@ -98,12 +98,12 @@ impl SettingsFile {
         format!("{mark}{}", self.tree)
     }
 
-    fn invalid(&self, reason: impl ToString) -> InstallError {
+    pub(super) fn invalid(&self, reason: impl ToString) -> InstallError {
         InstallError::invalid(&self.path, reason)
     }
 }
 
-fn read(path: &Path) -> Result<String, InstallError> {
+pub(super) fn read(path: &Path) -> Result<String, InstallError> {
     let failed = |source| InstallError::Io { path: path.to_owned(), source };
     let metadata = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(String::new()),
@@ -120,7 +120,7 @@ fn read(path: &Path) -> Result<String, InstallError> {
     text.ok_or_else(|| InstallError::invalid(path, "it is not encoded as UTF-8"))
 }
 
-fn replace(path: &Path, text: &str) -> io::Result<()> {
+pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = follow_symlinks(path);
     let dir = target.parent().unwrap_or(Path::new("/"));
     fs::create_dir_all(dir)?;

@@ -1,4 +1,4 @@
-//! Chooses the bank that hooks write to, and with it who sees their lessons.
+//! Chooses the bank that hooks and the MCP server write to, and with it who sees their lessons.
 
 use std::fmt;
 
@@ -56,7 +56,8 @@ impl fmt::Display for Sharing {
             return write!(
                 f,
                 "Every member of the bank {bank} will see the lessons.\n\
-                 Lessons quote commands, errors, edits and your corrections. Transcripts stay on this machine."
+                 Lessons quote commands, errors, edits and your corrections. Transcripts stay on this machine.\n\
+                 Members also see any run that the agent logs with the MCP run tools."
             );
         }
         write!(f, "Only you will see the lessons: they stay on this machine.")?;

@@ -1,0 +1,75 @@
+//! Folklore's entry among a client's MCP servers.
+
+use std::path::Path;
+
+use jsonc_parser::cst::{CstInputValue, CstNode, CstObject};
+
+use super::{
+    InstallError, SettingsFile,
+    hook_entries::{is_blank, is_folklore},
+};
+use crate::local_bank;
+
+/// The name under which the server is registered.
+pub(super) const NAME: &str = "folklore";
+pub(super) const NAME_TAKEN: &str = "it has another MCP server named \"folklore\"";
+const SERVERS: &str = "mcpServers";
+
+/// The process that a client starts as its MCP server. No shell is involved.
+#[derive(PartialEq)]
+pub(crate) struct McpCommand {
+    pub(super) program: String,
+    pub(super) args: Vec<String>,
+}
+
+impl McpCommand {
+    /// Without `bank`, the server writes to the bank that is never shared, as hooks do.
+    pub(crate) fn new(program: &Path, data: &Path, bank: Option<&str>) -> Result<Self, InstallError> {
+        let text = |path: &Path| path.to_str().map(String::from).ok_or_else(|| InstallError::NotText(path.into()));
+        let args = ["mcp", "--data", &text(data)?, "--bank", bank.unwrap_or(local_bank::NAME)].map(String::from);
+        Ok(Self { program: text(program)?, args: args.into() })
+    }
+
+    /// The command of an existing entry, if it runs `folklore mcp`.
+    pub(super) fn recognise(program: String, args: Vec<String>) -> Option<Self> {
+        (is_folklore(Path::new(&program)) && args.iter().any(|arg| arg == "mcp")).then_some(Self { program, args })
+    }
+}
+
+/// Registers the command. An existing entry keeps its position and its other fields.
+pub(super) fn add(settings: &SettingsFile, command: &McpCommand) -> Result<(), InstallError> {
+    let entry = settings.object(&settings.object(&settings.root()?, SERVERS)?, NAME)?;
+    match command_of(&entry) {
+        Some(existing) if existing == *command => return Ok(()),
+        None if !entry.properties().is_empty() => return Err(settings.invalid(NAME_TAKEN)),
+        _ => {}
+    }
+    let args = CstInputValue::Array(command.args.iter().map(|arg| arg.as_str().into()).collect());
+    for (key, value) in [("command", command.program.as_str().into()), ("args", args)] {
+        match entry.get(key) {
+            Some(property) => property.set_value(value),
+            None => drop(entry.append(key, value)),
+        }
+    }
+    Ok(())
+}
+
+/// Removes the entry, and the list of servers if it held nothing else.
+pub(super) fn remove(settings: &SettingsFile) {
+    if let Some(property) = settings.existing_root().and_then(|root| root.get(SERVERS))
+        && let Some(servers) = property.object_value()
+        && let Some(entry) = servers.get(NAME)
+        && entry.object_value().as_ref().and_then(command_of).is_some()
+    {
+        entry.remove();
+        if is_blank(&servers.children()) {
+            property.remove();
+        }
+    }
+}
+
+fn command_of(entry: &CstObject) -> Option<McpCommand> {
+    let text = |node: CstNode| node.as_string_lit()?.decoded_value().ok();
+    let args = entry.array_value("args")?.elements().into_iter().filter_map(text).collect();
+    McpCommand::recognise(text(entry.get("command")?.value()?)?, args)
+}
