@@ -23,6 +23,7 @@ mod mcp;
 pub mod memory;
 pub mod metrics;
 pub mod network;
+mod remote;
 mod sanitize;
 pub mod service;
 pub mod settings;

@@ -8,7 +8,8 @@ use serde_json::value::RawValue;
 
 use crate::{
     api::{Answer, ApiError, ErrorBody, ImportEvent},
-    home::{DaemonNotice, Home, HomeError},
+    home::{Home, HomeError},
+    remote::{self, Remote},
 };
 
 /// Timeout for connecting over loopback.
@@ -29,49 +30,53 @@ const PATIENCE: Patience = Patience { every: Duration::from_secs(4), timeout: Du
 /// Maximum size of one import event, which lists a file's lessons and skipped items.
 const MAX_EVENT_BYTES: usize = 64 * 1024 * 1024;
 
-/// A client for the daemon of one home.
-pub(super) struct Client {
-    alive: Alive,
-    no_daemon: ApiError,
-}
-
-/// Probes the daemon's liveness.
+/// A client for the daemon of a home, or for a remote daemon.
 #[derive(Clone)]
-struct Alive {
+pub(super) struct Client {
     http: reqwest::Client,
-    notice: DaemonNotice,
+    base_url: String,
+    token: String,
+    daemon: Daemon,
     patience: Patience,
 }
 
-impl Alive {
-    /// Waits for `call` for as long as the daemon runs.
-    async fn wait<T>(&self, call: impl Future<Output = T>) -> Answer<T> {
-        let mut call = std::pin::pin!(call);
-        let mut missed = 0;
-        loop {
-            tokio::select! {
-                biased;
-                done = &mut call => return Ok(done),
-                () = tokio::time::sleep(self.patience.every) => {}
+/// What error messages say about the daemon.
+#[derive(Clone)]
+enum Daemon {
+    Local { pid: u32, absent: ApiError },
+    Remote(Remote),
+}
+
+impl Daemon {
+    fn failure(&self, error: &reqwest::Error) -> ApiError {
+        match self {
+            Self::Remote(remote) => remote.failure(error),
+            Self::Local { absent, .. } if error.is_connect() => absent.clone(),
+            Self::Local { pid, .. } if error.is_timeout() => {
+                ApiError::failed(format!("the daemon (pid {pid}) timed out: see its log"))
             }
-            let asked = self.http.get(format!("http://{}/healthz", self.notice.http)).timeout(self.patience.timeout);
-            tokio::select! {
-                biased;
-                done = &mut call => return Ok(done),
-                asked = asked.send() => match asked {
-                    // Any HTTP status proves liveness.
-                    Ok(_) => missed = 0,
-                    Err(_) => missed += 1,
-                },
-            }
-            if missed >= self.patience.misses {
-                return Err(ApiError::failed(format!(
-                    "the daemon (pid {}) is not responding: it is suspended (resume it with 'kill -CONT \
-                     {0}') or hung; acknowledged writes are safe",
-                    self.notice.pid
-                )));
+            Self::Local { pid, .. } => {
+                ApiError::failed(format!("lost the connection to the daemon (pid {pid}) during the request"))
             }
         }
+    }
+
+    fn unauthorized(&self) -> ApiError {
+        match self {
+            Self::Remote(remote) => remote.unauthorized(),
+            // This home's daemon has exited and another process has taken its port.
+            Self::Local { absent, .. } => absent.clone(),
+        }
+    }
+
+    fn unresponsive(&self) -> ApiError {
+        ApiError::failed(match self {
+            Self::Remote(remote) => format!("{remote} is not responding; acknowledged writes are safe"),
+            Self::Local { pid, .. } => format!(
+                "the daemon (pid {pid}) is not responding: it is suspended (resume it with 'kill -CONT {pid}') or \
+                 hung; acknowledged writes are safe"
+            ),
+        })
     }
 }
 
@@ -96,12 +101,19 @@ impl Client {
             .connect_timeout(CONNECT_TIMEOUT)
             .build()
             .map_err(|error| ApiError::failed(format!("cannot create an HTTP client: {error}")))?;
-        Ok(Self { alive: Alive { http, notice, patience: PATIENCE }, no_daemon })
+        let daemon = Daemon::Local { pid: notice.pid, absent: no_daemon };
+        Ok(Self { http, base_url: format!("http://{}", notice.http), token: notice.token, daemon, patience: PATIENCE })
+    }
+
+    /// A client for `remote`, with the token from the environment.
+    pub(super) fn remote(remote: Remote) -> Answer<Self> {
+        let (token, http) = (remote::token()?, remote.http()?);
+        Ok(Self { http, base_url: remote.to_string(), token, daemon: Daemon::Remote(remote), patience: PATIENCE })
     }
 
     /// Calls a `GET` endpoint.
     pub(super) async fn get(&self, verb: &str) -> Answer<Box<RawValue>> {
-        let request = self.alive.http.get(self.url(verb)).timeout(CALL_TIMEOUT);
+        let request = self.http.get(self.url(verb)).timeout(CALL_TIMEOUT);
         self.answer(self.send(request).await?).await
     }
 
@@ -118,62 +130,82 @@ impl Client {
         allowed: Duration,
     ) -> Answer<Box<RawValue>> {
         let timeout = CALL_TIMEOUT.saturating_add(allowed);
-        let request = self.alive.http.post(self.url(verb)).json(request).timeout(timeout);
+        let request = self.http.post(self.url(verb)).json(request).timeout(timeout);
         self.answer(self.send(request).await?).await
     }
 
     /// Starts an import, without a timeout, and returns its event stream.
     pub(super) async fn import<Q: Serialize>(&self, request: &Q) -> Answer<Events> {
-        let response = self.send(self.alive.http.post(self.url("import")).json(request)).await?;
+        let response = self.send(self.http.post(self.url("import")).json(request)).await?;
         if response.status().is_success() {
-            Ok(Events { response, alive: self.alive.clone(), buffered: Vec::new(), searched: 0 })
+            Ok(Events { response, client: self.clone(), buffered: Vec::new(), searched: 0 })
         } else {
             Err(self.error_of(response).await)
         }
     }
 
+    /// Waits for `call` for as long as the daemon runs.
+    async fn wait<T>(&self, call: impl Future<Output = T>) -> Answer<T> {
+        let mut call = std::pin::pin!(call);
+        let mut missed = 0;
+        loop {
+            tokio::select! {
+                biased;
+                done = &mut call => return Ok(done),
+                () = tokio::time::sleep(self.patience.every) => {}
+            }
+            let asked = self.http.get(format!("{}/healthz", self.base_url)).timeout(self.patience.timeout);
+            tokio::select! {
+                biased;
+                done = &mut call => return Ok(done),
+                asked = asked.send() => match asked {
+                    // Any HTTP status proves liveness.
+                    Ok(_) => missed = 0,
+                    Err(_) => missed += 1,
+                },
+            }
+            if missed >= self.patience.misses {
+                return Err(self.daemon.unresponsive());
+            }
+        }
+    }
+
     fn url(&self, verb: &str) -> String {
-        format!("http://{}/v1/{verb}", self.alive.notice.http)
+        format!("{}/v1/{verb}", self.base_url)
     }
 
     async fn send(&self, request: RequestBuilder) -> Answer<Response> {
-        let sent = self.alive.wait(request.bearer_auth(&self.alive.notice.token).send()).await?;
-        let response = sent.map_err(|error| self.failure(&error))?;
-        // This home's daemon has exited and another process has taken its port.
-        if response.status() == StatusCode::UNAUTHORIZED { Err(self.no_daemon.clone()) } else { Ok(response) }
+        let sent = self.wait(request.bearer_auth(&self.token).send()).await?;
+        let response = sent.map_err(|error| self.daemon.failure(&error))?;
+        if response.status() == StatusCode::UNAUTHORIZED { Err(self.daemon.unauthorized()) } else { Ok(response) }
     }
 
     async fn answer(&self, response: Response) -> Answer<Box<RawValue>> {
         if !response.status().is_success() {
             return Err(self.error_of(response).await);
         }
-        let text = self.alive.wait(response.text()).await?.map_err(|error| self.failure(&error))?;
-        RawValue::from_string(text).map_err(|_| self.nonsense())
+        let text = self.wait(response.text()).await?.map_err(|error| self.daemon.failure(&error))?;
+        RawValue::from_string(text).map_err(|_| self.foreign(StatusCode::OK))
     }
 
     async fn error_of(&self, response: Response) -> ApiError {
-        match self.alive.wait(response.json::<ErrorBody>()).await {
+        let status = response.status();
+        match self.wait(response.json::<ErrorBody>()).await {
             Ok(Ok(body)) => body.error,
-            Ok(Err(_)) => self.nonsense(),
+            Ok(Err(_)) => self.foreign(status),
             Err(error) => error,
         }
     }
 
-    fn failure(&self, error: &reqwest::Error) -> ApiError {
-        if error.is_connect() {
-            self.no_daemon.clone()
-        } else if error.is_timeout() {
-            ApiError::failed(format!("the daemon (pid {}) timed out: see its log", self.alive.notice.pid))
-        } else {
-            ApiError::failed(format!(
-                "lost the connection to the daemon (pid {}) during the request",
-                self.alive.notice.pid
-            ))
+    /// The error for a response that is not the daemon's, such as a proxy's error page.
+    fn foreign(&self, status: StatusCode) -> ApiError {
+        let url = &self.base_url;
+        match status {
+            StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => {
+                ApiError::unavailable(format!("the proxy at {url} cannot reach the daemon ({status})"))
+            }
+            _ => ApiError::failed(format!("the server at {url} is not a compatible folklore daemon ({status})")),
         }
-    }
-
-    fn nonsense(&self) -> ApiError {
-        ApiError::failed(format!("the server at {} is not a compatible folklore daemon", self.alive.notice.http))
     }
 }
 
@@ -193,7 +225,7 @@ pub(super) fn typed<T: DeserializeOwned>(answer: &RawValue) -> Answer<T> {
 /// The event stream of a running import.
 pub(super) struct Events {
     response: Response,
-    alive: Alive,
+    client: Client,
     buffered: Vec<u8>,
     /// Bytes of `buffered` known to hold no line break.
     searched: usize,
@@ -212,7 +244,7 @@ impl Events {
             if self.buffered.len() > MAX_EVENT_BYTES {
                 return Err(ApiError::failed("an import event exceeds the size limit"));
             }
-            match self.alive.wait(self.response.chunk()).await? {
+            match self.client.wait(self.response.chunk()).await? {
                 Ok(Some(chunk)) => self.buffered.extend_from_slice(&chunk),
                 Ok(None) | Err(_) => return Ok(None),
             }
@@ -243,6 +275,7 @@ mod tests {
     };
 
     use super::*;
+    use crate::home::DaemonNotice;
 
     const SHORT: Patience =
         Patience { every: Duration::from_millis(50), timeout: Duration::from_millis(200), misses: 3 };
@@ -253,7 +286,7 @@ mod tests {
         let lock = home.lock().unwrap();
         home.write_daemon(&lock, &DaemonNotice { pid: 4711, http: address, token: "t".into() }).unwrap();
         let mut client = Client::find(dir).unwrap();
-        client.alive.patience = SHORT;
+        client.patience = SHORT;
         client
     }
 

@@ -34,12 +34,15 @@ pub(super) struct DoctorArgs {
 
 pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
     let mut checks = Vec::new();
-    if let Some(home) = look_at_home(&context.data()?, &mut checks) {
+    let request = DoctorRequest { verify: args.verify, secrets: args.secrets };
+    if context.remote()?.is_some() {
+        let answer = context.client()?.post_long("doctor", &request, VERIFY_TIMEOUT).await?;
+        checks = client::typed::<DoctorResponse>(&answer)?.checks;
+    } else if let Some(home) = look_at_home(&context.data()?, &mut checks) {
         let bar = (args.verify && context.progress && !context.out.is_json()).then(|| {
             let style = ProgressStyle::with_template("checking {bar:30} {pos}/{len} values, {eta} left");
             ProgressBar::no_length().with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
         });
-        let request = DoctorRequest { verify: args.verify, secrets: args.secrets };
         look_at_daemon(&home, request, bar.as_ref(), &mut checks).await;
         if let Some(bar) = bar {
             bar.finish_and_clear();

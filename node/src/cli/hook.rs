@@ -52,7 +52,9 @@ fn respond(HookArgs { client, bank }: HookArgs, context: &mut Context) -> Answer
     let home = context.data()?;
     let start = Instant::now();
     let input = before(start + STDIN_TIMEOUT, "stdin", || client::read_input(io::stdin()))?;
-    let output = before(start + DEADLINE, "the disk", move || client::run(client, bank, &home, &input, start))?;
+    let remote = context.remote()?;
+    let output =
+        before(start + DEADLINE, "the disk", move || client::run(client, bank, &home, remote.as_ref(), &input, start))?;
     let Some(output) = output else { return Ok(()) };
     // Cursor does not display this field after every event, but it logs stderr.
     if let Some(notices) = output["user_message"].as_str() {

@@ -24,11 +24,13 @@ mod init;
 mod install;
 mod jobs;
 mod list;
+mod manual;
 mod mcp;
 mod output;
 mod peers;
 mod rate;
 mod recall;
+mod remote;
 mod resume;
 mod runs;
 mod show;
@@ -50,7 +52,7 @@ use std::{
     process::ExitCode,
 };
 
-use clap::{ArgAction, Args, Parser, Subcommand};
+use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 use tracing_subscriber::EnvFilter;
@@ -58,9 +60,11 @@ use tracing_subscriber::EnvFilter;
 use crate::{
     api::{Answer, ApiError, ErrorBody, ErrorCode},
     home::Home,
+    remote::Remote,
 };
 use client::Client;
 use output::Output;
+use remote::RemoteArgs;
 
 pub use up::Launch;
 
@@ -89,6 +93,8 @@ struct Global {
     /// The node's home directory [default: $XDG_DATA_HOME/folklore or ~/.local/share/folklore]
     #[arg(long, global = true, env = "FOLKLORE_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
+    #[command(flatten)]
+    remote: RemoteArgs,
     /// Print the result as one JSON object
     #[arg(long, global = true)]
     json: bool,
@@ -166,6 +172,10 @@ enum Command {
     Demo,
     /// List the supported import formats
     Formats,
+    /// Print a shell completion script
+    Completions(manual::CompletionsArgs),
+    /// Print the man page, or write all pages to a directory
+    Man(manual::ManArgs),
 }
 
 /// Runs the command with this process's arguments and streams. `launch` runs a daemon.
@@ -175,6 +185,7 @@ pub fn main(launch: impl Launch) -> ExitCode {
         input: Box::new(io::stdin()),
         progress: io::stderr().is_terminal(),
         data: None,
+        remote: RemoteArgs::default(),
     };
     ExitCode::from(run(std::env::args_os(), launch, &mut context))
 }
@@ -186,6 +197,7 @@ struct Context {
     /// Whether stderr is a terminal.
     progress: bool,
     data: Option<PathBuf>,
+    remote: RemoteArgs,
 }
 
 impl Context {
@@ -196,8 +208,16 @@ impl Context {
         }
     }
 
+    /// The daemon to use instead of the home's, if any.
+    fn remote(&self) -> Answer<Option<Remote>> {
+        self.remote.parse()
+    }
+
     fn client(&self) -> Answer<Client> {
-        Client::find(&self.data()?)
+        match self.remote()? {
+            Some(remote) => Client::remote(remote),
+            None => Client::find(&self.data()?),
+        }
     }
 
     /// Prints a daemon response as raw JSON or as text.
@@ -225,14 +245,19 @@ impl Context {
 
 fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &mut Context) -> u8 {
     let args: Vec<OsString> = recall::with_diversity_joined(args.into_iter().collect());
-    let cli = match Cli::try_parse_from(&args) {
-        Ok(cli) => cli,
+    let matches = Cli::command().try_get_matches_from(&args);
+    let (cli, matches) = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
+        Ok(parsed) => parsed,
         Err(error) => return usage(&error, &args, context),
     };
     context.out.set_json(cli.global.json);
     context.data = cli.global.data;
     log_to_stderr(cli.global.verbose);
-    let code = dispatch(cli.command, launch, context).unwrap_or_else(|error| report(&error, context));
+    let result = cli.global.remote.select(&cli.command, &matches).and_then(|remote| {
+        context.remote = remote;
+        dispatch(cli.command, launch, context)
+    });
+    let code = result.unwrap_or_else(|error| report(&error, context));
     match context.out.finish() {
         Ok(()) => code,
         Err(error) => {
@@ -247,6 +272,8 @@ fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Ans
         Command::Up(args) => up::run(args, launch, context),
         Command::Down => wait(down::run(context)),
         Command::Formats => formats::run(context),
+        Command::Completions(args) => manual::completions(&args, context),
+        Command::Man(args) => manual::man(&args, context),
         Command::Eval(args) => eval::run(args, context),
         Command::Demo => wait(demo::run(context)),
         Command::Init(args) => wait(init::run(args, context)),

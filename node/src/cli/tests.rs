@@ -47,6 +47,7 @@ fn command_with(data: &Path, args: &[&str], input: &str, launch: impl Launch) ->
         input: Box::new(Cursor::new(input.to_owned())),
         progress: false,
         data: None,
+        remote: Default::default(),
     };
     let data = data.display().to_string();
     let args = ["folklore", "--data", &data].iter().chain(args).map(OsString::from).collect::<Vec<_>>();
@@ -503,6 +504,7 @@ fn a_path_that_is_no_text_is_skipped_and_the_others_are_imported() {
         input: Box::new(io::empty()),
         progress: false,
         data: None,
+        remote: Default::default(),
     };
     let args = vec![
         "folklore".into(),

@@ -15,6 +15,7 @@ use super::{
     agent::{Input, MissingField},
     event::{Event, Kind, Origin, Reply, digest},
     files::FileError,
+    forward::Forwarder,
     spool::{Spool, Spooled},
 };
 use crate::{
@@ -22,6 +23,7 @@ use crate::{
     detach::{self, DetachError},
     home::Home,
     json::strip_bom,
+    remote::{Remote, RemoteError},
 };
 
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
@@ -43,6 +45,10 @@ pub(crate) enum ClientError {
     Spool(#[from] FileError),
     #[error("{0}; the event is queued")]
     Queued(String),
+    #[error("{0}; the event was not recorded")]
+    Rejected(String),
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
     #[error(transparent)]
     Start(#[from] DetachError),
     #[error(transparent)]
@@ -56,6 +62,7 @@ pub(crate) fn run(
     agent: Agent,
     bank: Option<String>,
     home: &Path,
+    remote: Option<&Remote>,
     input: &[u8],
     start: std::time::Instant,
 ) -> Result<Option<Value>, ClientError> {
@@ -65,13 +72,19 @@ pub(crate) fn run(
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
     let origin = Origin { agent: agent.name().into(), session: input.session.into(), project: project.name, bank };
-    let mut event = Event { id: event_id(&input)?, origin, kind: input.kind };
+    let mut event = Event { id: event_id(&input)?, origin, kind: input.kind, replayed: false };
     event.bound();
-    // Plain HTTP on loopback: loading the system's certificates would take longer than the call.
-    let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).tls_certs_only([]);
-    let delivery = Delivery { http: http.build()?, home, event, time: SystemTime::now(), deadline };
-    let reply = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(delivery.run())?;
-    Ok(agent.output(input.event_name, &reply))
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let reply = if let Some(remote) = remote {
+        runtime.block_on(Forwarder::new(remote, home)?.deliver(event, deadline))
+    } else {
+        // Plain HTTP on loopback: loading the system's certificates would take longer than the call.
+        let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).tls_certs_only([]);
+        runtime.block_on(Delivery { http: http.build()?, home, event, time: SystemTime::now(), deadline }.run())
+    };
+    // Dropping the runtime would wait for a DNS lookup that has timed out.
+    runtime.shutdown_background();
+    Ok(agent.output(input.event_name, &reply?))
 }
 
 pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {

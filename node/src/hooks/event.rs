@@ -24,6 +24,9 @@ pub(crate) struct Event {
     pub(super) id: String,
     pub(super) origin: Origin,
     pub(super) kind: Kind,
+    /// The event was queued by the client, and nobody will see a reply. It is only recorded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) replayed: bool,
 }
 
 /// The conversation that an event belongs to.

@@ -1,6 +1,6 @@
 //! Hooks for coding agents: record what an agent does, learn from it, and inject lessons. See `docs/hooks.md`.
 //!
-//! The client side (`agent`, `project`, `client`) turns an agent's JSON into one neutral [`Event`] and delivers it,
+//! The client side (`agent`, `client`, `forward`) turns an agent's JSON into one neutral [`Event`] and delivers it,
 //! through the `spool` if the daemon does not answer. Everything else runs in the daemon behind [`Hooks`], and reads
 //! no path that a client names.
 //!
@@ -13,6 +13,7 @@ pub(crate) mod client;
 mod danger;
 mod event;
 mod files;
+mod forward;
 mod journal;
 mod project;
 mod rating;

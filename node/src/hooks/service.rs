@@ -79,6 +79,9 @@ impl Hooks {
         // Spooled events happened earlier.
         logged("replay queued events", self.replay());
         event.redact();
+        if event.replayed {
+            return self.record_queued(Spooled { event, reply_lost: true }).map(|()| Reply::default());
+        }
         let call = tool_call(&event);
         self.journals.with(&event.origin.run_id(), |journal| {
             let mut learned = self.record(journal, &event, call.as_ref())?;
@@ -101,18 +104,20 @@ impl Hooks {
     }
 
     fn replay(&self) -> Answer<()> {
-        self.spool.lock().drain(|Spooled { event, reply_lost }| {
-            self.journals.with(&event.origin.run_id(), |journal| {
-                self.announce_later(&self.record(journal, &event, tool_call(&event).as_ref())?)?;
-                if reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
-                    let (announced_by, lessons) = &journal.session().announced;
-                    if *announced_by == event.id {
-                        self.announce_later(lessons)?;
-                    }
-                    journal.append(vec![Entry::ReplyLost { event: event.id.clone() }])?;
+        self.spool.lock().drain(|spooled| self.record_queued(spooled))
+    }
+
+    fn record_queued(&self, Spooled { event, reply_lost }: Spooled) -> Answer<()> {
+        self.journals.with(&event.origin.run_id(), |journal| {
+            self.announce_later(&self.record(journal, &event, tool_call(&event).as_ref())?)?;
+            if reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
+                let (announced_by, lessons) = &journal.session().announced;
+                if *announced_by == event.id {
+                    self.announce_later(lessons)?;
                 }
-                Ok(())
-            })
+                journal.append(vec![Entry::ReplyLost { event: event.id.clone() }])?;
+            }
+            Ok(())
         })
     }
 

@@ -1,4 +1,4 @@
-//! Events that a client could not deliver, one file each. The daemon replays them in order.
+//! Events that a client could not deliver, one file each. They are replayed in order.
 
 use std::{
     fs, io,
@@ -31,6 +31,11 @@ impl Spool {
         Self(home.join(HOOKS_DIR).join("spool"))
     }
 
+    /// The queue for one remote daemon. A local daemon never reads it.
+    pub fn outbox(home: &Path, destination: &str) -> Self {
+        Self(home.join(HOOKS_DIR).join(format!("outbox-{destination}")))
+    }
+
     /// Redacts and stores an event that happened at `time`.
     pub fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<(), FileError> {
         spooled.event.redact();
@@ -49,14 +54,27 @@ impl Spool {
 
     /// Passes each event to `record` and deletes it. Stops at the first error and keeps that event.
     pub fn drain(&mut self, mut record: impl FnMut(Spooled) -> Answer<()>) -> Answer<()> {
-        for name in files::list(&self.0)? {
-            let path = self.0.join(name);
-            match serde_json::from_slice(&files::at(&path, || fs::read(&path))?) {
-                Ok(spooled) => record(spooled)?,
-                Err(error) => tracing::warn!(path = %path.display(), %error, "dropping a damaged hook event"),
-            }
-            files::remove(&path)?;
+        for name in self.names()? {
+            self.read(&name)?.map_or(Ok(()), &mut record)?;
+            self.remove(&name)?;
         }
         Ok(())
+    }
+
+    /// The file names of the waiting events, oldest first.
+    pub fn names(&self) -> Result<Vec<String>, FileError> {
+        files::list(&self.0)
+    }
+
+    /// Returns `None` if the event is damaged or another process has removed it.
+    pub fn read(&self, name: &str) -> Result<Option<Spooled>, FileError> {
+        let path = self.0.join(name);
+        let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
+        let parsed = serde_json::from_slice(&bytes);
+        Ok(parsed.inspect_err(|error| tracing::warn!(?path, %error, "dropping a damaged hook event")).ok())
+    }
+
+    pub fn remove(&self, name: &str) -> Result<(), FileError> {
+        files::remove(&self.0.join(name)).map(drop)
     }
 }

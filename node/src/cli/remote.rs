@@ -1,0 +1,44 @@
+//! The global options that select a remote daemon.
+
+use std::{ffi::OsString, path::Path};
+
+use clap::{ArgMatches, Args, ValueHint, parser::ValueSource};
+
+use super::Command;
+use crate::{
+    api::{Answer, ApiError},
+    remote::Remote,
+};
+
+#[derive(Debug, Default, Args)]
+pub(super) struct RemoteArgs {
+    /// Use the daemon at this URL, with the token in $FOLKLORE_TOKEN; --data overrides $FOLKLORE_URL
+    #[arg(long, global = true, env = "FOLKLORE_URL", hide_env_values = true, value_hint = ValueHint::Url)]
+    url: Option<String>,
+    /// Verify the daemon at --url with these PEM certificates instead of the system's
+    #[arg(long, global = true, env = "FOLKLORE_CA_FILE", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    ca_file: Option<OsString>,
+}
+
+impl RemoteArgs {
+    /// Keeps the URL only if it applies to this command line.
+    ///
+    /// `--data` overrides `FOLKLORE_URL`, so the environment cannot redirect hooks that were installed for a home.
+    pub(super) fn select(mut self, command: &Command, matches: &ArgMatches) -> Answer<Self> {
+        let is_flag = |id| matches.value_source(id) == Some(ValueSource::CommandLine);
+        let creates_node = matches!(command, Command::Init(_) | Command::Up(_));
+        self.url = self.url.filter(|url| is_flag("url") || !(url.is_empty() || is_flag("data") || creates_node));
+        if self.url.is_some() && (creates_node || matches!(command, Command::Down)) {
+            return Err(ApiError::bad_request(format!(
+                "'{}' works only on a local home: run it on the daemon's machine, without --url or FOLKLORE_URL",
+                matches.subcommand_name().unwrap_or_default()
+            )));
+        }
+        Ok(self)
+    }
+
+    pub(super) fn parse(&self) -> Answer<Option<Remote>> {
+        let ca_file = self.ca_file.as_ref().filter(|path| !path.is_empty()).map(Path::new);
+        Ok(self.url.as_ref().map(|url| Remote::new(url, ca_file)).transpose()?)
+    }
+}

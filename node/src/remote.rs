@@ -1,0 +1,126 @@
+//! The address of a daemon that is reached by URL, and the HTTP client for it.
+
+use std::{
+    env,
+    error::Error,
+    ffi::OsString,
+    fmt, fs, iter,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use reqwest::{Certificate, Url, redirect};
+
+use crate::api::ApiError;
+
+/// The token has no flag, because other users of a machine can read command lines.
+pub(crate) const TOKEN_VARIABLE: &str = "FOLKLORE_TOKEN";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Invalid connection settings. No message repeats the URL, which may hold a secret by mistake.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RemoteError {
+    #[error("invalid --url or FOLKLORE_URL: expected http[s]://HOST[:PORT][/PREFIX]")]
+    Url,
+    #[error("the URL must have no credentials, query or fragment: put the token in {TOKEN_VARIABLE}")]
+    UrlExtras,
+    #[error("set {TOKEN_VARIABLE} to a token from 'folklore token create' on the daemon's machine")]
+    Token,
+    #[error("cannot use the CA file {}: {reason}", .path.display())]
+    CaFile { path: PathBuf, reason: String },
+    #[error("cannot load the trusted certificates (see --ca-file): {}", root_cause(.0))]
+    Tls(#[from] reqwest::Error),
+}
+
+impl From<RemoteError> for ApiError {
+    fn from(error: RemoteError) -> Self {
+        Self::bad_request(error.to_string())
+    }
+}
+
+/// A remote daemon. Displays as its base URL, without a final slash.
+#[derive(Debug, Clone)]
+pub(crate) struct Remote {
+    url: Url,
+    /// An absolute path. Its certificates replace those of the system.
+    ca_file: Option<PathBuf>,
+}
+
+impl Remote {
+    pub(crate) fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, RemoteError> {
+        let url =
+            Url::parse(url).ok().filter(|url| ["http", "https"].contains(&url.scheme())).ok_or(RemoteError::Url)?;
+        if !url.username().is_empty() || url.password().or(url.query()).or(url.fragment()).is_some() {
+            return Err(RemoteError::UrlExtras);
+        }
+        let ca_file = ca_file.map(|path| std::path::absolute(path).map_err(|error| bad_ca_file(path, error)));
+        Ok(Self { url, ca_file: ca_file.transpose()? })
+    }
+
+    /// A client that sends requests to the given host alone: it uses no proxy and follows no redirect.
+    pub(crate) fn http(&self) -> Result<reqwest::Client, RemoteError> {
+        let builder =
+            reqwest::Client::builder().no_proxy().redirect(redirect::Policy::none()).connect_timeout(CONNECT_TIMEOUT);
+        let builder = match &self.ca_file {
+            Some(path) => builder.tls_certs_only(certificates(path)?),
+            // The system's certificates are slow to load, and a minimal container has none.
+            None if self.url.scheme() == "http" => builder.tls_certs_only([]),
+            None => builder,
+        };
+        Ok(builder.build()?)
+    }
+
+    /// The flags that select this daemon in another `folklore` process.
+    pub(crate) fn flags(&self) -> Vec<OsString> {
+        let ca_file = self.ca_file.iter().flat_map(|path| ["--ca-file".into(), path.into()]);
+        ["--url".into(), self.to_string().into()].into_iter().chain(ca_file).collect()
+    }
+
+    /// Explains why a request got no response.
+    pub(crate) fn failure(&self, error: &reqwest::Error) -> ApiError {
+        let cause = root_cause(error);
+        let remedy = if cause.contains("certificate") {
+            "check the host name, and give a private CA with --ca-file"
+        } else {
+            "check the URL, including its scheme, and that the daemon is running"
+        };
+        if error.is_connect() {
+            ApiError::unavailable(format!("cannot connect to {self} ({cause}): {remedy}"))
+        } else {
+            ApiError::failed(format!("the request to {self} failed ({cause}): {remedy}"))
+        }
+    }
+
+    /// The error for status 401.
+    pub(crate) fn unauthorized(&self) -> ApiError {
+        ApiError::refused(format!("{self} rejected {TOKEN_VARIABLE}: the token is wrong or has been revoked"))
+    }
+}
+
+impl fmt::Display for Remote {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.url.as_str().trim_end_matches('/'))
+    }
+}
+
+/// Reads the bearer token from the environment.
+pub(crate) fn token() -> Result<String, RemoteError> {
+    let token = env::var(TOKEN_VARIABLE).unwrap_or_default().trim().to_owned();
+    let is_valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
+    is_valid.then_some(token).ok_or(RemoteError::Token)
+}
+
+fn certificates(path: &Path) -> Result<Vec<Certificate>, RemoteError> {
+    let pem = fs::read(path).map_err(|error| bad_ca_file(path, error))?;
+    let found = Certificate::from_pem_bundle(&pem).ok().filter(|found| !found.is_empty());
+    found.ok_or_else(|| bad_ca_file(path, "it holds no PEM certificate"))
+}
+
+fn bad_ca_file(path: &Path, reason: impl fmt::Display) -> RemoteError {
+    RemoteError::CaFile { path: path.to_owned(), reason: reason.to_string() }
+}
+
+/// The outer errors of `reqwest` only say that a request failed.
+fn root_cause(error: &reqwest::Error) -> String {
+    iter::successors(error.source(), |&cause| cause.source()).last().unwrap_or(error).to_string()
+}
