@@ -23,6 +23,8 @@ pub(crate) mod schema;
 mod store_errors;
 mod supersede;
 mod time;
+mod tokens;
+mod upload;
 
 pub use context::{ContextRequest, ContextResponse, OtherBanks};
 pub use import::*;
@@ -33,6 +35,8 @@ pub use recall::*;
 pub use runs::*;
 pub use supersede::{SupersedeEffect, SupersedeRequest, SupersedeResponse, SupersededLesson};
 pub use time::{ParseTimeError, TimeMs};
+pub(crate) use tokens::*;
+pub(crate) use upload::*;
 
 /// Minimum length of an id prefix. All lesson ids share their first 7 characters (`b` and the CID header).
 pub const MIN_ID_PREFIX: usize = 8;
@@ -172,6 +176,15 @@ pub trait MemoryApi: Clone + Send + Sync + 'static {
     }
     /// Begins a run.
     fn begin(&self, request: BeginRequest) -> impl Future<Output = Answer<BeginResponse>> + Send;
+    /// Like [`begin`](Self::begin), but repeating a request with the same `key` returns the run that it began. The
+    /// default implementation ignores the key.
+    fn begin_idempotent(
+        &self,
+        request: BeginRequest,
+        _key: String,
+    ) -> impl Future<Output = Answer<BeginResponse>> + Send {
+        self.begin(request)
+    }
     /// Records a step of a run, or marks one as started.
     fn step(&self, request: StepRequest) -> impl Future<Output = Answer<StepResponse>> + Send;
     /// Ends a run and learns from it.

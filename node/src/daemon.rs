@@ -21,18 +21,20 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    access::{Authority, Authorized, Tokens},
     api::{Answer, ApiError, UpReady},
     embedding::{EmbedderOptions, Embedding, Services},
     engine::{self, EngineHandle},
     home::{DaemonNotice, Home, HomeError, HomeLock},
     hooks::Hooks,
-    http::{self, BindError, Token},
+    http::{self, BindError, RemoteListener, Token},
     induction::{Induction, InductionOptions},
     memory::{self, Memory, Opening},
     metrics::Metrics,
     network::{KeyFileError, Network, NetworkConfig, NetworkEvent, NetworkHandle, StartError, read_psk},
     service::RemoteEmbedder,
     settings::UpOptions,
+    upload::Uploads,
 };
 
 /// The store's setting that remembers the port peers know this node by.
@@ -84,7 +86,7 @@ pub enum DaemonError {
     /// The model that draws lessons, as it is named.
     #[error("{0}")]
     Induction(String),
-    /// The HTTP door.
+    /// The HTTP listener.
     #[error(transparent)]
     Http(#[from] BindError),
     /// The system.
@@ -115,7 +117,8 @@ pub async fn run(
     stop: CancellationToken,
     ready: oneshot::Sender<UpReady>,
 ) -> Answer<()> {
-    let daemon = Daemon::start(home, lock, options).await?;
+    let remote = RemoteListener::bind(&home.serve_settings()?).await?;
+    let daemon = Daemon::start(home, lock, options, remote).await?;
     // The one to be told may have gone; the daemon runs all the same.
     let _ = ready.send(daemon.ready());
     stop.cancelled().await;
@@ -142,12 +145,17 @@ struct Daemon {
     induced: tokio::task::JoinHandle<()>,
     hook_maintenance: tokio::task::JoinHandle<()>,
     stop: CancellationToken,
-    door: tokio::task::JoinHandle<std::io::Result<()>>,
+    server: tokio::task::JoinHandle<std::io::Result<()>>,
 }
 
 impl Daemon {
     /// Starts everything; when this returns the daemon answers.
-    async fn start(home: Home, lock: HomeLock, options: UpOptions) -> Result<Self, DaemonError> {
+    async fn start(
+        home: Home,
+        lock: HomeLock,
+        options: UpOptions,
+        remote: Option<RemoteListener>,
+    ) -> Result<Self, DaemonError> {
         // The settings come first: in a newer layout the other files may have another format.
         let own = home.bank()?;
         let key = home.keypair()?;
@@ -158,8 +166,10 @@ impl Daemon {
             allow.install().map_err(|error| DaemonError::System(error.to_string()))?;
         }
         let induction = induction_options(&home, &options)?;
-        let door = http::bind(options.http).await?;
-        let http = door.local_addr().map_err(|error| DaemonError::System(error.to_string()))?;
+        let tokens = Tokens::open(&home)?;
+        let uploads = Uploads::open(home.dir()).map_err(|error| DaemonError::System(error.to_string()))?;
+        let local = http::bind(options.http).await?;
+        let http = local.local_addr().map_err(|error| DaemonError::System(error.to_string()))?;
 
         let (seed, me) = (random::<32>()?, key.author());
         let (store, catalogue, opened) = open_bank(&home, own, me).await?;
@@ -243,7 +253,9 @@ impl Daemon {
         let judged = tokio::task::spawn_blocking(move || judging.judge_again(|| !until.is_cancelled()));
         let saved = tokio::spawn(save_when_quiet(catalogue.clone(), stop.clone()));
         let hook_maintenance = tokio::spawn(hooks.clone().maintain(stop.clone()));
-        let door = tokio::spawn(http::serve_with(door, memory.clone(), Some(hooks), token, stop.clone()));
+        let authority = Authority::new(memory.clone(), hooks, tokens, uploads);
+        let extra = crate::mcp::router::<Authorized<Memory>>();
+        let server = tokio::spawn(http::Server { local, remote, token, authority, extra }.run(stop.clone()));
         home.write_daemon(&lock, &notice)?;
         let listening = handle.listening();
         let (node, network) = (me.to_string(), handle);
@@ -263,7 +275,7 @@ impl Daemon {
             induced,
             hook_maintenance,
             stop,
-            door,
+            server,
         })
     }
 
@@ -283,7 +295,7 @@ impl Daemon {
         // Where the disk takes nothing any more the rest is to be closed all the same.
         let taken_back = self.home.remove_daemon(&self.lock);
         self.stop.cancel();
-        if let Ok(Err(error)) = self.door.await {
+        if let Ok(Err(error)) = self.server.await {
             tracing::warn!(%error, "the HTTP server did not shut down cleanly");
         }
         if self.induced.await.is_err() {

@@ -44,7 +44,7 @@ use crate::{
     embedding::EmbedderOptions,
     induction::InductionOptions,
     json,
-    settings::NetworkSettings,
+    settings::{NetworkSettings, ServeSettings},
     ticket::Ticket,
 };
 
@@ -54,6 +54,7 @@ pub const DEFAULT_BANK: &str = "home";
 pub const MAX_TICKETS: usize = 64;
 /// The version of the home's layout that this build reads and writes.
 const LAYOUT: u32 = 1;
+const SERVE: &str = "serve.json";
 /// Longest file of the home that is read whole, bytes: all pending tickets at their limit fit.
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
 /// `init` holds the lock for a few milliseconds; a daemon holds it until it ends.
@@ -218,6 +219,8 @@ struct Layout {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Home {
     dir: PathBuf,
+    /// Replaces `serve.json`.
+    serve: Option<Box<ServeSettings>>,
 }
 
 /// Held by the one process that may write to the home. The system lets go of it when the process dies.
@@ -256,7 +259,7 @@ impl Home {
             return Err(HomeError::BankName);
         }
         refuse_secret("bank", &bank)?;
-        let home = Self { dir: dir.to_owned() };
+        let home = Self { dir: dir.to_owned(), serve: None };
         if home.is_made() {
             return Ok((home, false));
         }
@@ -281,7 +284,7 @@ impl Home {
 
     /// Opens the home in `dir`.
     pub fn open(dir: &Path) -> Result<Self, HomeError> {
-        let home = Self { dir: dir.to_owned() };
+        let home = Self { dir: dir.to_owned(), serve: None };
         match fs::metadata(home.dir.join(IDENTITY)) {
             Ok(_) => Ok(home),
             // There may be one, and nobody should make another over it.
@@ -494,6 +497,21 @@ impl Home {
         })
     }
 
+    /// Uses `settings` instead of `serve.json`, if they name an address.
+    pub(crate) fn with_serve_settings(self, settings: ServeSettings) -> Self {
+        Self { serve: settings.address.map(|_| Box::new(settings)), ..self }
+    }
+
+    /// The settings of the remote listener. Paths in the file are relative to the home.
+    pub(crate) fn serve_settings(&self) -> Result<ServeSettings, HomeError> {
+        if let Some(settings) = self.serve.as_deref() {
+            return Ok(settings.clone());
+        }
+        let mut settings: ServeSettings = self.read_json(SERVE, "correct the file or remove it")?.unwrap_or_default();
+        settings.paths().for_each(|path| *path = self.dir.join(&*path));
+        Ok(settings)
+    }
+
     /// Takes the notice back, at a clean stop.
     pub fn remove_daemon(&self, _lock: &HomeLock) -> Result<(), HomeError> {
         for name in [DAEMON, TOKEN] {
@@ -561,7 +579,16 @@ impl Home {
         Ok(Some(bytes))
     }
 
-    fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
+    /// Returns `None` if the file does not exist.
+    pub(crate) fn read_json<T: DeserializeOwned>(
+        &self,
+        name: &str,
+        remedy: &'static str,
+    ) -> Result<Option<T>, HomeError> {
+        self.read(name)?.map(|bytes| self.parse(name, &bytes, remedy)).transpose()
+    }
+
+    pub(crate) fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
         let text = serde_json::to_string_pretty(value)
             .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
         self.write(name, format!("{text}\n").as_bytes())

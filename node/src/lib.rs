@@ -1,5 +1,6 @@
 //! The Folklore node: the daemon and the `folklore` command.
 
+mod access;
 pub mod api;
 mod archive;
 pub mod cli;
@@ -28,3 +29,4 @@ mod sanitize;
 pub mod service;
 pub mod settings;
 pub mod ticket;
+mod upload;

@@ -23,6 +23,7 @@ mod run_finder;
 mod runs;
 mod services;
 mod views;
+mod visibility;
 
 use std::{
     sync::Arc,
@@ -33,8 +34,12 @@ use folklore_store::bank::BankInfo;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::visibility::{View, short_bank_id};
 pub use self::{admin::Opening, services::Parts};
-use self::{import::ImportOptions, services::Services};
+use self::{
+    import::ImportOptions,
+    services::{Services, Shared},
+};
 use crate::{
     api::{self, Answer, ApiError, MemoryApi},
     induction::Induction,
@@ -53,13 +58,22 @@ pub struct Memory(Arc<Services>);
 impl Memory {
     /// Builds the services from running components.
     pub fn new(parts: Parts) -> Self {
-        Self(Arc::new(Services::new(parts)))
+        Self(Arc::new(Services::new(Arc::new(Shared::new(parts)), View::default())))
+    }
+
+    /// The same memory, seen through `view`.
+    pub(crate) fn restricted(&self, view: View) -> Self {
+        if view == self.0.banks.view {
+            self.clone()
+        } else {
+            Self(Arc::new(Services::new(self.0.shared.clone(), view)))
+        }
     }
 
     /// Waits up to five seconds until this is the last handle and no blocking task is running, so the store can close.
     pub async fn alone(&self) {
         for _ in 0..SHUTDOWN_POLLS {
-            if Arc::strong_count(&self.0) == 1 && self.0.pool.is_idle() {
+            if Arc::strong_count(&self.0) == 1 && Arc::strong_count(&self.0.shared) == 1 && self.0.pool.is_idle() {
                 return;
             }
             tokio::time::sleep(SHUTDOWN_POLL_INTERVAL).await;
@@ -151,7 +165,11 @@ impl MemoryApi for Memory {
     }
 
     async fn begin(&self, request: api::BeginRequest) -> Answer<api::BeginResponse> {
-        self.blocking(move |s| s.runs.begin(request)).await
+        self.blocking(move |s| s.runs.begin(request, None)).await
+    }
+
+    async fn begin_idempotent(&self, request: api::BeginRequest, key: String) -> Answer<api::BeginResponse> {
+        self.blocking(move |s| s.runs.begin(request, Some(&key))).await
     }
 
     async fn step(&self, request: api::StepRequest) -> Answer<api::StepResponse> {

@@ -16,6 +16,8 @@
 //! alias of `peers`. Command-line flags replace `listen` and `announce` and extend the other lists. A switch applies if
 //! either source sets it.
 
+mod serve;
+
 use std::{
     net::{Ipv4Addr, SocketAddr},
     path::PathBuf,
@@ -24,6 +26,7 @@ use std::{
 
 use serde::Deserialize;
 
+pub(crate) use self::serve::ServeSettings;
 use crate::{
     embedding::EmbedderOptions,
     induction::InductionOptions,
@@ -60,7 +63,7 @@ pub struct UpOptions {
     pub limits: NetworkLimits,
     /// Upper bounds of what is relayed for others.
     pub relay_limits: RelayLimits,
-    /// Where the HTTP door opens; loopback only. Port 0 takes any free port.
+    /// Address of the local HTTP API; loopback only. Port 0 takes any free port.
     pub http: SocketAddr,
     /// Whether to look for peers, and be found, on the local network.
     pub mdns: bool,

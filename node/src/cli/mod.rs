@@ -40,6 +40,7 @@ mod sync;
 mod teach;
 #[cfg(test)]
 mod tests;
+mod token;
 mod up;
 mod withdraw;
 mod words;
@@ -108,7 +109,7 @@ enum Command {
     /// Create a home directory for a node
     Init(init::InitArgs),
     /// Run the daemon, creating its home if there is none
-    Up(up::UpArgs),
+    Up(Box<up::UpArgs>),
     /// Stop the daemon
     Down,
     /// Add Folklore's hooks and MCP server to a coding agent's settings
@@ -160,6 +161,9 @@ enum Command {
     /// Create, share and join banks
     #[command(subcommand)]
     Bank(bank::BankCommand),
+    /// Create, list and revoke tokens for the HTTP API
+    #[command(subcommand)]
+    Token(token::TokenCommand),
     /// List known peers
     Peers,
     /// Exchange records with peers now
@@ -269,7 +273,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
 
 fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Answer<u8> {
     match command {
-        Command::Up(args) => up::run(args, launch, context),
+        Command::Up(args) => up::run(*args, launch, context),
         Command::Down => wait(down::run(context)),
         Command::Formats => formats::run(context),
         Command::Completions(args) => manual::completions(&args, context),
@@ -301,6 +305,7 @@ fn dispatch(command: Command, launch: impl Launch, context: &mut Context) -> Ans
         Command::Withdraw(args) => wait(withdraw::run(args, context)),
         Command::Forget(args) => wait(forget::run(args, context)),
         Command::Bank(command) => wait(bank::run(command, context)),
+        Command::Token(command) => wait(token::run(command, context)),
         Command::Peers => wait(peers::run(context)),
         Command::Sync(args) => wait(sync::run(args, context)),
         Command::Doctor(args) => wait(doctor::run(args, context)),

@@ -18,7 +18,7 @@ use crate::{
     induction::InductionOptions,
     network::Address,
     service::{ChatProvider, Provider},
-    settings::UpOptions,
+    settings::{ServeSettings, UpOptions},
 };
 
 #[derive(Debug, Args)]
@@ -59,9 +59,11 @@ pub(super) struct UpArgs {
     /// Use TCP only
     #[arg(long)]
     no_quic: bool,
-    /// Address of the HTTP API; loopback only
+    /// Loopback address of the HTTP API; see --serve for other machines
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:0", value_parser = loopback)]
     http: SocketAddr,
+    #[command(flatten)]
+    serve: ServeSettings,
     /// Enable mDNS discovery on the local network
     #[arg(long)]
     mdns: bool,
@@ -187,6 +189,7 @@ pub(super) fn run(mut args: UpArgs, launch: impl Launch, context: &mut Context) 
     if created {
         context.out.note(&format!("created a home in {}", home.dir().display()));
     }
+    let home = home.with_serve_settings(args.serve.clone());
     let lock = home.lock()?;
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -199,7 +202,7 @@ pub(super) fn run(mut args: UpArgs, launch: impl Launch, context: &mut Context) 
 async fn start_detached(args: UpArgs, context: &mut Context) -> Answer<u8> {
     let flags = daemon_flags(std::env::args_os().skip(1));
     let (ready, started) = background::ensure_running(&context.data()?, &flags).await?;
-    if !started && UpOptions::from(args) != UpOptions::default() {
+    if !started && (args.serve.address.is_some() || UpOptions::from(args) != UpOptions::default()) {
         return Err(ApiError::failed(format!(
             "a daemon is already running (pid {}): stop it with 'folklore down' to apply these options",
             ready.pid
@@ -226,7 +229,7 @@ fn daemon_flags(mut args: impl Iterator<Item = OsString>) -> Vec<OsString> {
 
 fn enter_background(args: &mut UpArgs) -> io::Result<()> {
     // The working directory is about to change.
-    for path in args.psk.iter_mut().chain(&mut args.induce_key_file) {
+    for path in args.psk.iter_mut().chain(&mut args.induce_key_file).chain(args.serve.paths()) {
         *path = std::path::absolute(&*path)?;
     }
     detach::leave_session()

@@ -71,7 +71,13 @@ pub(crate) fn run(
     let json: Value = serde_json::from_str(&text).or_else(|_| serde_json::from_str(&without_surrogates(&text)))?;
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
-    let origin = Origin { agent: agent.name().into(), session: input.session.into(), project: project.name, bank };
+    let origin = Origin {
+        agent: agent.name().into(),
+        session: input.session.into(),
+        project: project.name,
+        bank,
+        confined: false,
+    };
     let mut event = Event { id: event_id(&input)?, origin, kind: input.kind, replayed: false };
     event.bound();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

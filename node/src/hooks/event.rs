@@ -39,6 +39,9 @@ pub(super) struct Origin {
     pub project: String,
     /// The name or id of the bank that the user chose.
     pub bank: Option<String>,
+    /// Whether no other bank is read or written. Always true with a token for one bank.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confined: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -63,6 +66,15 @@ pub(crate) struct Reply {
 }
 
 impl Event {
+    pub(crate) fn bank(&self) -> Option<&str> {
+        self.origin.bank.as_deref()
+    }
+
+    pub(crate) fn confine_to(&mut self, bank: String) {
+        self.origin.bank = Some(bank);
+        self.origin.confined = true;
+    }
+
     /// Cuts the texts to a size that the daemon accepts.
     pub(super) fn bound(&mut self) {
         for (text, _) in self.texts().filter(|(text, _)| text.len() > MAX_SENT_BYTES) {
@@ -79,7 +91,7 @@ impl Event {
     }
 
     fn texts(&mut self) -> impl Iterator<Item = (&mut String, usize)> {
-        let Origin { agent, session, project, bank } = &mut self.origin;
+        let Origin { agent, session, project, bank, confined: _ } = &mut self.origin;
         let names = [&mut self.id, agent, session, project].into_iter().chain(bank);
         let bodies = match &mut self.kind {
             Kind::Prompt { text } => vec![text],
@@ -93,7 +105,9 @@ impl Event {
 impl Origin {
     /// Includes the bank, so that steps recorded for one bank never teach another.
     pub fn run_id(&self) -> String {
-        digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()])
+        let id = digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()]);
+        // A confined caller must not continue a conversation that can reach other banks.
+        if self.confined { digest(&[&id, "confined"]) } else { id }
     }
 }
 

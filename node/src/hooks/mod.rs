@@ -25,6 +25,6 @@ mod spool;
 
 pub(crate) use agent::Agent;
 pub(crate) use approval::{Approvals, ApproveRequest, HeldLesson, HeldLessons};
-pub(crate) use event::{Event, MAX_EVENT_BYTES};
+pub(crate) use event::{Event, MAX_EVENT_BYTES, Reply};
 pub(crate) use project::Project;
 pub(crate) use service::Hooks;

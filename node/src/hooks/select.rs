@@ -87,7 +87,8 @@ impl<'a> Audience<'a> {
         let seen =
             offers.map(|(key, offer)| (key.clone(), offer.trial.as_ref().map_or(Seen::Held, |_| Seen::Injected)));
         let project = Some(session.origin.project.as_str());
-        Self { bank, other_banks: OtherBanks::Own, project, seen: seen.collect(), matches: 1 }
+        let other_banks = if session.origin.confined { OtherBanks::None } else { OtherBanks::Own };
+        Self { bank, other_banks, project, seen: seen.collect(), matches: 1 }
     }
 }
 

@@ -62,7 +62,7 @@ impl Hooks {
     }
 
     /// Runs `work` on a blocking thread.
-    pub(crate) async fn blocking<T: Send + 'static>(
+    async fn blocking<T: Send + 'static>(
         self: Arc<Self>,
         work: impl FnOnce(&Self) -> Answer<T> + Send + 'static,
     ) -> Answer<T> {
@@ -82,6 +82,8 @@ impl Hooks {
         if event.replayed {
             return self.record_queued(Spooled { event, reply_lost: true }).map(|()| Reply::default());
         }
+        let only = if event.origin.confined { self.chosen_bank(&event.origin)? } else { None };
+        let is_visible = |id: &LessonId| only.as_ref().is_none_or(|bank| self.ingest.catalogue().teaches(&bank.id, id));
         let call = tool_call(&event);
         self.journals.with(&event.origin.run_id(), |journal| {
             let mut learned = self.record(journal, &event, call.as_ref())?;
@@ -91,7 +93,7 @@ impl Hooks {
                 return Ok(Reply::default());
             }
             let (mut reply, mut entries) = self.inject(journal.session(), &event, call.as_ref());
-            for id in self.unannounced.ids()? {
+            for id in self.unannounced.ids()?.into_iter().filter(is_visible) {
                 learned.extend(self.unannounced.remove(&id)?.then_some(id));
             }
             if !learned.is_empty() {
@@ -163,6 +165,9 @@ impl Hooks {
         let may_write =
             |bank: &BankInfo| self.ingest.catalogue().policy(&bank.id).may_write(&bank.owner, &self.ingest.author());
         let chosen = self.chosen_bank(&session.origin).ok().flatten().filter(may_write);
+        if chosen.is_none() && session.origin.confined {
+            return Err(ApiError::refused("the conversation is confined to a bank that this node cannot write to"));
+        }
         let bank = chosen.map_or_else(|| (self.resolve_bank)(local_bank::NAME), Ok)?;
         let learned = self.ingest.learn(&bank.id, &session.origin.session, session.recent_run())?;
         journal.append(vec![Entry::Learned])?;
@@ -232,15 +237,16 @@ impl Hooks {
         lessons.iter().try_for_each(|id| self.unannounced.insert(id))
     }
 
-    /// Lists the open hook runs, and with `all` the ended ones too.
-    pub(crate) fn runs(&self, all: bool) -> Answer<Vec<RunSummary>> {
+    /// Lists the open hook runs, and with `all` the ended ones too. `only` restricts them to one bank.
+    pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> Answer<Vec<RunSummary>> {
         logged("replay queued events", self.replay());
         let mut runs = Vec::new();
         for file in self.journals.files()?.into_iter().filter(|file| all || !file.ended) {
             runs.extend(self.journals.with(&file.id, |journal| {
                 let chosen = self.chosen_bank(&journal.session().origin).ok().flatten();
                 let bank = chosen.or_else(|| (self.resolve_bank)(local_bank::NAME).ok()).map(|bank| bank.id);
-                Ok(journal.exists().then(|| summary(journal.session(), bank, file.ended)))
+                let is_listed = journal.exists() && (only.is_none() || only == bank);
+                Ok(is_listed.then(|| summary(journal.session(), bank, file.ended)))
             })?);
         }
         Ok(runs)

@@ -1,81 +1,127 @@
-//! Size-limited JSON request bodies and JSON responses.
+//! Request bodies with size and time limits, and JSON responses.
 
 use std::time::Duration;
 
 use axum::{
-    body::{Body, Bytes},
+    body::{Body, BodyDataStream, Bytes, HttpBody},
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use futures::StreamExt;
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::time;
+use tokio::time::{self, Instant};
 
 use crate::{
     api::{Answer, ApiError, ErrorBody},
     json::{self, strip_bom},
 };
 
-/// Bytes of an oversized body to drain, so that the client receives the error instead of a connection reset.
-const MAX_DRAINED_BYTES: usize = 4 * 1024 * 1024;
-/// Timeout for receiving a request body.
-const BODY_DEADLINE: Duration = Duration::from_secs(30);
+const MIN_BYTES_PER_SECOND: u32 = 8 * 1024;
+/// How far a client may fall behind the minimum rate. This is also the longest pause.
+const MAX_LAG: Duration = Duration::from_secs(5);
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A request rejected before it reached its handler.
-pub(super) struct Refusal(StatusCode, ApiError);
+#[derive(Debug, thiserror::Error)]
+pub(super) enum BodyError {
+    #[error("the request is longer than {0} bytes, the limit: make it shorter")]
+    TooLarge(usize),
+    #[error("timed out reading the request body: send at least {MIN_BYTES_PER_SECOND} bytes per second")]
+    TooSlow,
+    #[error("cannot read the request body: {0}")]
+    Broken(#[from] axum::Error),
+}
 
-impl From<Refusal> for Response {
-    fn from(Refusal(status, error): Refusal) -> Self {
-        reply_error(status, &error)
+impl From<BodyError> for Response {
+    fn from(error: BodyError) -> Self {
+        let status = match error {
+            BodyError::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
+            BodyError::TooSlow => StatusCode::REQUEST_TIMEOUT,
+            BodyError::Broken(_) => StatusCode::BAD_REQUEST,
+        };
+        reply_error(status, &ApiError::bad_request(error.to_string()))
     }
 }
 
-/// Reads a body of at most `limit` bytes as JSON; an empty one is `{}`.
-pub(super) async fn read_json<Q: DeserializeOwned>(body: Body, limit: usize) -> Result<Q, Refusal> {
-    let bytes = time::timeout(BODY_DEADLINE, read(body, limit)).await.unwrap_or_else(|_| {
-        Err(Refusal(StatusCode::REQUEST_TIMEOUT, ApiError::bad_request("timed out reading the request body")))
-    })?;
-    let json = strip_bom(&bytes).trim_ascii();
-    let json: &[u8] = if json.is_empty() { b"{}" } else { json };
-    let unreadable =
-        |why: String| Refusal(StatusCode::BAD_REQUEST, ApiError::bad_request(format!("invalid request: {why}")));
-    // serde would also accept an array of field values, which would make field order part of the API.
-    if !json.starts_with(b"{") {
-        return Err(unreadable("it is not a JSON object".into()));
-    }
-    json::read(json).map_err(|error| unreadable(error.to_string()))
+/// A request body. Dropping it [discards](discard) the rest.
+pub(super) struct LimitedBody {
+    chunks: Option<BodyDataStream>,
+    limit: usize,
+    /// `Content-Length`, or 0.
+    declared: u64,
+    received: usize,
+    /// How long to wait for the next chunk.
+    patience: Duration,
 }
 
-async fn read(body: Body, limit: usize) -> Result<Vec<u8>, Refusal> {
-    let (mut kept, mut total) = (Vec::new(), 0usize);
-    let mut chunks = body.into_data_stream();
-    while let Some(chunk) = chunks.next().await {
-        let chunk: Bytes = chunk.map_err(|error| {
-            Refusal(StatusCode::BAD_REQUEST, ApiError::bad_request(format!("cannot read the request body: {error}")))
-        })?;
-        total = total.saturating_add(chunk.len());
-        if total <= limit {
-            kept.extend_from_slice(&chunk);
-        } else if total - limit > MAX_DRAINED_BYTES {
-            break;
+impl LimitedBody {
+    pub fn new(body: Body, limit: usize) -> Self {
+        let declared = body.size_hint().lower();
+        let chunks = (!body.is_end_stream()).then(|| body.into_data_stream());
+        Self { chunks, limit, declared, received: 0, patience: MAX_LAG }
+    }
+
+    pub async fn chunk(&mut self) -> Result<Option<Bytes>, BodyError> {
+        self.check_size()?;
+        let (Some(mut chunks), began) = (self.chunks.take(), Instant::now()) else { return Ok(None) };
+        let next = time::timeout(self.patience, chunks.next()).await.map_err(|_| BodyError::TooSlow)?;
+        let Some(chunk) = next.transpose()? else { return Ok(None) };
+        let earned = Duration::from_secs(chunk.len() as u64) / MIN_BYTES_PER_SECOND;
+        self.patience = MAX_LAG.min(self.patience.saturating_sub(began.elapsed()) + earned);
+        self.received += chunk.len();
+        self.chunks = Some(chunks);
+        self.check_size().map(|()| Some(chunk))
+    }
+
+    pub async fn read_all(mut self) -> Result<Vec<u8>, BodyError> {
+        let mut bytes = Vec::new();
+        while let Some(chunk) = self.chunk().await? {
+            bytes.extend_from_slice(&chunk);
+        }
+        Ok(bytes)
+    }
+
+    fn check_size(&self) -> Result<(), BodyError> {
+        let fits = self.declared <= self.limit as u64 && self.received <= self.limit;
+        if fits { Ok(()) } else { Err(BodyError::TooLarge(self.limit)) }
+    }
+}
+
+impl Drop for LimitedBody {
+    fn drop(&mut self) {
+        if let Some(chunks) = self.chunks.take() {
+            discard(chunks);
         }
     }
-    if total > limit {
-        let message = format!("the request is longer than {limit} bytes, the limit: make it shorter");
-        return Err(Refusal(StatusCode::PAYLOAD_TOO_LARGE, ApiError::bad_request(message)));
-    }
-    Ok(kept)
 }
 
-/// Converts a handler's result to a response.
-pub(super) fn reply<R: Serialize>(answer: Answer<R>) -> Response {
-    match answer {
-        Ok(response) => json(StatusCode::OK, &response),
-        Err(error) => {
-            let status = StatusCode::from_u16(error.code.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-            reply_error(status, &error)
-        }
+/// Briefly reads a refused body in the background, so that its sender gets the error instead of a connection reset.
+pub(super) fn discard(mut chunks: BodyDataStream) {
+    let drain = async move { while let Some(Ok(_)) = chunks.next().await {} };
+    tokio::spawn(async { time::timeout(DISCARD_TIMEOUT, drain).await });
+}
+
+/// Parses a JSON request. An empty body is `{}`.
+pub(super) fn parse_json<Q: DeserializeOwned>(bytes: &[u8]) -> Answer<Q> {
+    json::read(json_object(bytes)?).map_err(|error| ApiError::bad_request(format!("invalid request: {error}")))
+}
+
+/// serde would also accept an array of field values, which would make field order part of the API.
+fn json_object(bytes: &[u8]) -> Answer<&[u8]> {
+    match strip_bom(bytes).trim_ascii() {
+        [] => Ok(b"{}"),
+        object @ [b'{', ..] => Ok(object),
+        _ => Err(ApiError::bad_request("invalid request: it is not a JSON object")),
     }
+}
+
+/// A successful JSON response.
+pub(super) fn reply<R: Serialize>(response: &R) -> Response {
+    json(StatusCode::OK, response)
+}
+
+/// An error response with the status of the error's code.
+pub(super) fn error_response(error: ApiError) -> Response {
+    reply_error(StatusCode::from_u16(error.code.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), &error)
 }
 
 /// An error response with an explicit status.

@@ -1,9 +1,9 @@
 //! The HTTP accept loop, with a connection limit and a header timeout.
 //!
-//! axum's server has neither, so a local process could exhaust it with idle connections. Request bodies have their own
+//! axum's server has neither, so a client could exhaust it with idle connections. Request bodies have their own
 //! timeout. Responses have none, so a long import or sync is never cut off.
 
-use std::{sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use axum::Router;
 use hyper::server::conn::http1;
@@ -12,14 +12,15 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use tokio::{
-    io::AsyncWriteExt,
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     sync::Semaphore,
     time,
 };
+use tokio_rustls::TlsAcceptor;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::STOP_GRACE;
+use super::{STOP_GRACE, calls::MAX_CALLS};
 
 /// Connection limits.
 #[derive(Debug, Clone, Copy)]
@@ -32,9 +33,21 @@ pub(super) struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { connections: 2 * super::MAX_CALLS, head: Duration::from_secs(30) }
+        Self { connections: 2 * MAX_CALLS, head: Duration::from_secs(30) }
     }
 }
+
+impl Limits {
+    /// Anyone on the network can connect, so idle connections are closed sooner.
+    pub(super) fn remote() -> Self {
+        Self { head: Duration::from_secs(10), ..Self::default() }
+    }
+}
+
+/// A plain or encrypted stream. Boxing it compiles the HTTP server only once.
+trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
 /// Maximum size of the request line and headers.
 const MAX_HEAD_BYTES: usize = 64 * 1024;
@@ -48,8 +61,14 @@ const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: applicat
 close\r\n\r\n{\"error\":{\"code\":\"unavailable\",\"message\":\"too many connections to this daemon: try again later\"}}";
 
 /// Serves until `stop` is cancelled, then gives open connections a grace period to finish.
-pub(super) async fn serve(listener: TcpListener, router: Router, stop: CancellationToken, limits: Limits) {
-    let places = Arc::new(Semaphore::new(limits.connections));
+pub(super) async fn serve(
+    listener: TcpListener,
+    tls: Option<TlsAcceptor>,
+    router: Router,
+    stop: CancellationToken,
+    limits: Limits,
+) {
+    let slots = Arc::new(Semaphore::new(limits.connections));
     let open = TaskTracker::new();
     loop {
         let accepted = tokio::select! {
@@ -64,15 +83,21 @@ pub(super) async fn serve(listener: TcpListener, router: Router, stop: Cancellat
                 continue;
             }
         };
-        match Arc::clone(&places).try_acquire_owned() {
-            Ok(place) => {
-                let (router, stop) = (router.clone(), stop.clone());
+        match Arc::clone(&slots).try_acquire_owned() {
+            Ok(slot) => {
+                let (tls, router, stop) = (tls.clone(), router.clone(), stop.clone());
                 open.spawn(async move {
-                    serve_one(stream, router, stop, limits).await;
-                    drop(place);
+                    match stop.run_until_cancelled(handshake(stream, tls, limits)).await {
+                        Some(Ok(stream)) => serve_one(stream, router, stop, limits).await,
+                        Some(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
+                        None => {}
+                    }
+                    drop(slot);
                 });
             }
-            // The timeout and the local connection rate bound the number of these tasks.
+            // A TLS client could not read the refusal without a handshake.
+            Err(_) if tls.is_some() => {}
+            // The timeout and the connection rate bound the number of these tasks.
             Err(_) => {
                 open.spawn(refuse(stream));
             }
@@ -85,9 +110,16 @@ pub(super) async fn serve(listener: TcpListener, router: Router, stop: Cancellat
     }
 }
 
-async fn serve_one(stream: TcpStream, router: Router, stop: CancellationToken, limits: Limits) {
+async fn handshake(stream: TcpStream, tls: Option<TlsAcceptor>, limits: Limits) -> io::Result<Box<dyn Transport>> {
     // Responses are small and latency matters.
     let _ = stream.set_nodelay(true);
+    Ok(match tls {
+        Some(tls) => Box::new(time::timeout(limits.head, tls.accept(stream)).await??),
+        None => Box::new(stream),
+    })
+}
+
+async fn serve_one(stream: Box<dyn Transport>, router: Router, stop: CancellationToken, limits: Limits) {
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(limits.head)
@@ -125,7 +157,7 @@ mod tests {
 
     const SHORT: Limits = Limits { connections: 2, head: Duration::from_millis(300) };
 
-    async fn door(limits: Limits) -> (std::net::SocketAddr, CancellationToken) {
+    async fn server(limits: Limits) -> (std::net::SocketAddr, CancellationToken) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let stop = CancellationToken::new();
@@ -134,7 +166,7 @@ mod tests {
             "slow"
         });
         let router = Router::new().route("/", get(|| async { "here" })).route("/slow", slow);
-        tokio::spawn(serve(listener, router, stop.clone(), limits));
+        tokio::spawn(serve(listener, None, router, stop.clone(), limits));
         (address, stop)
     }
 
@@ -142,13 +174,13 @@ mod tests {
         let mut text = Vec::new();
         let read = time::timeout(Duration::from_secs(30), stream.read_to_end(&mut text)).await;
         // A reset says as well that it is over.
-        let _ = read.expect("the door ends the connection");
+        let _ = read.expect("the server ends the connection");
         String::from_utf8_lossy(&text).into_owned()
     }
 
     #[tokio::test]
     async fn a_head_that_does_not_come_in_time_ends_the_connection() {
-        let (address, stop) = door(SHORT).await;
+        let (address, stop) = server(SHORT).await;
         for said in ["", "GET / HTTP/1.1\r\nHost: x\r\n"] {
             let mut stream = TcpStream::connect(address).await.unwrap();
             stream.write_all(said.as_bytes()).await.unwrap();
@@ -160,7 +192,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_that_takes_longer_than_a_head_may_is_not_cut() {
-        let (address, stop) = door(SHORT).await;
+        let (address, stop) = server(SHORT).await;
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(b"GET /slow HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await.unwrap();
         assert!(read_all(&mut stream).await.ends_with("slow"));
@@ -169,7 +201,7 @@ mod tests {
 
     #[tokio::test]
     async fn one_connection_too_many_is_told_and_a_place_comes_free() {
-        let (address, stop) = door(Limits { head: Duration::from_secs(60), ..SHORT }).await;
+        let (address, stop) = server(Limits { head: Duration::from_secs(60), ..SHORT }).await;
         let mut idle = Vec::new();
         for _ in 0..2 {
             let mut stream = TcpStream::connect(address).await.unwrap();

@@ -1,43 +1,113 @@
-//! Access control, applied before the request body is read.
+//! Authentication, applied before the request body is read.
 //!
 //! A web page in the user's browser can reach loopback but does not know the token. Checking `Host` and `Origin` also
 //! defends against DNS rebinding.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, sync::Arc};
 
 use axum::{
     extract::{Request, State},
-    http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header},
+    http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, uri::Authority},
     middleware::Next,
     response::Response,
 };
 
-use super::{Door, body::reply_error};
-use crate::api::{ApiError, MemoryApi};
+use super::body::{discard, reply_error};
+use crate::{
+    access::Authorized,
+    api::{ApiError, MemoryApi},
+};
 
-/// The one path that needs no token.
-const OPEN_PATH: &str = "/healthz";
+/// Returns the service for a valid token.
+pub(super) type Authenticate<M> = Arc<dyn Fn(&[u8]) -> Option<Authorized<M>> + Send + Sync>;
 
-pub(super) async fn guard<M: MemoryApi>(State(door): State<Door<M>>, request: Request, next: Next) -> Response {
-    let headers = request.headers();
-    if !host_is_ours(headers, door.port) {
-        let message = format!("the Host header must be 127.0.0.1:{} or localhost:{0}", door.port);
-        return reply_error(StatusCode::FORBIDDEN, &ApiError::refused(message));
+pub(super) struct Guard<M> {
+    pub hosts: Hosts,
+    /// Every other path needs a token, whether or not it has a route.
+    pub public_paths: Vec<&'static str>,
+    pub authenticate: Authenticate<M>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Rejection {
+    #[error("the Host header must be 127.0.0.1:{0} or localhost:{0}")]
+    NotLoopback(u16),
+    #[error("this Host is not allowed: start the daemon with --allowed-host HOST")]
+    UnknownHost,
+    #[error("cross-origin requests are not allowed")]
+    CrossOrigin,
+    #[error("no token: send 'Authorization: Bearer TOKEN' with one from 'folklore token create' or daemon.json")]
+    NoToken,
+    #[error("invalid token: it is unknown or revoked; the one in daemon.json is local and changes at each start")]
+    InvalidToken,
+}
+
+impl From<Rejection> for Response {
+    fn from(rejection: Rejection) -> Self {
+        let mut response = reply_error(StatusCode::FORBIDDEN, &ApiError::refused(rejection.to_string()));
+        if matches!(rejection, Rejection::NoToken | Rejection::InvalidToken) {
+            *response.status_mut() = StatusCode::UNAUTHORIZED;
+            response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        response
     }
-    if !origin_is_ours(headers) {
-        return reply_error(StatusCode::FORBIDDEN, &ApiError::refused("cross-origin requests are not allowed"));
+}
+
+pub(super) async fn guard<M: MemoryApi>(
+    State(guard): State<Arc<Guard<M>>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    match guard.admit(&mut request) {
+        Ok(()) => next.run(request).await,
+        Err(rejection) => {
+            discard(request.into_body().into_data_stream());
+            rejection.into()
+        }
     }
-    let given = only(headers, &header::AUTHORIZATION).and_then(|v| bearer(v.as_bytes()));
-    if request.uri().path() != OPEN_PATH && !given.is_some_and(|token| door.token.matches(token)) {
-        let message = match given {
-            Some(_) => "invalid token: it changes each time the daemon starts; read it from daemon.json",
-            None => "no token: send 'Authorization: Bearer TOKEN' with the token from daemon.json",
+}
+
+impl<M: MemoryApi> Guard<M> {
+    /// Adds the caller's service to the request's extensions.
+    fn admit(&self, request: &mut Request) -> Result<(), Rejection> {
+        self.hosts.check(request.headers())?;
+        if !self.public_paths.contains(&request.uri().path()) {
+            let token = only(request.headers(), &header::AUTHORIZATION).and_then(|value| bearer(value.as_bytes()));
+            let caller = (self.authenticate)(token.ok_or(Rejection::NoToken)?).ok_or(Rejection::InvalidToken)?;
+            request.extensions_mut().insert(caller);
+        }
+        Ok(())
+    }
+}
+
+/// The hosts that a listener answers for.
+pub(super) enum Hosts {
+    Loopback {
+        port: u16,
+    },
+    /// Loopback and these names, on any port: proxies and containers remap ports.
+    Remote {
+        names: Vec<String>,
+        tls: bool,
+    },
+}
+
+impl Hosts {
+    /// Accepts same-origin requests, and requests without `Origin` from non-browser clients.
+    fn check(&self, headers: &HeaderMap) -> Result<(), Rejection> {
+        let text = |name| only(headers, &name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let host = text(header::HOST);
+        let schemes: &[&str] = match self {
+            Self::Loopback { port } if !is_loopback(host, *port) => return Err(Rejection::NotLoopback(*port)),
+            Self::Remote { names, .. } if !is_listed(host, names) => return Err(Rejection::UnknownHost),
+            Self::Loopback { .. } => &["http"],
+            Self::Remote { tls: true, .. } => &["https"],
+            Self::Remote { tls: false, .. } => &["http", "https"],
         };
-        let mut response = reply_error(StatusCode::UNAUTHORIZED, &ApiError::refused(message));
-        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-        return response;
+        let origin = text(header::ORIGIN).split_once("://");
+        let is_same = origin.is_some_and(|(scheme, name)| schemes.contains(&scheme) && name.eq_ignore_ascii_case(host));
+        if is_same || !headers.contains_key(header::ORIGIN) { Ok(()) } else { Err(Rejection::CrossOrigin) }
     }
-    next.run(request).await
 }
 
 /// The value of a header that occurs exactly once.
@@ -51,31 +121,28 @@ fn bearer(value: &[u8]) -> Option<&[u8]> {
     scheme.eq_ignore_ascii_case(b"bearer ").then_some(token.trim_ascii())
 }
 
-fn host_is_ours(headers: &HeaderMap, port: u16) -> bool {
-    only(headers, &header::HOST).and_then(|v| v.to_str().ok()).is_some_and(|host| is_loopback(host, port))
-}
-
-/// Whether `authority` is a loopback host with this port.
-fn is_loopback(authority: &str, port: u16) -> bool {
-    let Ok(authority) = authority.parse::<axum::http::uri::Authority>() else { return false };
-    // Brackets enclose an IPv6 address. User info is not allowed in a Host header.
+/// The host in lower case, or its IP address in standard notation.
+pub(super) fn canonical_host(authority: &Authority) -> String {
     let host = authority.host();
-    let bare = host.strip_prefix('[').and_then(|h| h.strip_suffix(']')).unwrap_or(host);
-    let loopback =
-        host.eq_ignore_ascii_case("localhost") || bare.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    loopback && !authority.as_str().contains('@') && authority.port_u16().unwrap_or(80) == port
+    host.trim_matches(['[', ']']).parse::<IpAddr>().map_or_else(|_| host.to_ascii_lowercase(), |ip| ip.to_string())
 }
 
-/// Accepts same-origin requests, and requests without `Origin` from non-browser clients.
-fn origin_is_ours(headers: &HeaderMap) -> bool {
-    if !headers.contains_key(header::ORIGIN) {
-        return true;
-    }
-    let text = |name| only(headers, name).and_then(|v: &HeaderValue| v.to_str().ok());
-    match (text(&header::ORIGIN), text(&header::HOST)) {
-        (Some(origin), Some(host)) => origin.strip_prefix("http://").is_some_and(|o| o.eq_ignore_ascii_case(host)),
-        _ => false,
-    }
+/// The host and port of a `Host` header, in which user info is not allowed.
+fn split_host(header: &str) -> Option<(String, u16)> {
+    let authority = header.parse::<Authority>().ok().filter(|_| !header.contains('@'))?;
+    Some((canonical_host(&authority), authority.port_u16().unwrap_or(80)))
+}
+
+fn is_loopback_name(host: &str) -> bool {
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+fn is_loopback(header: &str, port: u16) -> bool {
+    split_host(header).is_some_and(|(host, given)| is_loopback_name(&host) && given == port)
+}
+
+fn is_listed(header: &str, names: &[String]) -> bool {
+    split_host(header).is_some_and(|(host, _)| is_loopback_name(&host) || names.contains(&host))
 }
 
 #[cfg(test)]

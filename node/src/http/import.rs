@@ -1,52 +1,70 @@
 //! The import endpoints. Progress is streamed as newline-delimited JSON.
 
+use std::{convert::Infallible, io, pin::pin};
+
 use axum::{
     body::{Body, Bytes},
-    extract::State,
     http::StatusCode,
     response::Response,
 };
-use futures::{Stream, stream};
-use std::convert::Infallible;
+use futures::{FutureExt, Stream, TryStreamExt, future::BoxFuture, stream};
 use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
+use tokio_util::{io::StreamReader, sync::CancellationToken};
 
 use super::{
-    Door, MAX_BODY_BYTES,
-    body::{read_json, reply, with_type},
+    body::{BodyError, LimitedBody, error_response, parse_json, with_type},
+    calls::Calls,
+    operation::Call,
 };
 use crate::api::{Answer, ApiError, ImportEvent, ImportRequest, ImportResponse, MemoryApi, PrivateImportRequest};
 
+pub(super) const NDJSON: &str = "application/x-ndjson";
 /// Number of events buffered before a slow client applies backpressure to the import.
 const MAX_WAITING_EVENTS: usize = 16;
+
+/// Imports files that the daemon can read.
+pub(super) async fn paths<M: MemoryApi>(Call { caller, body, .. }: Call<M, LimitedBody>, calls: Calls) -> Response {
+    let request = match body.read_all().await {
+        Ok(body) => parse_json(&body).and_then(|request| check(&request).map(|()| request)),
+        Err(error) => return error.into(),
+    };
+    start(calls, |events| async move { caller.import(request?, events).await }.boxed()).await
+}
+
+/// Imports the files in the request body, once all of them have arrived.
+pub(super) async fn upload<M: MemoryApi>(Call { caller, body, .. }: Call<M, LimitedBody>, calls: Calls) -> Response {
+    let mut body_error = None;
+    let chunks = stream::try_unfold(body, |mut body| async { Ok(body.chunk().await?.map(|chunk| (chunk, body))) });
+    let chunks = chunks.map_err(|error: BodyError| {
+        body_error = Some(error);
+        io::Error::from(io::ErrorKind::ConnectionAborted)
+    });
+    let received = caller.receive_upload(pin!(StreamReader::new(chunks))).await;
+    match received {
+        Ok(upload) => start(calls, |events| async move { caller.import_upload(upload, events).await }.boxed()).await,
+        Err(error) => body_error.map_or_else(|| error_response(error), Response::from),
+    }
+}
 
 /// Starts an import and streams its events. A failure before the first event is an ordinary error response; after that,
 /// the last line carries the result. A client disconnect or daemon shutdown closes the channel, which stops the import
 /// at the current file.
-pub(super) async fn import<M: MemoryApi>(State(door): State<Door<M>>, body: Body) -> Response {
-    let request: ImportRequest = match read_json(body, MAX_BODY_BYTES).await {
-        Ok(request) => request,
-        Err(refusal) => return refusal.into(),
-    };
-    if let Err(error) = check(&request) {
-        return reply::<()>(Err(error));
-    }
+async fn start(
+    calls: Calls,
+    import: impl FnOnce(mpsc::Sender<ImportEvent>) -> BoxFuture<'static, Answer<ImportResponse>>,
+) -> Response {
     let (events, mut received) = mpsc::channel(MAX_WAITING_EVENTS);
-    let calls = door.calls.clone();
-    let stop = door.stop.clone();
-    calls.spawn(async move {
-        let (memory, reports) = (door.memory.clone(), events.clone());
-        let ended = door.run(async move { memory.import(request, reports).await }).await;
+    let (import, stop) = (import(events.clone()), calls.stop.clone());
+    calls.tasks.clone().spawn(async move {
+        let ended = calls.run(import).await;
         let last = ended.map_or_else(ImportEvent::Error, |done| ImportEvent::Done(Box::new(done)));
         // The client may have disconnected.
         let _ = events.send(last).await;
     });
     match received.recv().await {
-        Some(ImportEvent::Error(error)) => reply::<()>(Err(error)),
-        Some(first) => {
-            with_type(StatusCode::OK, "application/x-ndjson", Body::from_stream(lines(first, received, stop)))
-        }
-        None => reply::<()>(Err(ApiError::failed("the import ended without a result; see the daemon's log"))),
+        Some(ImportEvent::Error(error)) => error_response(error),
+        Some(first) => with_type(StatusCode::OK, NDJSON, Body::from_stream(lines(first, received, stop))),
+        None => error_response(ApiError::failed("the import ended without a result; see the daemon's log")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The bearer token of the HTTP API.
+//! The per-start token of the HTTP API.
 
 use std::fmt;
 

@@ -40,6 +40,34 @@ pub(super) struct Admin {
 
 impl Admin {
     pub fn status(&self, snapshot: &Snapshot) -> api::Status {
+        let status = self.node_status(snapshot);
+        if self.banks.view.bank.is_none() {
+            return status;
+        }
+        // Every field is listed, so that a new one is not revealed by default.
+        let api::JobsResponse { waiting, failed, .. } = self.jobs.list();
+        api::Status {
+            node: status.node,
+            version: status.version,
+            pid: status.pid,
+            http: status.http,
+            banks: status.banks,
+            embedder: status.embedder,
+            redaction: status.redaction,
+            jobs: api::JobCounts { waiting, failed },
+            data: String::new(),
+            listening: Vec::new(),
+            peers: Vec::new(),
+            embedding: None,
+            induction: None,
+            recovery: None,
+            storage: api::StorageInfo::default(),
+            traffic: api::Traffic::default(),
+            network: api::NetworkInfo::default(),
+        }
+    }
+
+    fn node_status(&self, snapshot: &Snapshot) -> api::Status {
         let counters = self.network.counters();
         api::Status {
             node: self.me.to_string(),

@@ -57,7 +57,7 @@ impl Attempts {
         let (found, only) = self
             .pool
             .run(self, move |this| {
-                let only = bank.as_deref().map(|name| this.banks.resolve(Some(name))).transpose()?.map(|bank| bank.id);
+                let only = this.banks.search_filter(bank.as_deref())?;
                 Ok((this.finder.match_tasks(&text, bank.as_deref())?, only))
             })
             .await?;
@@ -93,7 +93,7 @@ impl Attempts {
             tasks = self.attempts_by_lessons(request)?;
         }
         if tasks.is_empty() {
-            return Err(if open_runs_of_task(&self.store, &request.task).is_empty() {
+            return Err(if open_runs_of_task(&self.store, self.banks.view, &request.task).is_empty() {
                 found.not_found(&peers)
             } else {
                 ApiError::not_found(
@@ -201,7 +201,7 @@ impl Attempts {
     /// Resolves a name, lease or run id. An open run is returned with its lease.
     fn run_to_refine(&self, text: &str) -> Answer<(Run, Option<Lease>)> {
         let name = text.rsplit_once('@').map_or(text, |(name, _)| name);
-        let info = match self.store.run_info(name) {
+        let info = match self.banks.view.run(&self.store, name) {
             Ok(info) => info,
             Err(error @ RunError::Unknown(_)) if name != text || !is_id(text) => return Err(error.into()),
             Err(_) => return Ok((self.finder.by_id(text)?.run, None)),

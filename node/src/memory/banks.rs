@@ -10,11 +10,12 @@ use folklore_protocol::{
 use folklore_store::{
     bank::{BankInfo, Store},
     catalogue::Catalogue,
+    runs::log::Lease,
 };
 
-use super::peers::parse_node_id;
+use super::{peers::parse_node_id, visibility::View};
 use crate::{
-    api::{self, Answer, ApiError, MIN_ID_PREFIX},
+    api::{self, Answer, ApiError},
     engine::{EngineHandle, Snapshot, split_address},
     home::{Home, HomeLock, refuse_secret},
     local_bank,
@@ -29,6 +30,7 @@ const DEFAULT_BANK: &str = "default-bank";
 const MAX_NAMED_BANKS: usize = 8;
 
 pub(super) struct Banks {
+    pub view: View,
     pub me: AuthorId,
     pub home: Home,
     pub lock: Arc<HomeLock>,
@@ -42,7 +44,7 @@ pub(super) struct Banks {
 impl Banks {
     /// Resolves a bank name, id or id prefix; `None` gives the default bank.
     pub fn resolve(&self, name: Option<&str>) -> Answer<BankInfo> {
-        let banks = self.store.banks();
+        let banks = self.view.banks(&self.store);
         let Some(name) = name else {
             let default = self.default_bank();
             return banks
@@ -51,11 +53,11 @@ impl Banks {
                 .ok_or_else(|| ApiError::failed("this node has no bank: start the daemon again to make its own"));
         };
         // Before the search, so that a joined bank cannot take the name.
-        if name == local_bank::NAME {
+        if name == local_bank::NAME && self.view.may_affect_node() {
             return local_bank::ensure(&self.store, &self.catalogue, &self.key).map_err(ApiError::from);
         }
         let named: Vec<&BankInfo> = banks.iter().filter(|b| b.name == name || b.id.to_string() == name).collect();
-        let begins = |b: &&BankInfo| name.len() >= MIN_ID_PREFIX && b.id.to_string().starts_with(name);
+        let begins = |b: &&BankInfo| self.view.accepts_prefix(name) && b.id.to_string().starts_with(name);
         let found = if named.is_empty() { banks.iter().filter(begins).collect() } else { named };
         match found[..] {
             [] => Err(ApiError::not_found(format!("no bank here is called '{name}': see 'folklore bank list'"))),
@@ -72,8 +74,23 @@ impl Banks {
         }
     }
 
+    /// The bank to restrict a search to: the named one, or else the only visible one.
+    pub fn search_filter(&self, name: Option<&str>) -> Answer<Option<BankId>> {
+        name.map_or(Ok(self.view.bank), |name| Ok(Some(self.resolve(Some(name))?.id)))
+    }
+
+    /// Parses `NAME@LEASE` of a visible run.
+    pub fn lease(&self, text: &str) -> Answer<Lease> {
+        let lease: Lease = text.parse()?;
+        self.view.run(&self.store, &lease.name)?;
+        Ok(lease)
+    }
+
     /// The bank last joined by ticket, else the home's own. Never a public bank, which must be named explicitly.
     fn default_bank(&self) -> BankId {
+        if let Some(only) = self.view.bank {
+            return only;
+        }
         let set = self.store.setting(DEFAULT_BANK).and_then(|bytes| bytes.try_into().ok()).map(BankId);
         let held = |id: &BankId| self.store.banks().iter().any(|b| b.id == *id && !b.is_public());
         set.filter(held).or_else(|| self.home.bank().ok().map(|own| own.id)).unwrap_or(BankId([0; 32]))
@@ -95,7 +112,7 @@ impl Banks {
                 name: bank.name,
             })
         };
-        self.store.banks().into_iter().filter_map(info).collect()
+        self.view.banks(&self.store).into_iter().filter_map(info).collect()
     }
 
     pub fn create(&self, name: &str, public: bool) -> Answer<BankId> {
@@ -145,8 +162,8 @@ impl Banks {
         let bank = match bank {
             Some(name) => self.resolve(Some(name))?,
             None => {
-                let own = self.home.bank()?;
-                self.resolve(Some(&own.id.to_string()))?
+                let own = self.view.bank.unwrap_or(self.home.bank()?.id);
+                self.resolve(Some(&own.to_string()))?
             }
         };
         local_bank::check_shareable(&bank)?;
@@ -209,7 +226,7 @@ impl Banks {
     /// The bank that a task's storage key belongs to.
     pub fn of_task(&self, task_key: &str) -> Answer<BankInfo> {
         let place = task_key.split('/').next().unwrap_or_default();
-        let bank = self.store.banks().into_iter().find(|bank| bank.id.to_string().starts_with(place));
-        bank.ok_or_else(|| ApiError::not_found(format!("the bank of the task {task_key} is gone")))
+        let bank = self.view.banks(&self.store).into_iter().find(|bank| bank.id.to_string().starts_with(place));
+        bank.ok_or_else(|| ApiError::not_found("the bank of that task is gone"))
     }
 }

@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::LessonId;
-use folklore_store::runs::log::Lease;
 
 use super::{banks::Banks, deliveries::Deliveries};
 use crate::{
@@ -29,10 +28,10 @@ pub(super) struct Contexts {
 impl Contexts {
     pub fn select(&self, request: &ContextRequest) -> Answer<ContextResponse> {
         validate(request)?;
-        let lease = request.run.as_deref().map(str::parse::<Lease>).transpose()?;
+        let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
         let audience = Audience {
             bank: Some(self.banks.resolve(request.bank.as_deref())?.id),
-            other_banks: request.other_banks,
+            other_banks: if self.banks.view.bank.is_some() { api::OtherBanks::None } else { request.other_banks },
             project: request.project.as_deref(),
             seen: self.seen(&request.exclude)?,
             matches: request.k.unwrap_or(api::DEFAULT_K),

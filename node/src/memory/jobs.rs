@@ -38,7 +38,15 @@ impl Jobs {
     pub fn list(&self) -> api::JobsResponse {
         let progress = self.induction.progress();
         let held = self.induction.held_imports();
-        let jobs = self.induction.jobs.list().into_iter().map(|(job, running)| to_job(&job, running, &held)).collect();
+        let only = self.banks.view.bank;
+        let mut jobs = self.induction.jobs.list();
+        jobs.retain(|(job, _)| only.is_none_or(|bank| Work::from_bytes(&job.work).is_ok_and(|work| work.bank == bank)));
+        let jobs: Vec<_> = jobs.iter().map(|(job, running)| to_job(job, *running, &held)).collect();
+        if only.is_some() {
+            // The queue's totals and last error cover all banks.
+            let failed = jobs.iter().filter(|job| job.state == api::JobState::Failed).count() as u64;
+            return api::JobsResponse { waiting: jobs.len() as u64 - failed, failed, jobs, ..Default::default() };
+        }
         api::JobsResponse {
             jobs,
             waiting: progress.waiting as u64,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use folklore_protocol::{
-    AuthorId, Claim, Evidence, LessonId, Outcome, Verdict, canonical::Lines, claim::MAX_REASON_BYTES,
+    AuthorId, BankId, Claim, Evidence, LessonId, Outcome, canonical::Lines, claim::MAX_REASON_BYTES,
 };
 use folklore_store::{
     bank::{BankInfo, Store},
@@ -21,6 +21,9 @@ use crate::{
     sanitize::{Redactions, redacted},
 };
 
+/// Claims that are searched for an earlier rating.
+const RECENT_CLAIMS: usize = 64;
+
 pub(super) struct Lessons {
     pub me: AuthorId,
     pub store: Store,
@@ -36,10 +39,34 @@ impl Lessons {
                 "'{text}' is too short for a lesson id: give at least {MIN_ID_PREFIX} characters of it"
             )));
         }
-        self.catalogue.find(text).map_err(|error| match error {
+        let found = match (self.catalogue.find(text), self.banks.view.bank) {
+            (Ok(id), Some(bank)) if self.catalogue.standing(&id, Some(&bank)).is_none() => {
+                Err(FindError::None(text.into()))
+            }
+            (Err(FindError::Several(..)), Some(bank)) => return self.resolve_in(bank, text),
+            (found, _) => found,
+        };
+        found.map_err(|error| match error {
             FindError::None(_) => ApiError::not_found(error.to_string()),
             FindError::Several(..) => ApiError::bad_request(error.to_string()),
         })
+    }
+
+    /// Resolves a prefix that is ambiguous among all banks within one of them.
+    fn resolve_in(&self, bank: BankId, prefix: &str) -> Answer<LessonId> {
+        let (options, mut found) = (Wish { bank: Some(bank), ..Wish::default() }, Vec::new());
+        for offset in (0..).step_by(api::MAX_LIST_LIMIT) {
+            let (page, total) = self.catalogue.list(&options, offset, api::MAX_LIST_LIMIT)?;
+            found.extend(page.iter().map(|item| item.lesson.id()).filter(|id| id.to_string().starts_with(prefix)));
+            if found.len() > 1 || offset + api::MAX_LIST_LIMIT >= total {
+                break;
+            }
+        }
+        match found[..] {
+            [] => Err(ApiError::not_found(FindError::None(prefix.into()).to_string())),
+            [id] => Ok(id),
+            _ => Err(ApiError::bad_request(format!("several lesson ids start with {prefix}: use a longer prefix"))),
+        }
     }
 
     pub fn teach(&self, request: api::TeachRequest) -> Answer<api::TeachResponse> {
@@ -57,9 +84,9 @@ impl Lessons {
         Ok(self.ingest.teach(&bank.id, draft, evidence)?)
     }
 
-    /// The first bank with a claim on the lesson. Ratings and withdrawals go there.
+    /// The first visible bank with a claim on the lesson. Ratings and withdrawals go there.
     fn bank_of(&self, id: &LessonId) -> Answer<BankInfo> {
-        let first = self.catalogue.standing(id, None).map(|(bank, ..)| bank);
+        let first = self.catalogue.standing(id, self.banks.view.bank.as_ref()).map(|(bank, ..)| bank);
         let bank = first.and_then(|id| self.store.banks().into_iter().find(|b| b.id == id));
         bank.ok_or_else(|| ApiError::not_found(format!("no bank has a record of lesson {id}")))
     }
@@ -75,9 +102,18 @@ impl Lessons {
             };
         let bank = self.bank_of(&id)?;
         self.ingest.check_may_write(&bank.id)?;
-        let verdict: Verdict = request.verdict;
-        self.ingest.claim(&bank.id, vec![Claim::Rated { lesson_id: id, verdict, run }])?;
+        let rating = Claim::Rated { lesson_id: id, verdict: request.verdict, run };
+        if run.is_none() || self.last_own_claim(&bank.id, &id)?.as_ref() != Some(&rating) {
+            self.ingest.claim(&bank.id, vec![rating])?;
+        }
         self.standing_of(id, &bank)
+    }
+
+    /// Recognises the retry of a run's rating. A missed retry costs a record, but does not change the standing.
+    fn last_own_claim(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Claim>> {
+        let (_, total) = self.catalogue.claims_page(bank, id, 0, 0)?;
+        let (records, _) = self.catalogue.claims_page(bank, id, total.saturating_sub(RECENT_CLAIMS), RECENT_CLAIMS)?;
+        Ok(records.iter().rfind(|record| record.author() == self.me).map(|record| record.claim().clone()))
     }
 
     pub fn withdraw(&self, request: api::WithdrawRequest) -> Answer<api::StandingResponse> {
@@ -179,7 +215,7 @@ impl Lessons {
         if request.limit == 0 || request.limit > api::MAX_LIST_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }
-        let bank = request.bank.as_deref().map(|name| self.banks.resolve(Some(name))).transpose()?.map(|b| b.id);
+        let bank = self.banks.search_filter(request.bank.as_deref())?;
         let kinds = request.kind.into_iter().collect();
         let wish = Wish { bank, kinds, domain: request.domain, ..Wish::default() };
         let (page, total) = self.catalogue.list(&wish, request.offset, request.limit)?;

@@ -15,7 +15,6 @@ use folklore_store::{
     catalogue::{Catalogue, Explained, Offered, Query, Recalled, Wish},
     recall::TASK_KINDS,
     redact::{Classes, redact},
-    runs::log::Lease,
 };
 
 use super::{
@@ -83,12 +82,12 @@ impl Recall {
         if query.text().is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
-        if self.engine.shows_work() {
+        if self.engine.shows_work() && self.banks.view.may_affect_node() {
             self.engine.working_on(outgoing(query.text(), MAX_NEAR_BYTES)).await?;
         }
-        let bank = request.bank.as_deref().map(|name| self.banks.resolve(Some(name))).transpose()?.map(|b| b.id);
+        let bank = self.banks.search_filter(request.bank.as_deref())?;
         let explain = request.explain;
-        let lease = request.run.as_deref().map(str::parse::<Lease>).transpose()?;
+        let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
         let exclude = match lease.clone() {
             Some(lease) => self.pool.run(self, move |this| this.deliveries.delivered(&lease)).await?,
             None => Vec::new(),
@@ -246,7 +245,13 @@ impl Recall {
         let embedder = recalled.query.embedder.as_ref().map_or_else(|| self.embedders.active(), to_embedder);
         api::RecallResponse {
             hits: hits.collect(),
-            reason: recalled.reason,
+            reason: match recalled.reason {
+                // It would reveal that another bank has a match.
+                Some(api::EmptyReason::Filtered) if self.banks.view.bank.is_some() => {
+                    Some(api::EmptyReason::BelowThreshold)
+                }
+                reason => reason,
+            },
             embedder: Some(embedder),
             peers,
             note,

@@ -23,6 +23,7 @@ use folklore_store::{
 use super::{
     blocking::BlockingPool,
     peer_query::{gather, outgoing},
+    visibility::View,
 };
 use crate::{
     api::{self, Answer},
@@ -83,6 +84,7 @@ pub(super) struct BankRun {
 }
 
 pub(super) struct RemoteRuns {
+    pub view: View,
     pub store: Store,
     pub catalogue: Arc<Catalogue>,
     pub engine: EngineHandle,
@@ -93,7 +95,7 @@ impl RemoteRuns {
     /// The banks in which runs are exchanged, optionally restricted to one.
     pub fn private_banks(&self, only: Option<BankId>) -> Vec<BankInfo> {
         let wanted = |bank: &BankInfo| !bank.is_public() && only.is_none_or(|only| only == bank.id);
-        self.store.banks().into_iter().filter(wanted).collect()
+        self.view.banks(&self.store).into_iter().filter(wanted).collect()
     }
 
     /// Asks the peers of each private bank to list their runs of a task.

@@ -65,11 +65,11 @@ pub(super) struct RunFinder {
 }
 
 impl RunFinder {
-    /// The named bank, or all banks.
+    /// The named bank, or all visible banks.
     pub fn banks_in(&self, bank: Option<&str>) -> Answer<Vec<BankInfo>> {
         match bank {
             Some(name) => Ok(vec![self.banks.resolve(Some(name))?]),
-            None => Ok(self.store.banks()),
+            None => Ok(self.banks.view.banks(&self.store)),
         }
     }
 
@@ -134,7 +134,11 @@ impl RunFinder {
         if !is_id(text) {
             return Err(short());
         }
-        let found = self.store.find_runs(&text.to_ascii_lowercase());
+        let mut found = self.store.find_runs(&text.to_ascii_lowercase());
+        if self.banks.view.bank.is_some() {
+            let row = |digest: &RunDigest| self.store.run(digest).ok().flatten();
+            found.retain(|digest| row(digest).is_some_and(|row| self.banks.of_task(&row.task_key).is_ok()));
+        }
         let digest = match found[..] {
             [] => return Err(ApiError::not_found(format!("no run here has an id that begins with {text}"))),
             [one] => one,

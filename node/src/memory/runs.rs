@@ -8,7 +8,7 @@ mod lookup;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_protocol::{AuthorId, Lesson, Outcome, State, canonical::shorten};
+use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, State, canonical::shorten};
 use folklore_store::{
     bank::Store,
     catalogue::{Catalogue, Wish},
@@ -51,10 +51,12 @@ pub(super) struct Runs {
 }
 
 impl Runs {
-    pub fn begin(&self, request: api::BeginRequest) -> Answer<api::BeginResponse> {
+    /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
+    pub fn begin(&self, request: api::BeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
         let shared = request.bank.is_some();
         let bank = self.banks.resolve(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
+        let id = key.map_or_else(run_id, |key| Ok(derived_run_id(self.me, bank.id, key, &request)))?;
         let mut run = Run {
             task_key: request.task_key.unwrap_or_default(),
             task: request.task,
@@ -80,13 +82,18 @@ impl Runs {
         run.task = task;
         // A placeholder may be longer than the secret it replaces.
         run.tidy();
-        let id = run_id()?;
         let name = request.name.unwrap_or_else(|| id.to_string().chars().take(12).collect());
         refuse_secret("run", &name)?;
         let (task_key, task, tags) = (run.task_key, run.task, run.tags);
         let new =
             NewRun { id, name, bank: bank.id, shared, task_key, task, domain: run.domain, agent: run.agent, tags };
-        let lease = self.store.begin_run(new, self.ingest.now_ms())?;
+        let lease = match self.store.begin_run(new, self.ingest.now_ms()) {
+            // Always the first lease: a late retry must not undo a takeover.
+            Err(RunError::Taken { name, .. }) if self.store.run_info(&name).is_ok_and(|run| run.id == id) => {
+                Lease { name, number: 1 }
+            }
+            result => result.map_err(|error| self.begin_error(error))?,
+        };
         announce_run(&self.store, &self.engine, &lease.name)?;
         let info = self.store.run_info(&lease.name)?;
         Ok(api::BeginResponse {
@@ -100,9 +107,23 @@ impl Runs {
         })
     }
 
+    /// Run names and the limit on open runs are node-wide, so the store's errors may describe an invisible run.
+    fn begin_error(&self, error: RunError) -> ApiError {
+        let is_hidden = |name: &str| self.banks.view.run(&self.store, name).is_err();
+        match &error {
+            RunError::Taken { name, .. } if is_hidden(name) => {
+                ApiError::new(api::ErrorCode::Conflict, "that run name is not available: choose another")
+            }
+            RunError::TooManyRuns(oldest) if is_hidden(oldest) => {
+                ApiError::refused("this node has too many open runs: end one, or try again later")
+            }
+            _ => error.into(),
+        }
+    }
+
     pub fn step(&self, request: api::StepRequest) -> Answer<api::StepResponse> {
-        let lease: Lease = request.run.parse()?;
-        // An unknown or ended run is rejected by the store below.
+        let lease = self.banks.lease(&request.run)?;
+        // An ended run is rejected by the store below.
         let shared = self.store.run_info(&lease.name).is_ok_and(|info| info.shared);
         let mut redactions = Redactions::default();
         let mut clean = |text: String| {
@@ -150,7 +171,7 @@ impl Runs {
     }
 
     pub fn end(&self, request: api::EndRequest) -> Answer<api::EndResponse> {
-        let lease: Lease = request.run.parse()?;
+        let lease = self.banks.lease(&request.run)?;
         let checkpoint = self.store.checkpoint(&lease.name)?;
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
         let mut response = match checkpoint.info.ended {
@@ -200,10 +221,13 @@ impl Runs {
             return Err(ApiError::bad_request(format!("k is 0 to {}", api::MAX_K)));
         }
         let found = match (&request.run, &request.task) {
-            (Some(run), None) => {
-                run_named(&self.store, self.me, run.rsplit_once('@').map_or(run.as_str(), |(name, _)| name))?
-            }
-            (None, Some(task)) => run_of_task(&self.store, task)?,
+            (Some(run), None) => run_named(
+                &self.store,
+                self.banks.view,
+                self.me,
+                run.rsplit_once('@').map_or(run.as_str(), |(name, _)| name),
+            )?,
+            (None, Some(task)) => run_of_task(&self.store, self.banks.view, task)?,
             _ => return Err(ApiError::bad_request("name either a run or its task")),
         };
         let lease = match found.copy_of {
@@ -214,7 +238,7 @@ impl Runs {
         let answer = if request.k == 0 {
             None
         } else {
-            let options = Wish { k: request.k, ..Wish::default() };
+            let options = Wish { k: request.k, bank: self.banks.view.bank, ..Wish::default() };
             let recalled = self.catalogue.recall(&info.task, &options, &[])?;
             self.deliveries.record(&lease, &recalled)?;
             Some(self.recall.to_response(recalled, api::AskedPeers::default(), false))
@@ -265,7 +289,9 @@ impl Runs {
         let catalogue = &self.catalogue;
         let mut given = Vec::new();
         for id in info.given.iter().rev() {
-            let is_live = catalogue.standing(id, None).is_some_and(|(_, state, _)| state != State::Withdrawn);
+            let is_live = catalogue
+                .standing(id, self.banks.view.bank.as_ref())
+                .is_some_and(|(_, state, _)| state != State::Withdrawn);
             if given.len() == MAX_REDELIVERED || in_answer.contains(id.to_string().as_str()) || !is_live {
                 continue;
             }
@@ -294,7 +320,7 @@ impl Runs {
             let has_name = run.name == name || run.name == branch_name(&run.id);
             run.copy_of.is_none() && run.branch == branch && has_name
         };
-        let branches = self.store.runs_here().into_iter().filter(is_same_branch);
+        let branches = self.banks.view.runs(&self.store).into_iter().filter(is_same_branch);
         if let Some(run) = branches.max_by_key(|run| run.ended.is_none()) {
             return self.store.take_lease(&run.name, self.ingest.now_ms()).map_err(ApiError::from);
         }
@@ -305,15 +331,20 @@ impl Runs {
             false => branch_name(&id),
         };
         let new = NewRun { id, name, bank, shared, task_key, task, domain, agent, tags };
-        let lease = self.store.begin_branch(new, from, &checkpoint, self.ingest.now_ms())?;
+        let lease = self.store.begin_branch(new, from, &checkpoint, self.ingest.now_ms());
+        let lease = lease.map_err(|error| self.begin_error(error))?;
         announce_run(&self.store, &self.engine, &lease.name)?;
         Ok(lease)
     }
 
     /// Drops the copy of a peer's run and prevents it from being copied again.
     pub fn drop_copy(&self, request: &api::DropRunRequest) -> Answer<api::DropRunResponse> {
-        let named = copies_named(&self.store, &request.run);
-        let named = if named.is_empty() { vec![run_named(&self.store, self.me, &request.run)?] } else { named };
+        let named = copies_named(&self.store, self.banks.view, &request.run);
+        let named = if named.is_empty() {
+            vec![run_named(&self.store, self.banks.view, self.me, &request.run)?]
+        } else {
+            named
+        };
         let run = only_one(named, "with that name")?;
         self.store.drop_copy(&run.id)?;
         Ok(api::DropRunResponse {
@@ -325,9 +356,15 @@ impl Runs {
     }
 
     pub fn list(&self, request: &api::RunsRequest) -> api::RunsResponse {
-        let runs = self.store.runs_here().into_iter().filter(|run| request.all || run.ended.is_none());
+        let runs = self.banks.view.runs(&self.store).into_iter().filter(|run| request.all || run.ended.is_none());
         api::RunsResponse { runs: runs.map(to_summary).collect() }
     }
+}
+
+fn derived_run_id(node: AuthorId, bank: BankId, key: &str, request: &api::BeginRequest) -> RunId {
+    let input = serde_json::json!([node.to_string(), bank.to_string(), key, request]).to_string();
+    let hash = blake3::derive_key("folklore 2026 idempotent run id v1", input.as_bytes());
+    RunId(std::array::from_fn(|at| hash[at]))
 }
 
 fn run_id() -> Answer<RunId> {

@@ -10,7 +10,7 @@ use super::admin::Opening;
 use super::{
     admin::Admin, attempts::Attempts, banks::Banks, blocking::BlockingPool, context::Contexts, deliveries::Deliveries,
     embedders::Embedders, import::Importer, induce::Inducer, jobs::Jobs, lessons::Lessons, peers::Peers,
-    recall::Recall, remote_runs::RemoteRuns, run_finder::RunFinder, runs::Runs,
+    recall::Recall, remote_runs::RemoteRuns, run_finder::RunFinder, runs::Runs, visibility::View,
 };
 use crate::{
     embedding::Embedding,
@@ -24,6 +24,7 @@ use crate::{
 };
 
 /// The running components that a [`Memory`](super::Memory) is built from.
+#[derive(Clone)]
 pub struct Parts {
     /// The data directory.
     pub home: Home,
@@ -51,7 +52,26 @@ pub struct Parts {
     pub opening: Opening,
 }
 
+/// The state that all views of a memory have in common.
+#[derive(Clone)]
+pub(super) struct Shared {
+    parts: Parts,
+    ingest: Ingest,
+    deliveries: Arc<Deliveries>,
+    pool: BlockingPool,
+}
+
+impl Shared {
+    pub fn new(parts: Parts) -> Self {
+        let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
+        let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
+        let ingest = Ingest::new(key, store, catalogue, engine, metrics, induction);
+        Self { parts, ingest, deliveries, pool: BlockingPool::default() }
+    }
+}
+
 pub(super) struct Services {
+    pub shared: Arc<Shared>,
     pub banks: Arc<Banks>,
     pub peers: Arc<Peers>,
     pub recall: Arc<Recall>,
@@ -70,20 +90,14 @@ pub(super) struct Services {
 }
 
 impl Services {
-    pub fn new(parts: Parts) -> Self {
+    /// Only clones handles, so it is cheap enough to call for each request.
+    pub fn new(shared: Arc<Shared>, view: View) -> Self {
+        let Shared { parts, ingest, deliveries, pool } = Shared::clone(&shared);
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
-        let (me, pool) = (key.author(), BlockingPool::default());
-        let ingest = Ingest::new(
-            key.clone(),
-            store.clone(),
-            catalogue.clone(),
-            engine.clone(),
-            metrics.clone(),
-            induction.clone(),
-        );
-        let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
+        let me = key.author();
         let banks = Arc::new(Banks {
+            view,
             me,
             home: home.clone(),
             lock,
@@ -105,6 +119,7 @@ impl Services {
             pool: pool.clone(),
         });
         let remote = Arc::new(RemoteRuns {
+            view,
             store: store.clone(),
             catalogue: catalogue.clone(),
             engine: engine.clone(),
@@ -180,6 +195,7 @@ impl Services {
             verifying: Mutex::default(),
         };
         Self {
+            shared,
             banks,
             peers,
             recall,

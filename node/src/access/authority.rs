@@ -1,0 +1,34 @@
+//! Exchanges tokens for services.
+
+use std::sync::Arc;
+
+use super::{
+    authorized::{Authorized, Daemon},
+    policy::Grant,
+    tokens::Tokens,
+};
+use crate::{hooks::Hooks, memory::Memory, upload::Uploads};
+
+/// Holds the daemon's unrestricted services.
+pub(crate) struct Authority(Daemon);
+
+impl Authority {
+    pub(crate) fn new(memory: Memory, hooks: Arc<Hooks>, tokens: Tokens, uploads: Uploads) -> Self {
+        Self(Daemon { memory, hooks, tokens: Arc::new(tokens), uploads: Arc::new(uploads) })
+    }
+
+    /// The service for the per-start token.
+    pub(crate) fn owner(&self) -> Authorized<Memory> {
+        self.service(Arc::new(Grant::local()))
+    }
+
+    /// The service for a lasting token, if it is valid.
+    pub(crate) fn authenticate(&self, secret: &[u8]) -> Option<Authorized<Memory>> {
+        self.0.tokens.grant(secret).map(|grant| self.service(grant))
+    }
+
+    fn service(&self, grant: Arc<Grant>) -> Authorized<Memory> {
+        let memory = self.0.memory.restricted(grant.view());
+        Authorized::new(grant, Daemon { memory, ..self.0.clone() })
+    }
+}

@@ -1,0 +1,128 @@
+//! The permission table.
+
+use std::{
+    fmt,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use folklore_protocol::BankId;
+
+use crate::{
+    api::{Answer, ApiError, TokenScope},
+    memory::View,
+};
+
+/// Something that a caller asks the daemon to do.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Action {
+    ReadBank,
+    WriteLessons,
+    RecordRuns,
+    Invite,
+    InspectNode,
+    Explain,
+    Sync,
+    ManageNode,
+    ReadServerPath,
+    ChooseModel,
+    JoinBank,
+}
+
+impl Action {
+    /// The access that the action needs, and its name in a refusal.
+    fn rule(self) -> (Access, &'static str) {
+        use TokenScope::{Admin, Read, Write};
+        match self {
+            Self::ReadBank => (Access::Bank(Read), "reading a bank"),
+            Self::WriteLessons => (Access::Bank(Write), "writing lessons"),
+            Self::RecordRuns => (Access::Bank(Write), "recording a run"),
+            // A ticket grants full access to its bank, and cannot be revoked.
+            Self::Invite => (Access::Bank(Admin), "creating a ticket"),
+            Self::InspectNode => (Access::Node(Read), "inspecting the node"),
+            // Explanations hold term statistics of all banks.
+            Self::Explain => (Access::Node(Read), "explaining scores"),
+            Self::Sync => (Access::Node(Write), "syncing with peers"),
+            Self::ManageNode => (Access::Node(Admin), "managing the node"),
+            Self::ReadServerPath => (Access::Local, "importing server paths, unlike /v1/import/upload,"),
+            // Some providers put the model's name in the URL.
+            Self::ChooseModel => (Access::Local, "choosing a model or its URL"),
+            // The daemon dials the addresses in a ticket.
+            Self::JoinBank => (Access::Local, "joining a bank"),
+        }
+    }
+
+    pub(crate) fn access(self) -> Access {
+        self.rule().0
+    }
+}
+
+/// The least that a caller must present.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    Public,
+    /// A token with this scope, which may be limited to one bank.
+    Bank(TokenScope),
+    /// A token with this scope for all banks.
+    Node(TokenScope),
+    /// The per-start token.
+    Local,
+}
+
+impl Access {
+    fn credential(self) -> String {
+        match self {
+            Self::Public => "no token".into(),
+            Self::Bank(scope) => format!("a token with {} scope", scope.as_str()),
+            Self::Node(scope) => format!("a token with {} scope for all banks", scope.as_str()),
+            Self::Local => "the token in daemon.json, on the daemon's machine".into(),
+        }
+    }
+}
+
+impl fmt::Display for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Needs {}.", self.credential())
+    }
+}
+
+/// The rights of a token, shared with its requests in flight so that revocation reaches them.
+#[derive(Debug)]
+pub(super) struct Grant {
+    scope: TokenScope,
+    bank: Option<BankId>,
+    is_local: bool,
+    revoked: AtomicBool,
+}
+
+impl Grant {
+    /// The rights of the per-start token.
+    pub fn local() -> Self {
+        Self { is_local: true, ..Self::lasting(TokenScope::Admin, None) }
+    }
+
+    pub fn lasting(scope: TokenScope, bank: Option<BankId>) -> Self {
+        Self { scope, bank, is_local: false, revoked: AtomicBool::new(false) }
+    }
+
+    pub fn revoke(&self) {
+        self.revoked.store(true, Ordering::SeqCst);
+    }
+
+    pub fn view(&self) -> View {
+        View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids: self.scope < TokenScope::Admin }
+    }
+
+    pub fn require(&self, action: Action) -> Answer<()> {
+        if self.revoked.load(Ordering::SeqCst) {
+            return Err(ApiError::refused("the token was revoked"));
+        }
+        let (access, name) = action.rule();
+        let allowed = match access {
+            Access::Public => true,
+            Access::Bank(scope) => self.scope >= scope,
+            Access::Node(scope) => self.scope >= scope && self.bank.is_none(),
+            Access::Local => self.is_local,
+        };
+        if allowed { Ok(()) } else { Err(ApiError::refused(format!("{name} needs {}", access.credential()))) }
+    }
+}

@@ -1,0 +1,114 @@
+//! Lasting tokens, kept in `tokens.json` in the home.
+//!
+//! Only hashes are stored. A token has 256 random bits, so a fast hash without a salt is enough.
+
+use std::{collections::HashMap, sync::Arc};
+
+use folklore_protocol::BankId;
+use parking_lot::{Mutex, RwLock};
+use serde::{Deserialize, Serialize};
+
+use super::policy::Grant;
+use crate::{
+    api::{Answer, ApiError, CreatedToken, ErrorCode, TokenInfo},
+    home::{Home, HomeError},
+    sanitize::brief,
+};
+
+const FILE: &str = "tokens.json";
+/// Lets people and secret scanners recognise a token.
+const PREFIX: &str = "flk_";
+const MAX_TOKENS: usize = 1000;
+const MAX_NAME_BYTES: usize = 64;
+
+/// An unknown field could be a restriction that a later release added, so it must not be ignored.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct StoredToken {
+    info: TokenInfo,
+    bank_id: Option<BankId>,
+    hash: String,
+}
+
+impl StoredToken {
+    fn grant(&self) -> (String, Arc<Grant>) {
+        (self.hash.clone(), Arc::new(Grant::lasting(self.info.scope, self.bank_id)))
+    }
+}
+
+/// The tokens of a home. Changes block until they are durable.
+pub(crate) struct Tokens {
+    home: Home,
+    stored: Mutex<Vec<StoredToken>>,
+    /// By hash. Under its own lock, so that authentication never waits for the disk.
+    grants: RwLock<HashMap<String, Arc<Grant>>>,
+}
+
+impl Tokens {
+    pub(crate) fn open(home: &Home) -> Result<Self, HomeError> {
+        let remedy = "restore it, or remove it to revoke all tokens";
+        let stored: Vec<StoredToken> = home.read_json(FILE, remedy)?.unwrap_or_default();
+        let grants = RwLock::new(stored.iter().map(StoredToken::grant).collect());
+        Ok(Self { home: home.clone(), stored: Mutex::new(stored), grants })
+    }
+
+    /// The lookup is by hash, so its timing reveals nothing about a token.
+    pub(super) fn grant(&self, secret: &[u8]) -> Option<Arc<Grant>> {
+        self.grants.read().get(&hash(secret)).cloned()
+    }
+
+    pub(super) fn create(&self, info: TokenInfo, bank_id: Option<BankId>) -> Answer<CreatedToken> {
+        check_name(&info.name)?;
+        let mut stored = self.stored.lock();
+        if stored.iter().any(|token| token.info.name == info.name) {
+            let message = format!("a token named '{}' exists: revoke it or choose another name", info.name);
+            return Err(ApiError::new(ErrorCode::Conflict, message));
+        }
+        if stored.len() >= MAX_TOKENS {
+            return Err(ApiError::refused(format!("there are {MAX_TOKENS} tokens, the limit: revoke one")));
+        }
+        let mut random = [0; 32];
+        getrandom::fill(&mut random).map_err(|error| ApiError::failed(format!("no randomness: {error}")))?;
+        let token = format!("{PREFIX}{}", data_encoding::HEXLOWER.encode(&random));
+        let new = StoredToken { info: info.clone(), bank_id, hash: hash(token.as_bytes()) };
+        self.save(stored.iter().chain([&new]).collect())?;
+        self.grants.write().extend([new.grant()]);
+        stored.push(new);
+        Ok(CreatedToken { info, token })
+    }
+
+    pub(super) fn list(&self) -> Vec<TokenInfo> {
+        self.stored.lock().iter().map(|token| token.info.clone()).collect()
+    }
+
+    /// Disables the token first, so that a full disk cannot keep it alive.
+    pub(super) fn revoke(&self, name: &str) -> Answer<TokenInfo> {
+        let mut stored = self.stored.lock();
+        let position = stored.iter().position(|token| token.info.name == name).ok_or_else(|| {
+            ApiError::not_found(format!("no token is named '{}': see 'folklore token list'", brief(name)))
+        })?;
+        if let Some(grant) = self.grants.write().remove(&stored[position].hash) {
+            grant.revoke();
+        }
+        self.save(stored.iter().filter(|token| token.info.name != name).collect()).map_err(|error| {
+            ApiError::failed(format!("the token is disabled only until a restart, so revoke it again: {error}"))
+        })?;
+        Ok(stored.remove(position).info)
+    }
+
+    fn save(&self, tokens: Vec<&StoredToken>) -> Result<(), HomeError> {
+        self.home.write_json(FILE, &tokens)
+    }
+}
+
+fn hash(secret: &[u8]) -> String {
+    blake3::hash(secret).to_string()
+}
+
+fn check_name(name: &str) -> Answer<()> {
+    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    if is_plain && (1..=MAX_NAME_BYTES).contains(&name.len()) {
+        return Ok(());
+    }
+    Err(ApiError::bad_request(format!("a token's name has 1 to {MAX_NAME_BYTES} letters, digits, '.', '_' or '-'")))
+}

@@ -1,0 +1,58 @@
+//! The request of `import/upload`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::DEFAULT_INDUCE;
+
+/// Maximum size of an upload, with its manifest.
+pub(crate) const MAX_UPLOAD_BYTES: usize = 1024 * 1024 * 1024;
+/// Maximum number of files in an upload.
+pub(crate) const MAX_UPLOAD_FILES: usize = 10_000;
+
+/// The first line of an upload. The bytes of the outcomes table follow it, then those of each file in order.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct UploadManifest {
+    /// The files. Each distinct first path component is imported like a path on the command line.
+    pub files: Vec<UploadFile>,
+    /// A table of outcome labels.
+    pub outcomes: Option<UploadFile>,
+    /// Format name. Detected from the content by default.
+    pub format: Option<String>,
+    /// Induction backend. A model must be configured on the daemon.
+    pub induce: String,
+    /// Bank name or id. Defaults to the token's bank, or else the node's default bank.
+    pub bank: Option<String>,
+    /// Maximum number of model calls.
+    pub max_calls: Option<u64>,
+    /// Maximum number of model tokens, input and output combined.
+    pub max_tokens: Option<u64>,
+    /// Report the expected results without storing anything or calling a model.
+    pub dry_run: bool,
+}
+
+impl Default for UploadManifest {
+    fn default() -> Self {
+        Self {
+            files: Vec::new(),
+            outcomes: None,
+            format: None,
+            induce: DEFAULT_INDUCE.into(),
+            bank: None,
+            max_calls: None,
+            max_tokens: None,
+            dry_run: false,
+        }
+    }
+}
+
+/// One file of an upload.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct UploadFile {
+    /// A relative path without `.` or `..` components.
+    pub name: String,
+    /// Size in bytes.
+    pub size: u64,
+}

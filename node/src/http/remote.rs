@@ -1,0 +1,94 @@
+//! The opt-in listener for other machines.
+//!
+//! It is separate from the loopback listener. Remote clients therefore cannot use up the local CLI's connections, and
+//! the per-start token is invalid here even if a proxy connects from loopback.
+
+use std::{
+    fmt::Display,
+    net::IpAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use axum::http::uri::Authority;
+use tokio::net::TcpListener;
+use tokio_rustls::{
+    TlsAcceptor,
+    rustls::{
+        self, ServerConfig,
+        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+    },
+};
+
+use super::{BindError, guard::canonical_host};
+use crate::{api::ApiError, settings::ServeSettings};
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RemoteError {
+    #[error("--serve needs both --tls-cert and --tls-key, or --behind-proxy if a proxy terminates TLS")]
+    Unencrypted,
+    #[error("'{0}' is not a valid allowed host: give a name or an IP address, without a scheme or wildcard")]
+    Host(String),
+    #[error("cannot read the PEM file {}: {}", .0.display(), .1)]
+    Pem(PathBuf, String),
+    #[error("cannot use the TLS certificate and key: {0}")]
+    Tls(#[from] rustls::Error),
+    #[error(transparent)]
+    Bind(#[from] BindError),
+}
+
+impl From<RemoteError> for ApiError {
+    fn from(error: RemoteError) -> Self {
+        match error {
+            RemoteError::Bind(error) => error.into(),
+            _ => Self::bad_request(error.to_string()),
+        }
+    }
+}
+
+pub(crate) struct RemoteListener {
+    pub(super) listener: TcpListener,
+    pub(super) tls: Option<TlsAcceptor>,
+    pub(super) hosts: Vec<String>,
+}
+
+impl RemoteListener {
+    /// Returns `None` if the settings name no address.
+    pub(crate) async fn bind(settings: &ServeSettings) -> Result<Option<Self>, RemoteError> {
+        let Some(address) = settings.address else { return Ok(None) };
+        let tls = match (&settings.tls_cert, &settings.tls_key) {
+            (Some(certificate), Some(key)) => Some(acceptor(certificate, key)?),
+            (None, None) if settings.behind_proxy => None,
+            _ => return Err(RemoteError::Unencrypted),
+        };
+        let mut hosts = settings.allowed_hosts.iter().map(|host| parse_host(host)).collect::<Result<Vec<_>, _>>()?;
+        hosts.extend((!address.ip().is_unspecified()).then(|| address.ip().to_string()));
+        let listener = TcpListener::bind(address).await.map_err(|source| BindError::Io { address, source })?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        tracing::info!("serving remote clients at {scheme}://{}", listener.local_addr().unwrap_or(address));
+        Ok(Some(Self { listener, tls, hosts }))
+    }
+}
+
+fn parse_host(text: &str) -> Result<String, RemoteError> {
+    match (text.parse::<IpAddr>(), text.parse::<Authority>()) {
+        (Ok(address), _) => Ok(address.to_string()),
+        (_, Ok(authority)) if !text.contains(['*', '@', ',']) => Ok(canonical_host(&authority)),
+        _ => Err(RemoteError::Host(text.into())),
+    }
+}
+
+fn acceptor(certificate: &Path, key: &Path) -> Result<TlsAcceptor, RemoteError> {
+    let unreadable = |path: &Path, reason: &dyn Display| RemoteError::Pem(path.into(), reason.to_string());
+    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let chain = chain.map_err(|error| unreadable(certificate, &error))?;
+    if chain.is_empty() {
+        return Err(unreadable(certificate, &"it holds no certificate"));
+    }
+    let key = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(chain, key)?;
+    Ok(Arc::new(config).into())
+}

@@ -1,0 +1,168 @@
+//! The route table, from which both the router and the OpenAPI description are built.
+
+use axum::{body::Body, http::StatusCode, response::Response};
+use futures::FutureExt;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::{
+    MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
+    body::{parse_json, reply, with_type},
+    import,
+    operation::{Call, Content, Handler, Operation, Route},
+};
+use crate::{
+    access::Action::{
+        self, InspectNode, Invite, JoinBank, ManageNode, ReadBank, ReadServerPath, RecordRuns, WriteLessons,
+    },
+    api::{self, Answer, ApiError, MemoryApi},
+    hooks::MAX_EVENT_BYTES,
+    memory::Memory,
+};
+
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+pub(super) fn table<M: MemoryApi>() -> Vec<Route<M>> {
+    [lessons(), runs(), learning(), sharing(), administration()].into_iter().flatten().collect()
+}
+
+pub(super) fn operations() -> Vec<Operation> {
+    table::<Memory>().into_iter().map(|route| route.operation).collect()
+}
+
+fn lessons<M: MemoryApi>() -> Vec<Route<M>> {
+    vec![
+        Route::post("/v1/recall", ReadBank, "Find lessons for a task or an error", |m, q| async move {
+            m.recall_detailed(q).await
+        })
+        .body_limit(MAX_RECALL_BODY_BYTES),
+        Route::post("/v1/context", ReadBank, "Select lessons for a prompt", |m, q| async move { m.context(q).await })
+            .body_limit(MAX_RECALL_BODY_BYTES),
+        Route::post("/v1/teach", WriteLessons, "Store a lesson", |m, q| async move { m.teach_superseding(q).await })
+            .body_limit(MAX_TEACH_BYTES),
+        Route::post("/v1/show", ReadBank, "Show a lesson and its claims", |m, q| async move { m.show(q).await }),
+        Route::post("/v1/list", ReadBank, "List lessons", |m, q| async move { m.list(q).await }),
+        Route::post("/v1/rate", WriteLessons, "Rate a lesson", |m, q| async move { m.rate(q).await }),
+        Route::post("/v1/withdraw", WriteLessons, "Retract a lesson", |m, q| async move { m.withdraw(q).await }),
+        Route::post("/v1/forget", ManageNode, "Erase a lesson's text", |m, q| async move { m.forget(q).await }),
+    ]
+}
+
+fn runs<M: MemoryApi>() -> Vec<Route<M>> {
+    vec![
+        Route::new(
+            "/v1/begin",
+            "Begin a run; safe to repeat with the same Idempotency-Key header",
+            Some(Content::json::<api::BeginRequest>()),
+            Content::json::<api::BeginResponse>(),
+            Handler::Buffered(RecordRuns, Box::new(|call| begin(call).boxed())),
+        ),
+        Route::post("/v1/step", RecordRuns, "Record a step", |m, q| async move { m.step(q).await })
+            .body_limit(MAX_STEP_BODY_BYTES),
+        Route::post("/v1/end", RecordRuns, "End a run and learn from it", |m, q| async move { m.end(q).await }),
+        Route::post("/v1/resume", RecordRuns, "Resume or take over a run", |m, q| async move { m.resume(q).await }),
+        Route::post("/v1/runs", ReadBank, "List runs", |m, q| async move { m.runs(q).await }),
+        Route::post("/v1/runs/drop", RecordRuns, "Delete the copy of a peer's run", |m, q| async move {
+            m.drop_run(q).await
+        }),
+        Route::post("/v1/attempts", ReadBank, "List the runs of a task", |m, q| async move { m.attempts(q).await }),
+        Route::post("/v1/refine", RecordRuns, "Build a self-review prompt", |m, q| async move { m.refine(q).await }),
+        Route::post("/v1/hook", RecordRuns, "Record a coding agent's event", |m, q| async move { m.hook(q).await })
+            .body_limit(MAX_EVENT_BYTES),
+        Route::get("/v1/hook/held", InspectNode, "List dangerous lessons", |m| async move { m.held_lessons().await }),
+        Route::post("/v1/hook/approve", ManageNode, "Approve a held lesson", |m, q| async move { m.approve(q).await }),
+    ]
+}
+
+fn learning<M: MemoryApi>() -> Vec<Route<M>> {
+    vec![
+        Route::new(
+            "/v1/import",
+            "Import files from the daemon's file system",
+            Some(Content::json::<api::ImportRequest>()),
+            Content::of::<api::ImportEvent>(import::NDJSON),
+            Handler::Streamed(ReadServerPath, |call, calls| import::paths(call, calls).boxed()),
+        ),
+        Route::new(
+            "/v1/import/upload",
+            "Import files from the request body",
+            Some(Content::of::<api::UploadManifest>("application/octet-stream")),
+            Content::of::<api::ImportEvent>(import::NDJSON),
+            Handler::Streamed(WriteLessons, |call, calls| import::upload(call, calls).boxed()),
+        )
+        .body_limit(api::MAX_UPLOAD_BYTES),
+        Route::post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
+        Route::post("/v1/induce", WriteLessons, "Extract lessons from runs", |m, q| async move { m.induce(q).await }),
+        Route::post(
+            "/v1/induce/answer",
+            WriteLessons,
+            "Submit a model's answer to an induction prompt",
+            |m, q| async move { m.induce_answer(q).await },
+        )
+        .body_limit(MAX_ANSWER_BODY_BYTES),
+        Route::get("/v1/jobs", ReadBank, "List model jobs", |m| async move { m.jobs().await }),
+        Route::post("/v1/jobs/retry", ManageNode, "Retry model jobs", |m, q| async move { m.retry_jobs(q).await }),
+        Route::post("/v1/jobs/drop", ManageNode, "Drop model jobs", |m, q| async move { m.drop_jobs(q).await }),
+    ]
+}
+
+fn sharing<M: MemoryApi>() -> Vec<Route<M>> {
+    vec![
+        Route::get("/v1/banks", ReadBank, "List banks", |m| async move { m.bank_list().await }),
+        Route::post("/v1/bank/create", ManageNode, "Create a bank", |m, q: api::BankCreateRequest| async move {
+            m.bank_create(q.name, q.public).await
+        }),
+        Route::post(
+            "/v1/bank/invite",
+            Invite,
+            "Create a ticket for a bank",
+            |m, q: api::BankInviteRequest| async move { m.bank_invite(q.bank).await },
+        ),
+        Route::post("/v1/bank/join", JoinBank, "Join a bank", |m, q: api::BankJoinRequest| async move {
+            m.bank_join(q.ticket).await
+        }),
+        Route::get("/v1/peers", InspectNode, "List peers", |m| async move { m.peers().await }),
+        Route::post("/v1/sync", Action::Sync, "Sync with peers now", |m, q| async move { m.sync(q).await }),
+        Route::post("/v1/block", ManageNode, "Block or unblock a peer", |m, q: api::BlockRequest| async move {
+            m.block(q.peer, q.blocked).await
+        }),
+    ]
+}
+
+fn administration<M: MemoryApi>() -> Vec<Route<M>> {
+    vec![
+        Route::public::<Health>("/healthz", "Check that the daemon is alive", || reply(&Health { ok: true })),
+        Route::new(
+            "/metrics",
+            "Export Prometheus metrics",
+            None,
+            Content::of::<String>(OPEN_METRICS),
+            Handler::Buffered(InspectNode, Box::new(|call| metrics(call.caller).boxed())),
+        ),
+        Route::get("/v1/status", ReadBank, "Show the node's status", |m| async move { m.status().await }),
+        Route::post("/v1/doctor", ManageNode, "Run health checks", |m, q| async move { m.doctor(q).await }),
+        Route::get("/v1/tokens", ManageNode, "List tokens", |m| async move { m.token_list().await }),
+        Route::post("/v1/token/create", ManageNode, "Create a token", |m, q| async move { m.token_create(q).await }),
+        Route::post("/v1/token/revoke", ManageNode, "Revoke a token", |m, q| async move { m.token_revoke(q).await }),
+    ]
+}
+
+/// Response of `/healthz`.
+#[derive(Serialize, JsonSchema)]
+struct Health {
+    /// Always true.
+    ok: bool,
+}
+
+async fn begin<M: MemoryApi>(Call { caller, headers, body }: Call<M, Vec<u8>>) -> Answer<Response> {
+    let request = parse_json(&body)?;
+    Ok(reply(&match headers.get("idempotency-key").map(|key| key.to_str()) {
+        None => caller.begin(request).await?,
+        Some(Ok(key)) if !key.is_empty() => caller.begin_idempotent(request, key.into()).await?,
+        Some(_) => return Err(ApiError::bad_request("the Idempotency-Key header must be non-empty ASCII text")),
+    }))
+}
+
+async fn metrics(memory: impl MemoryApi) -> Answer<Response> {
+    Ok(with_type(StatusCode::OK, OPEN_METRICS, Body::from(memory.metrics().await?)))
+}

@@ -1,0 +1,117 @@
+//! Builds a router from the route table, and serves it on each listener.
+
+use std::{io, sync::Arc};
+
+use axum::{
+    Router,
+    extract::Request,
+    http::{Method, StatusCode, Uri},
+    middleware::{self, Next},
+    response::Response,
+    routing::{self, MethodFilter},
+};
+use tokio::{net::TcpListener, time};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    MAX_RECALL_BODY_BYTES, RemoteListener, STOP_GRACE, Token,
+    body::{LimitedBody, error_response, reply_error},
+    calls::Calls,
+    connections::{self, Limits},
+    guard::{self, Authenticate, Guard, Hosts},
+    routes,
+};
+use crate::{
+    access::{Access, Authority},
+    api::{ApiError, MemoryApi},
+};
+
+/// The daemon's HTTP server.
+pub(crate) struct Server {
+    pub local: TcpListener,
+    pub remote: Option<RemoteListener>,
+    /// The per-start token.
+    pub token: Token,
+    pub authority: Authority,
+    /// Routes of other protocols. They find the caller's `Authorized<Memory>` in the request's extensions.
+    pub extra: Router,
+}
+
+impl Server {
+    /// Serves until `stop` is cancelled, then gives in-flight calls a grace period to finish.
+    pub(crate) async fn run(self, stop: CancellationToken) -> io::Result<()> {
+        let Self { local, remote, token, authority, extra } = self;
+        let owner = authority.owner();
+        let lasting: Authenticate<_> = Arc::new(move |secret| authority.authenticate(secret));
+        let remote = remote.map(|RemoteListener { listener, tls, hosts }| {
+            let (hosts, authenticate) = (Hosts::Remote { names: hosts, tls: tls.is_some() }, lasting.clone());
+            Endpoint { listener, tls, hosts, limits: Limits::remote(), authenticate }.serve(extra.clone(), stop.clone())
+        });
+        let any_token = move |secret: &[u8]| if token.matches(secret) { Some(owner.clone()) } else { lasting(secret) };
+        let local = Endpoint::loopback(local, Arc::new(any_token))?.serve(extra, stop);
+        futures::future::join_all(remote.into_iter().chain([local])).await;
+        Ok(())
+    }
+}
+
+/// One listener and its rules.
+pub(super) struct Endpoint<M> {
+    listener: TcpListener,
+    tls: Option<TlsAcceptor>,
+    hosts: Hosts,
+    limits: Limits,
+    authenticate: Authenticate<M>,
+}
+
+impl<M: MemoryApi> Endpoint<M> {
+    pub fn loopback(listener: TcpListener, authenticate: Authenticate<M>) -> io::Result<Self> {
+        let hosts = Hosts::Loopback { port: listener.local_addr()?.port() };
+        Ok(Self { listener, tls: None, hosts, limits: Limits::default(), authenticate })
+    }
+
+    pub async fn serve(self, extra: Router, stop: CancellationToken) {
+        let calls = Calls::new(stop.clone());
+        let router = router(self.hosts, self.authenticate, &calls, extra);
+        connections::serve(self.listener, self.tls, router, stop, self.limits).await;
+        calls.tasks.close();
+        if time::timeout(STOP_GRACE, calls.tasks.wait()).await.is_err() {
+            tracing::warn!(calls = calls.tasks.len(), "requests were still running when the HTTP server stopped");
+        }
+    }
+}
+
+fn router<M: MemoryApi>(hosts: Hosts, authenticate: Authenticate<M>, calls: &Calls, extra: Router) -> Router {
+    let (mut router, mut public_paths) = (extra.layer(middleware::from_fn(buffer_body)), Vec::new());
+    for route in routes::table::<M>() {
+        let path = route.operation.path;
+        public_paths.extend((route.operation.access == Access::Public).then_some(path));
+        let method = if route.operation.method == Method::GET { MethodFilter::GET } else { MethodFilter::POST };
+        let (route, calls) = (Arc::new(route), calls.clone());
+        router = router.route(path, routing::on(method, move |request: Request| route.handle(request, calls)));
+    }
+    let guard = Arc::new(Guard { hosts, public_paths, authenticate });
+    router
+        .fallback(unknown_route)
+        .method_not_allowed_fallback(wrong_method)
+        .layer(middleware::from_fn_with_state(guard, guard::guard::<M>))
+}
+
+/// Applies the size and time limits to routes outside the table.
+async fn buffer_body(request: Request, next: Next) -> Response {
+    let (parts, body) = request.into_parts();
+    match LimitedBody::new(body, MAX_RECALL_BODY_BYTES).read_all().await {
+        Ok(bytes) => next.run(Request::from_parts(parts, bytes.into())).await,
+        Err(error) => error.into(),
+    }
+}
+
+async fn unknown_route(uri: Uri) -> Response {
+    let path = folklore_protocol::canonical::shorten(uri.path(), 80);
+    error_response(ApiError::not_found(format!("no endpoint at {path}: see /openapi.json")))
+}
+
+async fn wrong_method(method: Method, uri: Uri) -> Response {
+    let message = format!("{} does not take {method}: see the Allow header", uri.path());
+    reply_error(StatusCode::METHOD_NOT_ALLOWED, &ApiError::bad_request(message))
+}
