@@ -54,7 +54,7 @@ pub struct TeachEvidence {
     pub judged_by: String,
 }
 
-/// Request body of `teach`. The size limits of `folklore_protocol::lesson` apply.
+/// Request body of `teach`. The [size limits of a lesson](folklore_protocol::lesson) apply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TeachRequest {

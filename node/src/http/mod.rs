@@ -14,6 +14,7 @@ mod connections;
 pub(crate) mod double;
 mod guard;
 mod import;
+mod openapi;
 mod operation;
 mod remote;
 mod routes;

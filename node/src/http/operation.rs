@@ -49,6 +49,8 @@ pub(crate) struct Operation {
     pub summary: &'static str,
     pub access: Access,
     pub body_limit: usize,
+    /// The name and meaning of an optional request header.
+    pub header: Option<(&'static str, &'static str)>,
     pub request: Option<Content>,
     pub response: Content,
 }
@@ -89,7 +91,8 @@ impl<M: MemoryApi> Route<M> {
             Handler::Buffered(action, _) | Handler::Streamed(action, _) => action.access(),
         };
         let method = if request.is_some() { Method::POST } else { Method::GET };
-        let operation = Operation { method, path, summary, access, body_limit: MAX_BODY_BYTES, request, response };
+        let operation =
+            Operation { method, path, summary, access, body_limit: MAX_BODY_BYTES, header: None, request, response };
         Self { operation, handler }
     }
 
@@ -127,6 +130,11 @@ impl<M: MemoryApi> Route<M> {
 
     pub fn body_limit(mut self, bytes: usize) -> Self {
         self.operation.body_limit = bytes;
+        self
+    }
+
+    pub fn header(mut self, name: &'static str, meaning: &'static str) -> Self {
+        self.operation.header = Some((name, meaning));
         self
     }
 

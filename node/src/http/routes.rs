@@ -1,14 +1,17 @@
 //! The route table, from which both the router and the OpenAPI description are built.
 
+use std::sync::LazyLock;
+
 use axum::{body::Body, http::StatusCode, response::Response};
 use futures::FutureExt;
 use schemars::JsonSchema;
 use serde::Serialize;
+use serde_json::{Map, Value};
 
 use super::{
     MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
     body::{parse_json, reply, with_type},
-    import,
+    import, openapi,
     operation::{Call, Content, Handler, Operation, Route},
 };
 use crate::{
@@ -52,11 +55,12 @@ fn runs<M: MemoryApi>() -> Vec<Route<M>> {
     vec![
         Route::new(
             "/v1/begin",
-            "Begin a run; safe to repeat with the same Idempotency-Key header",
+            "Begin a run",
             Some(Content::json::<api::BeginRequest>()),
             Content::json::<api::BeginResponse>(),
             Handler::Buffered(RecordRuns, Box::new(|call| begin(call).boxed())),
-        ),
+        )
+        .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
         Route::post("/v1/step", RecordRuns, "Record a step", |m, q| async move { m.step(q).await })
             .body_limit(MAX_STEP_BODY_BYTES),
         Route::post("/v1/end", RecordRuns, "End a run and learn from it", |m, q| async move { m.end(q).await }),
@@ -132,6 +136,7 @@ fn sharing<M: MemoryApi>() -> Vec<Route<M>> {
 fn administration<M: MemoryApi>() -> Vec<Route<M>> {
     vec![
         Route::public::<Health>("/healthz", "Check that the daemon is alive", || reply(&Health { ok: true })),
+        Route::public::<Map<String, Value>>("/openapi.json", "Describe this API", description),
         Route::new(
             "/metrics",
             "Export Prometheus metrics",
@@ -161,6 +166,11 @@ async fn begin<M: MemoryApi>(Call { caller, headers, body }: Call<M, Vec<u8>>) -
         Some(Ok(key)) if !key.is_empty() => caller.begin_idempotent(request, key.into()).await?,
         Some(_) => return Err(ApiError::bad_request("the Idempotency-Key header must be non-empty ASCII text")),
     }))
+}
+
+fn description() -> Response {
+    static JSON: LazyLock<String> = LazyLock::new(|| openapi::document(&operations()).to_string());
+    with_type(StatusCode::OK, "application/json", Body::from(JSON.as_str()))
 }
 
 async fn metrics(memory: impl MemoryApi) -> Answer<Response> {
