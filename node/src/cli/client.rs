@@ -2,7 +2,7 @@
 
 use std::{future::Future, path::Path, time::Duration};
 
-use reqwest::{RequestBuilder, Response, StatusCode};
+use reqwest::{RequestBuilder, Response, StatusCode, header::CONTENT_TYPE};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
@@ -136,7 +136,17 @@ impl Client {
 
     /// Starts an import, without a timeout, and returns its event stream.
     pub(super) async fn import<Q: Serialize>(&self, request: &Q) -> Answer<Events> {
-        let response = self.send(self.http.post(self.url("import")).json(request)).await?;
+        self.events(self.http.post(self.url("import")).json(request)).await
+    }
+
+    /// Like [`import`](Self::import), with the files in `body`.
+    pub(super) async fn upload(&self, body: reqwest::Body) -> Answer<Events> {
+        let request = self.http.post(self.url("import/upload")).header(CONTENT_TYPE, "application/octet-stream");
+        self.events(request.body(body)).await
+    }
+
+    async fn events(&self, request: RequestBuilder) -> Answer<Events> {
+        let response = self.send(request).await?;
         if response.status().is_success() {
             Ok(Events { response, client: self.clone(), buffered: Vec::new(), searched: 0 })
         } else {
@@ -202,7 +212,8 @@ impl Client {
         let url = &self.base_url;
         match status {
             StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => {
-                ApiError::unavailable(format!("the proxy at {url} cannot reach the daemon ({status})"))
+                // Not `unavailable`, which callers retry: the request may have reached the daemon.
+                ApiError::failed(format!("the proxy at {url} got no answer from the daemon ({status})"))
             }
             _ => ApiError::failed(format!("the server at {url} is not a compatible folklore daemon ({status})")),
         }

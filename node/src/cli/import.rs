@@ -13,6 +13,7 @@ use super::{
     Context, EXIT_SKIPPED,
     induce::{ModelArgs, prompt as prompt_text},
     output::clean,
+    upload,
     words::{count, len, replaced},
 };
 use crate::api::{
@@ -60,13 +61,16 @@ pub(super) struct ImportArgs {
 pub(super) async fn run(args: ImportArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let (events_wanted, dry_run) = (args.events, args.dry_run);
-    let (request, unnameable) = request(args)?;
+    let (request, mut unsent) = request(args)?;
     if request.paths.is_empty() {
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
     }
-    let mut events = client.import(&request).await?;
+    let mut events = match context.remote()? {
+        Some(_) => client.upload(upload::body(request, &mut unsent)?).await?,
+        None => client.import(&request).await?,
+    };
     let mut shown = Shown::new(context, events_wanted, dry_run);
-    unnameable.iter().for_each(|item| shown.skipped(item));
+    unsent.iter().for_each(|item| shown.skipped(item));
     let mut done = loop {
         let Some((event, json)) = events.next().await? else {
             return Err(ApiError::failed(
@@ -82,7 +86,7 @@ pub(super) async fn run(args: ImportArgs, context: &mut Context) -> Answer<u8> {
         }
     };
     drop(shown);
-    done.skipped.splice(0..0, unnameable);
+    done.skipped.splice(0..0, unsent);
     let code = if done.skipped.is_empty() { 0 } else { EXIT_SKIPPED };
     if !events_wanted {
         context.show_own(&done, summary)?;

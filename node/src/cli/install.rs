@@ -108,9 +108,13 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
     let target = &args.target;
     let data = locate("the home", std::path::absolute(context.data()?))?;
     let program = locate("this program", program_path())?;
+    let remote = context.remote()?;
+    if remote.is_some() && args.import {
+        return Err(ApiError::bad_request("--import needs a local daemon, which keeps transcripts from peers"));
+    }
     let sharing = bank::choose(&args, context).await?;
-    let command = HookCommand::new(target.client, &program, &data, sharing.bank_id())?;
-    let server = McpCommand::new(&program, &data, sharing.bank_id())?;
+    let command = HookCommand::new(target.client, &program, &data, remote.as_ref(), sharing.bank_id())?;
+    let server = McpCommand::new(&program, &data, remote.as_ref(), sharing.bank_id())?;
     let edit = target.edit(Some(&server), |settings| Ok(command.add_to(settings)?))?;
     let transcripts = import::offer(&args, &sharing, context).await.map_err(|error| {
         ApiError::new(error.code, format!("the hooks are installed, but importing transcripts failed: {error}"))
@@ -147,6 +151,16 @@ fn locate(what: &str, path: io::Result<PathBuf>) -> Answer<PathBuf> {
     path.map_err(|error| ApiError::failed(format!("cannot locate {what}: {error}")))
 }
 
+/// The setting that hands the token to an MCP server, for clients that filter a server's environment.
+fn token_forwarding(client: Agent) -> Option<&'static str> {
+    match client {
+        Agent::ClaudeCode => None,
+        Agent::Codex => Some(r#"env_vars = ["FOLKLORE_TOKEN"]"#),
+        Agent::Gemini => Some(r#""env": {"FOLKLORE_TOKEN": "$FOLKLORE_TOKEN"}"#),
+        Agent::Cursor => Some(r#""env": {"FOLKLORE_TOKEN": "${env:FOLKLORE_TOKEN}"}"#),
+    }
+}
+
 fn text(Installed { edit, command, sharing, transcripts }: &Installed, target: &Target) -> String {
     let action = match (edit.changed, edit.dry_run) {
         (false, _) => "Already installed:",
@@ -165,12 +179,18 @@ fn text(Installed { edit, command, sharing, transcripts }: &Installed, target: &
     if target.no_mcp {
         lines.push("An MCP server that was registered earlier keeps its own bank.".to_owned());
     }
+    if sharing.is_remote() {
+        lines.push("The token is not saved: set FOLKLORE_TOKEN in the client's environment.".to_owned());
+        let setting = token_forwarding(target.client).filter(|_| !target.no_mcp);
+        lines.extend(setting.map(|setting| format!("To pass it to the MCP server, add {setting} to its entry.")));
+    }
     if target.project {
         lines.push("The command holds paths of this machine, so keep it out of version control.".to_owned());
     }
     if edit.changed && !edit.dry_run {
         lines.push(match target.client {
             Agent::Codex => "Next: start Codex and trust the hooks in /hooks. It skips them until then.".to_owned(),
+            _ if sharing.is_remote() => "Next: restart the client.".to_owned(),
             _ => "Next: restart the client. The daemon starts on first use.".to_owned(),
         });
     }

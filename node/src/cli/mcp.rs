@@ -15,6 +15,7 @@ use crate::{
     api::{Answer, ApiError, ErrorCode},
     hooks::Project,
     mcp::{Backend, Operation, Server},
+    remote::Remote,
 };
 
 #[derive(Debug, Args)]
@@ -25,7 +26,11 @@ pub(super) struct McpArgs {
 }
 
 pub(super) async fn run(args: McpArgs, context: &mut Context) -> Answer<u8> {
-    let daemon = Daemon { home: context.data()?, client: Mutex::default() };
+    let location = match context.remote()? {
+        Some(remote) => Location::Remote(remote),
+        None => Location::Home(context.data()?),
+    };
+    let daemon = Daemon { location, client: Mutex::default() };
     let failed = |error: &dyn std::error::Error| ApiError::failed(format!("the MCP connection failed: {error}"));
     match rmcp::serve_server(Server::new(daemon, args.bank), stdio_pipes()).await {
         Ok(service) => service.waiting().await.map(|_| 0).map_err(|error| failed(&error)),
@@ -36,14 +41,21 @@ pub(super) async fn run(args: McpArgs, context: &mut Context) -> Answer<u8> {
 
 /// Connects on first use, so the handshake never waits for a large store to open.
 struct Daemon {
-    home: PathBuf,
+    location: Location,
     client: Mutex<Option<Arc<Client>>>,
+}
+
+enum Location {
+    Home(PathBuf),
+    Remote(Remote),
 }
 
 impl Daemon {
     async fn connect(&self) -> Answer<Client> {
-        ensure_running(&self.home, &[]).await?;
-        Client::find(&self.home)
+        match &self.location {
+            Location::Home(home) => ensure_running(home, &[]).await.and_then(|_| Client::find(home)),
+            Location::Remote(remote) => Client::remote(remote.clone()),
+        }
     }
 }
 

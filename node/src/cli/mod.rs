@@ -42,6 +42,7 @@ mod teach;
 mod tests;
 mod token;
 mod up;
+mod upload;
 mod withdraw;
 mod words;
 

@@ -10,7 +10,7 @@ use jsonc_parser::{
 };
 
 use super::{InstallError, SettingsFile};
-use crate::hooks::Agent;
+use crate::{hooks::Agent, remote::Remote};
 
 /// Gemini CLI blocks the agent on any exit code above 1, including the shell's 127 once the binary has been moved.
 const IGNORE_FAILURE: &str = " || true";
@@ -23,8 +23,17 @@ pub(crate) struct HookCommand {
 
 impl HookCommand {
     /// `program` and `data` must be absolute: a client has its own `PATH` and working directory.
-    pub(crate) fn new(agent: Agent, program: &Path, data: &Path, bank: Option<&str>) -> Result<Self, InstallError> {
+    pub(crate) fn new(
+        agent: Agent,
+        program: &Path,
+        data: &Path,
+        remote: Option<&Remote>,
+        bank: Option<&str>,
+    ) -> Result<Self, InstallError> {
         let mut line = format!("{} hook {} --data {}", quote(program)?, agent.name(), quote(data)?);
+        for word in remote.into_iter().flat_map(Remote::flags) {
+            line += &format!(" {}", quote(word)?);
+        }
         if let Some(bank) = bank {
             let separator = if bank.starts_with('-') { '=' } else { ' ' };
             line += &format!(" --bank{separator}{}", quote(bank)?);
@@ -134,7 +143,7 @@ fn folklore_command(handler: &CstObject, agent: Agent) -> Option<String> {
     let program = words.next()?;
     let mut operands = Vec::new();
     while let Some(word) = words.next() {
-        if word == "--data" || word == "--bank" {
+        if ["--data", "--bank", "--url", "--ca-file"].contains(&word.as_str()) {
             words.next();
         } else if !word.starts_with('-') {
             operands.push(word);

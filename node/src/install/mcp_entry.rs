@@ -8,7 +8,7 @@ use super::{
     InstallError, SettingsFile,
     hook_entries::{is_blank, is_folklore},
 };
-use crate::local_bank;
+use crate::{local_bank, remote::Remote};
 
 /// The name under which the server is registered.
 pub(super) const NAME: &str = "folklore";
@@ -24,10 +24,16 @@ pub(crate) struct McpCommand {
 
 impl McpCommand {
     /// Without `bank`, the server writes to the bank that is never shared, as hooks do.
-    pub(crate) fn new(program: &Path, data: &Path, bank: Option<&str>) -> Result<Self, InstallError> {
+    pub(crate) fn new(
+        program: &Path,
+        data: &Path,
+        remote: Option<&Remote>,
+        bank: Option<&str>,
+    ) -> Result<Self, InstallError> {
         let text = |path: &Path| path.to_str().map(String::from).ok_or_else(|| InstallError::NotText(path.into()));
         let args = ["mcp", "--data", &text(data)?, "--bank", bank.unwrap_or(local_bank::NAME)].map(String::from);
-        Ok(Self { program: text(program)?, args: args.into() })
+        let flags = remote.into_iter().flat_map(Remote::flags).map(|word| text(word.as_ref()));
+        Ok(Self { program: text(program)?, args: args.into_iter().map(Ok).chain(flags).collect::<Result<_, _>>()? })
     }
 
     /// The command of an existing entry, if it runs `folklore mcp`.

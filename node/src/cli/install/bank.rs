@@ -42,9 +42,15 @@ impl fmt::Display for Bank {
 pub(super) struct Sharing {
     bank: Option<Bank>,
     available_banks: Vec<Bank>,
+    /// The remote daemon that holds the banks, if any.
+    url: Option<String>,
 }
 
 impl Sharing {
+    pub(super) fn is_remote(&self) -> bool {
+        self.url.is_some()
+    }
+
     pub(super) fn bank_id(&self) -> Option<&str> {
         self.bank.as_ref().map(Bank::id_prefix)
     }
@@ -53,10 +59,12 @@ impl Sharing {
 impl fmt::Display for Sharing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(bank) = &self.bank {
+            let transcripts =
+                self.url.as_ref().map_or("stay on this machine".into(), |url| format!("are sent to {url}"));
             return write!(
                 f,
                 "Every member of the bank {bank} will see the lessons.\n\
-                 Lessons quote commands, errors, edits and your corrections. Transcripts stay on this machine.\n\
+                 Lessons quote commands, errors, edits and your corrections. Transcripts {transcripts}.\n\
                  Members also see any run that the agent logs with the MCP run tools."
             );
         }
@@ -72,26 +80,44 @@ pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> Answer<
     let mut banks = known_banks(context).await?;
     banks.retain(|bank| bank.name != local_bank::NAME);
     let available_banks: Vec<_> = banks.iter().filter(|bank| !bank.public).cloned().collect();
+    let url = context.remote()?.map(|remote| remote.to_string());
     let bank = match args.bank.as_deref() {
+        name if url.is_some() => Some(choose_remote(&available_banks, name)?),
         Some(local_bank::NAME) => None,
         Some(name) => Some(resolve(&banks, name)?),
         None if args.target.dry_run || available_banks.is_empty() => None,
         None => pick(&available_banks, context)?,
     };
-    Ok(Sharing { bank, available_banks })
+    Ok(Sharing { bank, available_banks, url })
+}
+
+/// No bank of a shared daemon is the user's alone, so there is no default unless the token reaches only one.
+fn choose_remote(banks: &[Bank], name: Option<&str>) -> Answer<Bank> {
+    let listed = banks.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let remedy = |code| ApiError::new(code, format!("give --bank with the name or id of one of: {listed}"));
+    match (name, banks) {
+        (_, []) => Err(ApiError::refused("the token reaches no private bank, and hooks need one")),
+        (Some(name), _) => resolve(banks, name).map_err(|error| remedy(error.code)),
+        (None, [only]) => Ok(only.clone()),
+        (None, _) => Err(remedy(ErrorCode::BadRequest)),
+    }
+}
+
+async fn daemon_banks(context: &Context) -> Answer<Vec<Bank>> {
+    let banks = typed::<BankListResponse>(&context.client()?.get("banks").await?)?.banks.into_iter();
+    Ok(banks.map(|b| Bank { id: b.id, name: b.name, owner: b.owner, public: b.public }).collect())
 }
 
 /// The daemon's banks. Without a daemon, the home's own bank and those it has joined.
 async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
+    if context.remote()?.is_some() {
+        return daemon_banks(context).await;
+    }
     let home = match Home::open(&context.data()?) {
         Err(HomeError::NotMade(_)) => return Ok(Vec::new()),
         other => other?,
     };
-    match async { context.client()?.get("banks").await }.await {
-        Ok(answer) => {
-            let banks = typed::<BankListResponse>(&answer)?.banks.into_iter();
-            Ok(banks.map(|b| Bank { id: b.id, name: b.name, owner: b.owner, public: b.public }).collect())
-        }
+    match daemon_banks(context).await {
         Err(error) if error.code == ErrorCode::Unavailable => {
             let (own, tickets) = (home.bank()?, home.tickets()?);
             let banks = tickets.iter().map(Ticket::bank).filter(|joined| joined.id != own.id).chain([own.clone()]);
@@ -99,12 +125,14 @@ async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
                 .map(|b| Bank { id: b.id.to_string(), owner: b.owner.to_string(), public: b.is_public(), name: b.name })
                 .collect())
         }
-        Err(error) => Err(error),
+        other => other,
     }
 }
 
 fn resolve(banks: &[Bank], name: &str) -> Answer<Bank> {
-    let matches = |bank: &&Bank| bank.name == name || (name.len() >= MIN_ID_PREFIX && bank.id.starts_with(name));
+    // A remote daemon may list shortened ids.
+    let is_id = |id: &str| name.len() >= MIN_ID_PREFIX && (id.starts_with(name) || name.starts_with(id));
+    let matches = |bank: &&Bank| bank.name == name || is_id(&bank.id);
     match banks.iter().filter(matches).collect::<Vec<_>>().as_slice() {
         [] => Err(ApiError::not_found(format!(
             "no known bank matches '{name}': start the daemon with 'folklore up --detach' and see 'folklore bank list'"

@@ -55,7 +55,7 @@ impl fmt::Display for Report {
 /// Imports the transcripts if the user agrees. Returns `None` if none were looked for.
 pub(super) async fn offer(args: &InstallArgs, sharing: &Sharing, context: &mut Context) -> Answer<Option<Report>> {
     let target = &args.target;
-    let Some(dir) = transcripts_dir(target.client).filter(|_| !args.no_import) else {
+    let Some(dir) = transcripts_dir(target.client).filter(|_| !args.no_import && !sharing.is_remote()) else {
         if args.import {
             context.out.note(&format!("folklore: existing {} transcripts cannot be imported", target.client.name()));
         }
