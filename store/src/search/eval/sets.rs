@@ -316,11 +316,11 @@ mod tests {
         let doc = "{\"doc\": \"a\", \"task\": \"t\"}\n";
         for (text, wanted) in [
             ("{\"doc\": \"a\"}\nnot json\n".to_owned(), "line 2"),
-            (format!("{doc}{doc}"), "line 2: a second lesson"),
-            (format!("{doc}{{\"query\": \"q\", \"relevant\": [\"b\"]}}"), "line 2: no lesson of the set is called 'b'"),
-            (format!("{doc}{{\"query\": \"q\", \"relevant\": {{\"a\": 0}}}}"), "line 2: a grade"),
+            (format!("{doc}{doc}"), "line 2: duplicate lesson id"),
+            (format!("{doc}{{\"query\": \"q\", \"relevant\": [\"b\"]}}"), "line 2: the set has no lesson with id 'b'"),
+            (format!("{doc}{{\"query\": \"q\", \"relevant\": {{\"a\": 0}}}}"), "line 2: grades must be above 0"),
             (format!("{doc}{{\"query\": \"q\", \"relevnat\": []}}"), "relevnat"),
-            (format!("{doc}{{\"task\": \"q\"}}"), "line 2: it has neither"),
+            (format!("{doc}{{\"task\": \"q\"}}"), "line 2: expected exactly one"),
             (doc.to_owned(), "no queries"),
         ] {
             let error = read_jsonl("mine", &text).unwrap_err().to_string();
