@@ -140,6 +140,14 @@ const BENCHES: &[Bench] = &[
         args: &["1000000"],
         quick: &["10000"],
     },
+    Bench {
+        name: "clients",
+        title: "Concurrent HTTP clients",
+        package: "folklore-node",
+        bench: "clients",
+        args: &[],
+        quick: &["1000"],
+    },
     Bench { name: "hook", title: "Hook latency", package: "folklore-node", bench: "hook", args: &[], quick: &["1000"] },
     Bench {
         name: "eval",

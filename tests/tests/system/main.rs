@@ -1,5 +1,6 @@
 //! System tests, which run the `folklore` program as a user does.
 
+mod access;
 mod attempts;
 mod background;
 mod bad_input;

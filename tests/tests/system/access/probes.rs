@@ -1,0 +1,189 @@
+//! A node with two populated banks, and valid requests for every route and MCP tool that it advertises.
+
+use folklore_tests::{
+    Node,
+    door::Door,
+    inputs::{hotel_file, hotel_run, lesson},
+    model::Model,
+    node::text,
+};
+use serde_json::{Value, json};
+
+use super::{ok, post_with, upload, with};
+
+pub const QUERY: &str = "Start the heating circuit of the wing: the valve sticks when the boiler is cold";
+
+pub struct Fixture {
+    pub node: Node,
+    /// The node's default bank.
+    pub other: Bank,
+    pub own: Bank,
+    /// Never answers, so jobs stay queued.
+    pub model: Model,
+}
+
+pub struct Bank {
+    pub id: String,
+    /// Occurs in every text of the bank.
+    pub word: &'static str,
+    pub lesson: String,
+    pub open_run: String,
+    pub finished_run: String,
+    pub job: String,
+}
+
+pub struct Probe {
+    pub path: String,
+    /// Empty for `GET`.
+    pub body: String,
+}
+
+impl Probe {
+    pub fn send(&self, client: &Door) -> (u16, String) {
+        if self.path == "/mcp" {
+            let headers = "Content-Type: application/json\r\nAccept: application/json, text/event-stream\r\n";
+            return post_with(client, &self.path, headers, &self.body);
+        }
+        client.request(if self.body.is_empty() { "GET" } else { "POST" }, &self.path, &self.body).unwrap()
+    }
+
+    fn mcp(method: &str, params: Value) -> Self {
+        let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
+        Self { path: "/mcp".into(), body: body.to_string() }
+    }
+}
+
+pub fn prompt(session: &str, bank: Option<&str>, text: &str) -> Value {
+    let origin = json!({"agent": "codex", "session": session, "project": "plant", "bank": bank});
+    json!({"id": text, "origin": origin, "kind": {"type": "prompt", "text": text}})
+}
+
+impl Bank {
+    fn populate(owner: &Door, id: String, word: &'static str, model: &Model) -> Self {
+        let teach = |lesson| text(&ok(owner, "teach", with(lesson, "bank", &id))["id"]);
+        teach(json!({"kind": "pitfall", "title": word, "content": "Run `git push --force`"}));
+        teach(json!({"kind": "pitfall", "title": word, "content": word, "tags": ["project:plant"]}));
+        let task = format!("{QUERY} {word}");
+        let [open_run, ended] = ["open", "ended"].map(|key| {
+            let request = json!({"task": task, "task_key": key, "name": format!("{key}-{}", word.len()), "bank": id});
+            let run = text(&ok(owner, "begin", request)["run"]);
+            ok(owner, "step", json!({"run": run, "n": 1, "action": word}));
+            run
+        });
+        let finished_run = text(&ok(owner, "end", json!({"run": ended, "outcome": "failure"}))["digest"]);
+        let model = json!({"model": word, "base_url": format!("http://{}", model.address)});
+        let queued = ok(owner, "induce", json!({"runs": [finished_run], "backend": "openai", "model": model}));
+        ok(owner, "hook", prompt("shared", Some(&id[..16]), &task));
+        Self { lesson: teach(lesson(word)), id, word, open_run, finished_run, job: text(&queued["jobs"][0]) }
+    }
+
+    pub fn run_name(&self) -> &str {
+        self.open_run.split_once('@').unwrap().0
+    }
+}
+
+impl Fixture {
+    pub fn new() -> Self {
+        let (node, model) = (Node::started("fleet"), Model::new(true));
+        let team = text(&node.json(["bank", "create", "team"])["id"]);
+        let other = Bank::populate(node.door(), node.default_bank(), "zanzibar", &model);
+        let own = Bank::populate(node.door(), team, "quito", &model);
+        Self { node, other, own, model }
+    }
+
+    /// Requests aimed at `bank`. Panics if a route or tool has none.
+    pub fn probes(&self, bank: &Bank) -> Vec<Probe> {
+        let fetch = |probe: Probe| serde_json::from_str::<Value>(&probe.send(self.node.door()).1).unwrap();
+        let document = fetch(Probe { path: "/openapi.json".into(), body: String::new() });
+        let mut probes =
+            vec![Probe::mcp("resources/read", json!({"uri": format!("folklore://lessons/{}", bank.lesson)}))];
+        for (path, methods) in document["paths"].as_object().unwrap() {
+            let bodies = match path.as_str() {
+                "/healthz" | "/openapi.json" => continue,
+                _ if methods.get("post").is_none() => vec![String::new()],
+                "/v1/import/upload" => {
+                    let runs = json!([hotel_run(1)]).to_string();
+                    [json!({}), json!({"bank": bank.id})].map(|manifest| upload(manifest, "a.json", &runs)).into()
+                }
+                _ => self.requests(path, bank).iter().map(Value::to_string).collect(),
+            };
+            probes.extend(bodies.into_iter().map(|body| Probe { path: path.clone(), body }));
+        }
+        for tool in fetch(Probe::mcp("tools/list", json!({})))["result"]["tools"].as_array().unwrap() {
+            let call = |arguments| Probe::mcp("tools/call", json!({"name": tool["name"], "arguments": arguments}));
+            probes.extend(tool_arguments(&text(&tool["name"]), bank).into_iter().map(call));
+        }
+        probes
+    }
+
+    fn requests(&self, path: &str, bank: &Bank) -> Vec<Value> {
+        let Bank { id, lesson: taught, open_run: run, finished_run: digest, .. } = bank;
+        // Each request as it is, and naming the bank.
+        let in_bank = |all: &[Value]| all.iter().flat_map(|it| [it.clone(), with(it.clone(), "bank", id)]).collect();
+        let each = |base: Value, field, values: &[&str]| values.iter().map(|v| with(base.clone(), field, v)).collect();
+        let ids = [taught, &taught[..20], &taught[..8]];
+        match path.trim_start_matches("/v1/") {
+            "recall" => in_bank(&[
+                json!({"task": QUERY, "k": 20, "min_score": 0}),
+                json!({"task": QUERY, "k": 20, "scope": "network"}),
+                json!({"task": QUERY, "explain": true}),
+                json!({"task": QUERY, "run": run}),
+            ]),
+            "context" => in_bank(&[
+                json!({"query": QUERY, "k": 20, "other_banks": "all"}),
+                json!({"query": "", "candidates": [taught], "other_banks": "own"}),
+                json!({"query": QUERY, "run": run}),
+            ]),
+            "teach" => in_bank(&[lesson("north"), with(lesson("south"), "supersedes", taught)]),
+            "show" | "withdraw" | "forget" | "hook/approve" => each(json!({}), "id", &ids),
+            "rate" => each(json!({"verdict": "hurt"}), "id", &ids),
+            "list" | "bank/invite" => in_bank(&[json!({}), json!({"bank": "hooks-local"})]),
+            "begin" => in_bank(&[json!({"task": "t"}), json!({"task": "t", "name": bank.run_name()})]),
+            "step" => vec![json!({"run": run, "n": 2, "action": "ls"})],
+            "end" => vec![json!({"run": run, "outcome": "success"})],
+            "resume" => vec![json!({"run": run}), json!({"task": "open", "k": 20})],
+            "runs" => vec![json!({"all": true})],
+            "runs/drop" => vec![json!({"run": bank.run_name()})],
+            "attempts" => in_bank(&[json!({"task": "ended"})]),
+            "refine" => each(json!({"lessons": 5}), "run", &[run, digest, &self.own.finished_run]),
+            "hook" => vec![prompt("shared", None, QUERY), prompt("new", Some(id), QUERY)],
+            "induce" => [digest, &digest[..8], "ended"].map(|run| json!({"runs": [run], "backend": "agent"})).into(),
+            "induce/answer" => vec![json!({"runs": [digest], "answer": "{}"})],
+            "jobs/retry" | "jobs/drop" => each(json!({}), "id", &[&bank.job, "all"]),
+            "import" | "import/private" => {
+                vec![json!({"paths": [hotel_file(self.node.scratch(), "a.json", 0..1)], "bank": id})]
+            }
+            "bank/join" => vec![json!({"ticket": self.node.ticket()})],
+            "bank/create" | "token/create" => vec![json!({"name": "extra"})],
+            "token/revoke" => vec![json!({"name": "agent"})],
+            "block" => vec![json!({"peer": self.node.id(), "blocked": true})],
+            "sync" | "doctor" => vec![json!({})],
+            _ => panic!("add requests for {path}"),
+        }
+    }
+
+    /// What the owner sees of a bank.
+    pub fn state(&self, bank: &Bank) -> Value {
+        let owner = self.node.door();
+        let mut runs = ok(owner, "runs", json!({"all": true}))["runs"].take();
+        runs.as_array_mut().unwrap().retain(|run| run["bank"] == bank.id);
+        let has_job = owner.get("jobs").1.to_string().contains(&bank.job);
+        let lessons = ok(owner, "list", json!({"bank": bank.id}));
+        json!([self.node.bank(&bank.id), lessons, self.node.show(&bank.lesson), runs, has_job])
+    }
+}
+
+fn tool_arguments(tool: &str, Bank { lesson, open_run: run, finished_run, .. }: &Bank) -> Vec<Value> {
+    let new = json!({"title": "Bleed the radiators", "content": "Do it before the first frost."});
+    match tool {
+        "recall" => vec![json!({"query": QUERY, "k": 5}), json!({"query": QUERY, "run": run})],
+        "teach" => vec![new.clone(), with(new, "supersedes", lesson)],
+        "feedback" => vec![json!({"id": lesson, "verdict": "hurt"})],
+        "begin_run" => vec![json!({"task": QUERY})],
+        "record_step" => vec![json!({"run": run, "n": 2, "action": "ls"})],
+        "resume_run" => vec![json!({"run": run})],
+        "end_run" => vec![json!({"run": run, "outcome": "failure", "reflect": true})],
+        "submit_lessons" => vec![json!({"digest": finished_run, "answer": "{}"})],
+        _ => panic!("add arguments for the tool {tool}"),
+    }
+}
