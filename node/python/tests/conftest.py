@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from daemons import PROGRAM, Daemon
+from folklore_memory import Memory
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -18,6 +19,7 @@ def pytest_configure(config: pytest.Config) -> None:
         del os.environ[name]
     os.environ.update(
         FOLKLORE_PROGRAM=str(PROGRAM),
+        PYTHONPATH=str(Path(__file__).resolve().parents[1]),
         XDG_DATA_HOME=scratch.name,
         MSWEA_GLOBAL_CONFIG_DIR=scratch.name,
         MSWEA_SILENT_STARTUP="1",
@@ -61,3 +63,20 @@ def peer(daemon: Daemon, new_daemon: Callable[[], Daemon]) -> Daemon:
     peer.cli("init", "--join", daemon.cli("bank", "invite", "team")["ticket"])
     peer.start().cli("sync", "--wait")
     return peer
+
+
+@pytest.fixture
+def memory(daemon: Daemon) -> Iterator[Memory]:
+    with Memory(home=daemon.home, autostart=False) as memory:
+        yield memory
+
+
+@pytest.fixture
+def absent(tmp_path: Path) -> Memory:
+    """A client whose daemon is away."""
+    return Memory(home=tmp_path / "absent", autostart=False, retries=0)
+
+
+@pytest.fixture(autouse=True)
+def _separate_run_locks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))

@@ -1,0 +1,33 @@
+"""Client for Folklore, a peer-to-peer memory for AI agents."""
+
+from ._async import AsyncMemory, AsyncRun
+from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError, UnavailableError
+from ._memory import Memory
+from ._recorder import Recorder
+from ._run import Run
+from ._text import tool_action
+from ._types import Context, Hit, Kind, Lesson, Outcome, RunResult, Standing, Step, Verdict
+
+__all__ = [
+    "AsyncMemory",
+    "AsyncRun",
+    "BadRequestError",
+    "ConflictError",
+    "Context",
+    "FolkloreError",
+    "Hit",
+    "Kind",
+    "Lesson",
+    "Memory",
+    "NotFoundError",
+    "Outcome",
+    "Recorder",
+    "RefusedError",
+    "Run",
+    "RunResult",
+    "Standing",
+    "Step",
+    "UnavailableError",
+    "Verdict",
+    "tool_action",
+]

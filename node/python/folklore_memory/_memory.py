@@ -1,0 +1,218 @@
+"""The client."""
+
+import copy
+import os
+import uuid
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Literal
+
+from ._daemon import Endpoint, LocalDaemon, default_home
+from ._errors import ConflictError, NotFoundError, RefusedError
+from ._run import Run
+from ._run_lock import RunLock, RunLocks
+from ._text import MAX_TASK_BYTES, clip
+from ._transport import Transport, http_client
+from ._types import Context, Hit, Json, Kind, Lesson, Standing, Verdict, decode
+
+MAX_HITS = 100
+# What fits into a tag after "project:".
+MAX_PROJECT_BYTES = 56
+# Extra hits that `retrieve` asks for, to replace those that may not be injected.
+SPARE_HITS = 16
+
+
+class Memory:
+    """A client of one Folklore daemon. It connects on first use and is safe to share between threads.
+
+    Args:
+        url: A remote daemon. Defaults to $FOLKLORE_URL unless `home` is given.
+        token: The token for `url`. Defaults to $FOLKLORE_TOKEN.
+        home: A local daemon's directory. Defaults to that of the `folklore` command.
+        bank: The bank to use. Naming one also copies open runs to its members.
+        project: Tags what runs teach, and adds the project's corrections to their context.
+        autostart: Whether to start the local daemon when none runs.
+        timeout: Seconds for a call, including its retries.
+        retries: How often to repeat a call while the daemon is unavailable.
+        ca_file: PEM certificates to trust instead of the system's. Defaults to $FOLKLORE_CA_FILE.
+    """
+
+    def __init__(
+        self,
+        url: str | None = None,
+        *,
+        token: str | None = None,
+        home: str | os.PathLike[str] | None = None,
+        bank: str | None = None,
+        project: str | None = None,
+        autostart: bool = True,
+        timeout: float = 30,
+        retries: int = 3,
+        ca_file: str | None = None,
+    ) -> None:
+        if url and home:
+            raise ValueError("give either url or home")
+        if project and len(project.encode()) > MAX_PROJECT_BYTES:
+            raise ValueError(f"a project name has at most {MAX_PROJECT_BYTES} bytes")
+        url = url or (None if home else os.environ.get("FOLKLORE_URL"))
+        directory = Path(home or default_home()).expanduser().absolute()
+        target = _remote(url, token) if url else LocalDaemon(directory, autostart)
+        client = http_client(ca_file or os.environ.get("FOLKLORE_CA_FILE"))
+        self.bank = bank
+        self.project = project
+        self._transport = Transport(target, client, timeout, retries)
+
+    def run(
+        self,
+        task: str,
+        *,
+        name: str | None = None,
+        resume: bool = True,
+        take_over: bool = False,
+        recall: bool = True,
+        task_key: str | None = None,
+        agent: str = "",
+        domain: str = "",
+        tags: Sequence[str] = (),
+    ) -> Run:
+        """Begin a run, or resume one of the same task and agent that crashed on this machine.
+
+        Args:
+            name: Identifies the run, such as by a job id. An open run of this name is resumed wherever it began.
+            resume: If false, always begin a new run.
+            take_over: Also resume the task's open run from another machine or node, even if its agent still works.
+            recall: Whether to fill `Run.context`.
+            task_key: Groups attempts whose task texts differ.
+        """
+        locks = RunLocks(task_key or task, agent, self.bank, self.project)
+        task = clip(task, MAX_TASK_BYTES)
+        opened, lock = self._resume_abandoned(locks) if resume and not name else (None, None)
+        if not opened and resume and (name or take_over):
+            with suppress(NotFoundError, ConflictError):
+                opened = self.request("resume", {"run": name, "task": None if name else task_key or task, "k": 0})
+        if not opened:
+            tags = [*tags, f"project:{self.project.lower()}"] if self.project else list(tags)
+            fields = {"task": task, "task_key": task_key, "agent": agent, "domain": domain, "tags": tags}
+            # With a name, the daemon can recognise a retry of this request.
+            opened = self.request("begin", {"name": name or uuid.uuid4().hex[:16], "bank": self.bank, **fields})
+        lock = lock or locks.create(opened["name"])
+        run = Run(self._transport, opened, self.project, lock)
+        with ExitStack() as on_error:
+            on_error.callback(lock.release)
+            run.context = run.recall(task) if recall else Context()
+            on_error.pop_all()
+        return run
+
+    def context(self, query: str, *, error: bool = False, exclude: Sequence[str] = ()) -> Context:
+        """The block to put into a prompt for a task or, with `error`, for a failed command's output."""
+        return self._context(query=clip(query), error=error, exclude=list(exclude))
+
+    def retrieve(self, query: str, k: int = 1, *, diverse: bool = False) -> list[tuple[Hit, Context]]:
+        """Up to `k` lessons that pass the rules of `context`, each in its own block."""
+        bank = self.bank or next((each["id"] for each in self.request("banks")["banks"] if each["default"]), None)
+        count = min(k + SPARE_HITS, MAX_HITS)
+        found: list[tuple[Hit, Context]] = []
+        for hit in self._hits(task=clip(query), k=count, bank=bank, diverse=0.3 if diverse else None):
+            if len(found) < k and (context := self._context(query="", candidates=[hit.lesson.id])):
+                found.append((hit, context))
+        return found
+
+    def recall(
+        self,
+        query: str,
+        k: int = 1,
+        *,
+        kinds: Sequence[Kind] = (),
+        domain: str | None = None,
+        min_score: float | None = None,
+        scope: Literal["local", "network"] = "local",
+    ) -> list[Hit]:
+        """Search `bank`, or all banks. The hits are not filtered by trust or danger: use `context` for prompts."""
+        return self._hits(
+            task=query, k=k, bank=self.bank, kinds=list(kinds), domain=domain, min_score=min_score, scope=scope
+        )
+
+    def teach(
+        self,
+        title: str,
+        content: str,
+        *,
+        kind: Kind = "strategy",
+        task: str = "",
+        applies_when: str = "",
+        not_when: str = "",
+        domain: str = "",
+        tags: Sequence[str] = (),
+        supersedes: str | None = None,
+    ) -> str:
+        """Store a lesson, optionally in place of the lesson `supersedes`, and return its id."""
+        lesson = {"kind": kind, "title": title, "content": content, "domain": domain, "tags": list(tags)}
+        conditions = {"task": task, "applies_when": applies_when, "not_when": not_when}
+        taught = self.request("teach", {**lesson, **conditions, "bank": self.bank, "supersedes": supersedes})
+        return str(taught["merged_into"] or taught["id"])
+
+    def show(self, lesson: str) -> Lesson:
+        """The lesson with this id or id prefix."""
+        return decode(Lesson, self.request("show", {"id": lesson, "limit": 0})["lesson"])
+
+    def rate(self, lesson: str, verdict: Verdict) -> Standing:
+        """Record that a lesson helped or hurt."""
+        return decode(Standing, self.request("rate", {"id": lesson, "verdict": verdict})["standing"])
+
+    def withdraw(self, lesson: str, reason: str | None = None) -> Standing:
+        """Retract a lesson."""
+        return decode(Standing, self.request("withdraw", {"id": lesson, "reason": reason})["standing"])
+
+    def request(self, route: str, body: Json | None = None) -> Json:
+        """Call any JSON route under `/v1/`: POST with a body, GET without."""
+        return self._transport.call(route, body)
+
+    def failing_fast(self, timeout: float, cooldown: float) -> "Memory":
+        """A view that waits at most `timeout` seconds, and after an outage fails at once for `cooldown` seconds."""
+        view = copy.copy(self)
+        view._transport = replace(self._transport, timeout=min(timeout, self._transport.timeout), cooldown=cooldown)
+        return view
+
+    def close(self) -> None:
+        """Close the connections. The daemon keeps running."""
+        self._transport.client.close()
+
+    def __enter__(self) -> "Memory":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def _resume_abandoned(self, locks: RunLocks) -> tuple[Json, RunLock] | tuple[None, None]:
+        for lock in locks.abandoned():
+            # A run that is not found or not accessible may belong to another daemon or token, so its file stays.
+            with ExitStack() as on_error, suppress(NotFoundError, RefusedError):
+                on_error.callback(lock.release)
+                try:
+                    opened = self.request("resume", {"run": lock.name, "k": 0})
+                except ConflictError:  # The run has ended.
+                    lock.remove()
+                    continue
+                on_error.pop_all()
+                return opened, lock
+        return None, None
+
+    def _context(self, **fields: object) -> Context:
+        return decode(Context, self.request("context", {"bank": self.bank, "project": self.project, **fields}))
+
+    def _hits(self, **fields: object) -> list[Hit]:
+        return [
+            decode(Hit, hit, lesson=decode(Lesson, hit["lesson"]), standing=decode(Standing, hit["standing"]))
+            for hit in self.request("recall", fields)["hits"]
+        ]
+
+
+def _remote(url: str, token: str | None) -> Endpoint:
+    token = (token or os.environ.get("FOLKLORE_TOKEN", "")).strip()
+    if not url.startswith(("http://", "https://")):
+        raise ValueError("the daemon's URL must start with http:// or https://")
+    if not (token and token.isascii() and token.isprintable()):
+        raise ValueError("a URL needs a token from `folklore token create`: pass token= or set FOLKLORE_TOKEN")
+    return Endpoint(url.rstrip("/"), token)

@@ -1,0 +1,76 @@
+"""A run for adapters."""
+
+from collections.abc import Sequence
+from types import TracebackType
+from typing import Any
+
+from ._fail_open import fail_open
+from ._memory import Memory
+from ._run import Run
+from ._text import reports_failure
+from ._types import Context, Outcome
+
+
+class Recorder:
+    """Like `Memory.run(task, **options)`, but Folklore's errors are logged and never raised."""
+
+    def __init__(self, memory: Memory, task: str, *, recall: bool = True, **options: Any) -> None:
+        self._guard = fail_open(memory)
+        self.run: Run | None = self._guard.call(self._guard.memory.run, task, recall=recall, **options)
+        """`None` if the run could not begin, as with a read-only token. Lessons are still recalled."""
+        self.context = self.run.context if self.run else Context()
+        if recall and not self.run:
+            self.context = self._guard.context(task)
+        self._given = list(self.context.lessons)
+
+    def use(self, lessons: Sequence[str]) -> None:
+        """See `Run.use`."""
+        if self.run:
+            # One at a time, because a block leaves out lessons that exceed its size.
+            for lesson in lessons:
+                self._guard.call(self.run.use, [lesson])
+
+    def starting(self, action: str) -> None:
+        """See `Run.starting`."""
+        if self.run:
+            self._guard.call(self.run.starting, action)
+
+    def step(
+        self, action: str, observation: str = "", *, returncode: int = 0, think: str = "", recall: bool = True
+    ) -> Context:
+        """See `Run.step`."""
+        if not self.run:
+            failed = returncode != 0 or reports_failure(observation)
+            return self._unrecorded_fix(observation) if recall and failed else Context()
+        fix = self._guard.call(self.run.step, action, observation, returncode=returncode, think=think, recall=recall)
+        return fix or Context()
+
+    def user_turn(self, text: str, *, after: str = "") -> None:
+        """See `Run.user_turn`."""
+        if self.run:
+            self._guard.call(self.run.user_turn, text, after=after)
+
+    def review_prompt(self, round: int) -> str | None:
+        """See `Run.review_prompt`."""
+        return self._guard.call(self.run.review_prompt, round) if self.run else None
+
+    def end(self, outcome: Outcome, *, reason: str = "") -> None:
+        """See `Run.end`."""
+        if self.run:
+            # If this call fails, leaving the `with` block tries again with the same outcome.
+            self.run.outcome = outcome
+            self._guard.call(self.run.end, outcome, reason=reason)
+
+    def __enter__(self) -> "Recorder":
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        if self.run:
+            self._guard.call(self.run.__exit__, kind, error, traceback)
+
+    def _unrecorded_fix(self, output: str) -> Context:
+        fix = self._guard.context(output, error=True, exclude=self._given)
+        self._given += fix.lessons
+        return fix

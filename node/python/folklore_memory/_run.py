@@ -1,0 +1,157 @@
+"""An open run."""
+
+import logging
+import threading
+from collections.abc import Sequence
+from dataclasses import asdict
+from types import TracebackType
+
+from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
+from ._run_lock import RunLock
+from ._text import MAX_TASK_BYTES, clip, describe, reports_failure, with_returncode
+from ._transport import Transport
+from ._types import Context, Json, Outcome, RunResult, Step, Verdict, decode
+
+logger = logging.getLogger("folklore_memory")
+
+
+class Run:
+    """One attempt at a task, from `Memory.run`. Safe to share between threads.
+
+    Leaving the `with` block ends it: as a failure after an exception, otherwise with `outcome`.
+    `KeyboardInterrupt` and `SystemExit` leave it open, as a crash does.
+    """
+
+    def __init__(self, transport: Transport, opened: Json, project: str | None, file_lock: RunLock) -> None:
+        self.name: str = opened["name"]
+        self.resumed = "steps" in opened
+        """Whether this continues an interrupted run."""
+        self.steps = [decode(Step, step) for step in opened.get("steps", []) + opened.get("beyond", [])]
+        """Finished steps, including those from before an interruption."""
+        self.uncertain = [decode(Step, step) for step in opened.get("uncertain", [])]
+        """Actions that were started before the interruption and have no recorded result."""
+        self.context = Context()
+        """The lessons recalled for the task."""
+        self.lessons: list[str] = []
+        """Ids of all lessons given since the run began or resumed."""
+        self.outcome: Outcome = "unknown"
+        self.result: RunResult | None = None
+        """Set once the run has ended."""
+        self._transport = transport
+        self._handle: str = opened["run"]
+        self._scope = {"bank": opened["bank"], "project": project, "run": self._handle}
+        self._acknowledged = len(opened.get("steps", []))
+        self._file_lock = file_lock
+        self._mutex = threading.RLock()
+
+    def recall(self, query: str, *, error: bool = False) -> Context:
+        """Lessons that this run has not had yet, for a subtask or, with `error`, for a failed command's output."""
+        return self._deliver({"query": clip(query), "error": error})
+
+    def use(self, lessons: Sequence[str]) -> Context:
+        """Declare lessons that the agent got in another way, so that the run does not teach them again."""
+        return self._deliver({"query": "", "candidates": list(lessons)}) if lessons else Context()
+
+    def starting(self, action: str) -> None:
+        """Announce an action with side effects. If no step records its result, a resumed run has it in `uncertain`."""
+        with self._mutex:
+            self._flush()
+            self._post("step", n=self._acknowledged + 1, action=clip(action), started=True)
+
+    def step(
+        self, action: str, observation: str = "", *, returncode: int = 0, think: str = "", recall: bool = True
+    ) -> Context:
+        """Checkpoint a step. If the step failed and `recall` is set, return the known fix for its error.
+
+        After `UnavailableError` the step stays queued for the next write. Repeating the call does not duplicate it.
+        """
+        step = Step(clip(action), with_returncode(clip(observation), returncode), clip(think))
+        self._record(step)
+        if recall and observation.strip() and reports_failure(step.observation):
+            # The step is durable. Raising now would make a caller's retry record it twice.
+            try:
+                return self.recall(step.observation, error=True)
+            except FolkloreError as error:
+                logger.info("cannot look up a fix: %s", error)
+        return Context()
+
+    def user_turn(self, text: str, *, after: str = "") -> None:
+        """Record the user's own reply to the agent's message `after`. A standing correction in it becomes a lesson."""
+        self._record(Step(f"respond: {clip(after)}".rstrip(), clip(text)))
+
+    def rate(self, verdict: Verdict, *lessons: str) -> None:
+        """Rate the named lessons, or all that the run was given. Also works after the run has ended."""
+        digest = self.result.digest if self.result else None
+        for lesson in lessons or self.lessons:
+            self._transport.call("rate", {"id": lesson, "verdict": verdict, "run": digest})
+
+    def review_prompt(self, round: int = 1) -> str:
+        """A prompt that asks the agent to check its steps so far."""
+        with self._mutex:
+            self._flush()
+            return str(self._post("refine", round=round, lessons=0)["prompt"])
+
+    def end(self, outcome: Outcome | None = None, *, reason: str = "", judged_by: str | None = None) -> RunResult:
+        """Finish the run and learn from it. Repeating the call with the same outcome changes nothing."""
+        with self._mutex:
+            self._flush()
+            explanation = clip(reason, MAX_TASK_BYTES) or None
+            ended = self._post("end", outcome=outcome or self.outcome, reason=explanation, judged_by=judged_by)
+            self.result = self.result or decode(RunResult, ended)
+            self.outcome = self.result.outcome
+            self._file_lock.remove()
+            return self.result
+
+    def __enter__(self) -> "Run":
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        if self.result or isinstance(error, KeyboardInterrupt | SystemExit):
+            self._file_lock.release()
+            return
+        # This is the last chance to send queued steps, so it bypasses the circuit breaker.
+        self._transport.blocked_until = 0
+        try:
+            if isinstance(error, Exception):
+                self.end("failure", reason=describe(error))
+            else:
+                self.end("unknown" if error else None)
+        except FolkloreError as failure:
+            if error is None:
+                # The work is done: a later run of the task must not skip it.
+                if not isinstance(failure, RefusedError):
+                    self._file_lock.remove()
+                raise
+            logger.info("cannot end run %s: %s", self.name, failure)
+        finally:
+            self._file_lock.release()
+
+    def _record(self, step: Step) -> None:
+        with self._mutex:
+            is_retry = len(self.steps) > self._acknowledged and self.steps[-1] == step
+            if not is_retry:
+                self.steps.append(step)
+            self._flush()
+
+    def _flush(self) -> None:
+        """Send queued steps in order. Each keeps its number, so the daemon recognises one that it already has."""
+        while self._acknowledged < len(self.steps):
+            try:
+                self._post("step", n=self._acknowledged + 1, **asdict(self.steps[self._acknowledged]))
+            except (BadRequestError, ConflictError, NotFoundError, RefusedError):
+                del self.steps[self._acknowledged]
+                raise
+            self._acknowledged += 1
+
+    def _deliver(self, request: Json) -> Context:
+        with self._mutex:
+            context = decode(
+                Context, self._transport.call("context", request | self._scope | {"exclude": self.lessons})
+            )
+            self.lessons.extend(context.lessons)
+            return context
+
+    def _post(self, route: str, **fields: object) -> Json:
+        return self._transport.call(route, {"run": self._handle, **fields})

@@ -1,0 +1,94 @@
+"""JSON over HTTP, with one deadline for a call and its retries."""
+
+import json
+import ssl
+import time
+import uuid
+from dataclasses import dataclass
+
+import httpx
+
+from ._daemon import Endpoint, LocalDaemon
+from ._errors import BY_STATUS, FolkloreError, UnavailableError
+from ._types import Json
+
+FIRST_BACKOFF_S = 0.1
+
+
+def http_client(ca_file: str | None) -> httpx.Client:
+    # Without `trust_env`, the token is never sent to a proxy named in the environment.
+    return httpx.Client(verify=ssl.create_default_context(cafile=ca_file), trust_env=False)
+
+
+@dataclass
+class Transport:
+    target: Endpoint | LocalDaemon
+    client: httpx.Client
+    timeout: float
+    retries: int
+    cooldown: float = 0
+    """Circuit breaker: for this many seconds after the daemon was unavailable, calls fail at once."""
+    blocked_until: float = 0
+
+    def call(self, route: str, body: Json | None = None) -> Json:
+        """POST `body` without its `None` values, or GET if there is no body."""
+        if self.client.is_closed:
+            raise FolkloreError("the client is closed")
+        if time.monotonic() < self.blocked_until:
+            raise UnavailableError("the daemon was unavailable a moment ago")
+        content = None if body is None else _encode(body)
+        key, deadline = uuid.uuid4().hex, time.monotonic() + self.timeout
+        attempt = 0
+        while True:
+            try:
+                return self._send(self._endpoint(attempt, deadline), route, content, key, deadline)
+            except UnavailableError:
+                backoff = FIRST_BACKOFF_S * 2**attempt
+                if attempt >= self.retries or time.monotonic() + backoff >= deadline:
+                    self.blocked_until = time.monotonic() + self.cooldown
+                    raise
+            time.sleep(backoff)
+            attempt += 1
+
+    def _endpoint(self, attempt: int, deadline: float) -> Endpoint:
+        if isinstance(self.target, Endpoint):
+            return self.target
+        # A killed daemon leaves its address behind, so a retry does not rely on it.
+        found = self.target.find() if attempt == 0 else None
+        return found or self.target.start(_remaining(deadline))
+
+    def _send(self, endpoint: Endpoint, route: str, content: bytes | None, key: str, deadline: float) -> Json:
+        headers = {
+            "Authorization": f"Bearer {endpoint.token}",
+            "Content-Type": "application/json",
+            "Idempotency-Key": key,
+        }
+        method, url = "GET" if content is None else "POST", f"{endpoint.url}/v1/{route}"
+        try:
+            response = self.client.request(method, url, content=content, headers=headers, timeout=_remaining(deadline))
+        except (httpx.HTTPError, httpx.InvalidURL) as error:
+            raise UnavailableError(f"no answer from {endpoint.url}: {error}") from error
+        if response.status_code == httpx.codes.UNAUTHORIZED and isinstance(self.target, LocalDaemon):
+            raise UnavailableError(f"the daemon of {self.target.home} is no longer at {endpoint.url}")
+        return _decode(response)
+
+
+def _remaining(deadline: float) -> float:
+    return max(deadline - time.monotonic(), 0.001)
+
+
+def _encode(body: Json) -> bytes:
+    present = {name: value for name, value in body.items() if value is not None}
+    # Output decoded with `surrogateescape` has lone surrogates, which UTF-8 cannot carry.
+    return json.dumps(present, ensure_ascii=False).encode(errors="replace")
+
+
+def _decode(response: httpx.Response) -> Json:
+    try:
+        data = response.json()
+        if response.is_success and isinstance(data, dict):
+            return data
+        message = data["error"]["message"]
+    except (ValueError, KeyError, TypeError):
+        message = f"unexpected response from {response.url} (HTTP {response.status_code})"
+    raise BY_STATUS.get(response.status_code, FolkloreError)(message)

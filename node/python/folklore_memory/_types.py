@@ -1,0 +1,93 @@
+"""Values that the daemon returns."""
+
+from dataclasses import dataclass, field, fields
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
+
+if TYPE_CHECKING:
+    from _typeshed import DataclassInstance
+
+Json = dict[str, Any]
+Kind = Literal["strategy", "pitfall", "contrast", "procedure"]
+Outcome = Literal["success", "failure", "partial", "unknown"]
+Verdict = Literal["helped", "hurt"]
+
+T = TypeVar("T", bound="DataclassInstance")
+
+
+def decode(cls: type[T], data: Json, **nested: Any) -> T:
+    """Build a dataclass from a response, ignoring unknown fields."""
+    return cls(**{each.name: data[each.name] for each in fields(cls) if each.name in data} | nested)
+
+
+@dataclass(frozen=True)
+class Lesson:
+    """A piece of advice. Its text is untrusted: put a `Context` into prompts instead."""
+
+    id: str
+    kind: Kind
+    title: str
+    content: str
+    applies_when: str = ""
+    not_when: str = ""
+    task: str = ""
+    domain: str = ""
+    tags: list[str] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class Standing:
+    """A lesson's reputation. Each count is of distinct voters."""
+
+    state: str
+    taught_by: int
+    helped: int
+    hurt: int
+
+
+@dataclass(frozen=True)
+class Hit:
+    """A recalled lesson with its score and origin."""
+
+    lesson: Lesson
+    score: float
+    standing: Standing
+    authors: list[str]
+    bank_name: str | None = None
+    error_match: bool = False
+
+
+@dataclass(frozen=True)
+class Context:
+    """Lessons from trusted sources, quoted for a prompt. False if there are none."""
+
+    text: str = ""
+    lessons: list[str] = field(default_factory=list)
+    """Ids of the lessons in `text`."""
+    held: list[str] = field(default_factory=list)
+    """Ids of dangerous lessons, withheld until `folklore approve`."""
+
+    def __bool__(self) -> bool:
+        return bool(self.text)
+
+    def __str__(self) -> str:
+        return self.text
+
+
+@dataclass(frozen=True)
+class Step:
+    """An action and its result."""
+
+    action: str
+    observation: str = ""
+    think: str = ""
+
+
+@dataclass(frozen=True)
+class RunResult:
+    """A finished run."""
+
+    digest: str
+    outcome: Outcome
+    steps: int
+    lessons: list[str]
+    """Ids of the new lessons. May be incomplete if the request had to be retried."""
