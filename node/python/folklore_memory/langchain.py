@@ -1,0 +1,232 @@
+"""Agent middleware and a retriever for LangChain and LangGraph. Needs the `langchain` extra."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Annotated, Any, TypeVar
+
+from langchain.agents.middleware import AgentMiddleware, AgentState, ModelRequest, ModelResponse
+from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
+from langchain_core.callbacks import AsyncCallbackManagerForRetrieverRun, CallbackManagerForRetrieverRun
+from langchain_core.documents import Document
+from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage
+from langchain_core.retrievers import BaseRetriever
+from langgraph.errors import GraphBubbleUp
+from langgraph.runtime import Runtime
+from langgraph.types import Command
+from pydantic import Field
+from typing_extensions import NotRequired, TypedDict
+
+from ._fail_open import fail_open
+from ._memory import Memory
+from ._recorder import Recorder
+from ._text import describe, reports_failure, tool_action
+from ._types import Outcome
+
+__all__ = ["FolkloreMiddleware", "FolkloreRetriever"]
+
+M = TypeVar("M", bound=BaseMessage)
+ToolResult = ToolMessage | Command[Any]
+
+# The key in a tool message's `response_metadata` that lists the lessons appended to it.
+LESSONS_KEY = "folklore_lessons"
+
+
+class FolkloreRetriever(BaseRetriever):
+    """Returns up to `k` lessons, each a quoted block. `k` can also be passed to `invoke`."""
+
+    memory: Memory = Field(default_factory=Memory, exclude=True)
+    k: int = 3
+
+    def _get_relevant_documents(
+        self, query: str, *, run_manager: CallbackManagerForRetrieverRun, k: int | None = None, **kwargs: Any
+    ) -> list[Document]:
+        return [
+            Document(block.text, id=hit.lesson.id, metadata={"kind": hit.lesson.kind, "score": hit.score})
+            for hit, block in fail_open(self.memory).retrieve(query, self.k if k is None else k)
+        ]
+
+    async def _aget_relevant_documents(
+        self, query: str, *, run_manager: AsyncCallbackManagerForRetrieverRun, **kwargs: Any
+    ) -> list[Document]:
+        manager = run_manager.get_sync()
+        return await asyncio.to_thread(self._get_relevant_documents, query, run_manager=manager, **kwargs)
+
+
+class Invocation(TypedDict):
+    """What the middleware keeps between hooks. Plain data, so that a checkpointer can store it."""
+
+    task: str
+    reply: str
+    """The user's latest message, if it is not the first."""
+    last_input: str | None
+    """Id of the last message before this invocation's own."""
+    context: str
+    lessons: list[str]
+
+
+class FolkloreState(AgentState[Any]):
+    folklore: NotRequired[Annotated[Invocation, PrivateStateAttr]]
+
+
+def _is_failure(message: ToolMessage) -> bool:
+    return message.status == "error" or reports_failure(message.text)
+
+
+class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
+    """Adds lessons to the system message and fixes to failed tool results, and learns from each invocation.
+
+    List it first, so that it sees results after other middleware has retried or converted errors.
+
+    Args:
+        judge: Labels an invocation from its messages. Recovery lessons need no label.
+        is_failure: Whether a tool call failed. By default: its status is `error` or its text starts with an error.
+        learn_corrections: Whether a user's standing rule becomes a lesson. Turn it off for untrusted users.
+    """
+
+    state_schema = FolkloreState
+
+    def __init__(
+        self,
+        memory: Memory | None = None,
+        *,
+        judge: Callable[[Sequence[BaseMessage]], Outcome] | None = None,
+        is_failure: Callable[[ToolMessage], bool] = _is_failure,
+        learn_corrections: bool = True,
+    ) -> None:
+        super().__init__()
+        self.memory = memory or Memory()
+        self._guard = fail_open(self.memory)
+        self._judge = judge
+        self._is_failure = is_failure
+        self._learn_corrections = learn_corrections
+
+    def before_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> dict[str, Any] | None:
+        messages = state["messages"]
+        prompts = [message for message in messages if isinstance(message, HumanMessage)]
+        if not prompts:
+            return None
+        first, latest = prompts[0], prompts[-1]
+        context = self._guard.context(latest.text)
+        if not context and latest is not first:
+            context = self._guard.context(first.text)
+        # By convention, a name marks another agent's output and `lc_source` a middleware's.
+        is_users_own = not latest.name and "lc_source" not in latest.additional_kwargs
+        reply = str(latest.text) if is_users_own and latest is messages[-1] and latest is not first else ""
+        invocation = Invocation(
+            task=str(first.text), reply=reply, last_input=messages[-1].id, context=context.text, lessons=context.lessons
+        )
+        return {"folklore": invocation}
+
+    async def abefore_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> dict[str, Any] | None:
+        return await asyncio.to_thread(self.before_agent, state, runtime)
+
+    def wrap_model_call(
+        self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], ModelResponse[Any]]
+    ) -> ModelResponse[Any]:
+        try:
+            return handler(_with_context(request))
+        except Exception as error:
+            self._record_exception(request, error)
+            raise
+
+    async def awrap_model_call(
+        self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]]
+    ) -> ModelResponse[Any]:
+        try:
+            return await handler(_with_context(request))
+        except Exception as error:
+            await asyncio.to_thread(self._record_exception, request, error)
+            raise
+
+    def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[[ToolCallRequest], ToolResult]) -> ToolResult:
+        try:
+            result = handler(request)
+        except Exception as error:
+            self._record_exception(request, error)
+            raise
+        return self._with_fix(request, result)
+
+    async def awrap_tool_call(
+        self, request: ToolCallRequest, handler: Callable[[ToolCallRequest], Awaitable[ToolResult]]
+    ) -> ToolResult:
+        try:
+            result = await handler(request)
+        except Exception as error:
+            await asyncio.to_thread(self._record_exception, request, error)
+            raise
+        return await asyncio.to_thread(self._with_fix, request, result)
+
+    def after_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> None:
+        self._record(state, self._judge(state["messages"]) if self._judge else "unknown")
+
+    async def aafter_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> None:
+        await asyncio.to_thread(self.after_agent, state, runtime)
+
+    def _with_fix(self, request: ToolCallRequest, result: ToolResult) -> ToolResult:
+        if not (isinstance(result, ToolMessage) and self._is_failure(result)):
+            return result
+        if fix := self._guard.context(result.text, error=True, exclude=_given(request.state)):
+            result = _append(result, fix.text)
+            result.response_metadata = result.response_metadata | {LESSONS_KEY: fix.lessons}
+        return result
+
+    def _record_exception(self, request: ModelRequest[Any] | ToolCallRequest, error: Exception) -> None:
+        """LangChain skips `after_agent` after an exception."""
+        if isinstance(error, GraphBubbleUp):  # An interrupt or a handoff.
+            return
+        messages = list(request.state["messages"])
+        if isinstance(request, ToolCallRequest):
+            messages.append(ToolMessage(describe(error), tool_call_id=request.tool_call["id"] or "", status="error"))
+        self._record({**request.state, "messages": messages}, "failure", describe(error))
+
+    def _record(self, state: Mapping[str, Any], outcome: Outcome, reason: str = "") -> None:
+        """Write the whole run at once. No hook sees an abandoned invocation, so a run begun earlier could leak."""
+        invocation: Invocation | None = state.get("folklore")
+        if not invocation or not invocation["task"].strip():
+            return
+        with Recorder(self.memory, invocation["task"], resume=False, recall=False, agent="langchain") as recorder:
+            recorder.use(_given(state))
+            if self._learn_corrections and invocation["reply"]:
+                recorder.user_turn(invocation["reply"])
+            self._record_steps(recorder, _after(state["messages"], invocation["last_input"]))
+            recorder.end(outcome, reason=reason)
+
+    def _record_steps(self, recorder: Recorder, messages: Sequence[BaseMessage]) -> None:
+        actions: dict[str | None, str] = {}
+        think = ""
+        for message in messages:
+            if isinstance(message, AIMessage):
+                actions = {call["id"]: tool_action(call["name"], call["args"]) for call in message.tool_calls}
+                think = message.text
+                if think and not actions:
+                    recorder.step(f"respond: {think}")
+            elif isinstance(message, ToolMessage) and (action := actions.get(message.tool_call_id)):
+                failed = LESSONS_KEY in message.response_metadata or self._is_failure(message)
+                recorder.step(action, message.text, returncode=int(failed), think=think, recall=False)
+                think = ""
+
+
+def _with_context(request: ModelRequest[Any]) -> ModelRequest[Any]:
+    state: Mapping[str, Any] = request.state
+    if not (text := state.get("folklore", {}).get("context")):
+        return request
+    system = request.system_message
+    return request.override(system_message=_append(system, text) if system else SystemMessage(text))
+
+
+def _append(message: M, block: str) -> M:
+    old, text = message.content, f"\n\n{block}"
+    content = old + text if isinstance(old, str) else [*old, {"type": "text", "text": text}]
+    return message.model_copy(update={"content": content})
+
+
+def _given(state: Mapping[str, Any]) -> list[str]:
+    """Ids of the lessons that the model can see."""
+    fixes = [lesson for message in state["messages"] for lesson in message.response_metadata.get(LESSONS_KEY, [])]
+    return [*state.get("folklore", {}).get("lessons", []), *fixes]
+
+
+def _after(messages: Sequence[BaseMessage], message_id: str | None) -> Sequence[BaseMessage]:
+    """The messages after the given one, or all if summarisation has removed it."""
+    ids = [message.id for message in messages]
+    return messages[ids.index(message_id) + 1 :] if message_id in ids else messages

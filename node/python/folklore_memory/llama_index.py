@@ -1,0 +1,56 @@
+"""A retriever and a memory block for LlamaIndex. Needs the `llama-index` extra."""
+
+import asyncio
+from typing import Any
+
+from llama_index.core.llms import ChatMessage, MessageRole
+from llama_index.core.memory import BaseMemoryBlock
+from llama_index.core.retrievers import BaseRetriever
+from llama_index.core.schema import NodeWithScore, QueryBundle, TextNode
+from pydantic import Field
+
+from ._fail_open import fail_open
+from ._memory import Memory
+from ._text import reports_failure
+
+__all__ = ["FolkloreMemoryBlock", "FolkloreRetriever"]
+
+
+class FolkloreRetriever(BaseRetriever):
+    """Returns up to `k` lessons, each a quoted block."""
+
+    def __init__(self, memory: Memory | None = None, *, k: int = 3, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
+        self.memory = memory or Memory()
+        self.k = k
+
+    def _retrieve(self, query_bundle: QueryBundle) -> list[NodeWithScore]:
+        return [
+            NodeWithScore(node=TextNode(id_=hit.lesson.id, text=block.text), score=hit.score)
+            for hit, block in fail_open(self.memory).retrieve(query_bundle.query_str, self.k)
+        ]
+
+    async def _aretrieve(self, query_bundle: QueryBundle) -> list[NodeWithScore]:
+        return await asyncio.to_thread(self._retrieve, query_bundle)
+
+
+class FolkloreMemoryBlock(BaseMemoryBlock[str]):
+    """Supplies the lessons for the latest user message, and the fix if the latest tool result is an error."""
+
+    name: str = "folklore"
+    memory: Memory = Field(default_factory=Memory, exclude=True)
+    accept_short_term_memory: bool = False
+
+    async def _aget(self, messages: list[ChatMessage] | None = None, **block_kwargs: Any) -> str:
+        return await asyncio.to_thread(self._blocks, messages or [])
+
+    async def _aput(self, messages: list[ChatMessage]) -> None:
+        """Store nothing: LlamaIndex passes only messages that overflow the history, never a whole run."""
+
+    def _blocks(self, messages: list[ChatMessage]) -> str:
+        guard = fail_open(self.memory)
+        latest = {message.role: message.content or "" for message in messages}
+        context = guard.context(latest.get(MessageRole.USER, ""))
+        output = latest.get(MessageRole.TOOL, "")
+        fix = guard.context(output, error=True, exclude=context.lessons) if reports_failure(output) else None
+        return "\n".join(block.text for block in (context, fix) if block)

@@ -1,0 +1,33 @@
+"""Runs every example, and the Python blocks of the manual, with a home that does not exist yet."""
+
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from daemons import ROOT, Daemon
+
+EXPECTED = {
+    "README.md": "add `-lm` to the command",
+    "python.md": "| Refund each card separately.",
+    "langchain_agent.py": "first call `request_review`",
+    "llama_index_agent.py": "| Refund each card separately.",
+    "mini_agent.py": "first run `chmod +x build.sh`",
+    "reasoning_bank_scaling.py": "Attempt(answer='2019-03-02', outcome='success')",
+}
+SOURCES = [ROOT / "README.md", ROOT / "docs/python.md", *sorted(ROOT.glob("node/python/examples/*.py"))]
+LOOPBACK_ONLY = "import pytest_socket; pytest_socket.socket_allow_hosts(['127.0.0.1'])\n"
+
+
+@pytest.mark.parametrize("source", SOURCES, ids=lambda source: source.name)
+def test_example_prints_its_lesson(source: Path, new_daemon: Callable[[], Daemon], tmp_path: Path) -> None:
+    code = source.read_text()
+    if source.suffix == ".md":
+        code = "\n".join(re.findall(r"```python\n(.*?)```", code, re.DOTALL))
+    env = os.environ | {"FOLKLORE_DATA": str(new_daemon().home)}
+    command = [sys.executable, "-c", LOOPBACK_ONLY + code]
+    assert EXPECTED[source.name] in subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=120)
