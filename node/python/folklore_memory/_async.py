@@ -6,6 +6,7 @@ numbers consistent, and a client is not tied to one event loop.
 
 import asyncio
 import functools
+import os
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -83,20 +84,37 @@ def _managed(
     return manage
 
 
-def _constructor(cls: Callable[P, Memory]) -> Callable[Concatenate[Any, P], None]:
-    def init(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> None:
-        self.sync = cls(*args, **kwargs)
-
-    return init
-
-
 class AsyncMemory:
     """`Memory` with the same arguments and awaitable methods. Open a run with `async with memory.run(task)`."""
 
     sync: Memory
     """The blocking client, which the adapters take."""
 
-    __init__ = _constructor(Memory)
+    def __init__(
+        self,
+        url: str | None = None,
+        *,
+        token: str | None = None,
+        home: str | os.PathLike[str] | None = None,
+        bank: str | None = None,
+        project: str | None = None,
+        autostart: bool = True,
+        timeout: float = 30,
+        retries: int = 3,
+        ca_file: str | None = None,
+    ) -> None:
+        self.sync = Memory(
+            url,
+            token=token,
+            home=home,
+            bank=bank,
+            project=project,
+            autostart=autostart,
+            timeout=timeout,
+            retries=retries,
+            ca_file=ca_file,
+        )
+
     run = _managed(Memory.run)
     context = _threaded(Memory.context)
     retrieve = _threaded(Memory.retrieve)

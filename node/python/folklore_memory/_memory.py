@@ -179,6 +179,10 @@ class Memory:
         """Close the connections. The daemon keeps running."""
         self._transport.client.close()
 
+    def __deepcopy__(self, memo: object) -> "Memory":
+        # Frameworks copy their components. The copies share the connections.
+        return self
+
     def __enter__(self) -> "Memory":
         return self
 

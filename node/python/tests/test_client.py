@@ -1,6 +1,7 @@
 """The blocking and async clients."""
 
 import asyncio
+import inspect
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
@@ -100,6 +101,10 @@ def test_other_authors_in_a_public_bank_never_reach_a_prompt(daemon: Daemon, pee
     for bank in (None, "commons"):
         memory = Memory(home=peer.home, bank=bank)
         assert (memory.context(TASK).text, memory.retrieve(TASK)) == ("", [])
+
+
+def test_both_clients_take_the_same_arguments() -> None:
+    assert inspect.signature(AsyncMemory) == inspect.signature(Memory)
 
 
 async def test_async_steps_can_be_concurrent(daemon: Daemon) -> None:

@@ -13,7 +13,7 @@ from scenarios import ERROR, FIX, TASK, learn_fix, teach_refunds, warnings
 
 async def first_message_seen(memory: Memory, task: str) -> str:
     llm = MockFunctionCallingLLM(response_generator=lambda seen, **_: ChatMessage(seen[0].content, role="assistant"))
-    chat = ChatMemory.from_defaults(memory_blocks=[FolkloreMemoryBlock(memory=memory)])
+    chat = ChatMemory.from_defaults(memory_blocks=[FolkloreMemoryBlock(memory=memory).model_copy(deep=True)])
     return str(await FunctionAgent(llm=llm).run(task, memory=chat))
 
 
