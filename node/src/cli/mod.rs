@@ -380,11 +380,9 @@ fn log_to_stderr(verbose: u8) {
         _ => "debug".to_owned(),
     };
     let filter = EnvFilter::try_from_env("FOLKLORE_LOG").unwrap_or_else(|_| EnvFilter::new(filter));
-    // sled's traces contain all written bytes, including the text of active runs.
-    let filter = match "sled=warn".parse() {
-        Ok(quiet) => filter.add_directive(quiet),
-        Err(_) => filter,
-    };
+    // sled logs all written bytes, including the text of active runs, and rmcp logs requests before redaction.
+    let quiet = ["sled=warn", "rmcp=error"].into_iter().filter_map(|directive| directive.parse().ok());
+    let filter = quiet.fold(filter, EnvFilter::add_directive);
     // Fails harmlessly if a subscriber is already set, as in tests.
     let _ = tracing_subscriber::fmt()
         .with_env_filter(filter)
