@@ -181,6 +181,70 @@ fn a_joined_bank_is_offered_but_used_only_when_chosen() {
     run(&owner, &["install", "claude-code", "--bank", "open"]).code(5);
 }
 
+const CODEX: &str = ".codex/config.toml";
+
+#[test]
+fn the_mcp_server_follows_the_hooks_bank_and_leaves_no_trace() {
+    let node = Node::unmade("data");
+    let bank = text(&node.json(["init"])["bank"]["id"]);
+    let json = "{\n  // mine\n  \"mcpServers\": {\n    \"other\": {\"command\": \"x\"}\n  }\n}\n";
+    let toml = "# mine\nnote = '''\n[mcp_servers.folklore]\n'''\n[mcp_servers.other]\ncommand   = 'x' # kept\n";
+    for (client, file, original) in [
+        ("claude-code", ".mcp.json", json),
+        ("gemini", ".gemini/settings.json", json),
+        ("cursor", ".cursor/mcp.json", json),
+        ("codex", CODEX, toml),
+        ("codex", CODEX, &format!("\u{feff}{}", toml.replace('\n', "\r\n"))),
+        ("codex", CODEX, "mcp_servers.other.command = 'é'"),
+        ("codex", CODEX, ""),
+    ] {
+        let file = &format!("project/{file}");
+        write(&node, file, original);
+        run(&node, &["install", client, "--project", "--bank", &bank]).ok();
+        assert!(read(&node, file).contains(&format!("\"{}\"", &bank[..16])));
+        run(&node, &["install", client, "--project"]).ok();
+        assert!(read(&node, file).contains("\"hooks-local\"") && !read(&node, file).contains(&bank[..16]));
+        run(&node, &["uninstall", client, "--project"]).ok();
+        assert_eq!(read(&node, file), original);
+    }
+}
+
+#[test]
+fn a_codex_entry_is_updated_and_removed_in_any_toml_spelling() {
+    let node = Node::unmade("data");
+    let (before, after) = ("[mcp_servers]\n", "# Next\n[mcp_servers.other]\ncommand = 'x'\n");
+    for entry in [
+        "[mcp_servers.'folklore']\nargs = [\n 'mcp',\n]\ncommand = 'folklore'\n[mcp_servers.folklore.env]\nA = 'b'\n",
+        "folklore = { command = 'folklore', args = ['mcp'], env = { A = 'b' } }\n",
+        "folklore.command = 'folklore'\nfolklore.args = ['mcp']\nfolklore.env.A = 'b'\n",
+    ] {
+        write(&node, CODEX, format!("{before}{entry}{after}"));
+        run(&node, &["install", "codex"]).ok();
+        assert!(read(&node, CODEX).contains("hooks-local") && read(&node, CODEX).contains("A = 'b'"));
+        run(&node, &["uninstall", "codex"]).ok();
+        assert_eq!(read(&node, CODEX), format!("{before}{after}"));
+    }
+}
+
+#[test]
+fn an_unusable_mcp_file_stops_the_install_before_any_write() {
+    for (client, file, original, reason) in [
+        ("cursor", ".cursor/mcp.json", r#"{"mcpServers": {"folklore": {"command": "npx"}}}"#, "another MCP server"),
+        ("codex", CODEX, "[mcp_servers.folklore]\ncommand = 'npx'\n", "another MCP server"),
+        ("codex", CODEX, "mcp_servers = {}", "tables"),
+        ("codex", CODEX, "a = 1\nb = = 2", "line 2"),
+    ] {
+        let node = Node::unmade("data");
+        let hooks = write(&node, file, original).with_file_name("hooks.json");
+        let ran = run(&node, &["install", client]).code(1);
+        assert!(ran.one_line().contains(reason) && !hooks.exists(), "{}", ran.stderr);
+        run(&node, &["install", client, "--no-mcp"]).ok();
+        assert!(hooks.exists());
+        run(&node, &["uninstall", client]);
+        assert_eq!(read(&node, file), original);
+    }
+}
+
 const TASK: &str = "Generate the quarterly report";
 
 /// A Claude Code session that installs a missing Python module.
