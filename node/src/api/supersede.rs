@@ -83,7 +83,17 @@ pub(super) async fn teach(memory: &impl MemoryApi, request: SupersedeRequest) ->
         return Ok(SupersedeResponse { taught: memory.teach(lesson).await?, superseded: None });
     };
     let old = memory.show(ShowRequest { limit: 0, ..ShowRequest::new(prefix) }).await?;
-    lesson.bank.get_or_insert(old.bank);
+    if lesson.bank.is_none() {
+        // As for any other write, a public bank is never chosen implicitly.
+        let banks = memory.bank_list().await?.banks;
+        if let Some(bank) = banks.iter().find(|bank| bank.public && bank.id == old.bank) {
+            return Err(ApiError::refused(format!(
+                "the old lesson is in the public bank '{}': name the bank for the correction with --bank",
+                bank.name
+            )));
+        }
+        lesson.bank = Some(old.bank);
+    }
     let taught = memory.teach(lesson).await?;
     let (id, new_id) = (old.lesson.id, taught.merged_into.as_ref().unwrap_or(&taught.id));
     let effect = if id == *new_id || matches!(taught.state, Some(LessonState::Withdrawn | LessonState::Quarantined)) {

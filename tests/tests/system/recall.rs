@@ -176,3 +176,15 @@ fn a_compact_block_keeps_its_budget_and_its_quoting() {
     assert_eq!(printed(&node, &["lasagna", "--format=compact"]), "");
     node.run(["recall", "broker", "--format=compact", "--budget=10"]).code(2);
 }
+
+#[test]
+fn a_correction_goes_to_a_public_bank_only_if_that_is_named() {
+    let node = Node::started("a");
+    node.run_with(["bank", "create", "commons", "--public"], "").ok();
+    let old = node.run_with(["teach", "--bank", "commons"], &lesson("Install", "Use npm.").to_string()).ok().json();
+    let (old, new) = (text(&old["id"]), lesson("Install", "Use pnpm.").to_string());
+    let refused = node.run_with(["teach", "--supersedes", &old], &new);
+    assert!(format!("{}{}", refused.stdout, refused.stderr).contains("public bank 'commons'"));
+    let named = node.run_with(["teach", "--supersedes", &old, "--bank", "commons"], &new).ok().json();
+    assert_eq!(named["superseded"]["effect"], "withdrawn");
+}
