@@ -37,7 +37,10 @@ impl ToolKind {
         if has("stdin") || has("output") && has("bash task shell command") {
             return Self::Wait;
         }
-        if has("todo todos") && has("write read") || words == ["update", "plan"] {
+        if has("todo todos") && has("write read")
+            || words.first().is_some_and(|w| w == "task") && has("create update")
+            || words == ["update", "plan"]
+        {
             return Self::Read;
         }
         if has("replace") || has("file") && has("create update delete") {
@@ -66,7 +69,7 @@ impl ToolKind {
             test [ [[ { } fi done for while set man locale exit readlink realpath open goto scroll_up \
             scroll_down submit";
         const QUERIES: &str = "status log diff show blame grep list ls ls-files freeze info view ps logs version help \
-            rev-parse describe inspect search checks watch";
+            rev-parse describe inspect search checks watch which tasks";
         let program = command.program();
         let has_flag = |list: &str| command.argv().any(|word| among(word, list));
         let in_place = among(program, "sed perl") && command.argv().any(|w| regex!(r"^-[0pnEr]*i|^--in-p").is_match(w));

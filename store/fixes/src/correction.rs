@@ -41,7 +41,7 @@ fn rule(sentence: &str, objects: bool) -> Option<String> {
         r"(always |never |(?:don't|do not) ever )?(?:don't |do not |only )?",
         r"(?:uses?|run|prefer|write|put|keep|commit|push|add|call|install|edit|touch|modify|change|create|name|format",
         r"|test|build|deploy|check|ask|import|delete|remove|pin|merge|rebase|squash|include|avoid|follow|set|pass|sign",
-        r"|update|make|mock|log|store|indent|skip|open|start|target|branch|force-push|hard-?code|read|prefix|go) \S",
+        r"|update|make|mock|log|store|indent|skip|open|start|target|branch|force-push|hard-?code|read|prefix) \S",
     );
     let is_standing = directive.captures_iter(&text).any(|parts| {
         let is_convention = parts.get(1).is_some_and(|subject| !subject.as_str().eq_ignore_ascii_case("you "));
@@ -55,7 +55,7 @@ fn rule(sentence: &str, objects: bool) -> Option<String> {
                 || has_lasting_scope(&text) && (is_instruction || objects))
     });
     let is_temporary =
-        regex!(r"(?i)for now|this time|today|just (this )?once|this (task|session|pr)\b|\?").is_match(&text);
+        regex!(r"(?i)^let.?s |for now|this time|today|just (this )?once|this (task|session|pr)\b|\?").is_match(&text);
     let needs_context = regex!(r"(?i)^(\S+ ){1,4}(it|that|this|them|those)( again| here)?[.!]*$").is_match(&text);
     if !is_standing || is_temporary || needs_context || text.len() > MAX_RULE_BYTES {
         return None;
@@ -65,6 +65,6 @@ fn rule(sentence: &str, objects: bool) -> Option<String> {
 }
 
 fn has_lasting_scope(text: &str) -> bool {
-    regex!(r"(?i)from now on|going forward|in (the )?future|in this (repo|repository|project|codebase)\b")
+    regex!(r"(?i)from now on|going forward|^in (the )?future|in this (repo|repository|project|codebase)\b")
         .is_match(text)
 }

@@ -120,7 +120,7 @@ fn of_sed(script: &str) -> Option<(String, String)> {
             let mut fields = protected.split(separator).skip(1).map(|f| literal(f).replace('\0', &rest[..1]));
             Some((fields.next()?, fields.next()?))
         }
-        "a" | "i" => Some((String::new(), literal(rest))),
+        "a" | "i" => Some((String::new(), literal(rest.trim_start()))),
         _ => Some((literal(address), literal(rest))),
     }
 }

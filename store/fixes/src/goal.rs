@@ -27,6 +27,8 @@ pub(crate) fn failed_command<'c>(commands: &'c [Command], error: &str) -> Option
     let named = commands.iter().find(|c| !c.program().is_empty() && mentions(error, &format!("{}:", c.program())));
     let is_quoted = |word: &str| word.contains('/') && error.ends_with(&format!(" {word}"));
     let named = named.or_else(|| commands.iter().find(|c| c.operands().chain(c.output.as_deref()).any(is_quoted)));
+    let is_subject = |word: &str| word.len() > 3 && error.contains(&format!("'{word}'"));
+    let named = named.or_else(|| commands.iter().find(|c| runs_program(c) && c.operands().any(is_subject)));
     named.or_else(|| commands.iter().rfind(|command| runs_program(command))).or(commands.last())
 }
 
@@ -79,10 +81,14 @@ pub(crate) fn same_command(failed: &Command, later: &Command, error: &str) -> bo
         };
         let dropped: Vec<&&str> = operands.iter().filter(|word| !is_kept(word)).collect();
         let is_blamed = |word: &&&str| mentions(error, word) || is_option_value(word);
-        let is_rejected = regex!(r"(?i)unknown|unrecognized|no such|no module|not found|missing|invalid|no rule|use ");
+        let is_rejected = regex!(r"(?i)\b((sub)?command|script|target|task|goal|recipe|choice|module|instead)\b");
         // "git push" is not retried by "git pull", nor "make" by "make deps".
         return match operands.first() {
-            Some(verb) if !is_kept(verb) => is_rejected.is_match(error) && dropped.iter().all(is_blamed),
+            Some(verb) if !is_kept(verb) => {
+                is_rejected.is_match(error)
+                    && dropped.iter().all(is_blamed)
+                    && (old.len() == new.len() || runs_tests(later))
+            }
             Some(_) => dropped.iter().all(is_blamed),
             None => {
                 let mut verbs = later.argv().skip(1).take_while(|word| regex!("^[a-z][a-z-]*$").is_match(word));
@@ -90,17 +96,24 @@ pub(crate) fn same_command(failed: &Command, later: &Command, error: &str) -> bo
             }
         };
     }
-    let is_unavailable = error.is_empty() || mentions(error, program) || mentions(error, new_program);
+    let is_named = error.is_empty() || mentions(error, program);
+    let is_missing =
+        is_named && (error.is_empty() || regex!("(?i)not found|no such file|not recognized").is_match(error));
     let same_operands = !operands.is_empty() && operands.iter().all(is_kept);
-    let wraps = old.iter().all(is_kept) && (!has_extension(program) || runs_tests(later));
-    let same_subcommand = operands.first().is_some_and(|verb| !verb.contains('.') && new.get(1) == Some(verb));
+    let same_arguments = same_operands && (new[1..] == *operands || mentions(program, new_program));
+    let is_launcher = !has_extension(program) || later.operands().next() == Some("run") || runs_tests(later);
+    let keeps_run = failed.operands().next() != Some("run") || later.argv().any(|word| word == "run");
+    let wraps = old.iter().all(is_kept) && is_launcher && keeps_run;
+    let unwraps = is_named && new == operands;
     let both_test = runs_tests(failed) && runs_tests(later);
-    let is_sibling = ["cc gcc g++ c++ clang clang++", "npm pnpm yarn bun"]
+    let is_sibling = ["cc gcc g++ c++ clang clang++", "npm pnpm yarn bun", "mvn mvnw", "gradle gradlew"]
         .iter()
         .any(|family| among(program, family) && among(new_program, family));
     wraps
-        || same_operands && (is_unavailable || same_subcommand || both_test || is_sibling)
-        || is_unavailable && both_test
+        || unwraps
+        || same_arguments && is_missing
+        || same_operands && (both_test || is_sibling || new[1..] == *operands && mentions(error, new_program))
+        || is_named && both_test
 }
 
 /// Whether most lines of `old` are still in `new`. One-liners are compared by words.

@@ -68,6 +68,7 @@ fn starts_with_error(start: &str) -> bool {
 fn did_not_finish(start: &str) -> bool {
     regex!(
         r"(?i)user (doesn't want|rejected|denied|cancell?ed)|(interrupted|rejected|aborted|cancell?ed) by (the )?user",
+        r"|denied this tool|blocked by .*hook|failed for `",
         r"|requires? approval|requested permissions|permission to use|(was not|none was) (run|executed)",
         r"|^\[still running\]",
         r"|running in (the )?background|process running with|command.* timed out|sibling tool call|cancelled: parallel",

@@ -3,7 +3,7 @@
 use crate::action::Action;
 use crate::advice::Recovery;
 use crate::fix::{self, Attempt, Episode};
-use crate::goal::{failed_command, same_call, same_command, similar_scripts};
+use crate::goal::{failed_command, runs_program, same_call, same_command, similar_scripts};
 use crate::outcome::{Outcome, is_failed_check, is_syntax_error, is_usage_error};
 use crate::shell::Command;
 use crate::signature::ErrorSignature;
@@ -37,10 +37,7 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
     }
     let failed = Attempt { at, command: failed_command(step.action.commands(), error.line()) };
     let script = failed.command.and_then(|command| trace.script(command, at)).unwrap_or_default();
-    let is_wrong_path = error.line().to_lowercase().contains("no such file")
-        && (!script.is_empty() && error.line().contains("open file")
-            || failed.command.is_some_and(|c| among(c.program(), "rm cat ls cd touch head tail sed grep find wc")));
-    if is_wrong_path || prints(&script, error) {
+    if failed.command.is_some_and(|command| is_wrong_path(command, error)) || prints(&script, error) {
         return None;
     }
     let retries = retries(trace, failed, error)?;
@@ -62,9 +59,31 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
             let is_new_command = failed.command.map(|c| &c.words) != last.command.map(|c| &c.words);
             !(addressed.is_empty() || is_syntax_error(next) || is_new_command && is_usage_error(next))
         };
-        let recovery = (is_proven && !fix.is_empty()).then(|| Recovery::new(&episode, &fix))?;
+        let recovery =
+            (is_proven && repeats_culprit(&episode) && !fix.is_empty()).then(|| Recovery::new(&episode, &fix))?;
         (!names_own_definition(trace, at, &recovery.error)).then_some(recovery)
     })
+}
+
+/// Whether the command was given a path that does not exist, which no other task will repeat.
+fn is_wrong_path(command: &Command, error: &ErrorSignature) -> bool {
+    let only_handles_files = among(command.program(), "rm cat ls cd touch head tail sed grep find wc");
+    regex!(r"pathspec|can't open file|\bcd:").is_match(error.line())
+        || only_handles_files && regex!("(?i)no such file").is_match(error.line())
+}
+
+/// Whether the retry repeats whatever failed. Of several commands in one step, any may have, unless the error says.
+fn repeats_culprit(episode: &Episode<'_>) -> bool {
+    let Some(goal) = episode.failed.command else { return true };
+    let [old, new] = [episode.failed, episode.retry].map(|attempt| episode.trace.steps[attempt.at].action.commands());
+    let error = episode.error.line();
+    if goal.words.first().is_some_and(|word| word == "timeout") && episode.error.names().eq(["timeout"]) {
+        return false;
+    }
+    let mut others = old.iter().filter(|command| runs_program(command) && *command != goal);
+    mentions(error, goal.program())
+        || goal.operands().any(|word| mentions(error, word))
+        || others.all(|other| new.iter().any(|command| same_command(other, command, error)))
 }
 
 /// Whether an error is about a type or function that the agent defined in this run, so that it cannot recur.

@@ -2,10 +2,10 @@
 
 use crate::action::Action;
 use crate::edit::{Change, Edit, edits};
-use crate::goal::runs_program;
+use crate::goal::{runs_program, runs_tests};
 use crate::outcome::Outcome;
 use crate::shell::Command;
-use crate::text::basename;
+use crate::text::{basename, is_scratch};
 
 /// One step of a run.
 #[derive(Debug, Clone, Copy)]
@@ -84,7 +84,9 @@ impl<'a> Trace<'a> {
     /// The file of the agent's own that a command of step `at` runs.
     pub fn script_path<'c>(&self, command: &'c Command, at: usize) -> Option<&'c str> {
         let words = command.argv().take(if runs_program(command) { 6 } else { 0 });
-        words.into_iter().find(|word| word.contains('.') && self.created(word, at))
+        words
+            .into_iter()
+            .find(|word| word.contains('.') && (!runs_tests(command) || is_scratch(word)) && self.created(word, at))
     }
 
     /// The source of the agent's own script that a command of step `at` runs, inline or from a file.

@@ -14,6 +14,12 @@ const MAX_CHANGES: usize = 3;
 const MAX_DISTANCE: usize = 5;
 
 pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Instruction> {
+    // No call repairs a tool's own crash, and a poll has nothing to repair.
+    let crashed = regex!(r"Cannot read properties|NullPointer|'NoneType'|(?i)internal (server )?error")
+        .is_match(episode.error.line());
+    if crashed || ToolKind::of_tool(&failed.name) == ToolKind::Wait {
+        return Vec::new();
+    }
     if failed.name != retry.name {
         let text = format!("call `{}` instead", retry.name);
         return (!is_typo(&failed.name, &retry.name)).then(|| Instruction::new(text)).into_iter().collect();
@@ -27,13 +33,16 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
     // Asking for something else avoids a missing thing without fixing anything.
     let is_missing = regex!("(?i)not exist|not found|no such|EISDIR").is_match(episode.error.line());
     let same_keys = failed.arguments.keys().all(|key| retry.arguments.contains_key(key));
-    if is_missing && !same_keys || episode.steps().len() > MAX_DISTANCE {
+    if is_missing && !same_keys
+        || episode.steps().len() > MAX_DISTANCE
+        || is_transient(episode.error) && !episode.is_within(1)
+    {
         return Vec::new();
     }
-    // Where the error names some of the changed arguments, the others are incidental.
+    // Where the error names some of the changed arguments, other new values are incidental.
     let is_named = |change: &ArgumentChange| !stems(&change.name).is_disjoint(&stems(episode.error.line()));
     if changes.iter().any(|change| is_named(change) && change.advice.is_some()) {
-        changes.retain(is_named);
+        changes.retain(|change| is_named(change) || change.advice.is_some());
     }
     let advice: Option<Vec<String>> = changes.into_iter().map(|change| change.advice).collect();
     let mut advice = advice.unwrap_or_default();
@@ -76,6 +85,12 @@ fn compare(old: &Map<String, Value>, new: &Map<String, Value>, error: &str, chan
 fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<String> {
     if type_name(old) != type_name(new) {
         return Some(format!("pass `{key}` as {}, not as {}", type_name(new), type_name(old)));
+    }
+    let quotes = |value: &Value| mentions(error, value.to_string().trim_matches('"'));
+    let is_about_value =
+        regex!(r"(?i)invalid|unsupported|must|allowed|exceed|too (large|many|long)|timed? ?out|not found|format");
+    if stems(key).is_disjoint(&stems(error)) && !quotes(old) && !quotes(new) && !is_about_value.is_match(error) {
+        return None;
     }
     match (old, new) {
         (Value::Number(before), Value::Number(after)) => {
@@ -122,8 +137,9 @@ fn type_name(value: &Value) -> &'static str {
 
 /// Whether a value is a switch or one of a few choices, as opposed to one task's data.
 fn is_option(key: &str, value: &Value) -> bool {
-    let is_data =
-        regex!(r"(?i)(^|_)ids?$|(?-i:Ids?$)|name|user|path|query|pattern|text|str|content|title|token|key|pass");
+    let is_data = regex!(
+        r"(?i)(^|_)ids?$|(?-i:Ids?$)|name|user|recipient|path|query|pattern|text|str|content|title|token|key|pass"
+    );
     let is_choice =
         |text: &str| text.len() <= 24 && regex!(r"^[A-Za-z]+([ _/-][A-Za-z]+){0,2}(-?[0-9])?$").is_match(text);
     value.is_boolean() || !is_data.is_match(key) && value.as_str().is_some_and(is_choice)
@@ -139,6 +155,9 @@ fn prerequisite(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
     let (mut named, mut others) = (Vec::new(), Vec::new());
     for step in episode.steps().iter().filter(|step| step.outcome == Outcome::Succeeded && step.edits.is_empty()) {
         let Action::Call(call) = &step.action else { continue };
+        if call.text("prompt").is_some() {
+            return None; // A subagent did something that the steps do not show.
+        }
         let changes_state = matches!(step.action.kind(), ToolKind::Other | ToolKind::Execute | ToolKind::Edit);
 
         if !stems(&call.name).is_disjoint(&error) && (changes_state || asks_for_order(episode)) {

@@ -5,98 +5,161 @@ use crate::action::ToolKind;
 use crate::goal::{essence, runs_tests};
 use crate::outcome::{is_transient, is_unresolved, is_usage_error};
 use crate::shell::{Command, is_assignment, is_interpreter, unquote};
-use crate::text::{among, basename, has_extension, is_id, is_typo, mentions};
+use crate::text::{among, basename, has_extension, is_id, is_typo, mentions, stems};
 
 /// Real programs whose names are one letter apart.
 const NEAR_NAMES: &str = "npm pnpm npx pip pipx cc gcc g++ make gmake cmake sed gsed awk gawk mvn gradle sh zsh rg ag";
+/// With more words changed, it is unclear which of them mattered.
+const MAX_CHANGED_WORDS: usize = 5;
 /// Longest changed part of a command that is still advice.
 const MAX_CHANGE_BYTES: usize = 160;
 
-/// How the retry's command differs. `None` if the difference explains the success but teaches nothing: a typo, a
-/// wrong path, or leaving out the part that failed.
+/// How the retry's command differs. `None` if the difference explains the success but teaches nothing.
 pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     let (failed, retry) = (episode.failed.command?, episode.retry.command?);
-    let (old, new) = (words(episode, failed), words(episode, retry));
-    let last = words(episode, episode.last.command?);
-    let variables: Vec<&str> = environment(retry).filter(|word| !environment(failed).any(|old| old == *word)).collect();
     // The error may come from a later stage of the pipeline.
     let consumer = |command: &Command| command.display().split_once(" | ").map(|(_, rest)| rest.to_owned());
     if failed.inline_script().is_none() && consumer(failed) != consumer(retry) {
         return None;
     }
-    let mut fix = Vec::new();
-    if !variables.is_empty() {
-        fix.push(super::setup::set_variables(&variables));
-    }
-    if old == new {
-        return Some(fix);
-    }
-    let removed: Vec<&str> = old.iter().copied().filter(|word| !new.contains(word)).collect();
-    let added: Vec<&str> = new.iter().copied().filter(|word| !old.contains(word)).collect();
-    let error = episode.error.line();
-    let was_quoted = |word: &&&str| {
-        added.iter().any(|new| new != *word && (unquote(new) == **word || new.replace('\\', "") == **word))
-    };
-    if removed.iter().find(was_quoted).is_some_and(|word| word.contains(['*', '?', '['])) {
-        let text = "put quotes around arguments that contain *, ? or [";
-        return regex!("(?i)match|paths must|pattern").is_match(error).then(|| vec![Instruction::new(text.to_owned())]);
-    }
-    let is_blamed = |word: &&str| mentions(error, basename(unquote(word)));
-    let is_misspelt = |word: &&str| {
-        is_usage_error(episode.error) && !among(word, NEAR_NAMES) && added.iter().any(|new| is_typo(word, new))
-    };
-    let same_program = old.first() == new.first();
-    let is_wrong_path = |word: &&str| is_target(word) && is_blamed(word) && !old.contains(&"-m");
-    let only_looks = ToolKind::of_command(failed) != ToolKind::Execute;
-    // Only this task has the agent's own script, or asks for the option that does not exist yet.
-    let is_own_interface =
-        same_program && old.get(1) == Some(&"<script>") && new.get(1) == old.get(1) && is_interpreter(failed.program());
-    let is_requested = |word: &&str| word.starts_with("--") && added.is_empty() && mentions(episode.trace.task, word);
-    if is_own_interface
-        || new.first() != last.first()
-        || !is_explained(episode, &removed, &added)
-        || removed.iter().any(is_requested)
-        || removed.iter().any(is_misspelt)
-        || same_program && removed.iter().any(is_wrong_path)
-        || same_program && only_looks && !removed.iter().any(|word| word.starts_with('-') && is_blamed(word))
-        || added.iter().any(|word| !last.contains(word) && !is_target(word))
-    {
+    let variables: Vec<&str> = environment(retry).filter(|word| !environment(failed).any(|old| old == *word)).collect();
+    let is_tied = |variable: &&str| variable.contains("PATH=") || is_echoed(episode, variable);
+    if !variables.is_empty() && !episode.is_within(2) && !variables.iter().any(is_tied) {
         return None;
     }
-    let text = if removed.is_empty() && same_program && !added.is_empty() {
-        // Selecting fewer tests avoids an error without fixing it.
-        let selects = regex!(r"^(-k|-t|--(ignore|deselect|exclude|skip|grep).*|[^-].*)$").is_match(added[0]);
-        if runs_tests(failed) && selects {
+    let mut fix: Vec<_> =
+        (!variables.is_empty()).then(|| super::setup::set_variables(&variables)).into_iter().collect();
+    let (old, new) = (words(episode, failed), words(episode, retry));
+    if old != new {
+        let removed = old.iter().copied().filter(|word| !new.contains(word)).collect();
+        let added = new.iter().copied().filter(|word| !old.contains(word)).collect();
+        let change = WordChange { episode, failed, old, new, removed, added };
+        fix.push(change.instruction().filter(|instruction| instruction.text.len() <= MAX_CHANGE_BYTES)?);
+    }
+    Some(fix)
+}
+
+/// The words of the failed command and of the retry.
+struct WordChange<'a> {
+    episode: &'a Episode<'a>,
+    failed: &'a Command,
+    old: Vec<&'a str>,
+    new: Vec<&'a str>,
+    removed: Vec<&'a str>,
+    added: Vec<&'a str>,
+}
+
+impl WordChange<'_> {
+    fn instruction(&self) -> Option<Instruction> {
+        let Self { episode, new, removed, added, .. } = self;
+        let was_quoted = |word: &str| added.iter().any(|new| unquote(new) == word || new.replace('\\', "") == word);
+        if removed.iter().any(|word| word.contains(['*', '?', '[']) && was_quoted(word)) {
+            let text = "put quotes around arguments that contain *, ? or [".to_owned();
+            return regex!("(?i)match|paths must|pattern")
+                .is_match(episode.error.line())
+                .then(|| Instruction::new(text));
+        }
+        let last = words(episode, episode.last.command?);
+        let was_undone = new.first() != last.first() || added.iter().any(|w| !last.contains(w) && !is_target(w));
+        if was_undone || self.is_slip() || self.is_evasion() || !is_explained(episode, removed, added) {
             return None;
         }
-        format!(
-            "add `{}` to the command",
-            changed_part(&new, &old)
-                .iter()
-                .map(|word| if word.contains(' ') || is_id(word) { "…" } else { word })
-                .collect::<Vec<_>>()
-                .join(" ")
-        )
-    } else if (added.is_empty()
-        || added.len() > 2 && matches!(removed[..], [word] if word.starts_with("--") && is_blamed(&word)))
-        && same_program
-        && !removed.is_empty()
-    {
-        let new: Vec<&str> = old.iter().copied().filter(|word| new.contains(word)).collect();
-        removed.first().filter(|word| word.starts_with('-'))?;
-        format!("use `{}` without `{}`", without_targets(&new, &old), removed.join(" "))
-    } else {
-        // Where the program is replaced, the options were this task's choice.
-        let is_option = |word: &&str| {
-            !same_program && word.starts_with("--") && word.len() > 2
-                || *word == "--" && !same_program && old.contains(word)
+        if self.keeps_program() { self.other_arguments().map(Instruction::new) } else { self.other_program() }
+    }
+
+    fn keeps_program(&self) -> bool {
+        self.old.first() == self.new.first()
+    }
+
+    fn is_blamed(&self, word: &str) -> bool {
+        mentions(self.episode.error.line(), basename(unquote(word)))
+    }
+
+    fn blamed_option(&self) -> Option<&str> {
+        self.removed.iter().copied().find(|word| word.starts_with('-') && self.is_blamed(word))
+    }
+
+    /// A typo, a wrong path, or a mistake that only this task's own script or feature allows.
+    fn is_slip(&self) -> bool {
+        let Self { episode, failed, old, new, removed, added } = self;
+        let is_misspelt = |word: &&str| !among(word, NEAR_NAMES) && added.iter().any(|new| is_typo(word, new));
+        let is_wrong_path = |word: &&str| is_target(word) && self.is_blamed(word) && !old.contains(&"-m");
+        let is_requested =
+            |word: &&str| word.starts_with("--") && added.is_empty() && mentions(episode.trace.task, word);
+        let is_own_interface =
+            is_interpreter(failed.program()) && [old, new].iter().all(|w| w.get(1) == Some(&"<script>"));
+        let is_misplaced =
+            old.first().zip(new.first()).is_some_and(|(a, b)| a != b && has_extension(a) && basename(a) == basename(b));
+        let only_looks = ToolKind::of_command(failed) != ToolKind::Execute && self.blamed_option().is_none();
+        is_usage_error(episode.error) && removed.iter().any(is_misspelt)
+            || is_misplaced
+            || removed.iter().any(is_requested)
+            || self.keeps_program() && (is_own_interface || only_looks || removed.iter().any(is_wrong_path))
+    }
+
+    /// Skipping a check, or selecting fewer tests, avoids an error without fixing it.
+    fn is_evasion(&self) -> bool {
+        let skips = regex!(r"(?i)^-(-no-verify|[-D]skip|-exit-zero|-passWithNoTests|-allow-empty|-admin$)");
+        let selects = regex!(r"^(-k|-t|-run|--(ignore|deselect|exclude|grep|filter|lib|test).*)$");
+        let names_tests = self.removed.is_empty()
+            && self.added.first().is_some_and(|word| !word.starts_with('-') && !is_assignment(word));
+        let narrows = names_tests || self.added.iter().any(|word| selects.is_match(word));
+        let names_file = self.keeps_program() && names_tests && self.added.iter().all(|word| is_target(word));
+        names_file
+            || self.added.iter().any(|word| skips.is_match(word))
+            || runs_tests(self.failed) && self.keeps_program() && narrows && self.blamed_option().is_none()
+    }
+
+    fn other_arguments(&self) -> Option<String> {
+        let Self { old, new, removed, added, .. } = self;
+        let options = |words: &[&str]| words.iter().filter(|word| word.starts_with('-')).count();
+        if let Some(option) = self.blamed_option() {
+            let start: Vec<&str> =
+                old.iter().copied().take(2).take_while(|word| !word.starts_with('-')).map(basename).collect();
+            let position = old.iter().position(|word| *word == option)?;
+            let is_alike = |word: &&str| self.episode.output().contains(word) || strsim::jaro(word, option) > 0.75;
+            let is_swap = options(removed) == 1
+                && options(added) == 1
+                && (added.iter().any(is_alike) || added.len() + removed.len() == 2 && self.episode.is_within(2));
+            return Some(
+                match new.get(position).filter(|word| is_swap && word.starts_with('-') && added.contains(word)) {
+                    Some(other) => format!("use `{other}` instead of `{option}`"),
+                    None => format!("use `{}` without `{option}`", without_targets(&start, new)),
+                },
+            );
+        }
+        if removed.is_empty() {
+            let part = changed_part(new, old);
+            let is_subject = |at: usize| at > 0 && !part[at - 1].starts_with('-') && self.is_blamed(part[at]);
+            let shown =
+                |at: usize| if part[at].contains(' ') || is_id(part[at]) || is_subject(at) { "…" } else { part[at] };
+            let shown: Vec<&str> = (0..part.len()).map(shown).collect();
+            return (!added.is_empty()).then(|| format!("add `{}` to the command", shown.join(" ")));
+        }
+        replacement(new, old).filter(|_| !added.is_empty() && added.len() + removed.len() <= MAX_CHANGED_WORDS)
+    }
+
+    fn other_program(&self) -> Option<Instruction> {
+        let (old, new) = (&self.old[..], &self.new[..]);
+        // The options after the first shared word were this task's choice.
+        let start = |words: &[&str], other: &[&str]| {
+            let shared = words.iter().position(|word| other.contains(word)).unwrap_or(0);
+            let is_rest = |word: &&str| {
+                word.starts_with("--") || (word.starts_with('-') || is_target(word)) && other.contains(word)
+            };
+            let from = shared.max(1).min(words.len());
+            words[from..].iter().position(is_rest).map_or(words.len(), |at| from + at)
         };
-        let [new, old] = [&new, &old].map(|words| words.split(is_option).next().unwrap_or_default());
-        let (new, old) = (without_targets(new, old), without_targets(old, new));
-        (!old.starts_with(&format!("{new} ")) && new != old).then(|| format!("use `{new}` instead of `{old}`"))?
-    };
-    fix.push(Instruction::new(Some(text).filter(|text| text.len() <= MAX_CHANGE_BYTES)?));
-    Some(fix)
+        let launches_script = old.first().is_some_and(|program| is_target(program) && new.contains(program));
+        let (old, new) = if launches_script { (old, new) } else { (&old[..start(old, new)], &new[..start(new, old)]) };
+        let key = format!("{:?} for {:?}", changed_part(new, old), changed_part(old, new));
+        Some(Instruction { key, ..Instruction::new(replacement(new, old)?) })
+    }
+}
+
+fn replacement(new: &[&str], old: &[&str]) -> Option<String> {
+    let (new, old) = (without_targets(new, old), without_targets(old, new));
+    (new != old && !old.starts_with(&format!("{new} "))).then(|| format!("use `{new}` instead of `{old}`"))
 }
 
 /// Whether the error accounts for the change. Otherwise the agent probably went on to something else.
@@ -125,13 +188,29 @@ fn is_explained(episode: &Episode<'_>, removed: &[&str], added: &[&str]) -> bool
         && added.len() <= 4
         && added.iter().all(|word| is_option(retry, word))
         && removed.iter().all(|word| is_option(failed, word));
-    let is_echoed = |word: &&str| episode.output().contains(&name(word));
+    let is_printed = |word: &&str| episode.output().contains(&name(word));
     let adds_option = removed.is_empty()
-        && added.first().is_some_and(|word| word.starts_with('-') && added[1..].iter().all(is_echoed));
-    is_blamed
-        || is_suggested
+        && added.first().is_some_and(|word| word.starts_with('-') && added.iter().skip(2).all(is_printed));
+    // A small change that is retried at once is an experiment of its own, unless a flaky test decides it.
+    let is_experiment = episode.is_within(2) && added.len() <= 3 && (!runs_tests(failed) || is_environmental);
+    let is_tied =
+        episode.is_within(4) && (is_unresolved(episode.error) || added.iter().any(|word| is_echoed(episode, word)));
+    let moves_elsewhere = added.iter().any(|word| regex!("^/(Users|home|tmp)/").is_match(word))
+        && !is_unresolved(episode.error)
+        && !is_usage_error(episode.error);
+    is_blamed && (is_relaunched || episode.is_within(5))
+        || is_suggested && added.len() + removed.len() <= MAX_CHANGED_WORDS
         || is_relaunched && is_environmental
-        || (changes_options || adds_option) && episode.is_within(4) && !is_transient(episode.error)
+        || (changes_options || adds_option)
+            && (is_experiment || is_tied)
+            && !moves_elsewhere
+            && !is_transient(episode.error)
+}
+
+/// Whether the error has a word in common with an option or variable.
+fn is_echoed(episode: &Episode<'_>, word: &str) -> bool {
+    let name = word.split("=/").next().unwrap_or(word);
+    !stems(name).is_disjoint(&stems(episode.error.line()))
 }
 
 fn environment(command: &Command) -> impl Iterator<Item = &str> {
@@ -160,7 +239,8 @@ fn words<'c>(episode: &Episode<'_>, command: &'c Command) -> Vec<&'c str> {
 /// A file, a test name or quoted text: what a command works on in one particular task.
 fn is_target(word: &str) -> bool {
     let is_dotted_name = regex!(r"^[A-Za-z_]\w*(\.[A-Za-z_]\w*)+$|::").is_match(word);
-    let is_path = word.contains('/') && !word.contains(['=', '@']) || has_extension(word);
+    let is_path =
+        word.contains('/') && !word.contains(['=', '@']) || has_extension(word) || regex!("=[0-9]{5}").is_match(word);
     !word.starts_with('-') && (is_path || is_id(word) || is_dotted_name || word.contains(' ') || word == "<script>")
 }
 

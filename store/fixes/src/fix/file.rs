@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::diff::{Hunk, hunks};
 use super::{Episode, Instruction};
 use crate::edit::{Change, is_config};
-use crate::outcome::{Outcome, is_syntax_error, is_unresolved};
-use crate::text::{among, basename, clip, identifiers, is_scratch, is_typo, mentions, stems};
+use crate::outcome::{Outcome, is_syntax_error, is_unresolved, is_usage_error};
+use crate::text::{among, basename, clip, identifiers, is_id, is_scratch, is_typo, mentions, stems};
 
 /// A hunk that adds more lines is a rewrite, not a fix.
 const MAX_ADDED: usize = 9;
@@ -118,9 +118,27 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
     {
         return false;
     }
+    let has_task_data =
+        identifiers(&new).any(|word| word.len() > 11 && is_id(word)) || regex!("/(Users|home)/").is_match(&new);
+    let changes_numbers = !new.is_empty()
+        && !matches!(place, Place::Config(_))
+        && old.replace(char::is_numeric, "") == new.replace(char::is_numeric, "")
+        && !error.names().any(|name| mentions(&old, name));
+    if has_task_data
+        || changes_numbers
+        || hunk.lines().all(is_import) && is_unresolved(error) && !resolves_name(episode, hunk)
+    {
+        return false;
+    }
     let is_task = error.occurs_in(episode.trace.task);
     match place {
-        Place::Config(_) => !touches_source || !stems(&(old + &new)).is_disjoint(&stems(error.line())),
+        Place::Config(name) => {
+            let is_tied = !stems(&(old + &new)).is_disjoint(&stems(error.line()));
+            is_tied
+                || !touches_source
+                    && episode.is_within(4)
+                    && (episode.output().contains(name) || is_unresolved(error) || is_usage_error(error))
+        }
         Place::Script => {
             let is_logic_error = regex!(
                 r"^(Type|Key|Index|Attribute|Value|ZeroDivision|UnboundLocal|Recursion|Range)Error|NullPointer|panick?",
@@ -152,10 +170,21 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
             let is_small = hunk.removed.len() <= 2 && (1..=2).contains(&hunk.added.len());
             // Where one of the project's own files lies is a detail of this task.
             let is_local = regex!(r#"['"]\.\.?/|from \."#).is_match(&new);
-            let imports = hunk.added.iter().any(|line| is_import(line)) && hunk.lines().all(is_import);
+            let imports = !hunk.introduced().is_empty() && hunk.lines().all(is_import);
             is_unresolved(error) && is_small && (imports && !is_local || replaces_name && !is_task)
         }
     }
+}
+
+/// Whether changed imports concern the name that the error misses.
+fn resolves_name(episode: &Episode<'_>, hunk: &Hunk) -> bool {
+    let error = episode.error;
+    let is_named = |word: &&str| !among(word, "import from use type") && mentions(error.line(), word);
+    // A header or trait is not named after what it declares, but compilers suggest it.
+    let is_suggested = |line: &String| line.contains("#include") || episode.output().contains(line.trim());
+    hunk.introduced().iter().any(is_named)
+        || hunk.added.iter().any(is_suggested)
+        || error.names().any(|name| hunk.removed.iter().any(|line| mentions(line, name)))
 }
 
 /// Whether the failed step's output quotes this line of code, as a traceback does.

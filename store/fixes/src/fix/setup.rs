@@ -16,7 +16,7 @@ const MAX_COMMAND_BYTES: usize = 240;
 enum Relevance {
     /// It may change something.
     Unknown,
-    /// It is a usual way to prepare an environment.
+    /// It is a usual remedy for this kind of error.
     Usual,
     /// The failed step's output names it or its subject.
     Named,
@@ -37,7 +37,7 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
     let best = rated.iter().map(|(relevance, _)| *relevance).max();
     let is_plain = |command: &Command| command.words.len() <= 5 && !command.display().contains(['|', '"', '\'']);
     let is_credible = match best {
-        Some(Relevance::Named) => true,
+        Some(Relevance::Named) => episode.steps().len() <= 12,
         // No set-up repairs a command that was written wrongly.
         _ if is_transient(episode.error)
             || regex!(r"^[a-z]+: (invalid|illegal|unrecognized) ").is_match(episode.error.line()) =>
@@ -45,13 +45,40 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
             false
         }
         Some(Relevance::Usual) => episode.is_within(if is_only_change { 10 } else { 4 }),
-        _ => is_only_change && episode.is_within(4) && matches!(rated[..], [(_, command)] if is_plain(command)),
+        _ => {
+            is_only_change
+                && is_simple_retry(episode)
+                && episode.is_within(4)
+                && matches!(rated[..], [(_, command)] if is_plain(command))
+        }
     };
     let Some(best) = best.filter(|_| is_credible) else { return Some(Vec::new()) };
     // Later commands run in the environment that these create.
     let is_context = |command: &Command| among(command.program(), "export source .") || mentions(&command.text, "venv");
     let chosen = rated.iter().filter(|(relevance, command)| *relevance == best || is_context(command));
-    describe(&chosen.map(|(_, command)| *command).collect::<Vec<_>>()).map(|instruction| vec![instruction])
+    let chosen: Vec<&Command> = chosen.map(|(_, command)| *command).collect();
+    // A later command of the same tool probably completes the chosen ones, as a rebase completes a fetch.
+    let mut later =
+        rated.iter().map(|(_, command)| command).skip_while(|command| Some(*command) != chosen.last()).skip(1);
+    let continues = |command: &&Command| {
+        !installs(command)
+            && !is_file_operation(command)
+            && chosen.iter().any(|other| other.program() == command.program())
+    };
+    if later.any(continues)
+        || chosen.iter().filter(|command| command.program() == "cd").count() > 1
+        || chosen.last()?.text.starts_with("git fetch") && episode.steps().len() > 2
+    {
+        return None;
+    }
+    describe(&chosen).map(|instruction| vec![instruction])
+}
+
+/// Whether the retry's step repeats all that the failed step did. Otherwise the failing part may have been left out.
+fn is_simple_retry(episode: &Episode<'_>) -> bool {
+    let [old, new] = [episode.failed, episode.retry].map(|attempt| episode.trace.steps[attempt.at].action.commands());
+    let mut acts = old.iter().filter(|command| ToolKind::of_command(command) == ToolKind::Execute);
+    acts.all(|command| new.iter().any(|other| other.words == command.words))
 }
 
 /// A command without one task's files and one checkout's location. `None` if it needs one task's ids or scratch files.
@@ -67,7 +94,7 @@ fn portable(command: &Command) -> Option<String> {
 
 fn describe(chosen: &[&Command]) -> Option<Instruction> {
     let texts: Vec<String> = chosen.iter().map(|command| portable(command)).collect::<Option<_>>()?;
-    if chosen.len() > MAX_COMMANDS || texts == ["git add …"] {
+    if chosen.len() > MAX_COMMANDS || texts.first().is_some_and(|first| first == "git add …") {
         return None;
     }
     if chosen.iter().all(|command| command.program() == "export") {
@@ -123,30 +150,56 @@ fn is_same_file_operation(a: &Command, b: &Command) -> bool {
     a.program() == "mkdir" && b.program() == "mkdir" && a.operands().eq(b.operands())
 }
 
+/// The errors that a set-up verb usually cures. `None` for any other word.
+fn errors_cured_by(verb: &str) -> Option<&'static regex::Regex> {
+    const PROVIDE: &str = "install ci add init setup bootstrap migrate generate build rebuild pull fetch sync update \
+        upgrade tidy clean uninstall";
+    Some(match verb {
+        "export" | "source" | "." | "unset" | "activate" | "use" | "venv" | "config" | "configure" => regex!(""),
+        "kill" | "pkill" => regex!(r"(?i)in ?use|already|lock|busy"),
+        "start" | "restart" | "up" | "enable" => regex!(r"(?i)connect|refused|running|reach|enabled"),
+        "login" | "auth" => regex!(r"(?i)auth|log(ged)? ?in|credential|token|denied|40[13]"),
+        _ if among(verb, PROVIDE) => regex!(
+            r"(?i)not (found|installed|exist|initiali)|no such|missing|(not|n't|to) (find|locate|load|resolve|open)",
+            r"|module|import|package|depend|version|to.date|outdated|stale|rejected|behind|lockfile|undefined|requires",
+        ),
+        _ => return None,
+    })
+}
+
 /// `None` for a command that cannot be the fix.
 fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Relevance> {
-    const VERBS: &str = "export source unset install ci add init config configure setup bootstrap migrate generate \
-        build rebuild start restart up login auth pull fetch sync update upgrade tidy clean kill pkill activate use \
-        enable venv uninstall";
     let error = episode.error.line();
     let names_path = |path: &str| path.rsplit('/').take(2).any(|part| part.len() > 1 && mentions(error, part));
     if command.program() == "cd" {
-        let is_lost = is_usage_error(episode.error) || regex!(r"(?i)director|repository|\bno .* found").is_match(error);
+        let is_lost = regex!(
+            r"(?i)parent director|(current|this) directory|not a git|makefile|project|manifest|package\.json|go\.mod",
+            r"|missing script|script not found|no rule to make"
+        )
+        .is_match(error)
+            || is_usage_error(episode.error) && episode.is_within(2) && !command.text.contains(" /");
         return is_lost.then_some(Relevance::Usual);
     }
     if is_file_operation(command) {
-        let is_about_files =
-            is_usage_error(episode.error) || regex!("(?i)file|director|exist|lock|perm").is_match(error);
-        if command.program() == "mv" && !is_about_files {
+        let cures = match command.program() {
+            "rm" | "rmdir" => regex!(r"(?i)exists|lock|corrupt|stale|not empty|cache"),
+            "chmod" | "chown" => regex!(r"(?i)permi|EACCES|executable|read.?only"),
+            _ => regex!(r"(?i)\bno\b|not |n't |missing|ENOENT|nonexistent|unable"),
+        };
+        if command.program() == "mv" && !command.operands().any(names_path) {
             return None;
         }
-        return Some(if command.operands().any(names_path) { Relevance::Named } else { Relevance::Unknown });
+        return Some(if cures.is_match(error) && command.operands().any(names_path) {
+            Relevance::Named
+        } else {
+            Relevance::Unknown
+        });
     }
     // Another form of the failed command is an attempt, not a preparation.
     let is_variant = |failed: &Command| essence(failed).iter().take(2).eq(essence(command).iter().take(2));
     let rewrites = command.argv().any(|word| among(word, "--fix --write"))
         || episode.failed.command.is_some_and(|failed| failed.text.contains("--check"));
-    if episode.failed.command.is_some_and(is_variant)
+    if [episode.failed, episode.retry].iter().filter_map(|attempt| attempt.command).any(is_variant)
         && !installs(command)
         && !rewrites
         && !mentions(&command.text, "compose")
@@ -163,8 +216,14 @@ fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Relevance> {
             !word.contains(' ') && (!word.contains('/') || has_extension(word) || basename(word) == command.program())
         })
         .flat_map(|word| identifiers(basename(word)));
-    let is_usual = command.program() == "." || verbs.into_iter().any(|word| among(word, VERBS));
-    if start.len() > 5 && episode.output().contains(&start) || is_usual && !stems(&arguments).is_disjoint(&stems(error))
+    let remedies: Vec<_> = verbs.chain([command.program()]).filter_map(errors_cured_by).collect();
+    let is_usual = !remedies.is_empty();
+    // A tool names its own subcommands without its name: "commit your changes or stash them".
+    let is_same_tool = episode.failed.command.is_some_and(|failed| failed.program() == command.program());
+    let is_hinted = is_same_tool && command.words.len() == 2 && mentions(episode.output(), &command.words[1]);
+    if is_hinted
+        || start.len() > 5 && episode.output().contains(&start)
+        || is_usual && !stems(&arguments).is_disjoint(&stems(error))
     {
         return Some(Relevance::Named);
     }
@@ -176,5 +235,6 @@ fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Relevance> {
     let is_probe = !is_usual
         && among(command.program(), "curl ping nc ssh gh")
         && !regex!(r"\|.*sh\b| -\w*[oOX]").is_match(&command.text);
-    (!is_bookkeeping && !is_probe).then_some(if is_usual { Relevance::Usual } else { Relevance::Unknown })
+    let fits = remedies.iter().any(|cured| cured.is_match(error));
+    (!is_bookkeeping && !is_probe).then_some(if fits { Relevance::Usual } else { Relevance::Unknown })
 }
