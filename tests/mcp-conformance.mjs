@@ -25,8 +25,6 @@ const SCENARIOS = {
 const NEED_FIXTURES = [
   "sep-2575-server-rejects-undeclared-capability",
   "sep-2575-missing-capability-http-400",
-  "sep-2575-http-server-no-independent-requests-on-stream",
-  "sep-2575-server-no-log-without-loglevel",
 ];
 
 const program = process.argv[2] ?? "target/debug/folklore";

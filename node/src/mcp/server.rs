@@ -67,9 +67,20 @@ impl<B: Backend> ServerHandler for Server<B> {
     async fn call_tool(&self, request: model::CallToolRequestParams, _: Context) -> Reply<model::CallToolResponse> {
         let Some(tool) = Self::tools().into_iter().find(|tool| tool.name == request.name) else {
             let names = Self::tools().map(|tool| tool.name).join(", ");
-            return Err(ErrorData::invalid_params(format!("unknown tool: use one of {names}"), None));
+            // Clients show a failed result to the model, which can correct itself; a protocol error they may not.
+            let message = model::ContentBlock::text(format!("unknown tool: use one of {names}"));
+            return Ok(model::CallToolResult::error(vec![message]).into());
         };
         Ok((tool.call)(&self.0, request.arguments.unwrap_or_default()).await.into())
+    }
+
+    /// The lists never change, so a subscription is acknowledged with an empty filter and ends at once.
+    fn accepted_subscription_filter(&self, _: &model::SubscriptionFilter) -> Option<model::SubscriptionFilter> {
+        Some(model::SubscriptionFilter::default())
+    }
+
+    async fn listen(&self, _: rmcp::service::SubscriptionContext) -> Reply<()> {
+        Ok(())
     }
 
     async fn list_prompts(&self, _: Page, _: Context) -> Reply<model::ListPromptsResult> {
