@@ -141,8 +141,7 @@ async def test_errors_are_short_and_name_the_remedy(daemon: Daemon) -> None:
             text = await call(client, tool, fails=True, **arguments)
             assert remedy in text
             assert len(text) < 1000
-        with pytest.raises(MCPError, match="recall, teach"):
-            await client.call_tool("forget", {})
+        assert "recall, teach" in await call(client, "forget", fails=True)
 
 
 async def test_many_servers_start_one_daemon(new_daemon: Callable[[], Daemon]) -> None:

@@ -10,7 +10,6 @@ mod fake_model;
 mod fake_service;
 mod fetch_near;
 mod forgetting;
-mod formats;
 mod induction;
 #[path = "../../../store/tests/search/labelled/mod.rs"]
 mod labelled;

@@ -1,4 +1,6 @@
 //! Reading trajectory files: the real ones where they are present, and everything that can be wrong with a file.
+//!
+//! A binary of its own, because some tests measure the peak memory of the process.
 
 use folklore_node::formats::{self, BankLesson, FileError, FileSummary, Item, Outcomes, ReadOptions};
 use folklore_store::run::{Run, RunStatus};

@@ -14,7 +14,7 @@ fn files(dir: &Path, found: &mut Vec<PathBuf>) {
 
 /// What each file of the shared data gives, one a line: `FILE | FORMAT | runs N, judged N, lessons N, skipped N`, and the first
 /// reason where something was skipped; or `FILE | refused | REASON`. Only what the reader says stands in it, no text of the files.
-const TABLE: &str = "tests/node/formats/real.txt";
+const TABLE: &str = "tests/formats/real.txt";
 
 /// What the table says of a file.
 fn told(out: &Out) -> String {
@@ -29,7 +29,7 @@ fn told(out: &Out) -> String {
     }
 }
 
-/// `UPDATE_TABLE=1 cargo test -p folklore-node --test node -- --ignored every_real_file` writes the table anew; read the difference.
+/// `UPDATE_TABLE=1 cargo test -p folklore-node --test formats -- --ignored every_real_file` writes the table anew; read the difference.
 #[test]
 #[ignore = "needs the shared data set"]
 fn every_real_file_gives_what_the_table_says_or_is_refused_in_its_words() {
@@ -143,7 +143,7 @@ fn manual_samples_to_look_at() {
     }
 }
 
-/// `cargo test -p folklore-node --test node -- --ignored --nocapture a_gigabyte` measures it, alone in its process.
+/// `cargo test -p folklore-node --test formats -- --ignored --nocapture a_gigabyte` measures it, alone in its process.
 #[test]
 #[ignore = "writes and reads a gigabyte"]
 fn manual_a_gigabyte_of_lines_is_read_in_bounded_memory() {
