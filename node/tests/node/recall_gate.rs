@@ -78,7 +78,10 @@ fn coding_notes(data: &Path) -> Vec<Doc> {
         let text = format!("{task}\n{}", lines.join("\n"));
         Doc { source: "mini-swe-agent", id: run.task_key.rsplit('/').next().unwrap().to_owned(), task, text }
     };
-    runs(&data.join("mini-swe-agent")).iter().map(note).collect()
+    let runs = runs(&data.join("mini-swe-agent"));
+    // No query asks for the recovery lessons, but they are in the bank and weigh on its word statistics.
+    let recoveries = runs.iter().flat_map(|run| learn::from_run(run, learn::NONE_GIVEN).lessons);
+    runs.iter().map(note).chain(recoveries.map(|draft| Doc::of("recovery", String::new(), &draft.fields))).collect()
 }
 
 #[test]
