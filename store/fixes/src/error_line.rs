@@ -100,7 +100,8 @@ fn is_noise(line: &str) -> bool {
         r"|exited with (exit )?code [0-9]+$|task failed$|elifecycle",
         r"|[0-9] (issue|problem|error)s?(\(s\)| found|:?$| \()",
         r"|^error\??: (\w+( \| \w+)*;|.*[,{])$|^\$ |\.\.\.$|^\S+\s+pass\b",
-        r"|failed to push some refs|child returned status|error is not recoverable|exiting with failure status",
+        r"|failed to push some refs|^\[full output",
+r"|child returned status|error is not recoverable|exiting with failure status",
 r"|^for more information|^\((open file|current directory):|^bash-\$|^\[(the command|command finished|current w)",
     )
     .is_match(line)

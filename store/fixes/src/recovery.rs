@@ -67,7 +67,7 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
 
 /// Whether the command was given a path that does not exist, which no other task will repeat.
 fn is_wrong_path(command: &Command, error: &ErrorSignature) -> bool {
-    let only_handles_files = among(command.program(), "rm cat ls cd touch head tail sed grep find wc");
+    let only_handles_files = among(command.program(), "rm cat ls cd touch head tail sed grep find wc source .");
     regex!(r"pathspec|can't open file|\bcd:").is_match(error.line())
         || only_handles_files && regex!("(?i)no such file").is_match(error.line())
 }

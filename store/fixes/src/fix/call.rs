@@ -72,7 +72,9 @@ fn compare(old: &Map<String, Value>, new: &Map<String, Value>, error: &str, chan
                 .map(|at| removed.remove(at).0)
             {
                 Some(before) => (!is_typo(before, key)).then(|| format!("pass `{key}` instead of `{before}`")),
-                None if is_option(key, value) => Some(format!("pass `\"{key}\": {value}`")),
+                None if is_option(key, value) && !regex!(r#"^"[A-Z][a-z]"#).is_match(&value.to_string()) => {
+                    Some(format!("pass `\"{key}\": {value}`"))
+                }
                 None => Some(format!("pass `{key}`")),
             },
         };
@@ -96,7 +98,13 @@ fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<Str
         (Value::Number(before), Value::Number(after)) => {
             let is_setting = regex!(r"(?i)limit|size|timeout|max|per_?page|depth|version|port").is_match(key);
             let is_rounded = before.is_f64() && !after.is_f64() && regex!("(?i)integer|whole").is_match(error);
-            let setting = is_setting.then(|| format!("pass `\"{key}\": {after}` instead of {before}"));
+            let setting = is_setting.then(|| {
+                match key.contains("limit") && !mentions(error, &after.to_string()) && after.as_f64() < before.as_f64()
+                {
+                    true => format!("pass a smaller `{key}`"),
+                    false => format!("pass `\"{key}\": {after}` instead of {before}"),
+                }
+            });
             setting.or_else(|| is_rounded.then(|| format!("pass `{key}` as an integer")))
         }
         (Value::String(before), Value::String(after)) => {

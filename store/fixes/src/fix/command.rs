@@ -2,7 +2,7 @@
 
 use super::{Episode, Instruction};
 use crate::action::ToolKind;
-use crate::goal::{essence, runs_tests};
+use crate::goal::{essence, installs, runs_tests};
 use crate::outcome::{is_transient, is_unresolved, is_usage_error};
 use crate::shell::{Command, is_assignment, is_interpreter, unquote};
 use crate::text::{among, basename, has_extension, is_id, is_typo, mentions, stems};
@@ -61,7 +61,12 @@ impl WordChange<'_> {
         }
         let last = words(episode, episode.last.command?);
         let was_undone = new.first() != last.first() || added.iter().any(|w| !last.contains(w) && !is_target(w));
-        if was_undone || self.is_slip() || self.is_evasion() || !is_explained(episode, removed, added) {
+        if was_undone
+            || self.old.first()?.starts_with('-')
+            || self.is_slip()
+            || self.is_evasion()
+            || !is_explained(episode, removed, added)
+        {
             return None;
         }
         if self.keeps_program() { self.other_arguments().map(Instruction::new) } else { self.other_program() }
@@ -76,7 +81,11 @@ impl WordChange<'_> {
     }
 
     fn blamed_option(&self) -> Option<&str> {
-        self.removed.iter().copied().find(|word| word.starts_with('-') && self.is_blamed(word))
+        let is_rejected = regex!(
+            r"(?i)unknown|unrecogni|unexpected|no such|(invalid|illegal|bad) (option|flag)|support|deprecated|be used"
+        );
+        let option = self.removed.iter().copied().find(|word| word.starts_with('-') && self.is_blamed(word));
+        option.filter(|_| is_rejected.is_match(self.episode.error.line()))
     }
 
     /// A typo, a wrong path, or a mistake that only this task's own script or feature allows.
@@ -134,16 +143,46 @@ impl WordChange<'_> {
             let shown =
                 |at: usize| if part[at].contains(' ') || is_id(part[at]) || is_subject(at) { "…" } else { part[at] };
             let shown: Vec<&str> = (0..part.len()).map(shown).collect();
-            return (!added.is_empty()).then(|| format!("add `{}` to the command", shown.join(" ")));
+            let is_option = added.first().is_some_and(|word| word.starts_with(['-', '+']) || is_assignment(word));
+            return (is_option && !added.iter().any(|word| word.contains('{')))
+                .then(|| format!("add `{}` to the command", shown.join(" ")));
         }
-        replacement(new, old).filter(|_| !added.is_empty() && added.len() + removed.len() <= MAX_CHANGED_WORDS)
+        if !self.is_equivalent_swap() {
+            return None;
+        }
+        // In a long command, the other arguments are this task's.
+        let (new, old) =
+            if old.len() > 4 { (changed_part(new, old), changed_part(old, new)) } else { (&new[..], &old[..]) };
+        replacement(new, old)
+    }
+
+    /// Whether the new words do what the old ones were meant to. Any other script would succeed too.
+    fn is_equivalent_swap(&self) -> bool {
+        let Self { episode, failed, removed, added, .. } = self;
+        if added.is_empty() || added.len() + removed.len() > MAX_CHANGED_WORDS {
+            return false;
+        }
+        let (old, new) = (removed.join(" "), added.join(" "));
+        let is_named = removed.iter().any(|word| self.is_blamed(word) || is_echoed(episode, word));
+        if old.starts_with('-') && new.starts_with('-') {
+            let is_variant = !old.starts_with("--") || old.split('=').next() == new.split('=').next();
+            return (is_variant || is_named) && !regex!(r"(?i)block|danger|discard").is_match(episode.error.line());
+        }
+        let both_test = runs_tests(failed) && (new == "check" || episode.retry.command.is_some_and(runs_tests));
+        let is_version = [&old, &new].iter().all(|word| regex!(r"^[0-9.]+$").is_match(word));
+        is_version
+            || is_named
+                && (both_test || installs(failed) || !stems(&old).is_disjoint(&stems(&new)) || self.is_blamed(&new))
     }
 
     fn other_program(&self) -> Option<Instruction> {
         let (old, new) = (&self.old[..], &self.new[..]);
         // The options after the first shared word were this task's choice.
         let start = |words: &[&str], other: &[&str]| {
-            let shared = words.iter().position(|word| other.contains(word)).unwrap_or(0);
+            let is_value = |at: usize| at > 0 && words[at - 1].starts_with("--") && words[at - 1] != "--";
+            let shared = (0..words.len())
+                .find(|&at| other.contains(&words[at]) && words[at] != "-m" && !is_value(at))
+                .unwrap_or(0);
             let is_rest = |word: &&str| {
                 word.starts_with("--") || (word.starts_with('-') || is_target(word)) && other.contains(word)
             };

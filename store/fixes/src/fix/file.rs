@@ -6,7 +6,7 @@ use super::diff::{Hunk, hunks};
 use super::{Episode, Instruction};
 use crate::edit::{Change, is_config};
 use crate::outcome::{Outcome, is_syntax_error, is_unresolved, is_usage_error};
-use crate::text::{among, basename, clip, identifiers, is_id, is_scratch, is_typo, mentions, stems};
+use crate::text::{among, basename, clip, identifiers, is_id, is_typo, mentions, stems};
 
 /// A hunk that adds more lines is a rewrite, not a fix.
 const MAX_ADDED: usize = 9;
@@ -78,7 +78,7 @@ fn changed_hunks(episode: &Episode<'_>) -> (Vec<(Place, Hunk)>, bool) {
             }
             let place = match &edit.path {
                 path if is_config(path) => Place::Config(basename(path).to_owned()),
-                path if trace.created(path, at) && (runs_own_script || is_scratch(path)) => Place::Script,
+                path if trace.created(path, at) && runs_own_script => Place::Script,
                 _ => Place::Source,
             };
             touches_source |= place == Place::Source;
@@ -119,7 +119,7 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
         return false;
     }
     let has_task_data =
-        identifiers(&new).any(|word| word.len() > 11 && is_id(word)) || regex!("/(Users|home)/").is_match(&new);
+        identifiers(&new).any(|word| word.len() > 11 && is_id(word)) || regex!("/(Users|home|tmp)/").is_match(&new);
     let changes_numbers = !new.is_empty()
         && !matches!(place, Place::Config(_))
         && old.replace(char::is_numeric, "") == new.replace(char::is_numeric, "")
@@ -147,6 +147,15 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
             let wording = stems(&error.display(|_| true));
             let paraphrases_task =
                 wording.len() >= 6 && (&wording & &stems(episode.trace.task)).len() * 4 >= wording.len() * 3;
+            let misses_module = regex!(r"(?i)no module named|cannot find (module|package)").is_match(error.line());
+            let concerns_module =
+                mentions(&new, "path") || error.names().any(|name| hunk.lines().any(|line| mentions(line, name)));
+            // A shell script and a child process can fail in any of their commands.
+            let is_indirect = regex!("CalledProcessError|ENOENT").is_match(error.line())
+                || episode.failed.command.is_some_and(|command| among(command.program(), "ssh bash sh zsh docker"));
+            if misses_module && !concerns_module || is_indirect {
+                return false;
+            }
             let is_distant = episode.retry.at - episode.failed.at > MAX_SCRIPT_DISTANCE;
             if regex!(r"(?i)not defined|undefined|undeclared").is_match(error.line())
                 && !error.line().contains("module")

@@ -79,6 +79,11 @@ pub(crate) fn find(episode: &Episode<'_>) -> Vec<Instruction> {
     let files = file::changes(episode);
     let is_only_change = changed_command.is_empty() && !files.any;
     let Some(mut fix) = setup::fix(episode, is_only_change) else { return Vec::new() };
+    // Where both a set-up and the command changed, either may be idle, unless the set-up provides the new command.
+    let provides = |setup: &Instruction| regex!(r"install|venv|^set |directory$|`cd ").is_match(&setup.text);
+    if !changed_command.is_empty() && !fix.iter().all(provides) {
+        return Vec::new();
+    }
     fix.extend(changed_command);
     // After a change to the project's source, that change is the likelier reason for the success.
     if files.touches_source && !is_usage_error(episode.error) {

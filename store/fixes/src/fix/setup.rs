@@ -35,7 +35,9 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
     let rated: Vec<(Relevance, &Command)> =
         candidates(episode).into_iter().filter_map(|command| Some((relevance(episode, command)?, command))).collect();
     let best = rated.iter().map(|(relevance, _)| *relevance).max();
-    let is_plain = |command: &Command| command.words.len() <= 5 && !command.display().contains(['|', '"', '\'']);
+    let is_plain = |command: &Command| {
+        command.words.len() <= 5 && !command.text.contains(" -- ") && !command.display().contains(['|', '"', '\''])
+    };
     let is_credible = match best {
         Some(Relevance::Named) => episode.steps().len() <= 12,
         // No set-up repairs a command that was written wrongly.
@@ -83,7 +85,10 @@ fn is_simple_retry(episode: &Episode<'_>) -> bool {
 
 /// A command without one task's files and one checkout's location. `None` if it needs one task's ids or scratch files.
 fn portable(command: &Command) -> Option<String> {
-    if let Some(start) = regex!(r"^(git (add|commit -a?m)|kill( -\w+)?) [^-$]").captures(&command.text) {
+    if let Some(start) =
+        regex!(r"^(git (add|commit -a?m|checkout -b|switch -c|push( -\S+)? origin)|kill( -\w+)?) [^-$]")
+            .captures(&command.text)
+    {
         return Some(format!("{} …", &start[1]));
     }
     let text = command.display();
