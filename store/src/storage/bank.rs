@@ -78,7 +78,7 @@ use crate::storage::{
     runs::{RunRow, RunStored},
 };
 
-/// Longest value of a setting, bytes: sled keeps what is overwritten for long.
+/// Maximum size of a setting's value. Kept small because sled is slow to reclaim overwritten data.
 pub const MAX_SETTING_BYTES: usize = 64 * 1024;
 /// Settings under this prefix belong to the bank itself.
 const SETTING_PREFIX: &str = "bank:";
@@ -87,16 +87,16 @@ const SETTING_SEQ_FLOOR: &str = "bank:seq-floor";
 const SETTING_MARKER: &str = "bank:marker";
 /// Set while text that was forgotten is still in the database file.
 const SETTING_REWRITE_OWED: &str = "bank:rewrite-owed";
-/// Set while what was made of such text may still be in the catalogue's files.
+/// Set while data derived from forgotten text may remain in the catalogue's files.
 const SETTING_TRACES_OWED: &str = "bank:traces-owed";
-/// Copies of other nodes' runs that were dropped here by hand: their ids, the latest last.
+/// Ids of remote run copies that the user dropped, oldest first.
 const SETTING_DROPPED_COPIES: &str = "bank:dropped-copies";
-/// Waste of less than this is not worth a rewrite: what sled takes for a few of its segments.
+/// Default minimum file size for compaction. Smaller files are only a few sled segments.
 const REWRITE_ABOVE_BYTES: u64 = 128 * 1024 * 1024;
 /// Room for an owner, a name and their lengths.
 const MAX_BANK_VALUE_BYTES: usize = MAX_BANK_NAME_BYTES + 64;
-/// After a restore numbering goes on at least this far above what the copy shows: more than any node writes between two
-/// copies. As many random numbers again keep two restores of one copy apart. 2^22 restores fit into a seq.
+/// Minimum sequence number jump after a restore: more than any node writes between two backups. A random offset of up
+/// to the same size separates two restores of one backup. A sequence number has room for 2^22 restores.
 const RESTORE_GAP: u64 = 1 << 40;
 
 /// A data directory's bank. Cheap to clone; all clones are the same bank. Closed when the last one is dropped.
@@ -118,15 +118,15 @@ impl std::panic::RefUnwindSafe for Store {}
 /// meanwhile.
 #[derive(Debug)]
 struct Inner {
-    // In the order in which they must be dropped: sled first, then our lock, then what tells that it is closed.
+    // Fields are in drop order: sled, then the directory lock, then `open`.
     disk: Disk,
     queue: Queue,
     index: RwLock<Index>,
     order: Mutex<()>,
     session: AtomicU64,
-    /// Held by the one rewrite at a time.
+    /// Serializes compactions.
     compacting: Mutex<()>,
-    /// The last clone is gone: what takes long ends.
+    /// Set when the last clone is dropped, to cancel long operations.
     closing: AtomicBool,
     upkeep: Mutex<Upkeep>,
     unreadable: read::Unreadable,
@@ -149,14 +149,14 @@ impl BankWatch {
     }
 }
 
-/// What the caller brings to opening a bank.
+/// Options for opening a store.
 #[derive(Debug, Clone, Copy)]
 pub struct OpenOptions {
     /// 64 random bits, new at each opening. They keep the numbers of two nodes restored from one copy apart.
     pub entropy: u64,
-    /// Whether the caller knows that a bank was here before: an empty one is then a loss and not a beginning.
+    /// Whether a store is known to have existed here. If so, an empty store means data loss.
     pub had_bank: bool,
-    /// A database file smaller than this is not rewritten, however much of it is waste.
+    /// Minimum database file size for automatic compaction of garbage.
     pub rewrite_above_bytes: u64,
 }
 
@@ -166,33 +166,33 @@ impl Default for OpenOptions {
     }
 }
 
-/// An open bank, and what opening it took.
+/// An open store and its recovery report.
 #[derive(Debug)]
 pub struct Opened {
     /// The bank.
     pub store: Store,
-    /// What was done and found.
+    /// Recovery actions and findings.
     pub report: OpenReport,
 }
 
-/// What opening a bank took.
+/// Recovery actions and findings from opening a store.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OpenReport {
     /// There was no bank before.
     pub created: bool,
-    /// It was closed in good order, so its summary told what it holds and not every value was read.
+    /// The index was loaded from the summary of a clean shutdown, without a full scan.
     pub from_summary: bool,
-    /// What was held when it was open.
+    /// Contents after opening.
     pub counts: Counts,
-    /// Each step beyond a plain opening, in order, in words. Empty for a bank in good order.
+    /// Descriptions of the recovery steps, in order. Empty for a healthy store.
     pub steps: Vec<String>,
     /// Values that were there and could not be read back; their bytes are kept in `bank.quarantine`.
     pub damaged: Vec<Damaged>,
-    /// Values that the count says were there and that are gone, the damaged ones included.
+    /// Number of values in the count file that are missing, including damaged ones.
     pub lost: u64,
-    /// Which they are.
+    /// Ids of the lost values.
     pub lost_values: Lost,
-    /// Set when own records go on with a gap in their numbers.
+    /// Set if local sequence numbers skipped ahead.
     pub restored: Option<Restored>,
 }
 
@@ -217,16 +217,16 @@ impl OpenReport {
     }
 }
 
-/// Own records go on with a gap, since numbers after the highest one held may be used already.
+/// A jump in local sequence numbers, made because numbers above the highest stored one may already be in use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Restored {
-    /// What gave it away.
+    /// Why a restore or loss is suspected.
     pub why: String,
     /// The lowest number that an own record gets from now on.
     pub next_seq: u64,
 }
 
-/// How much is held over all banks.
+/// Totals across all banks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Banks known by name.
@@ -273,7 +273,7 @@ pub struct Incoming {
     pub body: Option<Lesson>,
 }
 
-/// What became of a record that was to be admitted.
+/// The result of admitting a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Admission {
     /// New, and durable now.
@@ -287,7 +287,7 @@ pub enum Admission {
     },
 }
 
-/// What is to be written together.
+/// Claims and runs to write atomically.
 #[derive(Debug, Clone, Default)]
 pub struct Batch {
     /// Claims of our own, each with the body it teaches, if it teaches one.
@@ -298,7 +298,7 @@ pub struct Batch {
     pub skip_if_taught: bool,
 }
 
-/// What a [`Batch`] came to. Durable.
+/// The result of a durably written [`Batch`].
 #[derive(Debug, Clone, Default)]
 pub struct Written {
     /// For each claim, in order.
@@ -326,9 +326,9 @@ impl Written {
     }
 }
 
-/// What an opening writes before anybody else does.
+/// Repairs that must be the first write after opening.
 struct Settling {
-    /// What becomes of the keys of damaged values.
+    /// Replacement for each damaged key; `None` removes it.
     damaged: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     marker: marker::Identity,
     floor: Option<Restored>,
@@ -360,8 +360,8 @@ impl Store {
         let before = if let CountFileState::Count(count) = found { count } else { Count::default() };
         let session = before.session.max(scan.session) + 1;
         let count = Count { session, tally: scan.tally, ..before };
-        // From here on only the list of what is missing tells of a loss. Should it stop before the numbers have jumped,
-        // the next opening has them jump: after a loss the database is another file than the marker's setting knows.
+        // After this write only the lost list records a loss. If we crash before the sequence number jump, the next
+        // open makes it: after a loss the database file no longer matches the marker setting.
         count_file.write(count, true).map_err(|e| open_io("write the count file", &paths.count, e))?;
         recover::drop_helpers(&paths)?;
 
@@ -411,9 +411,8 @@ impl Store {
         Ok(Opened { store, report })
     }
 
-    /// Takes damaged values out of the way, and jumps in numbering if this may be an old copy of the bank, or own
-    /// records may be lost. Whoever holds `order` has nothing written before; should this fail, nothing is written at
-    /// all.
+    /// Quarantines damaged values, and skips sequence numbers if the store may be an old copy or may have lost local
+    /// records. Holding `order` makes this the first write. On failure no further writes are accepted.
     fn settle(&self, order: MutexGuard<'_, ()>, seq_bound: u64, report: &mut OpenReport) -> Result<(), OpenError> {
         let Settling { damaged, marker, floor } = match self.to_settle(seq_bound, report) {
             Ok(Some(settling)) => settling,
@@ -437,7 +436,7 @@ impl Store {
         Ok(())
     }
 
-    /// What is to be settled; `None` where all is in order.
+    /// Plans the repairs; `None` if none are needed.
     fn to_settle(&self, seq_bound: u64, report: &mut OpenReport) -> Result<Option<Settling>, OpenError> {
         let (paths, options) = (&self.0.disk.paths, &self.0.options);
         let read = |key: &[u8]| self.0.disk.with(|db| db.get(key)).ok().flatten().map(|bytes| bytes.to_vec());
@@ -489,7 +488,7 @@ impl Store {
         self.0.disk.syncs.load(Ordering::Relaxed)
     }
 
-    /// The lock under which numbers are given out.
+    /// Takes the lock that serializes number allocation.
     fn order(&self) -> MutexGuard<'_, ()> {
         self.0.order.lock()
     }

@@ -35,12 +35,12 @@ use crate::{
     },
 };
 
-/// What lies in a free place.
+/// Size of a free slot's tombstone.
 const FREE_BYTES: u64 = HEADER_BYTES as u64 + 32;
 /// Bytes of a task in an error.
 const SHOWN_TASK_BYTES: usize = 120;
 
-/// Where an entry lies.
+/// Location of a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Slot {
     arrival: u64,
@@ -68,10 +68,10 @@ pub(super) struct StartedRef {
     slot: Slot,
     pub n: u32,
     hash: [u8; 32],
-    /// Of the whole action: the step that has it tells how it went.
+    /// Hash of the full action, used to match the step that resolves this mark.
     started: [u8; 32],
     pub at_ms: u64,
-    /// Cut to what a peer is told of it.
+    /// Truncated to the length sent to peers.
     pub action: String,
 }
 
@@ -93,7 +93,7 @@ pub(super) struct State {
     pub started: Vec<StartedRef>,
     given: Vec<(Slot, Vec<LessonId>)>,
     pub touched_ms: u64,
-    /// Steps behind a gap that damage left. They go when the run goes on or ends.
+    /// Steps after a gap caused by corruption. Erased when the run continues or ends.
     stray: Vec<Slot>,
 }
 
@@ -116,42 +116,41 @@ impl State {
         self.steps.iter().map(|step| step.slot.bytes).chain(self.started.iter().map(|s| s.slot.bytes)).sum()
     }
 
-    /// Of another's run what its holder says is started and no step here answers.
+    /// A remote run's started marks that no stored step resolves.
     fn marks(&self) -> impl Iterator<Item = &Mark> {
         let (marks, count) = (self.head.copy.iter().flat_map(|copy| &copy.marks), self.count());
         marks.filter(move |mark| mark.is_open_after(count))
     }
 
-    /// What the agent was given, in order: here, or as another's holder told it.
+    /// Lessons given to the agent, in order, whether recorded locally or reported by the run's owner.
     fn given(&self) -> impl Iterator<Item = &LessonId> {
         let told = self.head.copy.iter().flat_map(|copy| &copy.given);
         told.chain(self.given.iter().flat_map(|(_, lessons)| lessons))
     }
 
-    /// The started marks that are open no more once a step is recorded: those that it settles, and the one that it
-    /// answers.
+    /// The started marks that a step resolves: those in `settles` and the one matching its action.
     fn answered_by(&self, n: u32, step: &Step, settles: &[u32]) -> Vec<Slot> {
         let mut open: Vec<&StartedRef> = self.started.iter().collect();
         open.sort_by_key(|mark| (mark.at_ms, mark.slot.generation));
         let mut answered = Vec::new();
         for n in settles {
-            // The earliest under a number: whoever goes on with a run may have started something under the same one.
+            // Take the earliest: a resumed run may have reused the number.
             if let Some(at) = open.iter().position(|mark| mark.n == *n) {
                 answered.push(open.remove(at).slot);
             }
         }
-        // By its action, since what runs side by side ends in any order and whoever goes on may do something else
-        // first. Of what was taken over from another node only the beginning of a long action is known.
+        // Match by action: parallel tools finish in any order, and a resumed run may do something else first. Marks
+        // taken over from another node have only a prefix of a long action.
         let actions = [action_hash(&step.action), action_hash(&canonical::shorten(&step.action, MAX_MARK_BYTES))];
         let same = open.into_iter().filter(|mark| actions.contains(&mark.started));
-        // Of several the one under the step's number, else the first; of two under one number the later, since whoever
-        // died over the earlier told of no step.
+        // Prefer the step's own number, then the lowest. On a tie take the later mark: the writer of the earlier one
+        // crashed without recording a step.
         let own = same.min_by_key(|mark| (mark.n != n, mark.n, Reverse(mark.at_ms)));
         answered.extend(own.map(|mark| mark.slot));
         answered
     }
 
-    /// Every place but the head's.
+    /// All slots except the head's.
     pub fn slots(&self) -> impl Iterator<Item = Slot> {
         let steps = self.steps.iter().map(|step| step.slot);
         let others = self.started.iter().map(|s| s.slot).chain(self.given.iter().map(|g| g.0));
@@ -164,7 +163,7 @@ impl State {
         if given > current || given == 0 {
             return Err(RunError::NoSuchLease { name, given, current });
         }
-        // Before its end: whoever slept is to hear that another went on, and not that a new attempt is wanted.
+        // Check fencing first: a stale writer should learn that it was superseded, not be told to start a new run.
         if given < current {
             return Err(RunError::Fenced { name, given, current });
         }
@@ -201,7 +200,7 @@ impl State {
     }
 }
 
-/// All logs, and places that are free.
+/// Index of all run logs and free slots.
 #[derive(Debug, Default)]
 pub(crate) struct Logs {
     pub(super) runs: HashMap<RunId, State>,
@@ -209,16 +208,16 @@ pub(crate) struct Logs {
     /// Ended runs in the order in which they ended.
     ended: BTreeMap<(u64, RunId), ()>,
     free: Vec<(u64, u64)>,
-    /// Entries met while the bank is read, until [`Logs::settle`].
+    /// Entries buffered during the scan, until [`Logs::settle`].
     met: Vec<(Slot, Entry)>,
 }
 
 /// What a group does to the logs.
 #[derive(Debug, Default)]
 pub(super) struct Change {
-    /// Free places that were used.
+    /// Number of free slots consumed.
     used: usize,
-    /// Places that are free now, with their generation.
+    /// Freed slots, with their generations.
     freed: Vec<(u64, u64)>,
     pub what: Vec<ChangeKind>,
 }
@@ -227,7 +226,7 @@ pub(super) struct Change {
 pub(super) enum ChangeKind {
     Head(Slot, Box<Head>),
     Step(RunId, StepRef),
-    /// Started marks are gone, by the places they had.
+    /// Resolved started marks, by slot.
     Answered(RunId, Vec<u64>),
     Started(RunId, StartedRef),
     Given(RunId, Slot, Vec<LessonId>),
@@ -236,18 +235,18 @@ pub(super) enum ChangeKind {
     Forgotten(RunId),
 }
 
-/// What the count knows a place by.
+/// A slot's identity in the value count.
 pub(super) fn identity(arrival: u64) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new_derive_key("folklore 2026 run log place v1");
     *hasher.update(&arrival.to_le_bytes()).finalize().as_bytes()
 }
 
 impl Logs {
-    /// Takes in an entry met while the bank is read; the error says why it is none.
+    /// Buffers a scanned entry. Fails if it cannot be decoded.
     pub(super) fn meet(&mut self, key: Key, generation: u64, parts: u16, bytes: &[u8]) -> Result<(), String> {
         let entry = Entry::from_bytes(bytes).map_err(|e| e.to_string())?;
         let slot = Slot { arrival: key.arrival, generation, parts, bytes: bytes.len() as u64 };
-        // Of steps only what the index keeps: the texts of all of them could be gigabytes.
+        // Drop step texts: together they could be gigabytes.
         let entry = match entry {
             Entry::Step { run, n, state, at_ms, .. } => Entry::Step { run, n, state, at_ms, step: Step::default() },
             other => other,
@@ -260,7 +259,7 @@ impl Logs {
         self.free.push((arrival, generation));
     }
 
-    /// Puts together what was met.
+    /// Builds run states from the buffered entries.
     pub(super) fn settle(&mut self) {
         let mut steps: BTreeMap<(RunId, u32), StepRef> = BTreeMap::new();
         let mut others = Vec::new();
@@ -384,11 +383,11 @@ impl Logs {
     }
 }
 
-/// The runs that entries make, met in this order.
+/// Builds runs from entries in scan order.
 pub(crate) fn put_together<'a>(entries: impl IntoIterator<Item = &'a [u8]>) -> Vec<RunInfo> {
     let mut logs = Logs::default();
     for (arrival, bytes) in (0..).zip(entries) {
-        // What is no entry is told when a bank is read, and passed over.
+        // Skip invalid entries, which a real scan reports.
         let _ = logs.meet(Key::first(Tree::Log, arrival), arrival, 1, bytes);
     }
     logs.settle();
@@ -400,7 +399,7 @@ impl Plan<'_> {
         self.logs.get_or_insert_default()
     }
 
-    /// Writes an entry to a free place or a new one.
+    /// Writes an entry to a free or new slot.
     pub(super) fn log_entry(&mut self, entry: &Entry) -> Result<Slot, WriteError> {
         let value = entry.to_bytes();
         let bytes = value.len() as u64;
@@ -429,7 +428,7 @@ impl Plan<'_> {
         Ok(Slot { generation, parts, bytes: value.len() as u64, ..slot })
     }
 
-    /// Erases entries; their places are free once the group is learnt.
+    /// Erases entries. Their slots become free once the group is applied to the index.
     pub(super) fn log_erase(&mut self, slots: impl IntoIterator<Item = Slot>) {
         for slot in slots {
             let generation = self.after(slot.generation);
@@ -518,8 +517,8 @@ impl Store {
         self.begin_from(new, None, at_ms)
     }
 
-    /// Begins a run that goes on from what is `held` of another node's: its steps, what is uncertain, and what its
-    /// agent was given. Durable when it returns.
+    /// Durably begins a run from `held`, a remote run's checkpoint, copying its steps, uncertain actions and given
+    /// lessons.
     pub fn begin_branch(&self, new: NewRun, from: AuthorId, held: &Checkpoint, at_ms: u64) -> Result<Lease, RunError> {
         self.begin_from(new, Some((from, held)), at_ms)
     }
@@ -529,7 +528,7 @@ impl Store {
         self.log_group(|plan, index| {
             let logs = &index.logs;
             if let Ok(held) = logs.get(&new.name) {
-                // Keys have no identity data in them: the same invoice may be somebody else's.
+                // Task keys omit personal data, so equal keys may belong to different people's tasks.
                 let same = held.head.task_key == new.task_key && held.head.task == new.task;
                 let hint = match (same, held.head.ended) {
                     (_, Some(_)) => "it has ended, so begin under another name",
@@ -537,7 +536,7 @@ impl Store {
                     (false, None) => "begin under another name, or end that one first",
                 };
                 let shown = if held.head.task.is_empty() { &held.head.task_key } else { &held.head.task };
-                // Whoever begins another run need not know whom this one is about.
+                // Redact: the caller need not see the existing run's personal data.
                 let task = canonical::shorten(&redact(shown, Classes::ALL).text, SHOWN_TASK_BYTES);
                 return Ok(Err(RunError::Taken { name: new.name, task, hint }));
             }
@@ -587,16 +586,15 @@ impl Store {
         })
     }
 
-    /// Records step `n` of a run; durable when it returns. The same step again changes nothing and says so.
+    /// Durably records step `n`. Idempotent: a repeat is reported as known.
     ///
-    /// The started mark with the step's action is answered by it. Others stay, whatever their number.
+    /// Resolves the started mark with the same action. Other marks remain, whatever their number.
     pub fn record_step(&self, lease: &Lease, n: u32, step: &Step, at_ms: u64) -> Result<StepDone, RunError> {
         self.record_step_with(lease, n, step, &[], at_ms)
     }
 
-    /// As [`Store::record_step`], of a step that also tells what became of started marks, named by their numbers: each
-    /// time a number is named the earliest under it is settled, and one that no mark has is passed over. They are gone
-    /// with the same group as the step comes with.
+    /// Like [`Store::record_step`], but also resolves started marks in the same atomic group. Each number in `settles`
+    /// resolves the earliest open mark with that number, if any.
     pub fn record_step_with(
         &self,
         lease: &Lease,
@@ -703,7 +701,7 @@ impl Store {
         })
     }
 
-    /// Takes the next lease of a run: whoever held it before cannot write any more. Durable when it returns.
+    /// Durably takes a run's next lease, fencing off the previous holder.
     pub fn take_lease(&self, name: &str, at_ms: u64) -> Result<Lease, RunError> {
         self.log_group(|plan, index| {
             let state = match index.logs.get(name) {
@@ -729,10 +727,9 @@ impl Store {
         self.checkpoint_of(&id)
     }
 
-    /// As [`Store::checkpoint`], of this node's or another's run by its id. Of another's what is uncertain is known by
-    /// its action alone.
+    /// Like [`Store::checkpoint`], for a local or remote run by id. A remote run's uncertain steps have only an action.
     pub fn checkpoint_of(&self, id: &RunId) -> Result<Checkpoint, RunError> {
-        // Waits for what is on its way to disk: only what is durable is shown.
+        // Waits for queued writes, so that only durable state is returned.
         let (info, root, steps, started, marks, stray) = self.log_group(|_, index| {
             let Some(state) = index.logs.runs.get(id) else {
                 return Ok(Err(RunError::Unknown(id.to_string())));
@@ -777,7 +774,7 @@ impl Store {
     }
 
     pub(super) fn log_read(&self, reader: &mut Reader<'_>, name: &str, slot: Slot) -> Result<Entry, RunError> {
-        // Erased in between: the run was ended by another, who could not have done so before the list was made.
+        // An erased entry means that the run ended after its slots were listed.
         let bytes = reader.fetch_alone(Tree::Log, slot.arrival)?.ok_or_else(|| RunError::Moved(name.to_owned()))?;
         Ok(Entry::from_bytes(&bytes).map_err(|e| damaged(slot, e))?)
     }
@@ -814,8 +811,7 @@ impl Store {
         })?
     }
 
-    /// Runs here, those under way first, then copies of other nodes', the one touched last first; ended ones are those
-    /// whose names are remembered.
+    /// Lists open local runs, then remote copies, then retained ended runs, each most recently updated first.
     pub fn runs_here(&self) -> Vec<RunInfo> {
         let index = self.index();
         let mut out: Vec<RunInfo> = index.logs.runs.values().map(State::info).collect();

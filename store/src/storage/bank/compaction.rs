@@ -34,17 +34,17 @@ use crate::storage::{
     frame::{self, Packer},
 };
 
-/// A file is wasteful if it is so many times what it holds. sled's own need is between 1.5 and 2.5.
+/// Ratio of file size to live data above which compaction is due. sled's normal ratio is 1.5 to 2.5.
 const WASTEFUL_TIMES: u64 = 3;
-/// And if it has grown by half since the last rewrite: what that could not save, the next cannot either.
+/// The file must also have grown by half since the last compaction, or another would reclaim little.
 const GROWN_TIMES_HALF: u64 = 3;
-/// Room that a rewrite leaves to the rest of the bank.
+/// Disk space that compaction leaves free for other writes.
 const SPARE_ROOM_BYTES: u64 = 64 * 1024 * 1024;
 /// Bytes that go into the fresh database at once.
 const BATCH_BYTES: usize = 1024 * 1024;
-/// Changes that are copied while writers wait; more are copied before.
+/// Most changes to copy with writers paused. Larger backlogs are copied concurrently first.
 const LAST_CHANGES: usize = 200;
-/// Rounds of copying changes; writers that are faster than the copy end the attempt.
+/// Catch-up rounds before giving up because writers outpace the copy.
 const MAX_ROUNDS: usize = 50;
 /// The fresh database's lock, which sled gives back a moment after it is closed.
 const LOCK_RETRIES: u32 = 100;
@@ -52,11 +52,11 @@ const LOCK_RETRY: Duration = Duration::from_millis(20);
 
 #[cfg(test)]
 thread_local! {
-    /// Steps of [`put_in_place`] that the disk does, for this thread.
+    /// Fault injection: how many steps of [`put_in_place`] succeed on this thread.
     pub(super) static NAMING: std::cell::Cell<usize> = const { std::cell::Cell::new(usize::MAX) };
 }
 
-/// What a rewrite came to.
+/// The result of a compaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rewritten {
     /// Bytes of the file before.
@@ -71,7 +71,7 @@ impl fmt::Display for Rewritten {
     }
 }
 
-/// Why a rewrite came to nothing. The bank goes on with the old database.
+/// Why compaction failed. The store keeps using the old database.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RewriteError {
     /// The file system or sled refused.
@@ -105,7 +105,7 @@ fn failed(doing: &'static str, error: impl ToString) -> RewriteError {
     RewriteError::Failed { doing, detail: error.to_string() }
 }
 
-/// What was written since a moment, while a rewrite is under way.
+/// Changes committed during a compaction.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     pub keys: BTreeSet<Vec<u8>>,
@@ -113,7 +113,7 @@ pub(super) struct Log {
     pub facts: Vec<Fact>,
 }
 
-/// Ends the noting of changes when a rewrite ends, however it ends.
+/// Guard that stops change tracking when compaction ends.
 struct Noting<'a>(&'a Store);
 
 impl Drop for Noting<'_> {
@@ -124,7 +124,7 @@ impl Drop for Noting<'_> {
 }
 
 impl Store {
-    /// Whether a rewrite is due.
+    /// Whether compaction is due.
     pub(super) fn wasteful(&self) -> bool {
         let file = self.0.disk.file_bytes();
         let live = self.0.disk.live.load(Ordering::Relaxed);
@@ -143,10 +143,10 @@ impl Store {
         self.compact_locked(&one)
     }
 
-    /// As [`Store::rewrite`], for who holds the lock of the one rewrite at a time.
+    /// Like [`Store::rewrite`], for callers that hold the compaction lock.
     pub(super) fn compact_locked(&self, _one: &MutexGuard<'_, ()>) -> Result<Rewritten, RewriteError> {
         self.writable()?;
-        // Read before anything is copied: of what is forgotten meanwhile the copy may have the text.
+        // Read before copying: text forgotten during compaction may remain in the copy.
         let owed = self.rewrite_owed();
         self.0.upkeep().rewriting = true;
         let noting = Noting(self);
@@ -155,7 +155,7 @@ impl Store {
         drop(noting);
         let paths = &self.0.disk.paths;
         if done.is_err() {
-            // With nothing in the database's place the copy is to take it.
+            // If the database was moved aside, keep the copy for recovery to install.
             if paths.bank.exists() {
                 fs::remove_dir_all(&paths.rebuild).ok();
             }
@@ -179,7 +179,7 @@ impl Store {
 
     fn rewrite_into_fresh(&self) -> Result<(), RewriteError> {
         let (disk, paths) = (&self.0.disk, &self.0.disk.paths);
-        // While the bank takes writes, the database is where it belongs and neither of these is it.
+        // Safe to remove: while the store is writable, neither is the live database.
         for left in [&paths.rebuild, &paths.old] {
             if left.exists() {
                 fs::remove_dir_all(left).map_err(|e| failed("remove an earlier copy", e))?;
@@ -192,7 +192,7 @@ impl Store {
             let detail = format!("{} MB are free and {} MB needed", room / 1_000_000, needed / 1_000_000);
             return Err(RewriteError::Failed { doing: "find room for the copy", detail });
         }
-        // Packs from here on are new; they are noted, and copied as they are.
+        // Packs from this number on are tracked as changes and copied unmerged.
         let mark = {
             let _pause = self.0.queue.pause();
             *disk.log() = Some(Log::default());
@@ -205,8 +205,8 @@ impl Store {
             let pause = self.0.queue.pause();
             let (log, tally) = (disk.log().replace(Log::default()).unwrap_or_default(), disk.tally());
             rounds += 1;
-            // The last ones are copied while nobody writes: what is replaced between being counted and being copied
-            // would be in neither place.
+            // Copy the last changes with writers paused, or a value replaced between counting and copying would be
+            // missed.
             let last = (log.keys.len() <= LAST_CHANGES).then_some(pause);
             self.copy_changed(&mut fresh, log.keys, mark)?;
             if last.is_some() {
@@ -216,7 +216,7 @@ impl Store {
                 return Err(RewriteError::Overtaken);
             }
         };
-        // As the next opening will find it, and with a snapshot of sled's own, which it writes when it opens.
+        // Reopen to verify what the next open will see, and to make sled write a snapshot.
         let mut fresh = fresh.reopen()?;
         let summary = Summary::create(&summary_beside(paths)).map_err(|e| failed("write the summary", e))?;
         let mut scan = fresh.base.with(|db| Scan::check(db, summary)).map_err(|e| failed("read the copy", e))?;
@@ -230,8 +230,7 @@ impl Store {
         self.know_both_files(&paths.database)
     }
 
-    /// Tells the bank that it may be found in this file from now on, besides the one it is in. Otherwise the next
-    /// opening would take it for a copy that was put back.
+    /// Records both the current file and `other` in the marker setting, so the next open does not suspect a restore.
     fn know_both_files(&self, other: &Path) -> Result<(), RewriteError> {
         let paths = &self.0.disk.paths;
         let look = |file: &Path| marker::identity(&paths.marker, file).map_err(|e| failed("read the marker file", e));
@@ -240,7 +239,7 @@ impl Store {
         Ok(self.group(|_, plan| plan.setting(SETTING_MARKER, &known))?)
     }
 
-    /// Copies what is there, packs that are not new put together.
+    /// Copies all values, merging packs below `mark` and skipping later ones.
     fn copy_all(&self, fresh: &mut Fresh, mark: u64) -> Result<(), RewriteError> {
         let db = self.0.disk.handle().ok_or(RewriteError::Closing)?;
         let mut packer = Packer::default();
@@ -251,7 +250,7 @@ impl Store {
                 Some(first) if first >= mark => {}
                 Some(_) => {
                     for piece in frame::unpack(&value) {
-                        // A copy that lacks something is found out by its tally.
+                        // The value count check detects a skipped frame.
                         let Ok(frame) = piece else { continue };
                         if let Some((first, pack)) = packer.push(&frame) {
                             fresh.insert(&frame::pack_key(first), pack)?;
@@ -310,8 +309,8 @@ impl Store {
         let file = File::open(fresh.path.join("db")).map_err(|e| failed("open the copy", e))?;
         fs::rename(&paths.bank, &paths.old).map_err(|e| failed("move the database aside", e))?;
         if let Err(error) = put_in_place(paths) {
-            // Both hold all that was acknowledged, and which of them the next opening finds is not certain. So neither
-            // takes anything more until the keeper has opened the one that is there.
+            // Both databases have all acknowledged writes, but the next open may find either. Stop writes until the
+            // maintenance thread has reopened the store.
             let reason = format!("could not install the compacted database: {error}");
             disk.doubtful.store(true, Ordering::Relaxed);
             self.0.queue.stop(reason.clone());

@@ -18,8 +18,8 @@ use crate::storage::frame::Tree;
 const SLOT_BYTES: u64 = 4096;
 const MAGIC: &[u8; 8] = b"FLCOUNT\x01";
 const BODY_BYTES: usize = 8 + 8 + 8 + 8 + 8 + 8 + 32;
-/// Behind the body and its hash, with a hash of their own over both: how many values there are of each kind. A file
-/// from before there was this lacks it.
+/// Size of the per-kind counts, which follow the body and its hash and have their own hash over all of it. Older files
+/// lack them.
 const KINDS_BYTES: usize = 8 * Tree::ALL.len();
 const HASH_KEY: &[u8; 32] = b"folklore 2026 bank count v1\0\0\0\0\0";
 /// The count itself is synced at most this far behind the bank.
@@ -38,7 +38,7 @@ pub(crate) struct ValueCount {
 }
 
 impl PartialEq for ValueCount {
-    /// The kinds follow from the values, and are not written down everywhere.
+    /// Ignores per-kind counts, which are derived and not always persisted.
     fn eq(&self, other: &Self) -> bool {
         self.next_arrival == other.next_arrival && self.same_values(other)
     }
@@ -47,7 +47,7 @@ impl PartialEq for ValueCount {
 impl Eq for ValueCount {}
 
 impl ValueCount {
-    /// Of nothing yet, to be compared with a count up to `next_arrival`.
+    /// An empty count, for comparison with one up to `next_arrival`.
     pub fn below(next_arrival: u64) -> Self {
         Self { next_arrival, ..Self::default() }
     }
@@ -75,7 +75,7 @@ impl ValueCount {
         (self.items, self.digest) == (other.items, other.digest)
     }
 
-    /// Bytes of a tally where it is written down beside the count.
+    /// Encoded size outside the count file.
     pub const BYTES: usize = 8 + 8 + 32;
 
     /// Its words, little-endian.
@@ -93,7 +93,7 @@ impl ValueCount {
         Self { next_arrival: next(), items: next(), digest: [next(), next(), next(), next()], kinds: Kinds::default() }
     }
 
-    /// Adds the values of another tally, none of which is in this one.
+    /// Merges a disjoint count.
     pub fn merge(&mut self, other: &Self) {
         for (lane, word) in self.digest.iter_mut().zip(other.digest) {
             *lane = lane.wrapping_add(word);
@@ -107,7 +107,7 @@ fn word(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(bytes.try_into().unwrap_or_default())
 }
 
-/// What stands behind the body and its hash.
+/// Decodes the per-kind counts after the body and its hash.
 fn kinds_from(bytes: &[u8]) -> Option<Kinds> {
     let (hashed, rest) = bytes.split_at_checked(BODY_BYTES + 32 + KINDS_BYTES)?;
     if blake3::keyed_hash(HASH_KEY, hashed).as_bytes() != rest.get(..32)? {
@@ -123,7 +123,7 @@ fn place(tree: Tree) -> usize {
     Tree::ALL.iter().position(|other| *other == tree).unwrap_or(0)
 }
 
-/// What a slot says.
+/// The contents of a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Count {
     /// Counts the openings of the bank; the upper half of generations.

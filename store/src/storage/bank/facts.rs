@@ -11,14 +11,14 @@ use folklore_protocol::{
 use super::index::RunRef;
 use crate::storage::frame::Tree;
 
-/// What is known of one value, or where values lie.
+/// Metadata about a value or a pack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fact {
     /// A pack, by its lowest arrival number.
     Pack(u64),
     Record(u64, RecordFact),
     Lesson(u64, LessonId),
-    /// A value that is gone on purpose, and what the count knows it by.
+    /// A tombstone, with its identity in the value count.
     Erased(Tree, u64, [u8; 32]),
     Run(RunDigest, String, RunRef),
 }
@@ -34,7 +34,7 @@ impl Fact {
     }
 }
 
-/// What the index wants to know of a record.
+/// The indexed fields of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RecordFact {
     pub id: RecordId,

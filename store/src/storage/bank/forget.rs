@@ -18,21 +18,20 @@ use crate::storage::{
     frame::{self, Frame, Key, Kind, Tree},
 };
 
-/// How the names of copies begin: put aside by an opening, or left by a rewrite that could not remove it.
+/// Name prefixes of copies left by recovery, or by a compaction that could not remove them.
 const COPIES: [&str; 3] = ["bank.damaged", "bank.quarantine", "bank.old"];
 /// Lessons that a bank remembers as forgotten: each takes a hundred bytes on disk and as many in memory.
 pub const MAX_FORGOTTEN: usize = 100_000;
 
-/// Times that a rewrite after forgetting is begun again because another forgetting came in between.
+/// Compaction attempts after an erasure, since concurrent erasures can invalidate the copy.
 const OVERTAKEN_MAX: usize = 3;
 
-/// What forgetting came to. The lessons are shown nowhere, and no peer brings them back.
+/// The result of forgetting lessons. They are no longer visible or accepted from peers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Forgotten {
     /// Lessons whose text was here and is erased.
     pub erased: usize,
-    /// Why bytes of it are still in the database file, if they are. They go with the next rewrite, which the bank tries
-    /// again by itself.
+    /// Why compaction failed, leaving the text in the database file. It is retried automatically.
     pub not_rewritten: Option<RewriteError>,
     /// Copies of files that an earlier opening put aside, or that could not be removed, which may hold the text too:
     /// nothing damaged is deleted.
@@ -72,12 +71,12 @@ impl Store {
         }
     }
 
-    /// The number of the last forgetting since which the database was not rewritten; `None` if none is.
+    /// Number of the latest erasure that still needs compaction, if any.
     pub(super) fn rewrite_owed(&self) -> Option<u64> {
         owed(&self.setting(SETTING_REWRITE_OWED)?)
     }
 
-    /// The number of the last forgetting whose traces outside of the bank may still be there; `None` if none may.
+    /// Number of the latest erasure whose derived data may remain outside the store, if any.
     pub(crate) fn traces_owed(&self) -> Option<u64> {
         owed(&self.setting(SETTING_TRACES_OWED)?)
     }
@@ -87,7 +86,7 @@ impl Store {
         self.paid(SETTING_TRACES_OWED, number);
     }
 
-    /// Notes that what is owed under a setting is done up to a number. Should that fail, it is done once more.
+    /// Clears a pending-work setting if it still equals `number`. On failure the work is repeated later.
     pub(super) fn paid(&self, setting: &'static str, number: u64) {
         let noted = self.group(|_, plan| {
             let last = plan.index.settings.get(setting).and_then(|held| owed(&held.value));
@@ -118,7 +117,7 @@ impl Store {
     }
 }
 
-/// The number that a setting says is owed; an empty one says that nothing is.
+/// Decodes a pending erasure number. Empty means none.
 fn owed(value: &[u8]) -> Option<u64> {
     value.first_chunk().map(|number| u64::from_le_bytes(*number))
 }

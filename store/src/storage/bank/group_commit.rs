@@ -23,9 +23,9 @@ use crate::storage::{
     frame::Tree,
 };
 
-/// Once this many bytes wait, what follows goes into the next round. sled writes about three times as much to its log,
-/// which is less than one of its segments, and it does not use a freed segment again within the next: so what it moved
-/// is durable before its old place is overwritten. (Only a single group larger than this goes beyond.)
+/// Size limit of a commit round, exceeded only by a single larger group. sled logs about three times as much, which is
+/// under one segment, and does not reuse a freed segment within the next. Relocated data is therefore durable before
+/// its old location is overwritten.
 const ROUND_BYTES: usize = 2 * 1024 * 1024;
 
 /// sled notes which pages were used in 256 queues of so many places, and lets pages go when one of them is full, the
@@ -34,19 +34,19 @@ const ROUND_BYTES: usize = 2 * 1024 * 1024;
 pub(super) const SLED_QUEUE_PLACES: usize = 64;
 /// Values of one group or run that lie on one page of sled: it has up to 16 and is then cut in two.
 pub(super) const SLED_PAGE_VALUES: usize = 9;
-/// How often each value that was written is asked for again. Writing it was two uses.
+/// Extra lookups per written value. The write itself counts as two accesses.
 const ASKED_AFTER_WRITING: usize = SLED_QUEUE_PLACES.div_ceil(SLED_PAGE_VALUES) - 2;
 
-/// What is written together or not at all.
+/// An atomic set of writes.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     /// Keys with new values; `None` removes the key.
     pub changes: Vec<(Vec<u8>, Option<sled::IVec>)>,
     /// New values, for the count.
     pub items: Vec<(Tree, u64, [u8; 32])>,
-    /// Bytes of the values that are no more.
+    /// Bytes of replaced or removed values.
     pub freed: u64,
-    /// What the index has learnt of them.
+    /// Facts applied to the index.
     pub facts: Vec<Fact>,
     /// The arrival number after the last one in the group.
     pub next_arrival: u64,
@@ -71,9 +71,9 @@ pub(super) struct Database {
 /// The files that a group must reach.
 #[derive(Debug)]
 pub(super) struct Disk {
-    /// `None` while another takes its place. Never asked for again by who holds it.
+    /// `None` while the database is being replaced. Must not be locked recursively.
     pub base: RwLock<Option<Database>>,
-    /// Held for reading by who has a [`Handle`]: until it is given back sled cannot open the file again.
+    /// Read-locked by each [`Handle`]: sled cannot reopen the file while one exists.
     pub in_use: RwLock<()>,
     pub count: Mutex<(CountFile, Count)>,
     pub summary: Mutex<Option<Summary>>,
@@ -83,7 +83,7 @@ pub(super) struct Disk {
     pub doubtful: AtomicBool,
     /// Bytes of all values.
     pub live: AtomicU64,
-    /// What is written while a rewrite is under way.
+    /// Changes committed during a compaction.
     pub log: Mutex<Option<Log>>,
 }
 
@@ -111,7 +111,7 @@ impl Database {
         guarded(|| f(&self.db))
     }
 
-    /// Asks for a value so many times, that sled may let other pages go; see [`SLED_QUEUE_PLACES`].
+    /// Repeats a lookup to trigger sled's page eviction; see [`SLED_QUEUE_PLACES`].
     pub fn ask_again(&self, key: &[u8], times: usize) -> Result<(), String> {
         self.with(|db| (0..times).try_for_each(|_| db.contains_key(key).map(drop)))
     }
@@ -169,7 +169,7 @@ impl Disk {
         base.with(f).map_err(ReadError::Database)
     }
 
-    /// Counts what is live, and tells a rewrite under way what to copy again.
+    /// Updates the live byte count and records changes for a running compaction.
     fn note(&self, groups: &[Group]) {
         for group in groups {
             let put: usize = group.changes.iter().filter_map(|(_, value)| Some(value.as_ref()?.len())).sum();
@@ -185,7 +185,7 @@ impl Disk {
         }
     }
 
-    /// The database, to be read for long: a rewrite does not wait for it.
+    /// A handle for long reads that does not block compaction.
     pub fn handle(&self) -> Option<Handle<'_>> {
         let _in_use = self.in_use.read();
         let db = self.base.read().as_ref().map(|base| base.db.clone())?;
@@ -298,14 +298,14 @@ struct State {
     /// Groups ever queued, and how many of them are durable.
     queued: u64,
     done: u64,
-    /// Somebody is writing.
+    /// A commit or pause is in progress.
     busy: bool,
     failed: Option<String>,
-    /// Failures that writing was taken up again after.
+    /// Number of failures after which writes resumed.
     failures: u64,
 }
 
-/// Names a queued group; also stands for all before it. And how many failures there had been before.
+/// Commit handle for a group and all earlier ones, with the failure count when it was issued.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Ticket(u64, u64);
 
@@ -330,7 +330,7 @@ impl Queue {
         }
     }
 
-    /// Queues a group. Whoever calls must hold the lock under which arrival numbers are given out.
+    /// Queues a group. The caller must hold the lock that allocates arrival numbers.
     pub fn push(&self, group: Group) -> Ticket {
         let mut state = self.lock();
         state.waiting.push_back(group);
@@ -338,7 +338,7 @@ impl Queue {
         Ticket(state.queued, state.failures)
     }
 
-    /// Stands for all that is queued now.
+    /// A commit handle for everything queued so far.
     pub fn tail(&self) -> Ticket {
         let state = self.lock();
         Ticket(state.queued, state.failures)
@@ -349,7 +349,7 @@ impl Queue {
         let mut state = self.lock();
         loop {
             if state.failures > ticket.1 {
-                // It failed, and writing was taken up again before this thread could be told.
+                // A commit failed and writes resumed before this thread woke.
                 return Err(WriteError::Stopped("writes were interrupted".into()));
             }
             if state.done >= ticket.0 {
@@ -398,7 +398,7 @@ impl Drop for Pause<'_> {
 }
 
 impl Queue {
-    /// Waits until nobody writes, and keeps it so.
+    /// Waits for the current commit and blocks further ones.
     pub fn pause(&self) -> Pause<'_> {
         let mut state = self.lock();
         while state.busy {
@@ -414,7 +414,7 @@ impl Queue {
         self.wake.notify_all();
     }
 
-    /// Takes writes again after a failure. What waited failed with it. Values below `durable` may be shown.
+    /// Resumes writes after a failure. Queued groups fail. Values below `durable` become visible.
     pub fn resume(&self, durable: u64) {
         let mut state = self.lock();
         state.waiting.clear();

@@ -23,9 +23,8 @@ impl Hashed for LessonId {
     }
 }
 
-/// Arrival numbers by id, in a table for each first byte of an id. A table that is full moves everything it holds: with
-/// four million values in one that is a second in which the whole bank stands still, in these a few milliseconds at a
-/// time.
+/// Arrival numbers by id, sharded by first byte. Resizing one table of four million entries would stall the store for a
+/// second; a shard takes a few milliseconds.
 #[derive(Debug)]
 pub(crate) struct ShardedIdMap<K>(Box<[IdMap<K, u64>]>);
 

@@ -22,8 +22,7 @@ use super::{
 };
 use crate::storage::frame::Tree;
 
-/// Values by ids. Those are hashes and keys, of 32 bytes: a secret number mixed into them is enough that nobody finds
-/// many that meet in one place.
+/// A map keyed by 32-byte hashes or public keys. A secret seed is enough to prevent hash flooding.
 pub(crate) type IdMap<K, V> = HashMap<K, V, RandomState>;
 /// A set of ids, in the same way.
 pub(crate) type IdSet<K> = HashSet<K, RandomState>;
@@ -65,7 +64,7 @@ pub(crate) struct BankState {
     pub missing: HashSet<LessonId>,
 }
 
-/// What an author that signs here has said in a bank.
+/// A local author's records in one bank.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct OwnState {
     /// Nearly always they come in this order.
@@ -73,7 +72,7 @@ pub(crate) struct OwnState {
     pub stands: IdMap<LessonId, LatestTeaching>,
 }
 
-/// The author's latest word on a lesson.
+/// An author's latest teaching or withdrawal of a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LatestTeaching {
     pub seq: u64,
@@ -141,8 +140,7 @@ impl Index {
         self.lessons.reserve(lessons);
     }
 
-    /// Takes a fact in. The order does not matter, but for the order of a bank's records, and that a body which was
-    /// erased and came again comes after it.
+    /// Applies a fact. Order matters only among a bank's records, and for a body stored again after its tombstone.
     pub fn apply(&mut self, fact: &Fact) {
         self.apply_but_own(fact);
         if let Fact::Record(_, record) = fact
@@ -152,7 +150,7 @@ impl Index {
         }
     }
 
-    /// As [`Index::apply`], but for what own authors said, which somebody else takes in meanwhile.
+    /// Like [`Index::apply`], but skips local-author state, which another thread builds.
     pub fn apply_but_own(&mut self, fact: &Fact) {
         match fact {
             Fact::Pack(first) => self.packs.push(*first),
@@ -164,8 +162,7 @@ impl Index {
         }
     }
 
-    /// Looks up the places of what these facts are about. Each of them is far away in memory, and waiting for many at a
-    /// time takes as long as waiting for one.
+    /// Prefetches the entries for these facts, so that their cache misses overlap.
     pub fn look_ahead(&self, facts: &[Fact]) {
         for fact in facts {
             black_box(match fact {

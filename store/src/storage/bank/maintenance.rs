@@ -18,35 +18,35 @@ use super::{
 };
 use crate::storage::bank::recover;
 
-/// How often the keeper looks round.
+/// Polling interval of the maintenance thread.
 const ROUND: Duration = Duration::from_secs(2);
 /// First pause before writing is tried again after a failure, and the longest; it doubles in between.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(60);
-/// After a rewrite that came to nothing the next one waits.
+/// Delay after a failed compaction.
 const REWRITE_PAUSE: Duration = Duration::from_secs(600);
 
-/// Lines that are kept of what taking up writing took.
+/// Most recovery messages retained.
 const MAX_RECOVERED: usize = 100;
 
-/// How the bank's files are kept, for an operator.
+/// Maintenance statistics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Upkeep {
     /// Bytes of the database file.
     pub file_bytes: u64,
     /// Bytes of the values in it, runs rounded up to whole parts after a quick opening.
     pub live_bytes: u64,
-    /// Rewrites into a fresh database since the bank was opened.
+    /// Compactions since the store was opened.
     pub rewrites: u32,
-    /// Whether one is under way.
+    /// Whether a compaction is running.
     pub rewriting: bool,
-    /// Why the last rewrite came to nothing.
+    /// Why the last compaction failed.
     pub rewrite_failed: Option<String>,
-    /// Times that writing was taken up again after it had stopped.
+    /// Number of times writes resumed after a failure.
     pub resumed: u32,
-    /// Why the last attempt to take up writing failed.
+    /// Why the last attempt to resume writes failed.
     pub resume_failed: Option<String>,
-    /// What taking it up took beyond a plain opening, in words, the latest last.
+    /// Recovery messages from resuming writes, oldest first.
     pub recovered: Vec<String>,
 }
 
@@ -65,7 +65,7 @@ struct Signal {
 }
 
 impl MaintenanceThread {
-    /// Starts the thread over a store without a keeper of its own.
+    /// Starts the thread. `store` must not own a maintenance thread.
     pub fn start(store: Store) -> std::io::Result<Self> {
         let signal = Arc::new(Signal::default());
         let (seen, inner) = (signal.clone(), store.0.clone());
@@ -117,7 +117,7 @@ fn run(store: &Store, signal: &Signal) {
         (retry, retry_at) = (FIRST_RETRY, None);
         let owed = store.rewrite_owed().is_some();
         if (owed || store.wasteful()) && Instant::now() >= no_rewrite_before {
-            // What a forgetting is rewriting just now is not owed any more once its turn is over.
+            // Rechecked under the lock: a concurrent `forget` may already be compacting.
             let done = if owed { store.rewrite_if_owed().map(|()| None) } else { store.rewrite().map(Some) };
             match done {
                 Ok(Some(done)) => tracing::info!("compacted the database: {done}"),
@@ -132,7 +132,7 @@ fn run(store: &Store, signal: &Signal) {
 }
 
 impl Store {
-    /// How the bank's files are kept.
+    /// Returns maintenance statistics.
     pub fn upkeep(&self) -> Upkeep {
         let mut upkeep = self.0.upkeep().clone();
         upkeep.file_bytes = self.0.disk.file_bytes();
@@ -140,10 +140,9 @@ impl Store {
         upkeep
     }
 
-    /// Opens the database again after a write failed, if the disk has room now. sled takes nothing more after an error
-    /// of the disk, so this does what a restart would do, and no less: what turns out to be lost is listed, damaged
-    /// values are put aside and own records get other numbers, all before anything else is written. What was
-    /// acknowledged is there; of what was not, some may be.
+    /// Reopens the database after a failed write, if the disk has space. sled refuses writes after an I/O error, so
+    /// this runs full recovery before any other write: it lists losses, quarantines damaged values and skips sequence
+    /// numbers. Acknowledged writes survive; unacknowledged ones may.
     fn resume_writing(&self) -> Result<(), String> {
         recover::room_to_go_on(&self.0.disk.paths).map_err(|e| e.to_string())?;
         // A rewrite that is under way fails by itself.
@@ -163,11 +162,11 @@ impl Store {
         settled
     }
 
-    /// Puts the database opened anew in the place of the one that failed. Readers wait in between, and writers for the
-    /// lock of whoever calls. Returns what no own record was ever numbered at or above, and what it took.
+    /// Reopens the failed database. Readers block meanwhile, and writers block on the caller's lock. Returns the
+    /// exclusive upper bound of local sequence numbers and the recovery report.
     fn open_again(&self) -> Result<(u64, OpenReport), String> {
         let disk = &self.0.disk;
-        // Whoever waits has been told that it failed, or is being told now.
+        // Waiting writers have been or are being notified of the failure.
         let _pause = self.0.queue.pause();
         let _alone = disk.in_use.try_write().ok_or("a full database scan is in progress")?;
         let mut index = self.index_mut();
@@ -181,7 +180,7 @@ impl Store {
         let recovered = recover::open(&disk.paths, CountFileState::Count(before)).map_err(|e| e.to_string())?;
         let mut scan = recovered.scan;
         let file = File::open(&disk.paths.database).map_err(|e| e.to_string())?;
-        // What failed had numbers and a generation that must not come again.
+        // A new session avoids reusing the failed writes' generations.
         let session = self.0.session.load(Ordering::Relaxed).max(scan.session) + 1;
         let count = Count { session, tally: scan.tally, ..before };
         {
