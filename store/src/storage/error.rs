@@ -26,7 +26,7 @@ pub enum OpenError {
     Denied {
         /// What could not be written.
         path: PathBuf,
-        /// What the system said.
+        /// The OS error.
         source: io::Error,
     },
     /// The file system is mounted read-only.
@@ -48,7 +48,7 @@ pub enum OpenError {
         doing: &'static str,
         /// On what.
         path: PathBuf,
-        /// What the system said.
+        /// The OS error.
         source: io::Error,
     },
     /// The bank opens neither as it is nor rebuilt.
@@ -109,8 +109,8 @@ pub enum WriteError {
     /// The bank could not be read while planning the write.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// A write or sync failed before, so what is on disk is not certain. Nothing after it is acknowledged; reads go on,
-    /// and so does writing once the disk does.
+    /// A write or sync failed, so the on-disk state is uncertain. Reads continue; writes are refused until the disk
+    /// recovers.
     #[error(
         "the bank is read-only after a failed write ({0}): check the disk; with {room} MiB free, writes resume within \
          a minute without a restart; nothing acknowledged is lost",
@@ -125,9 +125,9 @@ pub enum ReadError {
     /// The bytes on disk are not what was written.
     #[error("{what} is damaged on disk ({detail}): restart to recover it, or `sync` with a peer that has it")]
     Damaged {
-        /// What.
+        /// The damaged value.
         what: String,
-        /// How.
+        /// The kind of damage.
         detail: String,
     },
     /// The database refused.

@@ -40,8 +40,8 @@ pub const PACK_LETTER: u8 = b'p';
 
 const MAGIC: [u8; 4] = *b"FLB\x01";
 const HASHED_HEADER_BYTES: usize = 30;
-/// From so many bytes of payload on they are put behind the header to be hashed: several chunks of BLAKE3 are hashed at
-/// a time, but not those behind a chunk that was begun before. Copying takes a small part of that.
+/// Payload size from which header and payload are concatenated before hashing. BLAKE3 hashes chunks in parallel, but
+/// not after a partial chunk, and the copy costs much less than that saves.
 const HASHED_TOGETHER_MIN: usize = 3 * 1024;
 const HASH_KEY: &[u8; 32] = b"folklore 2026 bank frame v1\0\0\0\0\0";
 
@@ -52,7 +52,7 @@ pub enum Tree {
     Bank,
     /// The body of a lesson.
     Lesson,
-    /// An entry in the log of a run under way. Its place is used again when the run has ended.
+    /// An entry in an open run's log. Its slot is reused after the run ends.
     Log,
     /// Something an operator should know that recovery or admission found.
     Note,
@@ -158,7 +158,7 @@ impl fmt::Display for Key {
 pub enum Kind {
     /// A value.
     Value,
-    /// The value that was here is gone on purpose.
+    /// A tombstone.
     Erased,
 }
 
@@ -186,7 +186,7 @@ pub enum FrameError {
     /// The bytes end before the frame does, or go on after it.
     #[error("wrong frame length")]
     Length,
-    /// The hash does not fit: bytes have changed.
+    /// Checksum mismatch.
     #[error("checksum mismatch")]
     Hash,
     /// The frame belongs under another key.
@@ -362,7 +362,7 @@ pub(crate) fn find(pack: &[u8], key: Key) -> Result<Option<Frame<'_>>, FrameErro
 #[derive(Debug, Default)]
 pub(crate) struct Packer {
     first: u64,
-    /// Used for one pack after the other: growing anew for each takes as long as all the rest.
+    /// Reused across packs: regrowing it would double the time.
     bytes: Vec<u8>,
 }
 

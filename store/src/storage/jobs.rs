@@ -30,7 +30,7 @@ const MAX_JOB_BYTES: usize = MAX_WORK_BYTES + MAX_FAILURE_BYTES + 128;
 const PREFIX: &str = "job:";
 const ID_CONTEXT: &str = "folklore 2026 job id v1";
 
-/// What a job is known by: the hash of its work.
+/// A job's id: the hash of its payload.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct JobId(pub [u8; 16]);
 
@@ -60,11 +60,11 @@ impl fmt::Debug for JobId {
 /// A job in the queue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
-    /// Its place in the order in which jobs came.
+    /// Sequence number in the queue.
     pub number: u64,
     /// When it came, milliseconds since 1970.
     pub queued_ms: u64,
-    /// What is to be done, in the words of whoever does it.
+    /// The payload, opaque to the queue.
     pub work: Vec<u8>,
     /// Why it was given up; empty while it waits.
     pub failure: String,
@@ -76,7 +76,7 @@ impl Job {
         canonical::decode::<Self, MAX_JOB_BYTES>(bytes)
     }
 
-    /// What it is known by.
+    /// The job's id.
     #[must_use]
     pub fn id(&self) -> JobId {
         JobId::of(&self.work)
@@ -103,22 +103,21 @@ pub enum QueueError {
     TooLong(usize),
 }
 
-/// What a group of the bank is to write beside its records so that the queue changes with it.
+/// Settings to write in the same group as the records, so that the queue changes atomically with them.
 pub type Settings = Vec<(String, Vec<u8>)>;
 
 #[derive(Debug)]
 struct Entry {
-    /// `None`: it was dropped while somebody was at it, and what stood on disk is gone.
+    /// `None` if the job was dropped while running and its slot was cleared.
     slot: Option<usize>,
     job: Job,
-    /// Somebody is at it.
+    /// A worker is running the job.
     taken: bool,
-    /// It is on disk: nobody is given a job that a power cut would take back.
+    /// Only durable jobs are handed out, since a power failure could undo others.
     durable: bool,
-    /// Its slot is being written: till that is over it is neither dropped nor its slot another's.
+    /// A slot write is in flight, so the job cannot be dropped or its slot reused.
     writes: bool,
-    /// Nobody wants it any more; its slot is another's as soon as it is empty on disk, and it goes when whoever is at
-    /// it lets go.
+    /// Cancelled. The slot is reusable once cleared on disk; the entry is removed when its worker releases it.
     is_dropped: bool,
 }
 
@@ -127,8 +126,8 @@ impl Entry {
         Self { slot: Some(slot), job, taken: false, durable, writes: false, is_dropped: false }
     }
 
-    /// Begins to write a job that has failed as one that waits again: its slot, and what is to be written there. None
-    /// where it has not failed, or something is written there already.
+    /// Starts requeueing a failed job, returning its slot and new value. `None` if it has not failed, is busy or was
+    /// dropped.
     fn again(&mut self) -> Option<(usize, Job)> {
         if !self.job.has_failed() || self.taken || self.writes || self.is_dropped {
             return None;
@@ -161,12 +160,12 @@ impl Inner {
         })
     }
 
-    /// Those that are wanted.
+    /// Jobs that have not been dropped.
     fn wanted(&self) -> impl Iterator<Item = &Entry> {
         self.jobs.values().filter(|entry| !entry.is_dropped)
     }
 
-    /// Nobody is at a job any more.
+    /// Releases a job from its worker.
     fn let_go(&mut self, id: &JobId) {
         let Some(entry) = self.jobs.get_mut(id) else { return };
         entry.taken = false;
@@ -175,8 +174,8 @@ impl Inner {
         }
     }
 
-    /// Whoever is at a job begins to write how it ended: its slot. `None` where that is not wanted: it was dropped, or
-    /// dropped and queued again, and then emptying its slot must not come before that is on disk.
+    /// Starts writing a job's result and returns its slot. `None` if the job was dropped, or was requeued and is not
+    /// durable yet: clearing the slot must not precede that write.
     fn begin_to_end(&mut self, id: &JobId) -> Option<usize> {
         let entry = self.jobs.get_mut(id)?;
         if entry.is_dropped || !entry.durable {
@@ -212,7 +211,7 @@ fn name(slot: usize) -> String {
 }
 
 impl Jobs {
-    /// The jobs that the bank holds. A slot that does not read is passed over, kept, and told in `notes`.
+    /// Loads the stored jobs. Undecodable slots are skipped, preserved and reported in the returned notes.
     #[must_use]
     pub fn open(store: Store) -> (Self, Vec<String>) {
         let mut inner = Inner::default();
@@ -263,7 +262,7 @@ impl Jobs {
             }
             let id = JobId::of(&work);
             match inner.jobs.get_mut(&id) {
-                // Dropped a moment ago, while somebody was at it, and wanted again.
+                // Requeued after being dropped while running.
                 Some(entry) if entry.is_dropped && !entry.writes => {}
                 Some(entry) => {
                     if let Some((slot, job)) = entry.again() {
@@ -282,7 +281,7 @@ impl Jobs {
             inner.next_number += 1;
             queued.settings.push((name(slot), canonical::encode(&job)));
             queued.ids.push(id);
-            // Whoever is still at it from before goes on, and what that brings is not wanted until this is on disk.
+            // An earlier worker keeps running, but its result is discarded until this entry is durable.
             let taken = inner.jobs.get(&id).is_some_and(|entry| entry.taken);
             inner.jobs.insert(id, Entry { taken, ..Entry::new(slot, job, false) });
         }
@@ -309,11 +308,12 @@ impl Jobs {
         self.inner().let_go(id);
     }
 
-    /// Takes a job out with the group that `write` writes: it is given the setting that empties the slot. `None` when
-    /// the job was dropped meanwhile, and then `write` is not called: what it brought is not wanted.
+    /// Completes a job by passing `write` the setting that clears its slot. Returns `None` without calling `write` if
+    /// the job was dropped.
     ///
     /// # Errors
-    /// What `write` says; the job is then still there, and still taken by whoever took it.
+    ///
+    /// Any error from `write`. The job remains queued and taken.
     pub fn done<T, E>(&self, id: &JobId, write: impl FnOnce(Settings) -> Result<T, E>) -> Result<Option<T>, E> {
         let slot = self.inner().begin_to_end(id);
         let Some(slot) = slot else { return Ok(None) };
@@ -327,10 +327,11 @@ impl Jobs {
         written.map(Some)
     }
 
-    /// Gives a job up until somebody retries it. For whoever took it.
+    /// Marks a job that the caller took as failed, until it is retried.
     ///
     /// # Errors
-    /// When that cannot be written; the job is still taken.
+    ///
+    /// If the write fails. The job remains taken.
     pub fn fail(&self, id: &JobId, reason: &str) -> Result<(), WriteError> {
         let reason = if reason.trim().is_empty() { "it failed" } else { reason };
         let failure = shorten(reason, MAX_FAILURE_BYTES);
@@ -349,12 +350,13 @@ impl Jobs {
         written
     }
 
-    /// Lets a job that failed wait again; false when there is none of that id that has, or somebody is at it right now.
+    /// Requeues a failed job. Returns false if there is no such failed job or it is busy.
     ///
     /// # Errors
-    /// When that cannot be written; it has failed as before.
+    ///
+    /// If the write fails. The job remains failed.
     pub fn retry(&self, id: &JobId) -> Result<bool, WriteError> {
-        // Dropped now, its slot could be another's by the time it is written, so that waits for it.
+        // Blocks dropping until the write ends, or the slot could be reused before then.
         let Some((slot, job)) = self.inner().jobs.get_mut(id).and_then(Entry::again) else { return Ok(false) };
         let written = self.store.set_setting(&name(slot), &canonical::encode(&job));
         let mut inner = self.inner();
@@ -366,11 +368,12 @@ impl Jobs {
         written.map(|()| true)
     }
 
-    /// Takes a job out that is not wanted any more, also while somebody is at it: what that brings is then not written.
-    /// False when there is none of that id, or what it brought is being written right now.
+    /// Cancels a job, discarding its result if it is running. Returns false if it is unknown or its slot is being
+    /// written.
     ///
     /// # Errors
-    /// When that cannot be written; the job is still there.
+    ///
+    /// If the write fails. The job remains queued.
     pub fn drop_job(&self, id: &JobId) -> Result<bool, WriteError> {
         let slot = {
             let mut inner = self.inner();
@@ -386,7 +389,7 @@ impl Jobs {
         if let Some(entry) = inner.jobs.get_mut(id) {
             entry.is_dropped = written.is_ok();
             if entry.is_dropped && entry.taken {
-                // Whoever is at it takes it out when it ends; that may take minutes, and others wait for the slot.
+                // Free the slot now: the worker may take minutes to finish and remove the entry.
                 let slot = entry.slot.take();
                 inner.free.extend(slot);
             } else if entry.is_dropped {
@@ -397,7 +400,7 @@ impl Jobs {
         written.map(|()| true)
     }
 
-    /// The jobs, in the order in which they came, and whether somebody is at each.
+    /// The jobs in queue order, and whether each is running.
     #[must_use]
     pub fn list(&self) -> Vec<(Job, bool)> {
         let mut out: Vec<(Job, bool)> = self.inner().wanted().map(|entry| (entry.job.clone(), entry.taken)).collect();
@@ -413,7 +416,7 @@ impl Jobs {
         (inner.wanted().count() - failed, failed)
     }
 
-    /// Jobs that somebody is at.
+    /// Number of running jobs.
     #[must_use]
     pub fn running(&self) -> usize {
         self.inner().wanted().filter(|entry| entry.taken && !entry.job.has_failed()).count()

@@ -26,7 +26,7 @@ pub struct RunRow {
     pub outcome: Outcome,
     /// The run itself. The bank cuts it into parts and puts it together again, and looks no further.
     pub bytes: Vec<u8>,
-    /// What `outcome` takes the place of where the bank has the run already. Not kept with it.
+    /// The stored outcome that `outcome` may replace if the run exists. Not persisted.
     pub over: Outcome,
 }
 
@@ -41,7 +41,7 @@ pub enum RunStored {
     Relabelled,
 }
 
-/// What stands in front of a run's bytes.
+/// A stored run's header.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunHead {
     pub digest: RunDigest,

@@ -28,9 +28,9 @@ use crate::storage::{
 /// its old location is overwritten.
 const ROUND_BYTES: usize = 2 * 1024 * 1024;
 
-/// sled notes which pages were used in 256 queues of so many places, and lets pages go when one of them is full, the
-/// pages used since excepted. So what is written or read once, on many large pages, stays in memory for long, whatever
-/// the cache's size: who does so [asks again](Database::ask_again) until the queue is full.
+/// Capacity of each of sled's 256 page access queues. sled evicts only when a queue fills, sparing pages used since, so
+/// large pages touched once stay in memory regardless of the cache size. A caller [asks again](Database::ask_again) to
+/// fill the queue.
 pub(super) const SLED_QUEUE_PLACES: usize = 64;
 /// Values of one group or run that lie on one page of sled: it has up to 16 and is then cut in two.
 pub(super) const SLED_PAGE_VALUES: usize = 9;

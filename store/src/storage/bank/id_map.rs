@@ -6,7 +6,7 @@ use folklore_protocol::{lesson::LessonId, record::RecordId};
 
 use super::index::IdMap;
 
-/// An id that is a hash, so that its first byte tells nothing but spreads evenly.
+/// An id that is a hash, so its first byte is uniformly distributed.
 pub(crate) trait Hashed: Copy + Eq + Hash {
     fn first_byte(&self) -> u8;
 }

@@ -37,7 +37,7 @@ pub(crate) struct Index {
     bank_of: IdMap<BankId, usize>,
     pub records: ShardedIdMap<RecordId>,
     pub lessons: ShardedIdMap<LessonId>,
-    /// Lessons whose body was erased, or is not to be taken, and that nobody here taught again.
+    /// Lessons with a tombstone that have not been taught again locally.
     pub forgotten: IdSet<LessonId>,
     pub runs: IdMap<RunDigest, RunRef>,
     pub tasks: HashMap<String, Vec<RunDigest>>,
@@ -47,7 +47,7 @@ pub(crate) struct Index {
     /// No own record gets a number below this one; raised after a restore.
     pub seq_floor: u64,
     pub notes: Vec<String>,
-    /// Runs under way.
+    /// Logs of open runs.
     pub logs: Logs,
 }
 

@@ -21,7 +21,7 @@ use crate::{run::digest_hex, storage::frame::Tree};
 /// Ids of each kind that a line names; a bank that lost its whole file lost millions.
 const MAX_LISTED: usize = 20;
 
-/// Values that the count says were there and that are gone, by name where it is known.
+/// Values that are in the count file but missing, with ids where known.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lost {
     /// Records, each with the lesson that it teaches or withdraws.
@@ -30,13 +30,12 @@ pub struct Lost {
     pub lessons: Vec<LessonId>,
     /// Runs.
     pub runs: Vec<RunDigest>,
-    /// How many more are gone of each kind; those of which not even that is known have none.
+    /// Counts of lost values with unknown ids, by kind; `None` if the kind is unknown too.
     pub unnamed: Vec<(Option<Tree>, u64)>,
 }
 
 impl Lost {
-    /// What of the values that were `counted` a database lacks that was read whole. `names` is the summary file from
-    /// before.
+    /// Identifies the `counted` values that a full scan did not find. `names` is the previous summary file.
     pub(crate) fn find(counted: &ValueCount, scan: &Scan, names: &Path) -> Self {
         let gaps = scan.gaps();
         let is_gone = |arrival: u64| {
@@ -45,7 +44,7 @@ impl Lost {
         };
         let mut gone = BTreeMap::new();
         let read = Summary::read_intact(names, |fact| {
-            // Of a value that was erased later the later word holds.
+            // A later tombstone overrides the value.
             if let Some(arrival) = fact.arrival().filter(|arrival| is_gone(*arrival)) {
                 gone.insert(arrival, fact);
             }
@@ -69,7 +68,7 @@ impl Lost {
         lost
     }
 
-    /// How many are gone beside those that are named, of each kind if it is known how many there were and are.
+    /// Counts lost values with unknown ids, per kind if both the expected and actual counts are known.
     fn without_names(&self, total: u64, kinds: Option<(Kinds, Kinds)>) -> Vec<(Option<Tree>, u64)> {
         let named = |tree: Tree| match tree {
             Tree::Record => self.records.len() as u64,

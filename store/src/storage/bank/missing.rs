@@ -26,7 +26,7 @@ use crate::storage::frame::Tree;
 /// Ids of each kind that the file names, 150 bytes each; more than these are counted. A bank of a million lessons that
 /// is lost whole is named whole.
 const MAX_NAMED: usize = 1_000_000;
-/// Losses that are told by their number alone, the latest last: each came with an opening of its own.
+/// Most count-only loss entries retained, oldest first. They accumulate across opens.
 const MAX_COUNTED: usize = 100;
 /// Longest file that is read: all that it may name.
 const MAX_FILE_BYTES: u64 = 512 * 1024 * 1024;
@@ -34,9 +34,9 @@ const MAX_FILE_BYTES: u64 = 512 * 1024 * 1024;
 /// What is missing, as the file lists it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Missing {
-    /// What has a name.
+    /// Lost values with known ids.
     named: Lost,
-    /// Of what has none, how much each loss took, in words.
+    /// Descriptions of losses with unknown ids.
     counted: Vec<String>,
 }
 
@@ -71,8 +71,7 @@ impl Missing {
         Some(())
     }
 
-    /// Adds what an opening lost when so many values were `counted`. The same loss found again, after an opening that
-    /// was cut short, adds nothing.
+    /// Adds a loss found when the count was `counted`. Idempotent, since an interrupted open finds the same loss again.
     pub fn add(&mut self, lost: &Lost, counted: u64) {
         let over = [
             (Some(Tree::Record), add_new(&mut self.named.records, &lost.records, |(id, _)| *id)),
@@ -90,7 +89,7 @@ impl Missing {
         self.counted.drain(..old);
     }
 
-    /// Takes out what is here again, and lessons that were forgotten meanwhile.
+    /// Removes restored values and forgotten lessons.
     pub fn take_out(&mut self, index: &Index, is_durable: impl Fn(u64) -> bool) {
         let here = |arrival: Option<&u64>| arrival.is_some_and(|arrival| is_durable(*arrival));
         self.named.records.retain(|(id, _)| !here(index.records.get(id)));
@@ -154,17 +153,16 @@ impl fmt::Display for Missing {
     }
 }
 
-/// How much of what was lost is here again.
+/// Progress in restoring lost values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Refilled {
     /// Lost records and lessons that are held again.
     pub back: u64,
-    /// Records and lessons that were lost, and not back when the bank was opened. Peers hold nothing else of what a
-    /// bank holds.
+    /// Records and lessons that were missing at open. Peers cannot restore other kinds of value.
     pub of: u64,
 }
 
-/// What is missing, looked at again when something has come in.
+/// Tracks missing values, rechecking when the store's contents change.
 #[derive(Debug)]
 pub(super) struct LossTracker(Mutex<LossState>);
 
@@ -176,17 +174,17 @@ struct LossState {
     of: usize,
     /// Whether peers may hold more than is here, named or not.
     may_lack: bool,
-    /// How many records, lessons and runs were held when it was last looked.
+    /// Record, lesson and run counts at the last check.
     looked_at: Option<(usize, usize, usize)>,
 }
 
 impl LossTracker {
-    /// Begins with what the file lists. `may_lack` says that there may be more, which nobody can name.
+    /// Starts from the file's list. `may_lack` means there may also be unidentified losses.
     pub fn new(missing: Missing, file: &Path, may_lack: bool) -> Self {
         Self(Mutex::new(LossState::new(missing, file, may_lack)))
     }
 
-    /// Begins anew after the database was opened again.
+    /// Resets the tracker after the database is reopened.
     pub fn renew(&self, missing: Missing, may_lack: bool) {
         let mut watched = self.lock();
         let may_lack = may_lack || watched.may_lack;
@@ -216,7 +214,7 @@ impl LossState {
         }
         self.missing.take_out(index, |arrival| arrival < durable);
         if !self.missing.is_empty() && index.next_arrival > durable {
-            // Some that came in is not durable yet, and no number will change when it is.
+            // Force a recheck: some values are not durable yet, and the counts will not change when they are.
             self.looked_at = None;
         }
     }
@@ -243,7 +241,7 @@ impl Store {
         self.0.wanted.lock().may_lack
     }
 
-    /// What was lost, at this opening or an earlier one, and is not here again, in words.
+    /// Describes values lost at this or an earlier open that are still missing.
     pub fn still_lost(&self) -> Option<String> {
         let wanted = self.wanted();
         let file = wanted.file.display();

@@ -31,7 +31,7 @@ fn damaged(what: impl ToString, detail: impl ToString) -> ReadError {
     ReadError::Damaged { what: what.to_string(), detail: detail.to_string() }
 }
 
-/// Values that are named when they cannot be read. If there are more, the disk is done for anyway.
+/// Most unreadable values reported. More than this indicates a failing disk.
 pub const MAX_UNREADABLE: usize = 100;
 
 /// Values that could not be read, by name.
@@ -80,8 +80,7 @@ impl<'a> Reader<'a> {
         Self { store, pack: None }
     }
 
-    /// The value under an arrival number, its parts put together; `None` if it was erased. An error names it as `name`
-    /// does: the number says nothing to anybody outside.
+    /// Reads and reassembles a value; `None` if erased. Errors use `name`, since arrival numbers are internal.
     pub fn fetch(
         &mut self,
         tree: Tree,
@@ -109,7 +108,7 @@ impl<'a> Reader<'a> {
             {
                 return Ok((frame.kind == Kind::Value).then(|| frame.payload.to_vec()));
             }
-            // A rewrite may just have put it elsewhere, or into a pack of which an older edition was kept here.
+            // Compaction may have moved the value, or the cached pack may be stale.
             self.pack = None;
             place = self.store.index().pack_of(arrival).filter(|now| kept || *now != first);
         }
@@ -345,9 +344,9 @@ impl Store {
         out
     }
 
-    /// Up to which arrival number, exclusive, everything durable is known to somebody who knows so many lessons and
-    /// records of this bank and no others; `lesson` and `record` say whether they know one, and are asked only where
-    /// the numbers differ.
+    /// The exclusive arrival number below which the caller knows every durable lesson and record. `known` counts the
+    /// caller's lessons and records, which must all be from this store. The membership tests `lesson` and `record` run
+    /// only if the counts differ.
     pub(crate) fn covered(
         &self,
         known: (usize, usize),
@@ -485,7 +484,7 @@ impl Store {
 
 #[cfg(test)]
 impl Store {
-    /// Damages the bytes of a record, as a disk does that rots.
+    /// Corrupts a record to simulate bit rot.
     pub(crate) fn rot(&self, record: &Record) {
         let arrival = self.index().records.get(&record.id()).copied().unwrap();
         let first = self.index().pack_of(arrival).unwrap();

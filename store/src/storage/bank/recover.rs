@@ -54,7 +54,7 @@ pub(crate) struct Paths {
     pub count: PathBuf,
     pub marker: PathBuf,
     pub summary: PathBuf,
-    /// The summary from before an opening that did not believe it: it has the names of what may turn out to be lost.
+    /// The previous summary, rejected at open but kept to identify lost values.
     pub names: PathBuf,
     /// What was lost and has not come back.
     pub lost: PathBuf,
@@ -112,7 +112,7 @@ pub(crate) struct Recovered {
     pub lost_values: Lost,
     /// All that is missing, what earlier openings lost too.
     pub missing: Missing,
-    /// Whether something was amiss, and not only a step to be finished or an unfinished file to be removed.
+    /// Whether recovery found a problem beyond cleaning up interrupted work.
     pub amiss: bool,
 }
 
@@ -138,7 +138,7 @@ pub(crate) fn lock(paths: &Paths) -> Result<DirLock, OpenError> {
     hold(paths, file)
 }
 
-/// As [`lock`], for who changes nothing there; `None` where nobody ever locked it.
+/// Like [`lock`], for read-only callers; `None` if there is no lock file.
 pub(crate) fn lock_to_look(paths: &Paths) -> Result<Option<DirLock>, OpenError> {
     match File::open(&paths.lock) {
         Ok(file) => hold(paths, file).map(Some),
@@ -157,13 +157,13 @@ fn hold(paths: &Paths, file: File) -> Result<DirLock, OpenError> {
 
 /// Why an attempt to open failed.
 enum Failure {
-    /// The files are damaged, as sled says; further rungs may help.
+    /// sled reports corruption; a later recovery stage may help.
     Damage(String),
-    /// The system does not let us; the files may be in best order, so nothing is moved.
+    /// An OS error. The files may be intact, so nothing is moved.
     System(OpenError),
 }
 
-/// Climbs the ladder. Once the count says what the database holds now, [`drop_helpers`] is to follow.
+/// Runs the recovery stages. Call [`drop_helpers`] after updating the count file.
 pub(crate) fn open(paths: &Paths, found: CountFileState) -> Result<Recovered, OpenError> {
     let (mut tidied, mut steps) = (Vec::new(), Vec::new());
     finish_interrupted(paths, &mut tidied)?;
@@ -241,8 +241,7 @@ pub(crate) fn open(paths: &Paths, found: CountFileState) -> Result<Recovered, Op
     Ok(Recovered { db, scan, steps: tidied, lost, lost_values, missing, amiss })
 }
 
-/// Removes what would have helped another attempt, which would find the same loss: copies of log segments, and the
-/// summary from before.
+/// Removes the files kept for retrying recovery: log segment backups and the previous summary.
 pub(crate) fn drop_helpers(paths: &Paths) -> Result<(), OpenError> {
     for spare in paths.spares() {
         fs::remove_file(&spare).map_err(|e| open_io("remove", &spare, e))?;
@@ -253,8 +252,7 @@ pub(crate) fn drop_helpers(paths: &Paths) -> Result<(), OpenError> {
     }
 }
 
-/// Brings the list of what is missing up to date. A loss is listed before the count is lowered, or nobody would know of
-/// it after an opening that was cut short.
+/// Updates the lost list. Must precede lowering the count, or an interrupted open would hide the loss.
 fn list_missing(paths: &Paths, scan: &Scan, lost: u64, values: &Lost, counted: u64) -> Result<Missing, OpenError> {
     let mut missing = Missing::read(&paths.lost).unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot read the list of lost values");
@@ -273,8 +271,7 @@ fn list_missing(paths: &Paths, scan: &Scan, lost: u64, values: &Lost, counted: u
     Ok(missing)
 }
 
-/// A summary that is not believed, since another database or none was closed with it, still names what may be lost. It
-/// waits until the ladder is climbed, however often that is begun.
+/// Keeps a stale or unfinished summary, which can still identify lost values, until recovery completes, across retries.
 fn put_summary_aside(paths: &Paths) -> io::Result<()> {
     if paths.names.exists() {
         return Ok(());
@@ -292,8 +289,7 @@ enum First {
     No,
 }
 
-/// What the summary file says, if it is of the database as it lies there and of what was counted. sled changes its file
-/// while opening, so this comes first.
+/// Loads the summary if it matches the database file and the count. Must run before sled opens and modifies the file.
 fn summary(paths: &Paths, counted: &ValueCount) -> Option<LoadedSummary> {
     let loaded = FileFingerprint::at(&paths.database).and_then(|look| Summary::load(&paths.summary, look));
     match loaded {
@@ -433,8 +429,7 @@ fn sync_names(paths: &Paths) -> Result<(), OpenError> {
     File::open(&conf).and_then(|f| f.sync_all()).map_err(|e| open_io("sync", &conf, e))
 }
 
-/// A rebuild or rewrite that was cut short either had not taken its place yet, then it starts again, or only had to be
-/// renamed.
+/// Discards an interrupted rebuild or compaction, or completes it if only the last rename remained.
 fn finish_interrupted(paths: &Paths, steps: &mut Vec<String>) -> Result<(), OpenError> {
     let remove = |path: &Path| match fs::remove_dir_all(path) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(open_io("remove", path, e)),
@@ -449,12 +444,12 @@ fn finish_interrupted(paths: &Paths, steps: &mut Vec<String>) -> Result<(), Open
     }
     if paths.bank.exists() {
         if paths.old.exists() {
-            // Or a power cut could take back the name that the copy was given, with nothing left to go back to.
+            // Otherwise a power failure could undo the copy's rename after the old database is gone.
             sync_parent(&paths.bank).map_err(|e| open_io("sync the directory of", &paths.bank, e))?;
         }
         remove(&paths.old)?;
     } else if paths.old.exists() {
-        // The first name of the two was durable and the copy's was not; the database under it is whole.
+        // Only the first rename was durable. The old database is intact.
         fs::rename(&paths.old, &paths.bank).map_err(|e| open_io("rename", &paths.old, e))?;
         steps.push("rolled back an interrupted compaction".into());
     }

@@ -33,13 +33,13 @@ use crate::{
     },
 };
 
-/// Whether what a head says is started could have been stored here.
+/// Whether the head's started marks need no cleaning or redaction.
 fn are_clean(head: &RunHead) -> bool {
     head.marks.iter().all(|mark| could_be_kept(&mark.action))
 }
 
-/// The marks of a copy of which `count` steps are here: what its holder says is started, and of what was said before
-/// those that it has answered with steps that are not here. A mark that a step here answers is none.
+/// Open marks for a copy with `count` steps: those the owner reports, plus earlier ones resolved only by steps not yet
+/// copied.
 fn marks_of(head: &RunHead, before: &[Mark], count: u32) -> Vec<Mark> {
     // Nothing is started further ahead; what is behind was overtaken by other steps.
     let can_be = |n: u32| n > 0 && n <= head.steps.saturating_add(MAX_STARTED as u32);
@@ -64,7 +64,7 @@ fn is_dropped(index: &Index, id: &RunId) -> bool {
     dropped.unwrap_or_default().as_chunks::<16>().0.contains(&id.0)
 }
 
-/// A copy that may have to give way.
+/// A copy that may be evicted.
 struct EvictionCandidate {
     touched_ms: u64,
     id: RunId,
@@ -78,7 +78,7 @@ impl Plan<'_> {
         self.logs().what.push(ChangeKind::Forgotten(state.head.id));
     }
 
-    /// Stores what a copy's holder says is started and was given, where that is news.
+    /// Stores the owner's started marks and given lessons, if they changed.
     fn note_head(
         &mut self,
         state: &State,
@@ -95,7 +95,7 @@ impl Plan<'_> {
         self.log_head(Some(state.slot), Head { leased_ms: at_ms, copy, ..state.head.clone() })
     }
 
-    /// Lets copies go until `bytes` more of a peer's fit, into `grows` or else a new copy; false if that cannot be.
+    /// Evicts copies until `bytes` more from `peer` fit in `grows` or a new copy. Returns false if impossible.
     fn make_room(&mut self, index: &Index, peer: AuthorId, grows: Option<RunId>, bytes: u64) -> bool {
         let held = index.logs.copies().filter_map(|state| {
             let from = state.head.copy.as_ref()?.from;
@@ -135,7 +135,7 @@ impl Plan<'_> {
 }
 
 impl State {
-    /// What is told of a run of this node's own.
+    /// The advertisement for a local run.
     fn told(&self) -> (BankId, RunHead, RunAbout) {
         let (head, info) = (&self.head, self.info());
         let mark = |mark: &super::checkpoints::StartedRef| RunMark {
@@ -166,12 +166,12 @@ impl State {
 }
 
 impl Store {
-    /// What is told to the readers of each bank of the runs of this node's own that they may have.
+    /// Advertisements of shared local runs, for each bank's readers.
     pub fn told_runs(&self) -> Vec<(BankId, RunHead, RunAbout)> {
         let index = self.index();
         let own = index.logs.runs.values().filter(|state| state.head.shared && state.head.copy.is_none());
         let mut told: Vec<(BankId, RunHead, RunAbout)> = own.map(State::told).collect();
-        // Ended ones first: where not all can be told of, those go.
+        // Ended runs come first, so they are dropped first if not all can be advertised.
         told.sort_by_key(|(_, head, about)| (head.open, about.began_ms));
         told
     }
@@ -182,9 +182,9 @@ impl Store {
         index.logs.get(name).ok().filter(|state| state.head.shared).map(State::told)
     }
 
-    /// Takes in what a peer tells of a run of its own. Returns how many steps of it are here; `None` if it is not
-    /// wanted: it has ended, nobody said what it is about, its bank is not here or public, it was dropped here, or it
-    /// holds what this node would not have stored. Durable when it returns.
+    /// Durably applies a peer's advertisement of its run and returns the number of steps stored. `None` if the run has
+    /// ended, lacks a description, belongs to an unknown or public bank, was dropped locally, has unacceptable text or
+    /// does not fit.
     pub fn hear_run(
         &self,
         from: AuthorId,
@@ -194,7 +194,7 @@ impl Store {
         at_ms: u64,
     ) -> Result<Option<u32>, RunError> {
         let id = RunId::of_copy(&from, &head.run);
-        // Most of what a peer tells again has ended long ago. What is told of one run comes one word after the other.
+        // Fast path: most readvertised runs ended long ago. Messages about one run are handled sequentially.
         let is_told_whole = head.open && about.is_some();
         if !is_told_whole && !self.index().logs.runs.contains_key(&id) {
             return Ok(None);
@@ -202,7 +202,7 @@ impl Store {
         let mut texts = about.into_iter().flat_map(|about| {
             [&about.name, &about.task_key, &about.task, &about.domain, &about.agent].into_iter().chain(&about.tags)
         });
-        // By its name whoever takes it over goes on with it.
+        // The name must be valid, since a takeover resumes the run by name.
         let named = about.is_none_or(|about| check_name(&about.name).is_ok());
         let good = named && texts.all(|text| could_be_kept(text)) && are_clean(head);
         self.log_group(|plan, index| {
@@ -248,9 +248,9 @@ impl Store {
         })
     }
 
-    /// Stores steps of a peer's run, given as canonical bytes, the first numbered `first`, and what its head says is
-    /// started. Returns how many steps are here then; `None` if they do not lead to the state that the peer told,
-    /// cannot be, or there is no room: the copy is let go. Durable when it returns.
+    /// Durably stores a peer's canonically encoded steps, starting at `first`, and its started marks. Returns the
+    /// number of steps now stored. Drops the copy and returns `None` if the steps are invalid, do not fit or do not
+    /// reach the advertised state.
     pub fn copy_steps(
         &self,
         from: AuthorId,
@@ -308,11 +308,11 @@ impl Store {
         })
     }
 
-    /// Lets the copy of a peer's run go for good: it is not taken again when the peer tells of it, as far back as the
-    /// last [`MAX_DROPPED_COPIES`]. Durable when it returns.
+    /// Durably drops a remote run's copy. The last [`MAX_DROPPED_COPIES`] dropped runs are refused if advertised again.
     ///
     /// # Errors
-    /// [`RunError::NotACopy`] for a run of this node's own. State unchanged.
+    ///
+    /// [`RunError::NotACopy`] for a local run. State unchanged.
     pub fn drop_copy(&self, id: &RunId) -> Result<(), RunError> {
         self.log_group(|plan, index| {
             let Some(state) = index.logs.runs.get(id) else { return Ok(Err(RunError::Unknown(id.to_string()))) };
@@ -329,8 +329,7 @@ impl Store {
         })
     }
 
-    /// Lets those copies go that `keep` does not name, by their bank and the node whose they are. Returns how many.
-    /// Durable when it returns.
+    /// Durably drops the copies whose bank and owner `keep` rejects. Returns how many.
     pub fn retain_copies(&self, keep: impl Fn(&BankId, &AuthorId) -> bool) -> Result<usize, RunError> {
         let lost = |state: &&State| state.head.copy.as_ref().is_some_and(|copy| !keep(&state.head.bank, &copy.from));
         if !self.index().logs.copies().any(|state| lost(&state)) {

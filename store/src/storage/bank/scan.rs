@@ -47,7 +47,7 @@ pub struct Damaged {
     pub(crate) frame: Option<Key>,
 }
 
-/// What is to become of the keys of damaged values: those in packs are left out of them, all others are taken out.
+/// Repairs for damaged keys: packs are rewritten without their bad frames, and other keys are removed.
 pub(super) fn without_damaged(
     damaged: &[Damaged],
     read: impl Fn(&[u8]) -> Option<Vec<u8>>,
@@ -79,7 +79,7 @@ pub(crate) struct Scan {
     pub session: u64,
     /// Arrival numbers seen; empty if nothing had to be looked for.
     pub arrivals: Vec<u64>,
-    /// Takes the facts down, for the next opening.
+    /// Records facts for the next open.
     pub summary: Option<Summary>,
     pub from_summary: bool,
     /// Bytes of all values.
@@ -168,13 +168,13 @@ impl Scan {
         Self { below: ValueCount::below(counted), ..Self::default() }
     }
 
-    /// Takes in a value that was put together elsewhere; of a run only its beginning is wanted.
+    /// Adds a value reassembled by the caller. A run needs only its first part.
     pub fn meet(&mut self, first: Key, kind: Kind, generation: u64, parts: u16, bytes: Vec<u8>) {
         self.open = Some(Value { first, kind, generation, parts, seen: parts, broken: None, bytes });
         self.finish();
     }
 
-    /// Notes that a value is there, and no more: it is bad, and not missing.
+    /// Counts a value as present but invalid.
     pub fn pass_over(&mut self, first: Key) {
         self.arrivals.push(first.arrival);
         if first.arrival < self.below.next_arrival {
@@ -296,7 +296,7 @@ impl Scan {
         }
     }
 
-    /// Puts a whole value into the index and returns what the count knows it by.
+    /// Indexes a complete value and returns its identity in the value count.
     fn take(&mut self, value: &Value) -> Result<[u8; 32], String> {
         let arrival = value.first.arrival;
         let bytes = value.bytes.as_slice();
@@ -386,7 +386,7 @@ impl Scan {
     }
 }
 
-/// Takes in what a file says of values, but for what own authors said; returns the arrival numbers that it names.
+/// Indexes the summary's facts, except local-author state. Returns the arrival numbers it lists.
 fn read_facts(loaded: &LoadedSummary, index: &mut Index) -> Option<(Vec<u64>, Names)> {
     let mut named = Vec::with_capacity(2 * loaded.about());
     index.reserve(loaded.about(), loaded.about());
@@ -408,7 +408,7 @@ fn read_facts(loaded: &LoadedSummary, index: &mut Index) -> Option<(Vec<u64>, Na
     Some((named, names))
 }
 
-/// What own authors said in each bank, by what a file says of values.
+/// Builds each bank's local-author state from the summary.
 fn read_own(loaded: &LoadedSummary, authors: &BTreeSet<AuthorId>) -> BTreeMap<(BankId, AuthorId), OwnState> {
     let mut own = BTreeMap::<_, OwnState>::new();
     loaded.read(|fact| {
@@ -503,7 +503,7 @@ impl PackRead {
     }
 }
 
-/// What is to be known of a record, a body or something erased, and what the count knows it by.
+/// The fact and count identity of a record, body or tombstone.
 fn fact_of(kind: Kind, key: Key, bytes: &[u8]) -> Result<(Fact, [u8; 32]), String> {
     let arrival = key.arrival;
     if kind == Kind::Erased {
@@ -541,7 +541,7 @@ fn split_setting(bytes: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(name).ok()?, content))
 }
 
-/// What the count knows a setting by: its name, so that a changed content changes no count.
+/// A setting's count identity. Depends only on the name, so updates do not change the count.
 pub(super) fn setting_identity(name: &str) -> [u8; 32] {
     *blake3::hash(name.as_bytes()).as_bytes()
 }

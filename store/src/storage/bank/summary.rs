@@ -60,7 +60,7 @@ struct Closed {
     look: FileFingerprint,
 }
 
-/// Appends facts. Whatever goes wrong, the file is given up and not the bank.
+/// Appends facts. An error disables the summary without affecting the store.
 #[derive(Debug)]
 pub(crate) struct Summary {
     file: File,
@@ -80,8 +80,8 @@ pub(crate) struct Names {
     last: Option<LessonId>,
 }
 
-/// A file that was closed in good order, its hashes checked. What it says is read out of the bytes one by one: as
-/// values in memory the facts of a million records would take three times as much.
+/// A cleanly closed summary with verified hashes. Facts are decoded lazily, since they would take three times the
+/// memory.
 #[derive(Debug)]
 pub(crate) struct LoadedSummary {
     pub tally: ValueCount,
@@ -103,14 +103,14 @@ impl LoadedSummary {
         Reading::of(&self.bytes, self.end, &mut f).map(|reading| reading.names)
     }
 
-    /// The file, ready to go on behind its last fact, once it was read.
+    /// Resumes appending after the last fact, once the file has been read.
     pub fn go_on(self, names: Names) -> Summary {
         Summary { file: self.file, chain: self.chain, pending: Vec::new(), names, failed: false }
     }
 }
 
 impl Summary {
-    /// Begins a file anew.
+    /// Creates or truncates the file.
     pub fn create(path: &Path) -> io::Result<Self> {
         let mut file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(path)?;
         file.write_all(MAGIC)?;
@@ -134,8 +134,8 @@ impl Summary {
         Ok(Some(LoadedSummary { tally: closed.tally, bytes, end, chain, file }))
     }
 
-    /// Calls `f` with the facts of a file, of whatever database and whether it was closed or not, up to the first block
-    /// that is damaged: what a bank held of which some is lost.
+    /// Calls `f` with each fact up to the first damaged block, even if the file is stale or unfinished. Used to
+    /// identify lost values.
     pub fn read_intact(path: &Path, mut f: impl FnMut(Fact)) -> io::Result<()> {
         let bytes = match fs::read(path) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -185,7 +185,7 @@ impl Summary {
         self.file.write_all(&self.pending)
     }
 
-    /// Says that the database, closed, looks like this and holds this. Durable when it returns.
+    /// Durably writes the final block with the closed database's count and fingerprint.
     pub fn close(mut self, tally: &ValueCount, look: FileFingerprint) -> io::Result<()> {
         self.flush();
         self.pending = vec![tag::CLOSED];
@@ -338,8 +338,8 @@ struct Block<'a> {
     body: &'a [u8],
 }
 
-/// Where the facts end, the hash there, and the last block, if every block is good, that is the last one, and nothing
-/// follows.
+/// Verifies the hash chain. Returns the end offset of the facts, the hash there and the closing block, which must end
+/// the file.
 fn check(bytes: &[u8]) -> Option<(usize, [u8; 32], Closed)> {
     let mut rest = Fields(bytes.strip_prefix(MAGIC)?);
     let mut chain = *HASH_KEY;
@@ -451,7 +451,7 @@ impl Reading {
     }
 }
 
-/// The facts of a whole file, as they would be written now; `None` if it is not believed.
+/// Re-encodes a file's facts; `None` if it is invalid.
 pub(crate) fn reread(bytes: &[u8]) -> Option<Vec<u8>> {
     let (end, ..) = check(bytes)?;
     let (mut names, mut out) = (Names::default(), Vec::new());

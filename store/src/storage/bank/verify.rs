@@ -74,10 +74,10 @@ pub struct VerifyProgress {
     pub total: usize,
 }
 
-/// Things that are wrong which one line names: of more than these nobody reads each.
+/// Most problems listed in one line.
 const MAX_SHOWN: usize = 100;
 
-/// Values between two words on progress: a quarter of a second's work.
+/// Values between progress reports: about a quarter of a second.
 const PROGRESS_EVERY: usize = 10_000;
 
 impl Store {
@@ -216,7 +216,7 @@ fn read_back(carved: &Salvage, value: &SalvagedValue) -> Result<Vec<u8>, String>
     Ok(bytes)
 }
 
-/// Names what is bad, and what has another value in its place, by what the summary says should be there.
+/// Uses the summary to identify invalid or substituted values.
 fn name_wrong(paths: &Paths, scan: &mut Scan, bad: BTreeMap<u64, (String, String)>, wrong: &mut Vec<String>) {
     scan.arrivals.sort_unstable();
     let mut lines: BTreeMap<u64, String> =

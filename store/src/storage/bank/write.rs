@@ -41,7 +41,7 @@ pub(super) struct Plan<'a> {
     new_lessons: HashSet<LessonId>,
     new_records: HashSet<RecordId>,
     new_runs: HashMap<RunDigest, RunRef>,
-    /// What becomes of the logs of runs under way.
+    /// Changes to the logs of open runs.
     pub(super) logs: Option<checkpoints::Change>,
 }
 
@@ -75,7 +75,7 @@ impl<'a> Plan<'a> {
         self.pack_as(Kind::Value, tree, value, identity)
     }
 
-    /// Says that a body, which is not here, is not to be taken.
+    /// Writes a tombstone for a body that is not stored, so that it is refused later.
     pub(super) fn pack_erased(&mut self, id: &LessonId) -> Result<u64, WriteError> {
         self.pack_as(Kind::Erased, Tree::Lesson, &id.0, id.0)
     }
@@ -117,7 +117,7 @@ impl<'a> Plan<'a> {
         self.put_as(tree, value, |_| identity)
     }
 
-    /// As [`Plan::put`], known to the count by what `identity` makes of the arrival number.
+    /// Like [`Plan::put`], with the count identity derived from the arrival number.
     pub(super) fn put_as(
         &mut self,
         tree: Tree,
@@ -173,7 +173,7 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// Stores a body that came from elsewhere. One that was forgotten here does not come back so.
+    /// Stores a peer's lesson body, unless it was forgotten locally.
     fn lesson(&mut self, lesson: &Lesson) -> Result<bool, WriteError> {
         if self.index.forgotten.contains(&lesson.id()) { Ok(false) } else { self.own_lesson(lesson) }
     }
@@ -285,7 +285,7 @@ impl<'a> Plan<'a> {
         let mut seq = self.index.next_seq(&bank, &author);
         let own = state.own.get(&author);
         let mut stands: HashMap<LessonId, LatestClaim> = HashMap::new();
-        // First each claim's number, which is what order is needed for; a signature takes twenty times the rest.
+        // Assign sequence numbers first: only that must be serial, and signing costs twenty times the rest.
         let mut numbered: Vec<PendingClaim> = Vec::with_capacity(batch.claims.len());
         for (index, (claim, body)) in batch.claims.into_iter().enumerate() {
             if body.as_ref().is_some_and(|body| claim.body() != Some(body.id())) {
@@ -399,25 +399,25 @@ struct PendingClaim {
 }
 
 enum ClaimAction {
-    /// It is said already.
+    /// Already taught.
     Known(ClaimSource),
     /// To be signed under a number.
     Sign(u64, Claim),
 }
 
-/// An author's latest word on a lesson.
+/// An author's latest teaching or withdrawal of a lesson.
 #[derive(Clone, Copy)]
 struct LatestClaim {
     by: ClaimSource,
     taught: bool,
 }
 
-/// Who says it.
+/// Where a claim is found.
 #[derive(Clone, Copy)]
 enum ClaimSource {
     /// A record that is there.
     Record(RecordId),
-    /// A claim of the same group, by its place.
+    /// A claim in the same group, by index.
     Claim(usize),
 }
 
@@ -432,7 +432,7 @@ impl Store {
         self.group_next(self.order(), plan)
     }
 
-    /// As [`Store::group`], for who holds that lock already: nothing is planned in between.
+    /// Like [`Store::group`], for callers that already hold the lock, so no other group intervenes.
     pub(super) fn group_next<T>(
         &self,
         order: MutexGuard<'_, ()>,
@@ -551,8 +551,7 @@ impl Store {
         self.0.queue.wait(self.0.queue.tail(), &self.0.disk)
     }
 
-    /// Takes an author whose key signs here into the books, once: its records are looked through for numbers and
-    /// stands.
+    /// Registers a local author once, scanning its records for sequence numbers and latest teachings.
     pub(super) fn adopt(&self, author: AuthorId) -> Result<(), WriteError> {
         if self.index().own.contains(&author) {
             return Ok(());
@@ -592,7 +591,7 @@ impl Store {
     }
 }
 
-/// Names that the bank keeps for itself are nobody else's to set.
+/// Rejects reserved setting names.
 pub(super) fn unreserved(settings: &[(String, Vec<u8>)]) -> Result<(), WriteError> {
     match settings.iter().any(|(name, _)| name.starts_with(SETTING_PREFIX)) {
         true => Err(WriteError::Reserved(SETTING_PREFIX)),

@@ -28,15 +28,15 @@ pub const MAX_RUN_STEPS: u32 = run::MAX_STEPS as u32;
 pub const MAX_STEP_BYTES: usize = 256 * 1024;
 /// Bytes of all steps of one run: what is left of [`super::MAX_RUN_BYTES`] when each has its overhead.
 pub const MAX_LOG_BYTES: u64 = 24 * 1024 * 1024;
-/// Runs under way at one node. An agent has one or a few; more are left over and should be ended.
+/// Most open runs per node. An agent needs only a few; the rest are abandoned and should be ended.
 pub const MAX_OPEN_RUNS: usize = 256;
 /// Started marks of one run that no step has answered. Agents start tools side by side, and not many.
 pub const MAX_STARTED: usize = 16;
-/// Ended runs whose names are remembered, so that a late word about one gets an answer. The oldest go first.
+/// Most ended runs retained to answer late requests. The oldest are evicted first.
 pub const MAX_ENDED_KEPT: usize = 1024;
-/// Runs of other nodes that are copied, of all of them.
+/// Most remote run copies, across all peers.
 pub const MAX_COPIES: usize = 256;
-/// Bytes of all copies. Who shares a bank can make a node keep this much, and no more.
+/// Total size limit of remote run copies, which bounds the storage that peers can consume with them.
 pub const MAX_COPIED_BYTES: u64 = 512 * 1024 * 1024;
 /// Copies of one node's runs: as many as are followed of a peer.
 pub const MAX_COPIES_OF_PEER: usize = MAX_RUNS_OF_PEER;
@@ -84,12 +84,12 @@ impl fmt::Debug for StateHash {
     }
 }
 
-/// What a started mark is known by.
+/// Identifies a started mark.
 pub(crate) fn mark_hash(n: u32, what: &Step) -> [u8; 32] {
     hash(MARK_CONTEXT, &[&n.to_le_bytes(), &canonical::encode(what)])
 }
 
-/// What the step that answers a started mark is known by.
+/// Matches a step to the started mark that it resolves.
 pub(crate) fn action_hash(action: &str) -> [u8; 32] {
     hash(ACTION_CONTEXT, &[action.as_bytes()])
 }
@@ -141,7 +141,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), RunError> {
 /// A run that is to begin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewRun {
-    /// Random, and so its own over all nodes.
+    /// Random, and therefore globally unique.
     pub id: RunId,
     /// What it is called here; unique among the runs of this node.
     pub name: String,
@@ -155,20 +155,18 @@ pub struct NewRun {
     pub task: String,
     /// The field of work; empty when unknown.
     pub domain: String,
-    /// Who acts; empty when unknown.
+    /// The agent's name; empty when unknown.
     pub agent: String,
     /// Words to filter by.
     pub tags: Vec<String>,
 }
 
-/// Names a run at a node: one of its own by random bytes, which name it over all nodes, the copy of another's by
-/// [`RunId::of_copy`].
+/// A run's id: random and globally unique for a local run, or [`RunId::of_copy`] for a remote one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RunId(pub [u8; 16]);
 
 impl RunId {
-    /// Of the copy of a run that `holder` tells of: made of both, so that nobody takes a run's place by telling of
-    /// another under its key.
+    /// The id of a remote run's copy. Includes `holder`, so one peer cannot replace another's run by reusing its key.
     #[must_use]
     pub fn of_copy(holder: &AuthorId, run: &RunKey) -> Self {
         let mut id = [0; 16];
@@ -193,7 +191,7 @@ impl fmt::Debug for RunId {
 /// Where a run was taken over from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Branch {
-    /// The node whose log was gone on from.
+    /// The node whose run was continued.
     pub from: AuthorId,
     /// Steps taken over.
     pub steps: u32,
@@ -201,7 +199,7 @@ pub struct Branch {
     pub state: StateHash,
 }
 
-/// What stands at the head of a log. Rewritten when the lease passes on and when the run ends.
+/// A log's header. Rewritten when the lease changes or the run ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub id: RunId,
@@ -219,11 +217,11 @@ pub(crate) struct Head {
     pub leased_ms: u64,
     pub branch: Option<Branch>,
     pub ended: Option<Ended>,
-    /// It is another node's, and this is what that node said of it last.
+    /// For a remote run, its owner's latest report.
     pub copy: Option<Copied>,
 }
 
-/// What another node said of its run.
+/// The state of a remote run as reported by its owner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Copied {
     /// Whose run it is.
@@ -241,14 +239,15 @@ pub(crate) struct Mark {
     pub n: u32,
     /// When, wall time there, milliseconds.
     pub at_ms: u64,
-    /// What, at most as much as is told.
+    /// The action, truncated to the advertised length.
     pub action: String,
-    /// Steps that the run had when its holder told of the mark no more; none while it does. One of them answers it.
+    /// The run's step count when its owner stopped reporting the mark; `None` until then. One of those steps resolves
+    /// it.
     pub answered_within: Option<u32>,
 }
 
 impl Mark {
-    /// Whether the first `count` steps leave open what became of it.
+    /// Whether the mark is unresolved after the first `count` steps.
     pub fn is_open_after(&self, count: u32) -> bool {
         self.answered_within.is_none_or(|steps| steps > count)
     }
@@ -259,7 +258,7 @@ impl Mark {
 pub struct Ended {
     /// Success, failure, partial or unknown.
     pub outcome: Outcome,
-    /// What the finished run is known by in the bank.
+    /// Digest of the finished run.
     pub digest: RunDigest,
     /// Steps it had.
     pub steps: u32,
@@ -330,7 +329,7 @@ pub struct Uncertain {
 /// What is known of a run without reading its steps.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunInfo {
-    /// Names it, at this node.
+    /// The run's id on this node.
     pub id: RunId,
     /// What it is called here.
     pub name: String,
@@ -344,7 +343,7 @@ pub struct RunInfo {
     pub task: String,
     /// The field of work.
     pub domain: String,
-    /// Who acts.
+    /// The agent's name.
     pub agent: String,
     /// Words to filter by.
     pub tags: Vec<String>,
@@ -366,7 +365,7 @@ pub struct RunInfo {
     pub branch: Option<Branch>,
     /// How it ended, if it has.
     pub ended: Option<Ended>,
-    /// The step behind this one is lost to damage of the disk, and later ones were recorded.
+    /// The last step before a gap caused by corruption, if later steps survive.
     pub lost_after: Option<u32>,
     /// The node whose run it is, if it is another's.
     pub copy_of: Option<AuthorId>,
@@ -375,7 +374,7 @@ pub struct RunInfo {
 /// A run with all that is durable of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// What is known of it.
+    /// The run's metadata.
     pub info: RunInfo,
     /// Every step, in order.
     pub steps: Vec<Recorded>,
@@ -386,7 +385,7 @@ pub struct Checkpoint {
     pub beyond: Vec<Recorded>,
 }
 
-/// What became of a step.
+/// The result of recording a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StepDone {
     /// The state after it.
@@ -398,23 +397,23 @@ pub struct StepDone {
 /// How a run is to end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ending {
-    /// Who ends it.
+    /// The caller's lease.
     pub lease: Lease,
     /// The state that the finished run was made from.
     pub state: StateHash,
     /// How it ended.
     pub outcome: Outcome,
-    /// What the finished run is known by in the bank.
+    /// Digest of the finished run.
     pub digest: RunDigest,
 }
 
-/// Why a run under way was not touched. It is as it was, unless [`RunError::Write`] says otherwise.
+/// Why an operation on an open run failed. The run is unchanged unless [`RunError::Write`] says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RunError {
     /// No run has that name.
     #[error("no run is named '{0}': 'folklore runs' lists the open runs")]
     Unknown(String),
-    /// A name that cannot be one.
+    /// An invalid run name.
     #[error("invalid run name '{0}': use up to {MAX_RUN_NAME_BYTES} letters, digits, dots, dashes and underscores")]
     BadName(String),
     /// A run without its lease.
@@ -438,12 +437,12 @@ pub enum RunError {
     Fenced {
         /// The run.
         name: String,
-        /// The lease of whoever writes.
+        /// The caller's lease.
         given: u64,
         /// The lease in force.
         current: u64,
     },
-    /// A lease that nobody was given.
+    /// A lease that was never issued.
     #[error(
         "lease {name}@{given} was never given out, the latest is {name}@{current}: get a new one with 'folklore \
          resume {name}'"
@@ -451,7 +450,7 @@ pub enum RunError {
     NoSuchLease {
         /// The run.
         name: String,
-        /// The lease of whoever writes.
+        /// The caller's lease.
         given: u64,
         /// The lease in force.
         current: u64,
@@ -476,14 +475,14 @@ pub enum RunError {
         name: String,
         /// The step's number.
         n: u32,
-        /// The state after what is held.
+        /// The state after the stored step.
         held: StateHash,
-        /// The state that what was given would lead to.
+        /// The state after the submitted step.
         given: StateHash,
         /// The next number.
         next: u32,
     },
-    /// A number that does not follow.
+    /// A step number out of sequence.
     #[error("step {given} of run '{name}' leaves a gap: the next number is {expected}")]
     Gap {
         /// The run.

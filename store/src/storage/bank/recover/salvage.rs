@@ -24,7 +24,7 @@ const WINDOW_BYTES: usize = 8 * 1024 * 1024;
 const BATCH_BYTES: usize = 1024 * 1024;
 /// A spare copy leaves at least this much room on the disk for sled.
 const SPARE_ROOM_BYTES: u64 = 8 * SEGMENT_BYTES as u64;
-/// More than are ever taken of one run.
+/// Exceeds the number of leases any run will issue.
 const LEASE_GAP: u64 = 1_000_000;
 /// In front of each sled segment: a CRC, then its place in the log, both masked (sled 0.34.7, `SegmentHeader`).
 const SEGMENT_HEADER_BYTES: usize = 20;
@@ -259,8 +259,8 @@ fn carve_into(paths: &Paths, steps: &mut Vec<String>) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// What is found of the head of a run under way may be older than the last, with a lease that another took over since.
-/// So it gets one above all that were given out, and whoever holds any is refused. `None` for all other values.
+/// Advances an open local run's lease past all issued ones, fencing every holder: the salvaged head may be stale.
+/// `None` for other values.
 fn with_later_lease(value: &SalvagedValue, frames: &[Vec<u8>]) -> Option<Vec<Vec<u8>>> {
     if (value.tree, value.kind) != (Tree::Log, Kind::Value) {
         return None;
@@ -279,8 +279,8 @@ pub(crate) fn joined(frames: &[Vec<u8>]) -> Vec<u8> {
     frames.iter().filter_map(|f| Frame::at_start(f).ok()).flat_map(|f| f.payload.to_vec()).collect()
 }
 
-/// A frame's hash is no secret, so what looks like a frame could be a part of somebody's text. What others may have
-/// written is checked as if it had just come from them. The error says what is wrong with it.
+/// Verifies records and lessons as untrusted input. The frame hash key is public, so an apparent frame could be
+/// embedded in user text.
 pub(crate) fn authentic(tree: Tree, value: &[u8]) -> Result<(), String> {
     match tree {
         Tree::Record => {
