@@ -20,8 +20,8 @@ pub const BUILTIN_REVISION: &str = "eb54fb7141c6";
 /// Components of the built-in embedder's vectors.
 pub const BUILTIN_DIM: usize = 256;
 
-/// The table, placed so that its rows begin where lines of the cache do: a text reads one for each piece, from all
-/// over. Before them the table has 28 bytes less than whole lines.
+/// Aligns the table's rows, which are read at random, to cache lines. The data before them is 28 bytes short of a whole
+/// line.
 #[repr(C, align(64))]
 struct Placed<T: ?Sized> {
     _before: [u8; 28],
@@ -78,7 +78,7 @@ impl Table {
             .ok_or(EmbedError::Weights("the compiled-in table does not parse"))
     }
 
-    /// The vector of a text. `picks` is room that is used again for the next one.
+    /// Embeds a text. `picks` is a reusable scratch buffer.
     fn embed(&self, text: &str, picks: &mut Vec<Pick<'static>>) -> Option<Vec<f32>> {
         picks.clear();
         let known = self.pieces.for_each(text, |id| {

@@ -8,7 +8,7 @@ mod wordpiece;
 
 pub use builtin::{BUILTIN_DIM, BUILTIN_NAME, BUILTIN_REVISION, BuiltinEmbedder, WEIGHTS_SHA256};
 
-/// What made a vector. Two vectors may be compared only where all three parts are equal.
+/// Identifies an embedding model. Vectors are comparable only if all three fields match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EmbedderIdentity {
     /// The model's name, such as `folklore-static`.
@@ -35,7 +35,7 @@ pub enum EmbedError {
 
 /// Turns texts into unit vectors.
 pub trait Embedder: Send + Sync {
-    /// What its vectors are to be kept under.
+    /// The identity that its vectors are stored under.
     fn identity(&self) -> &EmbedderIdentity;
 
     /// One entry a text that is looked for, in order: a unit vector of `identity().dim` components, or `None` where the
@@ -46,9 +46,10 @@ pub trait Embedder: Send + Sync {
     /// When the model cannot answer at all. Nothing is embedded then.
     fn embed(&self, texts: &[&str]) -> Result<Vec<Option<Vec<f32>>>, EmbedError>;
 
-    /// As [`Embedder::embed`], of texts that are found and not looked for: some services want to know which.
+    /// Like [`Embedder::embed`], for documents instead of queries. Some services distinguish the two.
     ///
     /// # Errors
+    ///
     /// As [`Embedder::embed`].
     fn embed_documents(&self, texts: &[&str]) -> Result<Vec<Option<Vec<f32>>>, EmbedError> {
         self.embed(texts)

@@ -8,12 +8,12 @@ use unicode_normalization::char::is_combining_mark;
 const WORD_BYTES_MAX: usize = 400;
 /// Bytes above which a piece of the vocabulary would not be found. The longest there is has 25.
 pub(super) const PIECE_BYTES_MAX: usize = 32;
-/// Places of a table for each piece in it.
+/// Hash table buckets per piece.
 const PLACES_PER_PIECE: usize = 2;
 /// Bits of a filter for each piece: one prefix in about eight that is no piece passes it. It stays in the nearest
 /// cache, and the table does not.
 const FILTER_BITS_PER_PIECE: usize = 8;
-/// Bits of an id in a place of a table; the other bits of it are the hash's.
+/// Bits of a bucket that store the id. The rest store the hash.
 const ID_BITS: u32 = 16;
 
 /// The bytes of a piece, with zeros behind. No word has a zero, so they tell how long it is.
@@ -64,7 +64,7 @@ fn hash(key: &Key, len: usize) -> u64 {
 struct Table {
     /// A bit for each hash that a piece has.
     filter: Vec<u64>,
-    /// The upper bits of the hash, and below them the piece: an id. 0 is an empty place.
+    /// Upper hash bits followed by the piece id. 0 is an empty bucket.
     places: Vec<u64>,
     /// Bytes of the longest piece: bounds the greedy match, so that a word costs at most its length times this.
     longest: usize,
@@ -224,7 +224,7 @@ impl Pieces {
     /// The same for what most texts are: no decomposition, no look at tables of categories, and words are slices.
     fn for_each_ascii(&self, text: &str, found: &mut impl FnMut(u16), known: &mut Known) {
         let mut lower = text.to_ascii_lowercase();
-        // Looked for in all of it: without a way out the compiler takes many at a time.
+        // No early exit, so the compiler can vectorize the check.
         if lower.bytes().fold(false, |any, byte| any | byte.is_ascii_control()) {
             lower.retain(|ch| !is_dropped(ch));
         }

@@ -9,18 +9,18 @@ use serde::Serialize;
 /// The share of a mean's resamples that its interval leaves out at each end.
 const TAIL: f64 = 0.025;
 
-/// Figures of one query; all 0 to 1.
+/// Metrics of one query, each from 0 to 1.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct QueryFigures {
-    /// Whether the first answers.
+    /// Whether the first hit is relevant.
     pub recall_1: f64,
-    /// Of the lessons that answer, at most five, the share among the first five.
+    /// Relevant hits in the top five, divided by the number of relevant lessons capped at five.
     pub recall_5: f64,
     /// The same for ten.
     pub recall_10: f64,
-    /// One divided by the place of the first that answers; 0 where none does.
+    /// Reciprocal rank of the first relevant hit; 0 if there is none.
     pub reciprocal_rank: f64,
-    /// Discounted gain of the first ten, of the best possible (Järvelin and Kekäläinen 2002), gains as graded.
+    /// nDCG@10 with graded gains (Järvelin and Kekäläinen 2002).
     pub ndcg_10: f64,
 }
 
@@ -35,7 +35,7 @@ pub struct Interval {
     pub high: f64,
 }
 
-/// The figures of `ranking`, best first, where `relevant` answer.
+/// Computes the metrics of `ranking`, which is best first.
 pub(super) fn figures(ranking: &[usize], relevant: &[(usize, f32)]) -> QueryFigures {
     let grade = |place: &usize| relevant.iter().find(|(other, _)| other == place).map_or(0.0, |(_, grade)| *grade);
     let recall = |k: usize| {

@@ -22,7 +22,7 @@ use crate::search::recall::gate::Gate;
 use crate::search::recall::{RankOptions, Ranker};
 use measure::{bootstrap, figures};
 
-/// How deep each system ranks. Figures look at the first 10; the reciprocal rank at all.
+/// Ranking depth. Reciprocal rank uses all of it; other metrics use at most the top 10.
 const DEPTH: usize = 100;
 
 /// A lesson of a set: its keys.
@@ -41,10 +41,9 @@ pub struct Doc {
 pub struct Query {
     /// What is asked.
     pub text: String,
-    /// The lessons that answer it, by place in the set, with a grade above 0 each. Empty: nothing does, so it counts
-    /// for the gate only.
+    /// Relevant lessons, as an index and a positive grade. Empty for off-topic queries, which only test the gate.
     pub relevant: Vec<(usize, f32)>,
-    /// A lesson that must not answer, by place: the very one that the query was taken from.
+    /// Index of a lesson to exclude: the query's own source.
     pub exclude: Option<usize>,
 }
 
@@ -98,7 +97,7 @@ pub fn is_held_out(query: &str) -> bool {
 pub struct EvalOptions {
     /// Seed of the bootstrap.
     pub seed: u64,
-    /// Times the queries are drawn anew for an interval.
+    /// Bootstrap resamples per interval.
     pub resamples: usize,
     /// Which queries count.
     pub half: Half,
@@ -110,35 +109,35 @@ impl Default for EvalOptions {
     }
 }
 
-/// The figures of one system on one set.
+/// Metrics of one system on one set.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct SystemReport {
     /// `bm25`, `dense` or `hybrid`.
     pub system: &'static str,
-    /// Of the lessons that answer a query, at most one, the share that is first.
+    /// Fraction of queries whose first hit is relevant.
     pub recall_1: Interval,
-    /// Of the lessons that answer a query, at most five, the share among the first five.
+    /// Relevant hits in the top five, divided by the number of relevant lessons capped at five.
     pub recall_5: Interval,
     /// The same for ten.
     pub recall_10: Interval,
-    /// One divided by the place of the first lesson that answers.
+    /// Mean reciprocal rank.
     pub mrr: Interval,
-    /// Discounted gain of the first ten, of the best possible.
+    /// Normalized discounted cumulative gain of the top ten.
     pub ndcg_10: Interval,
 }
 
 /// What the gate let through.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct GateReport {
-    /// Queries that a lesson answers.
+    /// Queries with a relevant lesson.
     pub on_topic: usize,
     /// Of these, those that got an answer.
     pub on_topic_answered: usize,
-    /// Of these, those whose first hit answers.
+    /// On-topic queries whose first hit is relevant.
     pub on_topic_right: usize,
-    /// Queries that no lesson answers.
+    /// Queries without a relevant lesson.
     pub off_topic: usize,
-    /// Of these, those that got one all the same.
+    /// Off-topic queries that passed the gate.
     pub off_topic_answered: usize,
 }
 
@@ -151,7 +150,7 @@ pub struct SetReport {
     pub about: String,
     /// Lessons in the bank.
     pub docs: usize,
-    /// Queries that figures are means over.
+    /// Number of queries that the metrics average over.
     pub queries: usize,
     /// BM25 alone, vectors alone, both.
     pub systems: Vec<SystemReport>,

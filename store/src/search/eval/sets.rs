@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::paraphrase::paraphrase;
 use super::{Doc, Query, Set};
 
-/// The name of the set that comes along.
+/// Name of the built-in set.
 pub const OWN: &str = "own";
 
 /// Lessons in the bank that the steps of word problems are sought in.

@@ -36,16 +36,16 @@ use packed::Unpack;
 use search::Sums;
 use stored::{Base, TermRef};
 
-/// How soon more of the same term stops counting (Robertson and Zaragoza 2009).
+/// BM25 term frequency saturation (Robertson and Zaragoza 2009).
 const K1: f32 = 1.2;
-/// How much a long document is held back.
+/// BM25 length normalization.
 const B: f32 = 0.75;
 
-/// Chunks of text whose terms are remembered; then all are forgotten. Some 5 MiB.
+/// Capacity of the chunk cache, about 5 MiB. It is cleared when full.
 const CHUNKS_KEPT: usize = 1 << 16;
 /// Longest chunk that is remembered: longer ones seldom come again.
 const CHUNK_BYTES_MAX: usize = 24;
-/// Below so many places it is not worth writing the postings anew.
+/// Minimum documents, including removed ones, for compaction.
 const REWRITE_MIN: usize = 1024;
 /// The length of a removed document: longer than any can be, whose text is bounded.
 const REMOVED: u32 = u32::MAX;
@@ -62,9 +62,9 @@ struct Term {
     /// Where the first of them is counted from: behind the last one in the file.
     from: u64,
     last: Option<u32>,
-    /// Documents held that have it.
+    /// Document frequency.
     documents: u32,
-    /// The most often that a document ever had it.
+    /// Highest term frequency ever seen.
     count_max: u32,
     /// The length of the shortest document that ever had it.
     length_min: u32,
@@ -80,7 +80,7 @@ struct Term {
 pub struct LexicalIndex {
     /// What was read from a file.
     base: Base,
-    /// Documents in the file, the first places; none once the postings were written anew.
+    /// Number of leading documents that are in the file; 0 after compaction.
     stored_documents: usize,
     /// Numbers of terms that the file does not have, and goes on from those that it has.
     term_ids: HashMap<Box<str>, u32>,
@@ -103,7 +103,7 @@ pub struct LexicalIndex {
     held: usize,
     /// Terms of all documents held, counted with repetition.
     length_sum: u64,
-    /// Room for the next query: making it takes longer than most queries.
+    /// Reusable score accumulators. Allocating one takes longer than most queries.
     sums: Mutex<Vec<Sums>>,
 }
 
@@ -114,13 +114,13 @@ impl LexicalIndex {
         Self::default()
     }
 
-    /// Documents held.
+    /// Number of documents.
     #[must_use]
     pub fn len(&self) -> usize {
         self.held
     }
 
-    /// Whether no document is held.
+    /// Whether the index has no documents.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.held == 0
@@ -291,7 +291,7 @@ impl LexicalIndex {
         true
     }
 
-    /// Writes places, documents and postings anew without what was removed. Terms keep their numbers.
+    /// Compacts documents and postings. Term ids are preserved.
     fn rewrite(&mut self) {
         let mut fresh = LexicalIndex::default();
         let live = |(_, (_, length)): &(u32, (&u32, &u32))| **length != REMOVED;
@@ -378,8 +378,8 @@ impl LexicalIndex {
         self.lengths.get(place as usize).copied().unwrap_or(0)
     }
 
-    /// Tells which of the terms `wanted`, ascending by number, the document at a place has, by what stands beside them,
-    /// and how often.
+    /// Calls `tell` with the query index and frequency of each `wanted` term in the document. `wanted` is sorted by
+    /// term id.
     #[inline(always)]
     fn each_wanted(&self, place: u32, wanted: &[(u32, usize)], mut tell: impl FnMut(usize, u32)) {
         let mut wanted = wanted.iter();

@@ -31,7 +31,7 @@ pub(crate) fn keep_best(scored: &mut Vec<(u32, f32)>, k: usize) {
     }
     scored.sort_unstable_by(best_first);
 }
-/// The best `k` of what is offered, while it is being offered.
+/// A streaming top-`k` collector.
 pub(crate) struct Best {
     k: usize,
     kept: Vec<(u32, f32)>,
@@ -55,7 +55,7 @@ impl Best {
         }
     }
 
-    /// Lets go of what is not among the best, so that [`Best::worst_kept`] says what the next must reach.
+    /// Prunes to the top `k` and updates [`Best::worst_kept`].
     pub fn settle(&mut self) {
         if self.kept.len() >= self.k.max(1) {
             keep_best(&mut self.kept, self.k);

@@ -12,7 +12,7 @@ use rust_stemmers::{Algorithm, Stemmer};
 use unicode_normalization::UnicodeNormalization;
 use unicode_segmentation::UnicodeSegmentation;
 
-/// Raised whenever any text may give other terms than before, so that indexes on disk are made anew.
+/// Incremented whenever tokenisation changes, so that stored indexes are rebuilt.
 pub const VERSION: u32 = 1;
 /// Bytes above which a term is dropped: hashes, keys and base64 that nobody asks for again and that would swell the
 /// index.

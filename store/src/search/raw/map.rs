@@ -7,8 +7,7 @@ use std::{fs::File, io};
 
 use memmap2::{Mmap, MmapOptions};
 
-/// A read-only map of a file. What it shows is at most what the caller says was written, so the file may grow behind
-/// it.
+/// A read-only file mapping. It exposes only the length that the caller declares written, so the file may grow.
 #[derive(Debug)]
 pub(crate) struct Map {
     map: Option<Mmap>,
@@ -30,9 +29,8 @@ impl Map {
         self.in_huge_pages = wanted;
     }
 
-    /// Lets go of the pages that were looked at, for what is seldom looked at again: they count as this process's
-    /// memory, and each look brings its neighbours along. It is shown all the while, and what the system has in memory
-    /// stays there.
+    /// Releases rarely reused pages, which count as resident memory along with the neighbours each fault maps. The
+    /// mapping and the page cache are unaffected.
     pub fn let_go(&self) {
         #[cfg(target_os = "linux")]
         // Only advice: nothing depends on whether it is taken.
@@ -43,10 +41,9 @@ impl Map {
         }
     }
 
-    /// Lets the system drop what it has of `file`, which this shows, in memory, so that it is read again. It is shown
-    /// all the while.
+    /// Asks the OS to evict the mapped `file` from the page cache so that it is reread. The mapping stays valid.
     pub fn reread(&mut self, file: &File) {
-        // What is mapped is not dropped, so that comes first.
+        // Mapped pages are not evicted, so release them first.
         self.let_go();
         #[cfg(target_os = "linux")]
         rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed).ok();
@@ -82,7 +79,7 @@ impl Map {
         Ok(())
     }
 
-    /// What is shown.
+    /// The exposed bytes.
     pub fn bytes(&self) -> &[u8] {
         match &self.map {
             // SAFETY: `show` made the map at least `len` long and checked that the file is; see there. The slice

@@ -42,7 +42,7 @@ pub(crate) struct Scan<'a> {
     pub bias: i16,
     /// Chosen so that no sum overflows when it is shifted.
     pub shift: u32,
-    /// Only scores above this are told.
+    /// Only scores above this are reported.
     pub above: i16,
     /// The number of the first vector.
     pub first: u32,
@@ -64,7 +64,7 @@ impl Scan<'_> {
 /// A vector whose score is high enough: its number and its score.
 pub(crate) type Hit = (u32, i16);
 
-/// A row of signed bytes and what one of them means.
+/// A row of signed bytes and its scale.
 pub(crate) type Pick<'a> = (&'a [u8], f32);
 
 /// One version of every kernel.
@@ -94,7 +94,7 @@ impl Kernels {
         all
     }
 
-    /// Adds to `found` the vectors whose score is above the bar, ascending by number.
+    /// Appends the vectors scoring above the threshold to `found`, in row order.
     pub fn scan(&self, scan: &Scan<'_>, found: &mut Vec<Hit>) {
         if let Some(positions) = scan.positions() {
             (self.scan)(scan, positions, found);

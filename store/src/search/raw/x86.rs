@@ -4,13 +4,12 @@ use core::arch::x86_64::*;
 
 use super::{GROUP, Hit, Kernels, NIBBLE_BYTES, Pick, Scan};
 
-/// How far ahead of their use codes are fetched. What the processor fetches by itself ends with the page, and a page is
-/// a few groups.
+/// Prefetch distance for codes. Hardware prefetching stops at page boundaries, and a page is only a few groups.
 const AHEAD_BYTES: usize = 4096;
 /// The same for factors.
 const AHEAD_GROUPS: usize = 8;
 
-/// What this processor has.
+/// The kernels that this CPU supports.
 pub(super) fn available() -> impl Iterator<Item = Kernels> {
     is_x86_feature_detected!("avx2").then_some(Kernels { name: "avx2", scan, dot, sum_rows }).into_iter()
 }

@@ -23,14 +23,13 @@ use crate::search::raw::{ENTRY_MAX, Kernels, Scan};
 
 /// Code lengths are multiples of this: 8 positions of four bits, what the widest kernel takes in one step.
 pub(super) const CODE_STEP: usize = 32;
-/// Of a vector's components, so many in so many have a bit in a short code.
+/// Fraction of the dimensions that a short code covers.
 const CODED: (usize, usize) = (5, 8);
-/// Components up to which directions are learned. It takes as long as their third power, and queries wait meanwhile.
+/// Largest dimension for learning principal components. The cost is cubic, and queries block meanwhile.
 const LEARNED_DIM_MAX: usize = 512;
-/// Vectors of a sample that are taken relative to their mean at a time: a second copy of all of them is room that
-/// nothing else needs.
+/// Vectors centred per batch, to avoid copying the whole sample.
 const CENTRED_TOGETHER: usize = 512;
-/// Rounds in which directions are turned to where the sample differs most. More find little more.
+/// Rounds of subspace iteration. More gain little.
 const LEARNING_ROUNDS: usize = 8;
 /// What is added to the variance in every direction, as a part of the mean one: the sample may lack some that come
 /// later.
@@ -190,8 +189,7 @@ impl Projection {
     }
 }
 
-/// The `many` directions in which the vectors of a sample, one a row, differ most from their mean: orthonormal rows.
-/// Found by turning any such rows towards where there is more variance, again and again.
+/// The top `many` principal components of the sample's rows, as orthonormal rows, by subspace iteration.
 fn directions(sample: ArrayView2<'_, f32>, mean: ArrayView1<'_, f32>, many: usize, seed: u64) -> Array2<f32> {
     let dim = sample.ncols();
     let mut variances = Array2::zeros((dim, dim));
@@ -238,8 +236,8 @@ pub(super) fn learns(dim: usize, len: usize) -> bool {
     len < dim && dim <= LEARNED_DIM_MAX
 }
 
-/// What codes are relative to: centres, kept beside the codes. Those of lists have one projection for all; others were
-/// learned one after the other, and where directions are learned, each has its own.
+/// The quantization centres, stored with the codes. IVF centroids share one projection. Other centres are learned
+/// incrementally, each with its own projection if directions are learned.
 #[derive(Debug, Clone)]
 pub(super) struct Basis {
     projections: Vec<Projection>,
@@ -417,13 +415,13 @@ fn of_centre<T>(all: &[T], centre: usize) -> Option<&T> {
     all.get(centre).or(all.last())
 }
 
-/// A projected query as small numbers.
+/// Quantized lookup tables of a projected query.
 #[derive(Debug, Clone)]
 struct Tables {
     entries: Vec<u8>,
     bias: i16,
     shift: u32,
-    /// What one of a score means as a cosine.
+    /// Cosine per score unit.
     unit: f32,
 }
 

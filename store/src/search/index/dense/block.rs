@@ -31,7 +31,7 @@ const CODED_TOGETHER: usize = 4 * GROUP;
 /// Bytes of a key, and of what says what it belongs to.
 const KEY_BYTES: usize = 40;
 
-/// What a vector is of: a text of something that has a 32-byte id.
+/// Identifies a vector: one text of an item with a 32-byte id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Key {
     /// Whose vector, such as a lesson's id.
@@ -47,9 +47,9 @@ pub struct Key {
 pub(super) struct Shape {
     /// Components of a vector.
     pub dim: usize,
-    /// Whether vectors are kept as they were given; without them integers and what they left have the last word.
+    /// Whether exact vectors are stored. Otherwise final scores use the 8-bit values and their residuals.
     pub exact: bool,
-    /// Whether the vectors are parted into lists. Codes are long then, see `basis`.
+    /// Whether the index is IVF-partitioned, which implies long codes; see `basis`.
     pub parted: bool,
 }
 
@@ -167,8 +167,7 @@ impl<'a> Block<'a> {
         ArrayView2::from_shape((self.rows, self.shape.dim), floats).ok().filter(|_| self.shape.exact)
     }
 
-    /// A vector as it was given, or as its integers and what they left say where that is not kept. `None` if its check
-    /// says that it is damaged, or if there is none.
+    /// The exact vector, or its reconstruction from 8-bit values and residuals. `None` if absent or its checksum fails.
     pub fn vector(&self, row: usize) -> Option<Cow<'a, [f32]>> {
         let (_, check) = self.key(row)?;
         let beyond = self.cold.get(self.shape.vector_at(row))?;
@@ -250,7 +249,7 @@ impl OpenBlock {
         erase(self.shape, [self.hot.bytes_mut(), self.warm.bytes_mut(), self.cold.bytes_mut()], at)
     }
 
-    /// Codes everything anew, relative to another centre.
+    /// Re-encodes all vectors relative to another centre.
     pub fn encode_anew(&mut self, basis: &Basis, centre: usize) {
         self.hot.bytes_mut().fill(0);
         (self.centre, self.coded) = (centre, 0);

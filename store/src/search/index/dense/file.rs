@@ -43,15 +43,15 @@ const HEADER_USED: usize = 88;
 const HASH_BYTES: usize = 32;
 /// Blocks for which a first map has room, and by how much a later one grows.
 const MAP_BLOCKS: usize = 64;
-/// Blocks from which on it pays to read them anew: some megabytes, more than a processor keeps by itself.
+/// Minimum blocks for rereading to pay off: a few megabytes, more than the CPU caches hold.
 const REREAD_BLOCKS_MIN: usize = 64;
-/// Bytes of warm parts up to which large pages are asked for. Reading so much anew after each start takes a second of a
-/// slow disk; of more not all may be in memory, and then a page is read for one vector in it.
+/// Largest warm size for which huge pages are requested. Rereading this much takes a second on a slow disk. More may
+/// not fit in memory, and then one vector would cost a whole page read.
 const REREAD_BYTES_MAX: usize = 512 << 20;
 
 #[cfg(test)]
 thread_local! {
-    /// Blocks that the disk has room for in each generation, to this thread.
+    /// Fault injection: blocks per generation that this thread can write before the disk is full.
     pub(super) static ROOM: std::cell::Cell<usize> = const { std::cell::Cell::new(usize::MAX) };
 }
 
@@ -88,9 +88,9 @@ pub(super) struct Files {
     log: Option<Log>,
     /// Vectors known to be damaged.
     damaged: Vec<u32>,
-    /// Blocks that there were when the hot parts were read anew.
+    /// Block count at the last reread.
     reread_blocks: usize,
-    /// Whether it counts. One that is to take the place of another does once it is [finished](Files::finish).
+    /// Whether this generation is committed. A replacement is not until it is [finished](Files::finish).
     is_finished: bool,
 }
 
@@ -212,9 +212,8 @@ impl Files {
         Ok(files)
     }
 
-    /// Has what every query reads read from the disk anew, in large pages, when there is twice as much as the last
-    /// time: as it was written, block by block, it is in small ones. A scan then takes two thirds of the time. What was
-    /// written is synced.
+    /// Reloads the hot and warm files into huge pages whenever they have doubled, cutting scan time by a third.
+    /// Block-wise writes leave them in small pages. The files must be synced.
     fn reread(&mut self) {
         if self.is_reread_due() {
             self.reread_blocks = self.rows.len();
@@ -223,8 +222,7 @@ impl Files {
         }
     }
 
-    /// Lets go of the exact vectors that were looked at: a few are for a query, and all of them whenever directions are
-    /// learned.
+    /// Releases the mapped pages of exact vectors, which queries and basis training touch.
     pub fn let_go(&self) {
         self.cold_map.let_go();
     }
@@ -342,7 +340,7 @@ impl Files {
         if self.is_finished { self.write_head() } else { Ok(()) }
     }
 
-    /// Makes this generation count.
+    /// Commits this generation.
     pub fn finish(&mut self) -> Result<(), VectorFileError> {
         self.is_finished = true;
         self.write_head()
@@ -353,7 +351,7 @@ impl Files {
         self.head.write(&path).map_err(VectorFileError::new("write", &path))
     }
 
-    /// Writes a block after the last one and shows it.
+    /// Appends a block and maps it.
     pub fn append(&mut self, block: &OpenBlock, sync: bool) -> Result<(), VectorFileError> {
         let number = self.rows.len();
         self.append_at(number, block, sync).map_err(VectorFileError::new("write a block into", &self.dir))
@@ -425,7 +423,7 @@ impl Files {
         self.hot.sync_data()
     }
 
-    /// Syncs the blocks, and begins the log anew with what is not in them.
+    /// Syncs the blocks and restarts the log with the entries not in them.
     pub fn settle(&mut self, frames: &[u8]) -> Result<(), VectorFileError> {
         let path = self.dir.join("log");
         let damaged: Vec<u8> = self.damaged.iter().flat_map(|row| Entry::damaged_frame(*row)).collect();

@@ -4,7 +4,7 @@ use crate::search::raw::{Kernels, as_i8};
 
 /// Integers of a vector are padded with zeros to a multiple of this, what the widest kernel takes in one step.
 const ROW_STEP: usize = 64;
-/// Bytes behind each row of integers that say what one of them means.
+/// Size of the scale after each row.
 const SCALE_BYTES: usize = 4;
 
 /// Integers of a vector of `dim` components, the padding too.
@@ -29,13 +29,13 @@ fn largest_of(vector: &[f32]) -> f32 {
     largest.into_iter().fold(f32::MIN_POSITIVE, f32::max)
 }
 
-/// What one of a vector's integers means.
+/// A vector's quantization scale.
 pub(super) fn scale_of(vector: &[f32]) -> f32 {
     largest_of(vector) / 127.0
 }
 
-/// As `f32::round` does it, which is a call where the processor may be any: so near to half that nothing below it gets
-/// there.
+/// Equivalent to `f32::round`, which is a library call on generic targets. Adds just under 0.5 so that smaller
+/// fractions never round up.
 fn round(x: f32) -> i32 {
     (x + 0.5_f32.next_down().copysign(x)) as i32
 }
@@ -50,7 +50,7 @@ fn parts_of(x: f32, scale: f32) -> (i8, i8) {
     (integer as i8, (sixteenths - 16 * integer) as i8)
 }
 
-/// What a vector's integers leave of it, two components a byte, the first in the lower half, each 8 too large.
+/// Quantization residuals, two per byte, low nibble first, biased by 8.
 pub(super) fn left_of(vector: &[f32]) -> Vec<u8> {
     let scale = scale_of(vector);
     let left = |x: &f32| (parts_of(*x, scale).1 + 8).cast_unsigned();
@@ -68,7 +68,7 @@ pub(super) fn write(vector: &[f32], row: &mut [u8]) {
     }
 }
 
-/// The integers of a row and what one of them means.
+/// A row's quantized values and scale.
 pub(super) fn read(row: &[u8]) -> Option<(&[i8], f32)> {
     let (integers, scale) = row.split_last_chunk::<SCALE_BYTES>()?;
     Some((as_i8(integers), f32::from_le_bytes(*scale)))

@@ -64,17 +64,16 @@ const NORM_TOLERANCE: f32 = 1e-3;
 pub const MAX_DIM: usize = 4096;
 /// The seed of an index in memory, which nobody else's codes are compared with.
 const MEMORY_SEED: u64 = 0;
-/// Deleted vectors below which nothing is written anew.
+/// Minimum deleted vectors for compaction.
 const DEAD_ROWS_MIN: usize = BLOCK_ROWS;
-/// Exact vectors that are read from the files at a time, before their pages are let go: read all over, they take
-/// several times their room.
+/// Exact vectors read between page releases. Random reads map several times their size.
 const GATHERED_TOGETHER: usize = 256;
 /// Vectors that directions are learned from, at most.
 const LEARNED_FROM: usize = 8192;
 /// So many of them follow one another, so that few places of a disk are read.
 const LEARNED_TOGETHER: usize = 4;
-/// By how many times the vectors grow until directions are learned anew. What a bank is about may change in between,
-/// and then codes tell less of what is new; but every query is projected onto each set of directions.
+/// Growth factor between retrainings of the basis. Topic drift degrades new codes, but each retraining adds a
+/// projection to every query.
 const LEARNED_AGAIN: usize = 4;
 /// The same while there are few vectors, when what comes next is most likely to be of something else.
 const LEARNED_AGAIN_AT_FIRST: usize = 2;
@@ -123,7 +122,7 @@ pub struct DenseIndex {
     stored: Option<Stored>,
     /// Vectors that a query found damaged. Queries do not write, so the next write notes them.
     damaged: Mutex<BTreeSet<u32>>,
-    /// Scans that had to be done a second time, because the first began with too high a bar.
+    /// Scans repeated because the initial threshold was too high.
     scanned_twice: AtomicU64,
     kernels: Kernels,
 }
@@ -270,7 +269,7 @@ impl DenseIndex {
         self.write_log()
     }
 
-    /// Into how many lists the vectors are to be written anew, if they are.
+    /// The number of IVF lists to rebuild with, if a rebuild is due; 0 for none.
     fn lists_due(&self) -> Option<usize> {
         let in_list = |block: &Block<'_>| self.shape.parted && block.centre > 0;
         let listed = self.blocks().filter(in_list).map(|block| block.rows).sum::<usize>();
@@ -328,7 +327,7 @@ impl DenseIndex {
         self.append(slot, key, vector)
     }
 
-    /// Adds a vector that was checked once. As its integers say, its length may be a little off.
+    /// Adds an already validated vector. Quantization may have changed its norm slightly.
     fn append(&mut self, slot: u32, key: &Key, vector: &[f32]) -> Result<(), DenseError> {
         let row = u32::try_from(self.open_base() + self.open.rows()).map_err(|_| DenseError::Full)?;
         if !self.open.push(key, vector, self.basis.as_ref()) {
@@ -444,7 +443,7 @@ impl DenseIndex {
         }
     }
 
-    /// Puts the last block among the others, and begins another.
+    /// Seals the open block and starts another.
     fn seal(&mut self) {
         self.learn();
         self.code_all();
@@ -530,12 +529,11 @@ impl DenseIndex {
         (0..).map_while(|number| self.block(number))
     }
 
-    /// Writes all vectors that have a slot anew, without those deleted, parted into lists if there are to be any.
+    /// Compacts the live vectors, partitioning them if `lists` is nonzero.
     fn rewrite(&mut self, lists: usize) -> Result<(), VectorFileError> {
         let live: Vec<u32> = self.rows().filter(|row| self.slots.slot(*row).is_some()).collect();
         let shape = Shape { parted: lists > 0, ..self.shape };
-        // Without lists, directions are learned while vectors are copied, as they were when those came: what one time
-        // was about keeps its own.
+        // Without lists, retrain while copying, as on insertion, so each period's topics keep their own directions.
         let basis = (lists > 0).then(|| self.basis_of_lists(&live, lists, shape));
         let mut fresh = DenseIndex::new(self.shape.dim);
         (fresh.shape, fresh.seed, fresh.kernels) = (shape, self.seed, self.kernels);
@@ -561,8 +559,8 @@ impl DenseIndex {
         Ok(())
     }
 
-    /// Copies these vectors to an empty index, and has its files count once they have all of them. It ends where the
-    /// disk refuses: the rest would go into memory.
+    /// Copies these vectors to an empty index and commits its files. Stops on a disk error, since the rest would go to
+    /// memory.
     fn fill(&self, fresh: &mut DenseIndex, live: Vec<u32>, lists: usize) -> Result<(), VectorFileError> {
         if lists > 0 {
             let mut by_list: Vec<(u32, u32)> = self.lists_of(&live, fresh).into_iter().zip(live).collect();
@@ -608,7 +606,7 @@ impl DenseIndex {
         (block, slots)
     }
 
-    /// Puts a block behind the others, with the slots of its vectors, where none wait for theirs to be full.
+    /// Appends a block and assigns its slots. The open block must be empty.
     fn put_block(&mut self, block: OpenBlock, slots: &[u32]) -> Result<(), VectorFileError> {
         if block.rows() > 0 {
             let base = self.open_base() as u32;

@@ -22,12 +22,10 @@ use crate::{
 const EXACT_ROWS_MAX: usize = 2048;
 /// Candidates of the scan that are scored again by integers, at least. See `benches/index` for what recall that gives.
 const INTEGER_MIN: usize = 1_000;
-/// The same of a million vectors, and by how many times more of ten times as many: among more vectors the estimates of
-/// more are too high.
+/// Candidates at a million vectors, and the factor per tenfold growth: larger indexes have more overestimates.
 const INTEGER_MILLION: f32 = 1_700.0;
 const INTEGER_TENFOLD: f32 = 1.5;
-/// Bits of the codes for which that is enough. The fewer there are, the more estimates are off: as many times more
-/// candidates.
+/// Code length that these counts assume. Shorter codes are noisier and get proportionally more candidates.
 const INTEGER_BITS: usize = 160;
 /// The same at least, for each vector that is asked for.
 const INTEGER_PER_HIT: usize = 8;
@@ -36,33 +34,31 @@ const INTEGER_MIN_LONG: usize = 640;
 const ROWS_PER_INTEGER_LONG: usize = 2_500;
 /// Candidates that are scored exactly beyond those asked for.
 const EXACT_EXTRA: usize = 32;
-/// Groups that are scanned at first, while there is no bar: all their vectors are kept.
+/// Groups in the first batch, when there is no threshold and all vectors are kept.
 const GROUPS_AT_FIRST: usize = 2;
-/// Of so many blocks one has the first groups of it scanned before all others, one in 16 of all.
+/// Sampling: the first groups of one block in this many are scanned first, 1/16 of all vectors.
 const SAMPLED_ONE_IN: usize = 4;
 const SAMPLE_GROUPS: usize = BLOCK_ROWS / GROUP / 4;
-/// Above the bar that those groups give there would be this many times the candidates that are wanted, were they a fair
-/// sample. What is near may lie close together, in them or not, and scanning a second time costs more than some
-/// candidates too many.
+/// The sampled threshold aims for this multiple of the wanted candidates. Neighbours may cluster and bias the sample,
+/// and a rescan costs more than extra candidates.
 const SAMPLE_MARGIN: f32 = 1.7;
 /// Of vectors in lists, one in this many is scanned: those of the nearest lists. In lists as many as 32 million vectors
 /// have, of 20,000 clusters, that finds 0.988 of the ten nearest of 32 million, and 0.998 of those of a million
 /// (`benches/index`).
 const PROBED_ONE_IN: usize = 3;
-/// Vectors to be scanned from which on all cores do it: less is done before a second one has begun.
+/// Minimum vectors for a parallel scan. Smaller scans finish before another thread starts.
 const PARALLEL_ROWS_MIN: usize = 2_000_000;
 /// A set of slots that has at most one in this many of the vectors is walked, not scanned for.
 const WALK_ONE_IN: usize = 16;
 /// How far apart two sums of the same products may be, made in different orders.
 const ROUNDING: f32 = 1e-5;
-/// How many vectors ahead of its use one is fetched that is scored by its integers.
+/// Prefetch distance for integer rescoring, in vectors.
 const PREFETCH_INTEGERS: usize = 16;
 /// The same where it is scored exactly.
 const PREFETCH_VECTORS: usize = 3;
 
-/// A vector that may be among the nearest. Score and what decides between equal ones are one number, the greater the
-/// better, since selecting the best of many is a part of every query. Between answers that is the slot; before, the
-/// number of the vector, so that slots need be looked up for few.
+/// A nearest-neighbour candidate. Score and tie-breaker are packed into one key, higher is better, for fast selection.
+/// Final results break ties by slot; earlier stages use the row, to avoid slot lookups.
 #[derive(Debug, Clone, Copy)]
 struct Candidate {
     key: u64,
@@ -96,10 +92,9 @@ impl Candidate {
 struct Best {
     want: usize,
     found: Vec<Candidate>,
-    /// Groups that were scanned for it. As many again are scanned until the bar is looked at anew: it is soon high, and
-    /// seldom asked for.
+    /// Groups scanned so far, and the next batch size. The threshold thus rises early and is rarely refreshed later.
     groups: usize,
-    /// What scores less is not among the best.
+    /// Minimum score to be kept.
     bar: f32,
 }
 
@@ -275,7 +270,7 @@ impl DenseIndex {
         if threads == 1 {
             return self.scan_blocks(probe, &blocks, want, filter).finish();
         }
-        // Blocks in turn, so that each thread meets near ones first and soon has a high bar.
+        // Interleave blocks so that each thread sees near ones first and raises its threshold early.
         let part = |first: usize| {
             let blocks: Vec<_> = blocks.iter().skip(first).step_by(threads).copied().collect();
             self.scan_blocks(probe, &blocks, want, filter)
@@ -285,7 +280,7 @@ impl DenseIndex {
             let started: Vec<_> = (1..threads).map(|first| (first, scope.spawn(move || part(first)))).collect();
             let mut best = part(0);
             for (first, thread) in started {
-                // A thread that died is done again here, to die with its message.
+                // Rerun a panicked thread's work here to surface its panic message.
                 let other = thread.join().unwrap_or_else(|_| part(first));
                 other.found.into_iter().for_each(|candidate| best.push(candidate));
             }
@@ -294,9 +289,9 @@ impl DenseIndex {
         best.finish()
     }
 
-    /// The best of these blocks by code. A part of them is scanned before the rest: what is found there says how high
-    /// the bar will be at the end, nearly, and the higher it is, the less is kept and looked up. Blocks of lists come
-    /// with the nearest first: no part of them is a fair sample, and the bar is soon high without one.
+    /// Top candidates by binary code. A sample is scanned first to estimate the final threshold and prune early. IVF
+    /// blocks are not sampled: they come nearest first, so a sample would be biased and the threshold rises quickly
+    /// anyway.
     fn scan_blocks(
         &self,
         probe: &Probe,
@@ -338,7 +333,7 @@ impl DenseIndex {
         best
     }
 
-    /// Scans groups so numbered of a block. `hits` is room to be used again.
+    /// Scans a range of a block's groups. `hits` is a reusable scratch buffer.
     fn scan_groups(
         &self,
         probe: &Probe,

@@ -108,7 +108,7 @@ pub struct NumberSet {
 }
 
 impl NumberSet {
-    /// Takes a number in; says whether it is new.
+    /// Inserts a number. Returns whether it was new.
     pub fn insert(&mut self, number: u32) -> bool {
         let at = number as usize / 64;
         if self.words.len() <= at {
@@ -121,7 +121,7 @@ impl NumberSet {
         new
     }
 
-    /// Takes a number out; says whether it was in the set.
+    /// Removes a number. Returns whether it was present.
     pub fn remove(&mut self, number: u32) -> bool {
         let Some(word) = self.words.get_mut(number as usize / 64) else { return false };
         let had = *word >> (number % 64) & 1 == 1;
@@ -130,14 +130,14 @@ impl NumberSet {
         had
     }
 
-    /// Leaves those that are in the other set too.
+    /// Intersects with `other` in place.
     pub fn keep(&mut self, other: &NumberSet) {
         let others = other.words.iter().copied().chain(std::iter::repeat(0));
         self.words.iter_mut().zip(others).for_each(|(word, other)| *word &= other);
         self.count();
     }
 
-    /// Takes in those of another set.
+    /// Adds all members of `other`.
     pub fn add(&mut self, other: &NumberSet) {
         self.words.resize(self.words.len().max(other.words.len()), 0);
         self.words.iter_mut().zip(&other.words).for_each(|(word, other)| *word |= other);

@@ -17,9 +17,9 @@ const DISK_UNIT_BYTES: u64 = 512;
 pub struct SpaceOnDisk {
     /// Its directory.
     pub dir: PathBuf,
-    /// What made them; `None` where nothing of it can be read.
+    /// Their embedder; `None` if no header is readable.
     pub embedder: Option<EmbedderIdentity>,
-    /// What they take.
+    /// Disk usage in bytes.
     pub disk_bytes: u64,
 }
 

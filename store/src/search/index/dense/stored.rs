@@ -2,8 +2,8 @@
 
 use super::{BLOCK_ROWS, DenseIndex, block::Key};
 
-/// What nobody has claimed yet. Things are mostly claimed in the order in which their vectors were added, so what
-/// follows the last that was claimed is looked at first, and ids are sorted only once that was another's.
+/// Unclaimed vectors. Claims mostly follow insertion order, so the next row is tried first and ids are sorted only
+/// after a miss.
 #[derive(Debug, Default)]
 pub(super) struct Stored {
     /// Where the vectors behind those claimed last are.

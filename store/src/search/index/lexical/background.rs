@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use crate::search::index::tokens::tokenize;
 
-/// Imagined documents that stand beside the bank. Fitted together with the gate.
+/// Number of virtual background documents. Fitted together with the gate.
 pub(super) const BACKGROUND_DOCS: f32 = 50.0;
 /// The share of background documents that hold a function word.
 const FUNCTION_SHARE: f32 = 0.7;

@@ -46,7 +46,7 @@ impl LexicalIndex {
         Bag(bag)
     }
 
-    /// How much of their words two documents share, 0 to 1: the idf mass that both have of what either has.
+    /// The idf-weighted Jaccard similarity of two documents, from 0 to 1.
     #[must_use]
     pub fn overlap(&self, a: &Bag, b: &Bag) -> f32 {
         let weight = |id: u32| {

@@ -34,8 +34,8 @@ impl<'a> Unpack<'a> {
         Unpack { bytes, next }
     }
 
-    /// Hands on each number with its count until `take` has enough. For long lists: which of them have a count cannot
-    /// be foreseen, so no branch asks for that.
+    /// Calls `take` with each number and count until it returns false. For long lists: avoids an unpredictable branch
+    /// on whether a count follows.
     #[inline(always)]
     pub(super) fn each(mut self, mut take: impl FnMut(u32, u32) -> bool) {
         while let [head, second, ..] = *self.bytes {

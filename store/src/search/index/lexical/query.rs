@@ -133,7 +133,7 @@ pub struct Weighed<'q> {
     /// The number of each term, by its place in the query.
     ids: Vec<Option<u32>>,
     unknown_idf: f32,
-    /// How much each term of a document's length holds it back.
+    /// Length normalization per term of document length.
     length_slope: f32,
     mass: f32,
 }

@@ -11,7 +11,7 @@ use crate::search::{
     raw::prefetch,
 };
 
-/// Rooms that are kept for queries to come. Each takes 8 bytes a document.
+/// Accumulators retained for reuse. Each takes 8 bytes per document.
 const SUMS_KEPT: usize = 2;
 /// Documents that are fetched from memory at a time: each is a miss of the cache.
 const READ_AHEAD: usize = 16;
@@ -77,13 +77,11 @@ impl Sums {
 }
 
 impl LexicalIndex {
-    /// The `k` best documents that share a term with the query and whose slot is in `among`, with their BM25, best
-    /// first. `None`: any slot.
+    /// The top `k` documents by BM25 that share a term with the query, best first, restricted to `among` if given.
     ///
-    /// Terms are taken weightiest first. As soon as those left could not lift a document that has none of the terms
-    /// taken so far among the best `k`, no further document comes in question. Long postings are then read on for those
-    /// in question until these are so few that looking them up costs less than the postings left. Where few slots are
-    /// in question, their documents are read and no postings at all.
+    /// Terms are processed by descending weight. Once the remaining terms cannot lift an unseen document into the top
+    /// `k`, no new candidates are admitted. Postings are then read until looking up the candidates is cheaper. A small
+    /// `among` is scored from its documents, without postings.
     #[must_use]
     pub fn search(&self, query: &Weighed<'_>, k: usize, among: Option<&SlotSet>) -> Vec<(u32, f32)> {
         if k == 0 {
@@ -108,8 +106,8 @@ impl LexicalIndex {
         }
     }
 
-    /// As [`LexicalIndex::search`] by nothing but the `terms` rarest terms of a text that any document has: who says
-    /// the same has most of these, and their postings are short.
+    /// Like [`LexicalIndex::search`], using only the text's `terms` rarest indexed terms. Near-duplicates share most of
+    /// them, and their postings are short.
     #[must_use]
     pub fn search_rarest(&self, text: &str, terms: usize, k: usize, among: Option<&SlotSet>) -> Vec<(u32, f32)> {
         let mut ids: Vec<u32> = Vec::new();
@@ -117,7 +115,7 @@ impl LexicalIndex {
             Some(known) => ids.extend_from_slice(known),
             None => ids.extend(chunk_terms(chunk).iter().filter_map(|token| self.id_of(&token.term))),
         });
-        // Of equal weight is first what comes first, as everywhere.
+        // Break ties by first occurrence.
         let mut places: Vec<(u32, usize)> = ids.iter().enumerate().map(|(at, id)| (*id, at)).collect();
         places.sort_unstable();
         places.dedup_by_key(|(id, _)| *id);
@@ -190,11 +188,11 @@ impl LexicalIndex {
             }
             return best.done();
         }
-        // Nobody below this bar can still come among the best.
+        // Documents below this threshold cannot reach the top `k`.
         let more = self.most_of(query, rest);
         let bar = sums.kth_best(k) * (1.0 - ROUNDING) - more;
         let mut open: Vec<(u32, f32)> = sums.found().filter(|(_, sum)| *sum >= bar).collect();
-        // Those that lead are read first: what they reach in the end keeps many of the others from being read.
+        // Score the leaders first: their final scores prune many of the others.
         let leading = k.min(open.len());
         if leading < open.len() {
             open.select_nth_unstable_by(leading, |a, b| b.1.total_cmp(&a.1));

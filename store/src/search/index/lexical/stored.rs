@@ -39,8 +39,7 @@ const SLOTS_PER_TERM: usize = 2;
 /// A term that is left out, since no document has it any more, or a document that is.
 const GONE: u32 = u32::MAX;
 
-/// A stored index, as it lies in a file that was checked. Nothing that it says is believed without a look at its
-/// bounds.
+/// An index in a checksummed file. All accesses are still bounds-checked.
 #[derive(Debug, Default)]
 pub(super) struct Base {
     file: Option<Arc<Sections>>,
@@ -109,7 +108,7 @@ impl Base {
         range().unwrap_or_default()
     }
 
-    /// What it says of a term; `None` where that cannot be: what is added goes on from it.
+    /// A term's entry; `None` if it is inconsistent, since later additions build on it.
     pub fn term(&self, id: u32) -> Option<StoredTerm<'_>> {
         let mut fields = self.fields(id)?;
         let start = usize::try_from(u64::from_le_bytes(take(&mut fields)?)).ok()?;
