@@ -138,12 +138,12 @@ struct Inner {
     open: Arc<()>,
 }
 
-/// Sees whether a bank is still open, without keeping it open. Once it is not, it can be opened again.
+/// A weak handle that reports whether a store is still open. Once closed, it can be reopened.
 #[derive(Debug, Clone)]
 pub struct BankWatch(Weak<()>);
 
 impl BankWatch {
-    /// Whether anybody still has the bank open, or is closing it.
+    /// Whether the store is open or still closing.
     pub fn is_open(&self) -> bool {
         self.0.strong_count() > 0
     }
@@ -169,7 +169,7 @@ impl Default for OpenOptions {
 /// An open store and its recovery report.
 #[derive(Debug)]
 pub struct Opened {
-    /// The bank.
+    /// The open store.
     pub store: Store,
     /// Recovery actions and findings.
     pub report: OpenReport,
@@ -202,8 +202,7 @@ impl OpenReport {
         self.steps.is_empty() && self.damaged.is_empty() && self.lost == 0 && self.restored.is_none()
     }
 
-    /// The report in words, a line each; empty for a clean opening. What has come back since, [`Store::refilled`]
-    /// tells.
+    /// The report as text lines; empty after a clean open. See [`Store::refilled`] for values restored since.
     pub fn lines(&self) -> Vec<String> {
         let mut out = self.steps.clone();
         out.extend(self.damaged.iter().map(|d| format!("damaged: {}: {}", d.key, d.detail)));
@@ -248,7 +247,7 @@ pub struct BankInfo {
     pub name: String,
     /// Its owner.
     pub owner: AuthorId,
-    /// What keeps its id from being guessed.
+    /// Makes the id unguessable.
     pub salt: BankSalt,
 }
 
@@ -258,7 +257,7 @@ impl BankInfo {
         Self { id: BankId::new(&owner, &salt, name), name: name.to_owned(), owner, salt }
     }
 
-    /// Whether anybody can know its id: strangers may find and read it, so no run that belongs to it leaves this node.
+    /// Whether the id is publicly derivable. Untrusted peers may read such a bank, so its runs never leave this node.
     pub fn is_public(&self) -> bool {
         self.salt == PUBLIC_SALT
     }
@@ -282,7 +281,7 @@ pub enum Admission {
     Known,
     /// Not stored.
     Declined {
-        /// Why.
+        /// Why the record was declined.
         reason: String,
     },
 }
@@ -478,7 +477,7 @@ impl Store {
         Ok(Some(Settling { damaged, marker: marker.unwrap_or([0; marker::IDENTITY_BYTES]), floor }))
     }
 
-    /// Sees whether this bank is still open.
+    /// Returns a weak handle that reports whether this store is open.
     pub fn watch(&self) -> BankWatch {
         BankWatch(Arc::downgrade(&self.0.open))
     }

@@ -44,9 +44,9 @@ pub enum OpenError {
     /// Another error of the file system.
     #[error("could not {doing} {path}: {source}; check the disk and start again")]
     Io {
-        /// What was tried, a verb.
+        /// The attempted operation, as a verb phrase.
         doing: &'static str,
-        /// On what.
+        /// The affected path.
         path: PathBuf,
         /// The OS error.
         source: io::Error,
@@ -81,7 +81,7 @@ pub enum WriteError {
         /// What is wrong with it.
         source: RecordError,
     },
-    /// A body stands beside a claim that does not name it.
+    /// A body does not match its claim.
     #[error("claim {index} of the batch has the body of another lesson: pair each claim with its own lesson")]
     Body {
         /// Which claim, from 0.
@@ -103,7 +103,7 @@ pub enum WriteError {
     /// All sequence numbers of an author are used up.
     #[error("this author's sequence numbers are exhausted in bank {0}: use a new key")]
     SeqExhausted(BankId),
-    /// No more lessons are remembered as forgotten.
+    /// The tombstone limit is reached.
     #[error("the limit of {0} forgotten lessons is reached: withdraw the lesson instead")]
     ForgottenFull(usize),
     /// The bank could not be read while planning the write.
@@ -135,7 +135,7 @@ pub enum ReadError {
     Database(String),
 }
 
-/// Sorts an error of the file system into what a user can do about it.
+/// Classifies an I/O error by its remedy.
 pub(crate) fn open_io(doing: &'static str, path: impl Into<PathBuf>, source: io::Error) -> OpenError {
     let path = path.into();
     match source.kind() {

@@ -104,7 +104,7 @@ impl fmt::Display for Tree {
 /// Where a frame lives. Values arrive in ascending numbers: random keys halve sled's rate and grow its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
-    /// What it is.
+    /// The kind of value.
     pub tree: Tree,
     /// Its arrival number, unique over all trees.
     pub arrival: u64,
@@ -171,7 +171,7 @@ pub struct Frame<'a> {
     pub kind: Kind,
     /// Parts of the whole value, from 1.
     pub parts: u16,
-    /// Of two frames with one key the higher generation holds.
+    /// Version of the value. For one key, the highest generation wins.
     pub generation: u64,
     /// The bytes.
     pub payload: &'a [u8],
@@ -319,7 +319,7 @@ pub fn pack_first(raw_key: &[u8]) -> Option<u64> {
     (*letter == PACK_LETTER && rest == [0, 0]).then(|| u64::from_be_bytes(first.try_into().unwrap_or_default()))
 }
 
-/// A piece of a pack: a good frame, or what is wrong where one should be and which one it seems to be.
+/// A valid frame of a pack, or an error with the frame's apparent key.
 pub(crate) type Piece<'a> = Result<Frame<'a>, (Option<Key>, FrameError)>;
 
 /// The frames of a pack in order, each checked. Behind a damaged one it goes on at the next good one.

@@ -23,7 +23,7 @@ pub const MAX_JOBS: usize = 16_384;
 pub const MAX_WORK_BYTES: usize = 8 * 1024;
 /// Bytes kept of the reason why a job failed.
 pub const MAX_FAILURE_BYTES: usize = 512;
-/// More jobs than will ever come: a higher number is damage, and those that come after it would find none.
+/// Bound on job numbers. A higher one indicates corruption and could exhaust the numbers.
 const MAX_NUMBER: u64 = 1 << 62;
 /// Room for a job on disk.
 const MAX_JOB_BYTES: usize = MAX_WORK_BYTES + MAX_FAILURE_BYTES + 128;
@@ -245,12 +245,12 @@ impl Jobs {
         self.inner.lock()
     }
 
-    /// Gives works their slots; those that are queued already are left as they are, but for one that has failed: it is
-    /// to wait again. The settings of the answer have to be written, and then it has to be [kept](Queued::keep);
-    /// dropped before that, nothing was queued.
+    /// Reserves slots for payloads. Queued jobs are unchanged, and failed ones are requeued. The result's settings must
+    /// be written and the result then [kept](Queued::keep); dropping it earlier cancels the reservation.
     ///
     /// # Errors
-    /// When not all of them find a slot; then none is queued.
+    ///
+    /// If slots run out or a payload is too long. Nothing is queued.
     pub fn queue(&self, works: Vec<Vec<u8>>, now_ms: u64) -> Result<Queued, QueueError> {
         let mut queued =
             Queued { jobs: self.clone(), settings: Vec::new(), ids: Vec::new(), again: Vec::new(), kept: false };

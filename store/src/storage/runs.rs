@@ -8,7 +8,7 @@ use folklore_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Longest task key, bytes; a longer one should be hashed by whoever makes it.
+/// Maximum task key length in bytes. Callers should hash longer keys.
 pub const MAX_TASK_KEY_BYTES: usize = 1024;
 /// Longest run, bytes. The longest agent runs published as files are about 5 MB.
 pub const MAX_RUN_BYTES: usize = 32 * 1024 * 1024;
@@ -37,7 +37,7 @@ pub enum RunStored {
     Stored,
     /// It was there; nothing changed.
     Duplicate,
-    /// It was there, and its outcome is another now.
+    /// The run existed and its outcome was updated.
     Relabelled,
 }
 

@@ -125,10 +125,11 @@ impl BuiltinEmbedder {
 }
 
 impl BuiltinEmbedder {
-    /// How many pieces of a text it knows: what its speed is counted in.
+    /// Number of known pieces in a text, the unit of embedding throughput.
     ///
     /// # Errors
-    /// When the table is malformed.
+    ///
+    /// If the table is malformed.
     pub fn tokens(&self, text: &str) -> Result<usize, EmbedError> {
         let mut tokens = 0;
         Table::get()?.pieces.for_each(text, |_| tokens += 1);

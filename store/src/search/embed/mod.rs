@@ -38,12 +38,12 @@ pub trait Embedder: Send + Sync {
     /// The identity that its vectors are stored under.
     fn identity(&self) -> &EmbedderIdentity;
 
-    /// One entry a text that is looked for, in order: a unit vector of `identity().dim` components, or `None` where the
-    /// text has no token the model knows. `None` means "no dense answer": it is similar to nothing, not even to another
-    /// `None`.
+    /// Embeds queries, in order. Each result is a unit vector of `identity().dim` components, or `None` if the model
+    /// does not know the text's tokens. `None` is similar to nothing, not even another `None`.
     ///
     /// # Errors
-    /// When the model cannot answer at all. Nothing is embedded then.
+    ///
+    /// If the model fails. Nothing is embedded.
     fn embed(&self, texts: &[&str]) -> Result<Vec<Option<Vec<f32>>>, EmbedError>;
 
     /// Like [`Embedder::embed`], for documents instead of queries. Some services distinguish the two.

@@ -49,9 +49,9 @@ fn first_bytes(text: &[u8]) -> Key {
     key
 }
 
-/// A hash of the first `len` bytes of a key: each prefix of a word is hashed by itself, without waiting for the one
-/// before. Pieces are told apart by it: no two of the vocabulary share one, a text meets another's by chance in one
-/// word of 2^48, and by intent it gains only a vector that other words would have given it.
+/// Hashes a key's first `len` bytes; prefixes hash independently. Pieces are compared by hash alone: the vocabulary has
+/// no collisions, accidental ones affect one word in 2^48, and a deliberate one only yields a vector that other words
+/// could produce.
 fn hash(key: &Key, len: usize) -> u64 {
     let masks = MASKS.get(len).unwrap_or(&MASKS[PIECE_BYTES_MAX]);
     let parts = key.iter().zip(masks).zip(FACTORS);
@@ -106,7 +106,7 @@ impl Table {
     /// The longest piece that the first `len` bytes of a key begin with: its id and its bytes.
     fn longest_of(&self, key: &Key, len: usize) -> Option<(u16, usize)> {
         let longest = len.min(self.longest);
-        // Most words are a piece, and what is none is told by the filter.
+        // Most words are a single piece. The filter rejects most other prefixes.
         if let Some(id) = self.find(hash(key, longest)) {
             return Some((id, longest));
         }
@@ -120,7 +120,7 @@ impl Table {
 
     fn find(&self, hash: u64) -> Option<u16> {
         let mut at = self.first(hash);
-        // A table is never full, so there is an empty place.
+        // Terminates because the table is never full.
         while let Some(&place) = self.places.get(at).filter(|place| **place != 0) {
             if (place ^ hash) >> ID_BITS == 0 {
                 return Some(place as u16);

@@ -39,7 +39,7 @@ pub struct Doc {
 /// A query of a set.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Query {
-    /// What is asked.
+    /// The query text.
     pub text: String,
     /// Relevant lessons, as an index and a positive grade. Empty for off-topic queries, which only test the gate.
     pub relevant: Vec<(usize, f32)>,
@@ -60,7 +60,7 @@ pub struct Set {
     pub queries: Vec<Query>,
 }
 
-/// Which queries count. A hash of the text splits them into halves that no one chose; what is fitted, is fitted on one.
+/// Which queries to evaluate. A hash of the text splits them into a tuning half and a held-out half.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Half {
@@ -141,7 +141,7 @@ pub struct GateReport {
     pub off_topic_answered: usize,
 }
 
-/// What was found on one set.
+/// Results for one set.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct SetReport {
     /// The set's name.

@@ -34,7 +34,7 @@ pub enum SetError {
     Unreadable {
         /// Which file.
         path: String,
-        /// What the system said.
+        /// The OS error.
         reason: String,
     },
     /// A line is not as it should be.

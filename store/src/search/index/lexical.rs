@@ -54,7 +54,7 @@ const NONE: u32 = u32::MAX;
 /// Postings that are read in the time that it takes to read one document: a miss of the cache and some ninety terms.
 const POSTINGS_PER_DOCUMENT: usize = 64;
 
-/// What is known of a term.
+/// A term's postings and statistics.
 #[derive(Debug)]
 struct Term {
     /// The places that have it, ascending, and how often; of removed documents too. Without those in the file.
@@ -84,8 +84,7 @@ pub struct LexicalIndex {
     stored_documents: usize,
     /// Numbers of terms that the file does not have, and goes on from those that it has.
     term_ids: HashMap<Box<str>, u32>,
-    /// The terms of chunks of text met lately: a bank's words come again and again, and looking one up takes a tenth of
-    /// taking it apart.
+    /// Cache of recent chunks' terms. Words repeat, and a lookup costs a tenth of tokenising.
     chunks: HashMap<Box<str>, Box<[u32]>>,
     /// Terms that the file does not have.
     terms: Vec<Term>,
@@ -101,7 +100,7 @@ pub struct LexicalIndex {
     place_of_slot: Vec<u32>,
     /// Slots that have a place.
     held: usize,
-    /// Terms of all documents held, counted with repetition.
+    /// Total length of all live documents, in terms.
     length_sum: u64,
     /// Reusable score accumulators. Allocating one takes longer than most queries.
     sums: Mutex<Vec<Sums>>,
@@ -335,7 +334,7 @@ impl LexicalIndex {
         }
     }
 
-    /// How well the document of `slot` matches; nothing at all where none is held.
+    /// Matches the query against the document in `slot`; all zeros if there is none.
     #[must_use]
     pub fn matching(&self, query: &Weighed<'_>, slot: u32) -> Match {
         self.place(slot).map_or_else(Match::default, |place| {

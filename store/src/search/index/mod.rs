@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 
 pub use dense::SlotSet;
 
-/// Which slots may be answered. Called once a candidate, from several threads where there is much to scan.
+/// Selects the slots that may be returned. Called once per candidate, from several threads in large scans.
 pub type Filter<'a> = dyn Fn(u32) -> bool + Sync + 'a;
 
 /// Higher scores first, then lower slots: the order of every answer.

@@ -35,8 +35,8 @@ impl Map {
         #[cfg(target_os = "linux")]
         // Only advice: nothing depends on whether it is taken.
         if let Some(map) = &self.map {
-            // SAFETY: the map is of a file, shared and read-only, so nothing is in its pages but what the file has:
-            // when they are looked at again, they are read from it with the same bytes.
+            // SAFETY: the mapping is file-backed, shared and read-only, so discarded pages are reloaded from the file
+            // with the same bytes.
             unsafe { map.unchecked_advise(memmap2::UncheckedAdvice::DontNeed) }.ok();
         }
     }
@@ -51,24 +51,23 @@ impl Map {
         let _ = file;
     }
 
-    /// Shows the first `len` bytes of `file`. Addresses are taken for `room` bytes (at least `len`), so that most
-    /// growing needs no new map. Nobody else may shorten or change the file while it is mapped: that is what the lock
-    /// on the data directory is for.
+    /// Exposes the first `len` bytes of `file`, reserving `room` bytes of address space (at least `len`) so that growth
+    /// rarely remaps. No other process may truncate or modify the file; the data directory lock ensures this.
     ///
     /// # Errors
-    /// When the file is shorter than `len`, or the system refuses.
+    ///
+    /// If the file is shorter than `len` or a system call fails.
     pub fn show(&mut self, file: &File, len: usize, room: usize) -> io::Result<()> {
         if file.metadata()?.len() < len as u64 {
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file is truncated"));
         }
         if len > self.map.as_ref().map_or(0, |map| map.len()) {
-            // SAFETY: the map is read-only and shared. Bytes beyond the file's end are never looked at, since `bytes`
-            // stops at `len`, which the file has. What is below `len` is written before it is shown. Where it is
-            // written again (a vector that is forgotten) the owner of the map is borrowed mutably, so no slice of it is
-            // alive. Only this process has the directory (`recover::lock`), and it never shortens a mapped file.
+            // SAFETY: the mapping is read-only and shared. Nothing past the end of the file is accessed: `bytes` stops
+            // at `len`, and the file is at least that long. Bytes below `len` are written before they are exposed.
+            // Overwriting them (to erase a vector) borrows the map's owner mutably, so no slice is alive. This process
+            // has the directory exclusively (`recover::lock`) and never truncates a mapped file.
             let map = unsafe { MmapOptions::new().len(room.max(len)).map(file)? };
-            // Fewer and larger pages, where the system has them for files: looking up where a page is takes as long as
-            // reading from it.
+            // Use huge pages where supported for files: address translation costs as much as the read.
             #[cfg(target_os = "linux")]
             if self.in_huge_pages {
                 map.advise(memmap2::Advice::HugePage).ok();

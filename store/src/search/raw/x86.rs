@@ -74,7 +74,7 @@ fn scan_in(scan: &Scan<'_>, positions: usize, found: &mut Vec<Hit>) {
     }
 }
 
-/// Fetches what lies as far behind these codes as [`AHEAD_BYTES`], be it codes or not.
+/// Prefetches [`AHEAD_BYTES`] past these codes, even beyond the end of the buffer.
 #[inline]
 fn fetch_ahead(codes: &[u8]) {
     for line in codes.chunks_exact(64) {

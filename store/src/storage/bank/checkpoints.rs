@@ -50,7 +50,7 @@ pub(crate) struct Slot {
 }
 
 impl Slot {
-    /// What it takes in the database.
+    /// Stored size, including frame headers.
     fn disk_bytes(self) -> u64 {
         self.bytes + u64::from(self.parts) * HEADER_BYTES as u64
     }
@@ -212,7 +212,7 @@ pub(crate) struct Logs {
     met: Vec<(Slot, Entry)>,
 }
 
-/// What a group does to the logs.
+/// A group's changes to the run logs.
 #[derive(Debug, Default)]
 pub(super) struct Change {
     /// Number of free slots consumed.

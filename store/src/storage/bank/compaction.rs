@@ -77,12 +77,12 @@ pub enum RewriteError {
     /// The file system or sled refused.
     #[error("could not {doing}: {detail}; check the disk; compaction will be retried")]
     Failed {
-        /// What was tried, a verb.
+        /// The attempted operation, as a verb phrase.
         doing: &'static str,
-        /// What came of it.
+        /// The underlying error.
         detail: String,
     },
-    /// The copy does not hold what the bank holds.
+    /// The copy's contents differ from the store's.
     #[error("the compacted copy has {found} of {wanted} values: run `folklore doctor --verify` to find the damage")]
     Differs {
         /// Values in the copy.
@@ -134,10 +134,11 @@ impl Store {
             && file > last.saturating_mul(GROWN_TIMES_HALF) / 2
     }
 
-    /// Rewrites the database into a fresh one, whether that is due or not. Reads and writes go on meanwhile.
+    /// Compacts the database now, concurrently with reads and writes.
     ///
     /// # Errors
-    /// The bank goes on with the old database, except after [`WriteError::Stopped`].
+    ///
+    /// The store keeps using the old database, except after [`WriteError::Stopped`].
     pub fn rewrite(&self) -> Result<Rewritten, RewriteError> {
         let one = self.0.compacting.lock();
         self.compact_locked(&one)

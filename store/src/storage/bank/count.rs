@@ -118,7 +118,7 @@ fn kinds_from(bytes: &[u8]) -> Option<Kinds> {
     Some(kinds)
 }
 
-/// Where a kind stands in [`Tree::ALL`].
+/// A kind's index in [`Tree::ALL`].
 fn place(tree: Tree) -> usize {
     Tree::ALL.iter().position(|other| *other == tree).unwrap_or(0)
 }
@@ -130,7 +130,7 @@ pub(crate) struct Count {
     pub session: u64,
     /// Counts the writes of this file; set by [`CountFile::write`].
     pub turn: u64,
-    /// No own record was ever numbered at or above this.
+    /// Exclusive upper bound of all local sequence numbers ever used.
     pub seq_bound: u64,
     pub tally: ValueCount,
 }
@@ -178,7 +178,7 @@ pub(crate) struct CountFile {
     dirty: bool,
 }
 
-/// What the count file said when it was opened.
+/// The state of the count file at open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CountFileState {
     /// There was none.

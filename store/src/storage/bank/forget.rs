@@ -33,21 +33,21 @@ pub struct Forgotten {
     pub erased: usize,
     /// Why compaction failed, leaving the text in the database file. It is retried automatically.
     pub not_rewritten: Option<RewriteError>,
-    /// Copies of files that an earlier opening put aside, or that could not be removed, which may hold the text too:
-    /// nothing damaged is deleted.
+    /// Leftover copies from recovery or failed cleanup, which may also contain the text. Damaged files are never
+    /// deleted.
     pub copies: Vec<String>,
 }
 
 impl Store {
-    /// Erases the bodies of lessons, durably, and rewrites the database without them, and without those of which an
-    /// earlier attempt could not. What is not here is remembered as forgotten all the same. A lesson that this node
-    /// teaches again is no longer forgotten.
+    /// Durably erases lesson bodies and compacts the database, also purging earlier pending erasures. Unknown lessons
+    /// get a tombstone too. Teaching a lesson again locally restores it.
     ///
     /// # Errors
+    ///
     /// State unchanged, except after [`WriteError::Stopped`].
     pub fn forget(&self, lessons: &[LessonId]) -> Result<Forgotten, WriteError> {
         let erased = self.group(|store, plan| {
-            // What is still on its way to disk cannot be read yet.
+            // Queued writes are not readable yet.
             store.settle_queue()?;
             plan.forget(store, lessons)
         })?;
@@ -55,7 +55,7 @@ impl Store {
         Ok(Forgotten { erased, not_rewritten, copies: self.copies_aside() })
     }
 
-    /// Rewrites the database if forgotten text is still in it.
+    /// Compacts the database if it still contains forgotten text.
     pub(super) fn rewrite_if_owed(&self) -> Result<(), RewriteError> {
         let mut tries = 0;
         loop {
@@ -81,7 +81,7 @@ impl Store {
         owed(&self.setting(SETTING_TRACES_OWED)?)
     }
 
-    /// Says that traces of what is forgotten are gone, up to the forgetting of this [number](Store::traces_owed).
+    /// Records that derived data is erased up to this erasure [number](Store::traces_owed).
     pub(crate) fn traces_gone(&self, number: u64) {
         self.paid(SETTING_TRACES_OWED, number);
     }

@@ -79,7 +79,7 @@ pub(super) struct Disk {
     pub summary: Mutex<Option<Summary>>,
     pub syncs: AtomicU64,
     pub paths: Paths,
-    /// A write or a read failed, so it is not certain what is on disk: the next opening is to read all of it.
+    /// An I/O error left the on-disk state uncertain, so the next open must do a full scan.
     pub doubtful: AtomicBool,
     /// Bytes of all values.
     pub live: AtomicU64,
@@ -87,7 +87,7 @@ pub(super) struct Disk {
     pub log: Mutex<Option<Log>>,
 }
 
-/// The open database, with no lock held that a write or a rewrite needs.
+/// A database handle that blocks neither writes nor compaction.
 pub(super) struct Handle<'a> {
     // In the order in which they must be dropped.
     db: sled::Db,
@@ -278,7 +278,7 @@ fn io_text(error: &io::Error) -> String {
     }
 }
 
-/// What a panic said.
+/// Formats a panic's message.
 pub(crate) fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
     let said = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     format!("sled panicked: {}", said.unwrap_or("no message"))
@@ -288,7 +288,7 @@ pub(crate) fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
 pub(super) struct Queue {
     state: Mutex<State>,
     wake: Condvar,
-    /// Values with arrival numbers below this are durable and may be shown.
+    /// Values with lower arrival numbers are durable and visible.
     durable: AtomicU64,
 }
 
@@ -344,7 +344,7 @@ impl Queue {
         Ticket(state.queued, state.failures)
     }
 
-    /// Returns once the ticket's group and all before it are durable, writing them if nobody else does.
+    /// Waits until the group and all earlier ones are durable, committing them if no other thread is.
     pub fn wait(&self, ticket: Ticket, disk: &Disk) -> Result<(), WriteError> {
         let mut state = self.lock();
         loop {

@@ -67,7 +67,7 @@ pub(crate) struct BankState {
 /// A local author's records in one bank.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct OwnState {
-    /// Nearly always they come in this order.
+    /// Records by sequence number, which is nearly always their arrival order.
     pub by_seq: BTreeMap<u64, RecordId>,
     pub stands: IdMap<LessonId, LatestTeaching>,
 }

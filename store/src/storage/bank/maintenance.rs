@@ -145,7 +145,7 @@ impl Store {
     /// numbers. Acknowledged writes survive; unacknowledged ones may.
     fn resume_writing(&self) -> Result<(), String> {
         recover::room_to_go_on(&self.0.disk.paths).map_err(|e| e.to_string())?;
-        // A rewrite that is under way fails by itself.
+        // A running compaction will fail on its own.
         let _one = self.0.compacting.try_lock().ok_or("compaction is in progress")?;
         let order = self.order();
         let (seq_bound, mut report) = self.open_again()?;
@@ -174,7 +174,7 @@ impl Store {
         let old = base.take();
         // sled may panic while it closes a file that failed it.
         drop(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| drop(old))));
-        // It has the names of what may turn out to be lost.
+        // Flush the summary, which identifies any lost values.
         disk.summary().iter_mut().for_each(Summary::flush);
         let before = disk.count().1;
         let recovered = recover::open(&disk.paths, CountFileState::Count(before)).map_err(|e| e.to_string())?;

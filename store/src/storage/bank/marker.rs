@@ -16,7 +16,7 @@ use std::{
 /// Bytes of an identity.
 pub(crate) const IDENTITY_BYTES: usize = 6 * 8;
 
-/// What the marker and the database file look like to the file system.
+/// File system identity of the marker and the database file.
 pub(crate) type Identity = [u8; IDENTITY_BYTES];
 
 const TEXT: &str = "This file's identity tells Folklore whether this directory was copied. Copying is fine.\n";

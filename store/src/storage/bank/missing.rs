@@ -156,7 +156,7 @@ impl fmt::Display for Missing {
 /// Progress in restoring lost values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Refilled {
-    /// Lost records and lessons that are held again.
+    /// Lost records and lessons that have been restored.
     pub back: u64,
     /// Records and lessons that were missing at open. Peers cannot restore other kinds of value.
     pub of: u64,
@@ -235,8 +235,8 @@ impl Store {
         Refilled { back: (wanted.of - wanted.missing.refillable()) as u64, of: wanted.of as u64 }
     }
 
-    /// Whether peers may hold more of its banks than was here when it was opened: something was lost or damaged, then
-    /// or before, or it is an old copy.
+    /// Whether peers may have data that this store lacked at open, due to current or earlier loss, corruption or a
+    /// restore.
     pub fn may_lack(&self) -> bool {
         self.0.wanted.lock().may_lack
     }

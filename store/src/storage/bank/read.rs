@@ -52,8 +52,8 @@ impl Unreadable {
     }
 }
 
-/// How many lessons and records are held, and a digest of which. Against mistakes, not against forgery: ids are hashes,
-/// so sums of their words tell sets apart.
+/// Counts and a digest of the stored lessons and records. Sums of id words detect accidental differences, but not
+/// forgery.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct ContentDigest {
     pub lessons: u64,
@@ -325,7 +325,7 @@ impl Store {
         self.read_records(all.get(known..).unwrap_or_default(), |record| f(record))
     }
 
-    /// What is held below an arrival number, and durable.
+    /// Digest of the durable contents below an arrival number.
     pub(crate) fn content_digest(&self, below: u64) -> ContentDigest {
         let below = below.min(self.0.queue.durable());
         let index = self.index();
@@ -439,7 +439,7 @@ impl Store {
         self.index().tasks.keys().cloned().collect()
     }
 
-    /// Runs held.
+    /// Number of stored runs.
     pub fn run_count(&self) -> usize {
         self.index().runs.len()
     }
@@ -465,7 +465,7 @@ impl Store {
         self.0.queue.check()
     }
 
-    /// How much is held over all banks.
+    /// Totals across all banks.
     pub fn counts(&self) -> Counts {
         let index = self.index();
         Counts {

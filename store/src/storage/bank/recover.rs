@@ -56,12 +56,12 @@ pub(crate) struct Paths {
     pub summary: PathBuf,
     /// The previous summary, rejected at open but kept to identify lost values.
     pub names: PathBuf,
-    /// What was lost and has not come back.
+    /// The list of values that are still lost.
     pub lost: PathBuf,
     pub quarantine: PathBuf,
     /// A database being built, complete once it is renamed.
     pub rebuild: PathBuf,
-    /// The database before a rewrite, about to be removed.
+    /// The pre-compaction database, pending removal.
     pub old: PathBuf,
 }
 
@@ -103,7 +103,7 @@ impl Paths {
 /// One from an opening that was cut short, one from this opening.
 const MAX_SPARES: usize = 2;
 
-/// An open database and how it came about.
+/// An open database and the results of recovery.
 pub(crate) struct Recovered {
     pub db: sled::Db,
     pub scan: Scan,
@@ -360,8 +360,8 @@ pub(crate) fn open_sled(path: &Path) -> Result<sled::Db, sled::Error> {
     sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None).segment_size(SEGMENT_BYTES).open()
 }
 
-/// sled writes a snapshot file only when it opens. What came since is copied before each opening and replayed by it, so
-/// a closing bank that has much of it opens sled once more.
+/// Reopens sled at shutdown if its log is long. sled snapshots only on open, and every open must back up and replay the
+/// log since the last snapshot.
 pub(crate) fn keep_log_short(paths: &Paths) {
     match salvage::unsummed_segments(paths) {
         Ok(segments) if segments > MAX_UNSUMMED_SEGMENTS => {}
@@ -403,7 +403,7 @@ pub(crate) fn room(paths: &Paths) -> Result<u64, OpenError> {
     Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
-/// Whether there is room enough for sled to go on after the disk was full.
+/// Checks that there is enough space to resume writes after a full disk.
 pub(crate) fn room_to_go_on(paths: &Paths) -> Result<(), OpenError> {
     if room(paths)? < ROOM_TO_GO_ON_BYTES {
         return Err(OpenError::DiskFull { path: paths.dir.clone() });

@@ -41,7 +41,7 @@ fn are_clean(head: &RunHead) -> bool {
 /// Open marks for a copy with `count` steps: those the owner reports, plus earlier ones resolved only by steps not yet
 /// copied.
 fn marks_of(head: &RunHead, before: &[Mark], count: u32) -> Vec<Mark> {
-    // Nothing is started further ahead; what is behind was overtaken by other steps.
+    // Marks cannot be further ahead than this, but may be behind if other steps overtook them.
     let can_be = |n: u32| n > 0 && n <= head.steps.saturating_add(MAX_STARTED as u32);
     let started = head.marks.iter().filter(|mark| can_be(mark.n));
     let mut marks: Vec<Mark> = started
@@ -341,9 +341,8 @@ impl Store {
         })
     }
 
-    /// Steps of a run of this node's own for a reader of its bank, as canonical bytes from `first` on, the first
-    /// `offset` bytes of that left out, at most `budget` bytes; none if there are no more, or the run is not shared
-    /// there.
+    /// Up to `budget` bytes of a local run's canonically encoded steps, from byte `offset` of step `first`. Empty if
+    /// none remain or the run is not shared in `bank`.
     pub fn step_pieces(
         &self,
         bank: BankId,

@@ -31,7 +31,7 @@ use crate::{
 
 /// Packs read before they are decoded together: 14 MB.
 const PACKS_AT_ONCE: usize = 512;
-/// Facts that are looked up before they are taken in.
+/// Facts per prefetch batch.
 const FACTS_AT_ONCE: usize = 32;
 
 /// A value that could not be read back.
@@ -132,7 +132,7 @@ impl Scan {
         }
         scan.summary = Some(loaded.go_on(names));
         named.sort_unstable();
-        // What was erased since is named twice.
+        // Erased values are listed twice.
         named.dedup();
         let items = (named.len() + scan.index.runs.len()) as u64 + alone;
         if named != met || items != tally.items || !scan.damaged.is_empty() {
@@ -341,7 +341,7 @@ impl Scan {
         }
     }
 
-    /// Takes in packs, in order.
+    /// Decodes packs and applies them in order.
     fn packs(&mut self, packs: &[(u64, sled::IVec)]) {
         let counted = self.below.next_arrival;
         let work = |(): &mut (), (first, bytes): &(u64, sled::IVec)| PackRead::new(*first, bytes, counted);

@@ -37,7 +37,7 @@ const BLOCK_HEAD_BYTES: usize = 4 + 32;
 /// Facts are written in blocks of about this size.
 const BLOCK_BYTES: usize = 64 * 1024;
 
-/// What a database file looks like to the file system. Anything that writes to it, or takes its place, changes that.
+/// File metadata that changes whenever the database file is written or replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FileFingerprint {
     ino: u64,
@@ -53,7 +53,7 @@ impl FileFingerprint {
     }
 }
 
-/// What the last block says.
+/// Contents of the closing block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Closed {
     tally: ValueCount,
@@ -93,7 +93,7 @@ pub(crate) struct LoadedSummary {
 }
 
 impl LoadedSummary {
-    /// About how many records it speaks of: with their bodies they take a hundred bytes each.
+    /// Estimated record count, at a hundred bytes per record and body.
     pub fn about(&self) -> usize {
         self.bytes.len() / 100
     }
@@ -117,7 +117,7 @@ impl Summary {
         Ok(Self { file, chain: *HASH_KEY, pending: Vec::new(), names: Names::default(), failed: false })
     }
 
-    /// Reads a file, if it was closed in good order for a database that looks like `look`. It is open again afterwards.
+    /// Loads the file if it was closed cleanly with fingerprint `look`, and removes its closing block.
     pub fn load(path: &Path, look: FileFingerprint) -> io::Result<Option<LoadedSummary>> {
         let bytes = match fs::read(path) {
             Ok(bytes) => bytes,
@@ -213,7 +213,7 @@ mod tag {
     pub const CLOSED: u8 = 8;
 }
 
-/// What a record says of a lesson.
+/// Tags for a record's claim about a lesson.
 mod word {
     pub const NONE: u8 = 0;
     pub const WITHDRAWS: u8 = 1;

@@ -30,7 +30,7 @@ use crate::{
     },
 };
 
-/// What a check of the whole bank found.
+/// Results of a full verification.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VerifyReport {
     /// Records whose hash and signature are good.
@@ -65,7 +65,7 @@ impl fmt::Display for VerifyReport {
     }
 }
 
-/// How far a check has come.
+/// Verification progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VerifyProgress {
     /// Values checked.

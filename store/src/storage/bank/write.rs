@@ -31,7 +31,7 @@ use crate::{
     },
 };
 
-/// A group being planned: what goes to disk, and what the index learns when it is queued.
+/// A group being planned: its disk writes, and the index updates applied when it is queued.
 pub(super) struct Plan<'a> {
     pub(super) index: &'a Index,
     session: u64,
@@ -105,7 +105,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// What goes to disk, and what the index learns.
+    /// Returns the disk writes and index updates.
     fn finish(mut self) -> (Group, Vec<Add>) {
         let last = self.packer.take();
         self.put_pack(last);
@@ -528,11 +528,11 @@ impl Store {
         self.write_with(bank, keypair, at_ms, batch, &[])
     }
 
-    /// As [`write`](Self::write), with settings in the same group: what a job brought and that it is done are there
-    /// both or neither.
+    /// Like [`write`](Self::write), with settings in the same group, so a job's results and completion are atomic.
     ///
     /// # Errors
-    /// As for [`write`](Self::write), and when a setting is too long or the bank's own.
+    ///
+    /// As for [`write`](Self::write), and if a setting is too long or reserved.
     pub fn write_with(
         &self,
         bank: BankId,
@@ -560,7 +560,7 @@ impl Store {
             if plan.index.own.contains(&author) {
                 return Ok(());
             }
-            // Records still on their way to disk cannot be read yet.
+            // Queued records are not readable yet.
             store.settle_queue()?;
             let mut states = Vec::new();
             for bank in plan.index.banks.iter().filter(|b| b.highest_seq.contains_key(&author)) {

@@ -30,7 +30,7 @@ pub const MAX_STEP_BYTES: usize = 256 * 1024;
 pub const MAX_LOG_BYTES: u64 = 24 * 1024 * 1024;
 /// Most open runs per node. An agent needs only a few; the rest are abandoned and should be ended.
 pub const MAX_OPEN_RUNS: usize = 256;
-/// Started marks of one run that no step has answered. Agents start tools side by side, and not many.
+/// Most unresolved started marks per run. Agents run only a few tools in parallel.
 pub const MAX_STARTED: usize = 16;
 /// Most ended runs retained to answer late requests. The oldest are evicted first.
 pub const MAX_ENDED_KEPT: usize = 1024;
@@ -315,7 +315,7 @@ pub struct Recorded {
     pub step: Step,
 }
 
-/// What was marked started, and no step says how it went: its effects may or may not have happened.
+/// A started action with no recorded result. Its effects may or may not have happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uncertain {
     /// The number it was to have. Another step may have got it since.
@@ -353,7 +353,7 @@ pub struct RunInfo {
     pub steps: u32,
     /// The state after them.
     pub state: StateHash,
-    /// Started marks that no step has answered.
+    /// Number of unresolved started marks.
     pub uncertain: usize,
     /// Lessons that the agent was given.
     pub given: Vec<LessonId>,
@@ -371,7 +371,7 @@ pub struct RunInfo {
     pub copy_of: Option<AuthorId>,
 }
 
-/// A run with all that is durable of it.
+/// A run's complete durable state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The run's metadata.
@@ -380,8 +380,8 @@ pub struct Checkpoint {
     pub steps: Vec<Recorded>,
     /// What may or may not have happened.
     pub uncertain: Vec<Uncertain>,
-    /// Steps recorded behind one that is lost to damage of the disk ([`RunInfo::lost_after`]): they were done. The next
-    /// step that is recorded takes their place.
+    /// Completed steps recorded after one lost to corruption ([`RunInfo::lost_after`]). The next recorded step replaces
+    /// them.
     pub beyond: Vec<Recorded>,
 }
 
@@ -429,7 +429,7 @@ pub enum RunError {
         /// What to do.
         hint: &'static str,
     },
-    /// Somebody else resumed the run.
+    /// Another writer resumed the run.
     #[error(
         "the run was resumed as {name}@{current}, so writes from {name}@{given} are refused: stop, or take it back \
          with 'folklore resume {name}'"
@@ -460,7 +460,7 @@ pub enum RunError {
     Ended {
         /// The run.
         name: String,
-        /// How.
+        /// The run's outcome.
         outcome: Outcome,
         /// Steps it had.
         steps: u32,
@@ -498,16 +498,16 @@ pub enum RunError {
     /// Steps came in while the run was being ended.
     #[error("run '{0}' changed while it was being ended: end it again")]
     Moved(String),
-    /// A limit.
+    /// A limit would be exceeded.
     #[error("{what} of run '{name}': {found}, the limit is {limit}: {hint}")]
     Limit {
         /// The run.
         name: String,
-        /// What there is too much of.
+        /// The limited quantity.
         what: &'static str,
-        /// How much there would be.
+        /// The requested amount.
         found: u64,
-        /// How much there may be.
+        /// The allowed amount.
         limit: u64,
         /// What to do.
         hint: &'static str,

@@ -31,8 +31,7 @@ const LEARNED_DIM_MAX: usize = 512;
 const CENTRED_TOGETHER: usize = 512;
 /// Rounds of subspace iteration. More gain little.
 const LEARNING_ROUNDS: usize = 8;
-/// What is added to the variance in every direction, as a part of the mean one: the sample may lack some that come
-/// later.
+/// Ridge term, as a fraction of the mean variance, for directions that the sample lacks but later vectors may have.
 const RIDGE: f32 = 1e-3;
 /// The largest factor, as it is kept.
 const FACTOR_TOP: f32 = 32767.0;
@@ -245,7 +244,7 @@ pub(super) struct Basis {
     centres: Array2<f32>,
     /// The same, projected.
     projected: Array2<f32>,
-    /// Vectors that there were when the last centre was learned.
+    /// Vector count when the last centre was learned.
     learned_of: u32,
     /// The factor that is kept as 32767; larger ones are cut off.
     factor_max: f32,
@@ -332,7 +331,7 @@ impl Basis {
         })
     }
 
-    /// Vectors that there were when it was learned last.
+    /// Vector count at the last training.
     pub fn learned_of(&self) -> u32 {
         self.learned_of
     }
@@ -451,7 +450,7 @@ impl Probe {
         let Some(Tables { entries, bias, shift, unit }) = of_centre(&self.tables, centre) else {
             return Scan { codes: &[], factors: &[], tables: &[], bias: 0, shift: 0, above: 0, first };
         };
-        // One less than the bar, and rounded down: what is below it is dropped by its cosine later.
+        // Round the threshold down and subtract one. The cosine check later drops the extra hits.
         let above = ((bar - self.base(centre)) / unit).floor() - 1.0;
         Scan { codes, factors, tables: entries, bias: *bias, shift: *shift, above: above as i16, first }
     }

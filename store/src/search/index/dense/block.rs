@@ -80,12 +80,12 @@ impl Shape {
         BLOCK_ROWS * KEY_BYTES
     }
 
-    /// What so many vectors take of the warm part; behind it are zeros.
+    /// Bytes of the warm part used by `rows` vectors. The rest is zero.
     pub fn warm_used(&self, rows: usize) -> usize {
         rows * integers::row_bytes(self.dim)
     }
 
-    /// What so many vectors take of the cold part; behind it are zeros.
+    /// Bytes of the cold part used by `rows` vectors. The rest is zero.
     pub fn cold_used(&self, rows: usize) -> usize {
         self.keys_bytes() + rows * self.vector_bytes()
     }
@@ -121,7 +121,7 @@ pub(super) struct Block<'a> {
     pub rows: usize,
     /// Vectors that have a code, the first ones: all of them but in the last block of an index.
     pub coded: usize,
-    /// The centre that its codes are relative to: where vectors are parted, that of their list.
+    /// The centre that its codes are relative to: the list centroid, if partitioned.
     pub centre: usize,
 }
 

@@ -94,7 +94,7 @@ pub(super) struct Files {
     is_finished: bool,
 }
 
-/// What opening found.
+/// Log entries and damage reports from opening.
 #[derive(Debug, Default)]
 pub(super) struct Found {
     pub entries: Vec<Entry>,
@@ -148,7 +148,7 @@ impl Files {
         Ok((files, found))
     }
 
-    /// The next generation after this one, empty. It counts once it is [finished](Files::finish).
+    /// Creates the next, empty generation. It is committed once [finished](Files::finish).
     pub fn next_generation(&self, shape: Shape, basis: Option<Basis>) -> Result<Self, VectorFileError> {
         let number = self.dir.file_name().and_then(|name| generation(name.to_str()?)).unwrap_or(0);
         let dir = self.dir.with_file_name(format!("g{}", number.saturating_add(1)));
@@ -265,7 +265,7 @@ impl Files {
             }
             self.rows.push(rows.unwrap_or_default());
         }
-        // What the system still has of them in memory is worth more than large pages.
+        // Keeping the page cache is worth more than huge pages.
         self.reread_blocks = blocks;
         Ok(())
     }
@@ -334,7 +334,7 @@ impl Files {
         &self.damaged
     }
 
-    /// Keeps what codes are relative to; before the first block is written that needs it.
+    /// Stores the basis. Must precede the first block that uses it.
     pub fn set_basis(&mut self, basis: Basis) -> Result<(), VectorFileError> {
         self.head.basis = Some(basis);
         if self.is_finished { self.write_head() } else { Ok(()) }
@@ -477,7 +477,7 @@ pub(super) fn directories(dir: &Path) -> Result<Vec<PathBuf>, VectorFileError> {
     }
 }
 
-/// The spaces below `vectors`, whoever's they are.
+/// The vector spaces of all embedders under `vectors`.
 pub(super) fn spaces(vectors: &Path) -> Result<Vec<PathBuf>, VectorFileError> {
     let mut found = directories(vectors)?;
     found.retain(|dir| {
@@ -492,7 +492,7 @@ pub(super) fn is_of(space: &Path, identity: &EmbedderIdentity) -> bool {
     space.ends_with(space_name(identity))
 }
 
-/// Whose vectors a space has, and whether as they were given; `None` if none of its heads says so.
+/// A space's embedder and whether it stores exact vectors; `None` without a valid header.
 pub(super) fn identity_of(space: &Path) -> Result<Option<(EmbedderIdentity, bool)>, VectorFileError> {
     let read = || -> io::Result<Option<(EmbedderIdentity, bool)>> {
         for number in generations(space)? {

@@ -36,7 +36,7 @@ const LONG: u8 = 2;
 /// 512, learned as often as there are twice as many vectors.
 const HEAD_BYTES_MAX: u64 = 256 << 20;
 
-/// What the head says.
+/// The decoded header.
 #[derive(Debug, Clone)]
 pub(super) struct Head {
     pub identity: EmbedderIdentity,
@@ -150,7 +150,7 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     Some(*first)
 }
 
-/// Writes a file beside, syncs it, and puts it in place of `path`.
+/// Atomically and durably replaces `path` through a temporary file.
 pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let beside = path.with_extension("new");
     let mut file = File::create(&beside)?;

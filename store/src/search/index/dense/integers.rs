@@ -40,9 +40,8 @@ fn round(x: f32) -> i32 {
     (x + 0.5_f32.next_down().copysign(x)) as i32
 }
 
-/// A component as an integer of −127..=127 and what that leaves, in sixteenths of one, −8..8. Both together are the
-/// nearest sixteenth, so that what was read back comes to the same when it is written again: no rewrite of the files
-/// adds to the error.
+/// Quantizes a component to −127..=127 and a residual of −8..8 sixteenths. Their sum is the nearest sixteenth, so
+/// requantizing is idempotent and compaction adds no error.
 fn parts_of(x: f32, scale: f32) -> (i8, i8) {
     // Damage may have made it anything; the conversion saturates, and not a number is 0.
     let sixteenths = round((x / scale * 16.0).clamp(-2032.0, 2032.0));

@@ -22,7 +22,7 @@ const CHECK_BYTES: usize = 8;
 const VECTOR: u8 = 1;
 const DAMAGED: u8 = 2;
 
-/// What a frame says.
+/// A decoded log frame.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Entry {
     Vector { row: u32, key: Key, vector: Vec<f32> },

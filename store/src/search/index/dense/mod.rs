@@ -62,7 +62,7 @@ use crate::{
 const NORM_TOLERANCE: f32 = 1e-3;
 /// The most components of a vector. Sums over a code of this length just fit 16 bits.
 pub const MAX_DIM: usize = 4096;
-/// The seed of an index in memory, which nobody else's codes are compared with.
+/// Seed for in-memory indexes, whose codes are never compared with another index's.
 const MEMORY_SEED: u64 = 0;
 /// Minimum deleted vectors for compaction.
 const DEAD_ROWS_MIN: usize = BLOCK_ROWS;
@@ -70,7 +70,7 @@ const DEAD_ROWS_MIN: usize = BLOCK_ROWS;
 const GATHERED_TOGETHER: usize = 256;
 /// Vectors that directions are learned from, at most.
 const LEARNED_FROM: usize = 8192;
-/// So many of them follow one another, so that few places of a disk are read.
+/// Consecutive vectors per sample run, to reduce disk seeks.
 const LEARNED_TOGETHER: usize = 4;
 /// Growth factor between retrainings of the basis. Topic drift degrades new codes, but each retraining adds a
 /// projection to every query.
@@ -109,7 +109,7 @@ pub struct DenseIndex {
     basis: Option<Basis>,
     /// Blocks on disk, the first ones.
     files: Option<Files>,
-    /// Why the files could not be written once. They are left as they are then.
+    /// The first write error, after which nothing is appended to the files.
     failed: Option<VectorFileError>,
     /// Full blocks in memory: all of them without files, or those that could not be written.
     full: Vec<OpenBlock>,
@@ -118,7 +118,7 @@ pub struct DenseIndex {
     /// The last block.
     open: OpenBlock,
     slots: Slots,
-    /// What was on disk at opening and nobody has claimed yet; `None` once settled.
+    /// Vectors found at open and not yet claimed; `None` once settled.
     stored: Option<Stored>,
     /// Vectors that a query found damaged. Queries do not write, so the next write notes them.
     damaged: Mutex<BTreeSet<u32>>,
@@ -262,7 +262,7 @@ impl DenseIndex {
         if let Some(lists) = self.lists_due() {
             match self.rewrite(lists) {
                 Ok(()) => return Ok(()),
-                // They are as good where they are, but for the room. What is new still needs a log.
+                // A failed compaction only wastes space. New vectors still need a log.
                 Err(error) => tracing::warn!(%error, "cannot compact the vector index; the next start retries"),
             }
         }
@@ -280,17 +280,18 @@ impl DenseIndex {
         is_wasteful.then(|| if self.shape.parted { self.centres() - 1 } else { 0 })
     }
 
-    /// Parts the vectors into this many lists of near ones, so that a query scans some of them only. Opening does it by
-    /// itself where there are tens of millions; the index must be settled.
+    /// Partitions a settled index into `lists` IVF lists, so queries scan only some of them. Opening does this
+    /// automatically at tens of millions of vectors.
     ///
     /// # Errors
-    /// When the file system refuses. The index is as it was.
+    ///
+    /// On an I/O error. The index is unchanged.
     pub fn part(&mut self, lists: usize) -> Result<(), VectorFileError> {
         self.rewrite(lists)
     }
 
-    /// Begins the log anew, with the vectors of the block that is not full. Files that could not be written once are
-    /// left alone: blocks that are in memory only come before the open one, so a log would number it wrongly.
+    /// Restarts the log with the open block's vectors. Refuses after a write failure: memory-only blocks precede the
+    /// open one, so logged row numbers would be wrong.
     fn write_log(&mut self) -> Result<(), VectorFileError> {
         self.check_written()?;
         let Some(files) = &mut self.files else { return Ok(()) };
@@ -459,9 +460,9 @@ impl DenseIndex {
         }
     }
 
-    /// Learns what codes are relative to when the first block is full, and again when there are many more vectors:
-    /// those that came first may all be of one topic. Codes that were made before stay, and fit what they were made of.
-    /// Lists are learned when vectors are [parted](DenseIndex::part).
+    /// Trains the basis when the first block fills and again after large growth, since early vectors may share one
+    /// topic. Existing codes keep their centres. IVF centroids are trained when the index is
+    /// [parted](DenseIndex::part).
     fn learn(&mut self) {
         let all = self.sealed_rows + self.open.rows();
         let learned_of = self.basis.as_ref().map_or(0, |basis| basis.learned_of() as usize);

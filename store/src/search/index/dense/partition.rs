@@ -27,7 +27,7 @@ const COMPARED: usize = 24;
 /// Vectors whose lists a thread finds at a time.
 const TOGETHER: usize = 1024;
 
-/// How many lists so many vectors are parted into.
+/// Number of IVF lists for `rows` vectors.
 pub(super) fn lists_for(rows: usize) -> usize {
     (rows / LIST_ROWS).clamp(1, LISTS_MAX)
 }

@@ -29,7 +29,7 @@ const INTEGER_TENFOLD: f32 = 1.5;
 const INTEGER_BITS: usize = 160;
 /// The same at least, for each vector that is asked for.
 const INTEGER_PER_HIT: usize = 8;
-/// The same where vectors are parted and codes are long: at least, and of how many vectors one.
+/// For a partitioned index: the minimum candidate count, and scanned vectors per candidate.
 const INTEGER_MIN_LONG: usize = 640;
 const ROWS_PER_INTEGER_LONG: usize = 2_500;
 /// Candidates that are scored exactly beyond those asked for.
@@ -323,7 +323,7 @@ impl DenseIndex {
             self.scan_groups(probe, block, sampled(at, &block.1)..groups(&block.1), &mut best, &mut hits, filter);
         }
         if best.found.len() < want && best.bar > f32::NEG_INFINITY {
-            // Even so, nearly all of what is near lay in the sample.
+            // Despite the margin, the sample contained nearly all of the neighbours.
             self.scanned_twice.fetch_add(1, Ordering::Relaxed);
             best = Best::new(want);
             for block in blocks {
@@ -385,7 +385,7 @@ impl DenseIndex {
         let mut blocks: Vec<(usize, Block<'_>)> = self.blocks().enumerate().collect();
         if self.shape.parted {
             let base = |block: &Block<'_>| if block.centre > 0 { probe.base(block.centre) } else { f32::INFINITY };
-            // Stable, so that a list's blocks stay in order. The nearest first, which raises the bar soonest.
+            // Nearest first, to raise the threshold early. The stable sort keeps each list's blocks in order.
             blocks.sort_by(|(_, a), (_, b)| base(b).total_cmp(&base(a)));
             let mut left =
                 blocks.iter().filter(|(_, b)| b.centre > 0).map(|(_, b)| b.rows).sum::<usize>() / PROBED_ONE_IN;

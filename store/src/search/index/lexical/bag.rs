@@ -21,7 +21,7 @@ impl Bag {
 }
 
 impl LexicalIndex {
-    /// The terms of the document of `slot`; `None` where none is held.
+    /// The terms of the document in `slot`, if any.
     #[must_use]
     pub fn bag(&self, slot: u32) -> Option<Bag> {
         Some(Bag(Unpack::new(self.packed(self.place(slot)?)).collect()))

@@ -19,7 +19,7 @@ pub(super) struct Documents {
 }
 
 impl Documents {
-    /// Takes one in, under the next number.
+    /// Appends a document.
     pub fn push(&mut self, packed: &[u8]) {
         if self.blocks.last().is_none_or(|block| block.len() + packed.len() > block.capacity()) {
             self.blocks.push(Vec::with_capacity(BLOCK_BYTES.max(packed.len())));

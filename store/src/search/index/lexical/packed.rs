@@ -85,7 +85,7 @@ impl Iterator for Unpack<'_> {
     #[inline(always)]
     fn next(&mut self) -> Option<(u32, u32)> {
         let head = self.varint()?;
-        // Damaged bytes may say anything; a count of 0 would have a place taken for one that was not met before.
+        // Reject a corrupt count of 0, which would make a visited document look unvisited.
         let count = if head & 1 == 1 { self.varint().filter(|count| *count > 0)? } else { 1 };
         let number = self.next.checked_add(head >> 1)?;
         self.next = number.checked_add(1)?;

@@ -154,11 +154,11 @@ impl LexicalIndex {
         let mut left: f32 = query.order.iter().map(|at| self.most(query, *at)).sum();
         let mut postings: usize = query.order.iter().map(documents).sum();
         let mut taken = 0;
-        // Whether what is not touched yet cannot come among the best any more.
+        // Whether unseen documents can no longer reach the top `k`.
         let mut closed = false;
         for &at in &query.order {
             let term = self.term(query, at);
-            // Finding the bar takes a walk over what was touched: worth it where the postings are longer than that.
+            // Computing the threshold walks all candidates, so it pays off only for longer posting lists.
             let is_long = term.is_some_and(|term| sums.count > k && term.documents as usize > sums.count);
             if is_long || closed {
                 let best = sums.kth_best(k) * (1.0 - ROUNDING);

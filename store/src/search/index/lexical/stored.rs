@@ -141,7 +141,7 @@ impl Base {
         let slots = self.section(SLOTS).as_chunks::<4>().0;
         let mask = slots.len().checked_sub(1)?;
         let mut at = hash(&self.key, term) & mask;
-        // Damage that the hashes of the file let through must not make it go round for ever.
+        // Bound the probe, in case corruption passed the checksums.
         for _ in 0..slots.len() {
             let id = u32::from_le_bytes(*slots.get(at)?).checked_sub(1)?;
             if self.text(id) == Some(term) {

@@ -10,7 +10,7 @@ use crate::search::index::SlotSet;
 /// documents is rare nowhere.
 const POSTINGS_COUNTED_MAX: usize = 1 << 16;
 
-/// Which of the documents held a query is weighed by: how rare its words are among them, and how long they are.
+/// The documents that supply a query's idf and length statistics.
 #[derive(Clone, Copy, Debug)]
 pub enum Corpus<'a> {
     /// All of them.
@@ -29,13 +29,13 @@ struct Counted {
 }
 
 impl LexicalIndex {
-    /// Weighs the terms of `query` by what is held and by `others`, documents that are not in the index but compete.
+    /// Weights the query's terms over the index and `others`, unindexed documents ranked alongside it.
     #[must_use]
     pub fn weigh<'q>(&self, query: &'q LexicalQuery, others: &[TermCounts]) -> Weighed<'q> {
         self.weigh_by(query, others, Corpus::All)
     }
 
-    /// As [`LexicalIndex::weigh`], by some of what is held. It is quick where those of the set that is named are few.
+    /// Like [`LexicalIndex::weigh`], over a subset of the index. Fast when the given slot set is small.
     #[must_use]
     pub fn weigh_by<'q>(&self, query: &'q LexicalQuery, others: &[TermCounts], corpus: Corpus<'_>) -> Weighed<'q> {
         let ids: Vec<Option<u32>> = query.terms.iter().map(|term| self.id_of(term)).collect();

@@ -191,7 +191,7 @@ impl Salvage {
     }
 }
 
-/// Carves the bank's files into a fresh database that takes their place. Returns where the old ones are kept.
+/// Replaces the database with one salvaged from its raw files. Returns where the old files are kept.
 pub(super) fn rebuild(paths: &Paths, steps: &mut Vec<String>) -> Result<PathBuf, OpenError> {
     if paths.rebuild.exists() {
         fs::remove_dir_all(&paths.rebuild).map_err(|e| open_io("remove", &paths.rebuild, e))?;
