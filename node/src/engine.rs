@@ -63,7 +63,7 @@ pub struct Parts {
     pub network: Network,
     /// Protocol timeouts and limits.
     pub config: Config,
-    /// Addresses given on the command line or in the configuration, dialled for ever.
+    /// Addresses from the command line or the configuration, redialled indefinitely.
     pub dial: Vec<String>,
     /// The connection count above which peers that share no bank are disconnected.
     pub enough_peers: usize,

@@ -65,7 +65,7 @@ pub const DIAL_TIMEOUT_MS: u64 = 10_000;
 pub const MAX_PEERS: usize = 4096;
 /// Maximum number of addresses remembered for a peer; the latest confirmed come first.
 pub const MAX_ADDRESSES: usize = 8;
-/// Size limit in bytes for the address.
+/// Maximum length of a peer address, in bytes.
 pub const MAX_ADDRESS_BYTES: usize = 256;
 /// Debounce delay for introductions. It lets a newcomer advertise its addresses, and batches simultaneous joins.
 pub const INTRODUCE_AFTER_MS: u64 = 1_000;

@@ -167,7 +167,7 @@ impl Peer {
     pub(crate) fn addresses_for(&self, reach: Reach) -> Vec<String> {
         let least = self.reach.max(reach);
         let mut ranked: Vec<(usize, Reach, &String)> = Vec::new();
-        // Every node speaks TCP.
+        // Prefer TCP addresses, because every node supports TCP.
         let (tcp, others): (Vec<_>, Vec<_>) = self.own_addresses.iter().partition(|address| address.contains("/tcp/"));
         for address in tcp.into_iter().chain(others) {
             let reach = Reach::of(address);

@@ -68,22 +68,24 @@ pub struct Catalogue {
     opening: Opening,
 }
 
-// Part of the public API, and not derived through `parking_lot` locks.
+// Keeps the public type unwind safe: `parking_lot` locks lack these auto traits.
 impl std::panic::UnwindSafe for Catalogue {}
 impl std::panic::RefUnwindSafe for Catalogue {}
 
-/// Files that may still contain data of forgotten lessons. The lessons are no longer searchable.
+/// The error of an incomplete erasure: the forgotten lessons are no longer searchable, but their vectors or index terms
+/// may remain on disk.
 #[derive(Debug, Clone, Default, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.lines().join("; "))]
 pub struct TracesLeft {
-    /// Errors from vector spaces that could not be overwritten.
+    /// One error message per embedder whose files may still contain the forgotten lessons' vectors.
     vectors: Vec<String>,
-    /// The error, if the catalogue file could be neither saved nor removed.
+    /// The error message if the catalogue file, which has the lessons' index terms, could be neither rewritten nor
+    /// removed.
     words: Option<String>,
 }
 
 impl TracesLeft {
-    /// One message per location.
+    /// One user-facing warning per location that could not be erased.
     pub fn lines(&self) -> Vec<String> {
         let vectors = self.vectors.iter().map(|why| format!("the lesson's vectors may still be on disk: {why}"));
         let words = self.words.iter().map(|why| {
@@ -210,7 +212,7 @@ impl Catalogue {
         inner.entries.iter().filter(live).count()
     }
 
-    /// Whether a bank holds a live teaching of a lesson.
+    /// Whether a lesson has a `Taught` claim in the bank that is still in effect.
     pub fn teaches(&self, bank: &BankId, id: &LessonId) -> bool {
         let inner = self.read();
         inner.number(bank).and_then(|number| inner.is_withdrawn_in(&self.store, number, id)) == Some(false)

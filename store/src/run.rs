@@ -16,28 +16,27 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use unicode_normalization::UnicodeNormalization;
 
-/// Steps kept of one run. The longest runs in public collections have a few hundred; the rest is cut and said so.
+/// Maximum steps per run; public datasets reach a few hundred. A marker step replaces the middle of a longer run.
 pub const MAX_STEPS: usize = 2_048;
-/// Bytes kept of each of a step's three texts, of runs that come from files. Long tool output is elided in the middle,
-/// where it says least. Runs recorded here keep what was acknowledged ([`crate::runs::log::MAX_STEP_BYTES`]).
+/// Maximum length of an imported step's thought, action or observation. Longer text is elided in the middle. Locally
+/// recorded runs use [`crate::runs::log::MAX_STEP_BYTES`] instead, to keep all acknowledged data.
 pub const MAX_STEP_TEXT_BYTES: usize = 16 * 1024;
-/// Bytes kept of the task in words. Issue texts with logs in them are the longest.
+/// Maximum length of the task text, sized for issues that include logs.
 pub const MAX_TASK_BYTES: usize = 16 * 1024;
-/// Bytes kept of a one-line field: task key, domain, agent, source, tag.
+/// Maximum length of a one-line field: task key, domain, agent, source or tag.
 pub const MAX_LINE_BYTES: usize = 256;
-/// Bytes kept of what the judge said.
+/// Maximum length of the judge's explanation.
 pub const MAX_REASON_BYTES: usize = 4 * 1024;
-/// Moves of the judge's reference solution that are kept.
+/// Maximum actions in a reference solution, and separately maximum missing answers.
 pub const MAX_EXPECTED: usize = 64;
-/// Tags kept of a run.
+/// Maximum tags per run.
 pub const MAX_TAGS: usize = 16;
-/// Ids of injected lessons that are kept: two for each step of the longest run, in 128 KiB. One that is left out is
-/// given again, and may be learned again from its own injection.
+/// Maximum injected lesson ids per run (128 KiB). A lesson beyond the limit may be injected again or relearned.
 pub const MAX_INJECTED: usize = 2 * MAX_STEPS;
 
-/// The context under which run digests are derived, so that no other hash of the project can equal one.
+/// The BLAKE3 domain separator for run digests.
 const DIGEST_CONTEXT: &str = "folklore 2026 run digest v1";
-/// Bytes that are hashed at a time: enough for all lanes of blake3, and few enough to stay in a processor's cache.
+/// Size of the hashing buffer: fills all BLAKE3 SIMD lanes and still fits the CPU cache.
 const HASHED_PIECE_BYTES: usize = 128 * 1024;
 
 /// One `think` + `action` + `observation` of an agent. Any of the three may be empty.
@@ -46,25 +45,25 @@ const HASHED_PIECE_BYTES: usize = 128 * 1024;
 /// order), `respond: words` for a message to the user, or the command itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// What the agent wrote for itself.
+    /// The agent's reasoning.
     pub think: String,
-    /// What it did.
+    /// The agent's tool call, message or command.
     pub action: String,
-    /// What came back.
+    /// The action's result, such as tool output or the user's reply.
     pub observation: String,
 }
 
-/// How a run ended, as far as a real label says so.
+/// A run's outcome according to its label.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum RunStatus {
-    /// The judge said it was solved.
+    /// The task was judged solved.
     Success,
-    /// The judge said it was not.
+    /// The task was judged unsolved.
     Failure,
     /// The judge gave part of the reward.
     Partial,
-    /// Nobody judged it.
+    /// The run is unlabelled.
     #[default]
     Unknown,
 }
@@ -98,14 +97,14 @@ pub struct RunOutcome {
     pub status: RunStatus,
     /// The reward in thousandths, where the label is a number.
     pub reward_milli: Option<i32>,
-    /// What the judge said, in words.
+    /// The judge's explanation of the outcome.
     pub reason: Option<String>,
     /// Who judged: a benchmark, a label table's file name, a person.
     pub judged_by: Option<String>,
-    /// Moves of the judge's reference solution, written like [`Step::action`]; `None` where the label has none. An
-    /// empty list is a statement: the judge expected that nothing be done.
+    /// The reference solution's actions, in the format of [`Step::action`]; `None` if there is no reference. An empty
+    /// list means that the judge expected no action.
     pub expected: Option<Vec<String>>,
-    /// Words the judge looked for in the answer and did not find.
+    /// Expected strings that the agent's answer lacked.
     pub missing_answers: Vec<String>,
 }
 
@@ -114,7 +113,7 @@ pub struct RunOutcome {
 pub struct Run {
     /// Groups the runs of one task, e.g. `tau-bench/airline/3` or an instance id.
     pub task_key: String,
-    /// The task in words, as the agent or its user was given it.
+    /// The task text given to the agent or its user.
     pub task: String,
     /// The field of work, e.g. `airline` or `coding`; empty when unknown.
     pub domain: String,
@@ -122,52 +121,47 @@ pub struct Run {
     pub agent: String,
     /// Which attempt at the task this was, where the format numbers them.
     pub attempt: Option<u32>,
-    /// Format, file name and item. No directories: they would tell where the importer keeps its files. For people, but
-    /// for how it begins: [`Run::is_private`] tells by that whether the run was recorded here for nobody else, so no
-    /// format may be called `run`.
+    /// The run's origin: format, file name and item, without directories, which would reveal local paths.
+    /// [`Run::is_private`] tests this field's prefix, so no import format may be named `run`.
     pub source: String,
-    /// What was done, in order.
+    /// The agent's steps, in order.
     pub steps: Vec<Step>,
     /// The verdict.
     pub outcome: RunOutcome,
-    /// Words to filter by.
+    /// Labels for filtering.
     pub tags: Vec<String>,
     /// Ids of the lessons the agent had been given.
     pub injected: Vec<String>,
 }
 
-/// A digest as people see it: hexadecimal.
+/// Formats a digest as hexadecimal.
 #[must_use]
 pub fn digest_hex(digest: &RunDigest) -> String {
     let digit = |half: u8| char::from_digit(u32::from(half), 16).unwrap_or_default();
     digest.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
-/// How the source line of a run begins that was recorded at this node and begun for nobody else. Those of files begin
-/// with the name of their format.
+/// The `source` prefix that marks a run as private. Imported runs normally start with their format's name.
 const PRIVATE_SOURCE: &str = "run ";
 
 impl Run {
-    /// The source line of a run that was recorded at this node under this name; `shared`: it was begun for the readers
-    /// of its bank.
+    /// The `source` value for a locally recorded run. `shared` means that the bank's readers may receive the run.
     #[must_use]
     pub fn recorded(name: &str, shared: bool) -> String {
         format!("{}{PRIVATE_SOURCE}{name}", if shared { "shared " } else { "" })
     }
 
-    /// Whether the run never leaves this node: it was recorded here, and not begun for the readers of its bank.
+    /// Whether the run's `source` marks it as private, so that it is never served to peers.
     #[must_use]
     pub fn is_private(&self) -> bool {
         self.source.starts_with(PRIVATE_SOURCE)
     }
 
-    /// Hash of what was attempted and done: task key, task, agent, attempt number and every step. The outcome, the
-    /// domain, the tags and the source are left out, because a better label, another guess at the domain or a renamed
-    /// file do not make another run.
+    /// Hashes the task key, task, agent, attempt number and steps. Excludes the outcome, domain, tags and source, so
+    /// relabelling a run or renaming its file preserves its identity.
     #[must_use]
     pub fn digest(&self) -> RunDigest {
-        // In pieces: blake3 takes long ones many times faster than short ones, and a copy of the whole run may be 32
-        // MiB.
+        // Use a bounded buffer: BLAKE3 is much faster on long inputs, but copying a whole run could take 32 MiB.
         let mut hasher = blake3::Hasher::new_derive_key(DIGEST_CONTEXT);
         let mut piece: Vec<u8> = Vec::with_capacity(HASHED_PIECE_BYTES);
         let mut add = |bytes: &[u8]| {
@@ -175,14 +169,14 @@ impl Run {
                 hasher.update(&piece);
                 piece.clear();
             }
-            // What is long by itself needs no copy.
+            // Hash large fields directly, without buffering.
             if bytes.len() > HASHED_PIECE_BYTES {
                 hasher.update(bytes);
             } else {
                 piece.extend_from_slice(bytes);
             }
         };
-        // Lengths go in front of texts: without them two different splits of the same bytes would be one run.
+        // Prefix each field with its length, so that different splits of the same bytes hash differently.
         let mut field = |text: &str| {
             add(&(text.len() as u64).to_le_bytes());
             add(text.as_bytes());
@@ -200,20 +194,19 @@ impl Run {
         *hasher.update(&piece).finalize().as_bytes()
     }
 
-    /// Brings every text through [`clean`] and within its bound. Importers call it once on what they built;
-    /// doing it again changes nothing.
+    /// Applies [`clean`] and the size limits to every field. Importers call this on each run. Idempotent.
     pub fn tidy(&mut self) {
         self.tidy_to(MAX_STEP_TEXT_BYTES);
     }
 
-    /// As [`tidy`](Self::tidy), with so many bytes kept of each of a step's three texts.
+    /// Like [`tidy`](Self::tidy), limiting each thought, action and observation to `step_text_bytes`.
     pub fn tidy_to(&mut self, step_text_bytes: usize) {
         for line in [&mut self.task_key, &mut self.domain, &mut self.agent, &mut self.source] {
             *line = one_line(line);
         }
         settle(&mut self.task, MAX_TASK_BYTES);
         if self.steps.len() > MAX_STEPS {
-            // The end of a run is where its outcome is decided: the middle goes, visibly.
+            // Replace the middle steps with a marker, because the final steps decide the outcome.
             let gone = self.steps.len() - (MAX_STEPS - 1);
             let from = MAX_STEPS / 2;
             let note = Step { observation: format!("[… {gone} steps elided …]"), ..Step::default() };
@@ -250,7 +243,7 @@ impl Run {
         self.injected.truncate(MAX_INJECTED);
     }
 
-    /// A task key for formats that name no task: runs of one task share it because the task's words are equal.
+    /// Derives a task key by hashing the task text, for formats without task ids.
     #[must_use]
     pub fn key_from_task(task: &str) -> String {
         let mut hasher = blake3::Hasher::new_derive_key("folklore 2026 task key v1");
@@ -275,23 +268,21 @@ fn is_clean(text: &str) -> bool {
     text.chars().all(is_kept) && canonical::is_composed(text)
 }
 
-/// Whether a text that another node sent is one that this node could have stored itself: clean, and without
-/// credentials.
+/// Whether text from a peer may be stored: it is already normalised and contains no credential.
 #[must_use]
 pub fn could_be_kept(text: &str) -> bool {
     is_clean(text) && fires(text, Classes::CREDENTIAL).is_none()
 }
 
-/// Brings a text into the form it is kept in, [`clean`] and [within](elide) so many bytes. One that is so already is
-/// not touched.
+/// Applies [`clean`], trims, and [elides](elide) to `max` bytes in place. Text that already conforms is not copied.
 fn settle(text: &mut String, max: usize) {
     if text.len() > max || !is_clean(text) || text.trim().len() < text.len() {
         *text = elide(clean(text).trim(), max);
     }
 }
 
-/// Text as the whole project keeps it: NFC, line ends `\n`, tabs kept; without terminal escape sequences, control,
-/// zero-width, bidi-override, tag, private-use and noncharacters. Everything else stays as it was.
+/// Normalises text to NFC with `\n` line ends, keeping tabs. Removes terminal escape sequences, noncharacters, and
+/// control, zero-width, bidi-override, tag and private-use characters.
 #[must_use]
 pub fn clean(text: &str) -> String {
     if is_clean(text) {
@@ -307,7 +298,7 @@ pub fn clean(text: &str) -> String {
                 }
             }
             '\n' | '\t' => out.push(c),
-            // A terminal escape: `ESC [ parameters letter`, else only the ESC goes.
+            // Drop a whole CSI escape sequence. Any other escape loses only its ESC character, below.
             '\u{1b}' if chars.peek() == Some(&'[') => {
                 chars.next();
                 while let Some(&next) = chars.peek() {
@@ -329,8 +320,8 @@ pub fn clean(text: &str) -> String {
     if unicode_normalization::is_nfc(&out) { out } else { out.nfc().collect() }
 }
 
-/// What no text of a run keeps: what no lesson keeps, so that a lesson drawn from it brings no two parts together that
-/// stood apart when it was redacted; and what only this or that system gives a shape.
+/// Whether `c` is invisible, private-use or a noncharacter. Must include everything that lesson normalisation removes,
+/// which could otherwise join two fragments into a secret after redaction.
 fn is_dropped(c: char) -> bool {
     canonical::is_invisible(c)
         || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{f0000}'..='\u{10ffff}' | '\u{fdd0}'..='\u{fdef}')
@@ -344,8 +335,7 @@ pub fn one_line(text: &str) -> String {
     shorten_unredacted(&joined, MAX_LINE_BYTES)
 }
 
-/// As [`shorten`], of a text that is to be redacted afterwards: what the cut leaves has no part of a secret that it
-/// does not have whole.
+/// Like [`shorten`], but avoids cutting inside a secret, because later redaction would miss the fragment.
 #[must_use]
 pub fn shorten_unredacted(text: &str, max: usize) -> String {
     if text.len() <= max {
@@ -357,7 +347,7 @@ pub fn shorten_unredacted(text: &str, max: usize) -> String {
     if end == kept.len() { short } else { format!("{}{CUT_MARK}", text[..end].trim_end()) }
 }
 
-/// Stands where a text was cut.
+/// Marks truncated text.
 const CUT_MARK: char = '…';
 
 /// At most `max` bytes of `text`; a cut is at a character boundary, after a word where one ends near, and ends in `…`.
@@ -373,15 +363,15 @@ pub fn shorten(text: &str, max: usize) -> String {
     format!("{}{CUT_MARK}", kept[..end].trim_end())
 }
 
-/// At most about `max` bytes of `text`: what is too long loses its middle, and a line in its place says how much and
-/// what it hashed to, so that texts that differ only there stay different.
+/// Limits `text` to about `max` bytes by replacing its middle with a marker line. The marker has the length and hash of
+/// the removed part, so different texts stay different.
 #[must_use]
 pub fn elide(text: &str, max: usize) -> String {
     if text.len() <= max {
         return text.to_owned();
     }
     let half = max.saturating_sub(96) / 2;
-    // The text is redacted when it is within its bounds, so no secret may lose what it is known by.
+    // Redaction runs after elision, so avoid cuts that would make a secret unrecognisable.
     let (head, tail) = (redact::end_before(text, half), redact::begin_after(text, text.len() - half));
     let gone = &text[head..tail];
     let hash = blake3::hash(gone.as_bytes()).to_hex();

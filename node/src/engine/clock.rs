@@ -12,7 +12,7 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// Reads the wall clock once; from then on the monotonic one counts.
+    /// Anchors the clock to the wall clock. Later readings add the elapsed monotonic time.
     pub fn start() -> Self {
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Self { started: Instant::now(), started_ms: u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX) }

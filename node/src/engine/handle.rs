@@ -47,7 +47,7 @@ impl From<Stopped> for ApiError {
     }
 }
 
-/// Talks to a running engine. Cheap to clone; when the last one is gone the engine stops.
+/// A handle to a running engine. Cheap to clone; dropping the last clone stops the engine.
 #[derive(Clone)]
 pub struct EngineHandle {
     pub(super) commands: mpsc::Sender<Command>,

@@ -48,7 +48,7 @@ impl Neighbours {
     }
 
     pub(super) fn dial_failed(&mut self, target: &DialTarget, error: &DialError) {
-        // Not real failures.
+        // The dial was redundant, so do not record it as a failure.
         if matches!(error, DialError::AlreadyConnected(_) | DialError::AlreadyDialing) {
             return;
         }

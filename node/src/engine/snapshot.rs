@@ -40,7 +40,7 @@ pub struct PeerView {
     pub banks: BTreeSet<BankId>,
     /// When a reconcile with it last ended.
     pub last_sync: Option<Time>,
-    /// For each bank: everything the peer held at this time is here.
+    /// Per bank, a time at which the peer had no record that this node still lacks.
     pub complete_as_of: BTreeMap<BankId, Time>,
 }
 

@@ -16,7 +16,7 @@ impl Engine {
                 tracing::info!(%peer, address, dialer, ?route, "connected");
                 self.metrics.session();
                 self.neighbours.connected(peer, dialer.then_some(address.as_str()), self.clock.now());
-                // The address of a circuit is the relay's, and says nothing of where the peer is.
+                // A relayed connection has the relay's address, which does not indicate the peer's network.
                 let is_relayed = matches!(route, Route::Relayed { .. });
                 let reach = if is_relayed { Reach::Internet } else { Reach::of(&address) };
                 self.handle(Event::Connected { peer, dialled: dialer.then_some(address) });
@@ -53,7 +53,7 @@ impl Engine {
             }
             NetworkEvent::Identified { peer, address, listen_addresses } => {
                 let peer = AuthorId(peer);
-                // Only from a peer on this machine are loopback addresses of use here.
+                // Loopback addresses are usable only if the peer is on this machine.
                 let near = is_loopback(&address);
                 let usable = listen_addresses.into_iter().filter(|a| near || !is_loopback(a)).collect();
                 self.add_addresses(peer, usable, false);

@@ -19,7 +19,7 @@ use super::{extract::is_label_free, relabel, writer::Writer};
 /// How a recovery or correction lesson relates to the bank.
 pub(super) enum Repeat {
     New,
-    /// This lesson stands for it, and this node may sign its text.
+    /// A duplicate of this existing lesson, whose text this node may sign.
     Of(Lesson),
     /// A member worded it differently. It is counted but not signed: a claim would vouch for unchecked text.
     OfPeer(Lesson),

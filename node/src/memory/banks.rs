@@ -52,7 +52,7 @@ impl Banks {
                 .find(|b| b.id == default)
                 .ok_or_else(|| ApiError::failed("this node has no bank: start the daemon again to make its own"));
         };
-        // Before the search, so that a joined bank cannot take the name.
+        // Resolve the reserved name first, so that a joined bank cannot shadow the local bank.
         if name == local_bank::NAME && self.view.may_affect_node() {
             return local_bank::ensure(&self.store, &self.catalogue, &self.key).map_err(ApiError::from);
         }

@@ -217,7 +217,7 @@ impl Reader<'_> {
             run.source = Run::recorded(&run.source, false);
         }
         if !self.options.tags.is_empty() {
-            // In front, because `tidy` drops tags from the end.
+            // Prepend the import's tags, because `tidy` drops excess tags from the end.
             run.tags.splice(0..0, self.options.tags.iter().cloned());
             run.tidy();
         }

@@ -246,7 +246,7 @@ impl Recall {
         api::RecallResponse {
             hits: hits.collect(),
             reason: match recalled.reason {
-                // It would reveal that another bank has a match.
+                // Reporting `Filtered` to a single-bank token would reveal that another bank has a match.
                 Some(api::EmptyReason::Filtered) if self.banks.view.bank.is_some() => {
                     Some(api::EmptyReason::BelowThreshold)
                 }

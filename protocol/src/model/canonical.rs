@@ -20,7 +20,7 @@ pub enum DecodeError {
     /// No bytes at all.
     #[error("empty bytes")]
     Empty,
-    /// The leading version byte is one this build does not speak.
+    /// The leading format version byte is not supported by this build.
     #[error("format version {found}, this build reads version {FORMAT_VERSION}: update the older of the two nodes")]
     Version {
         /// The version byte found.

@@ -161,7 +161,7 @@ pub enum Claim {
         /// The run it was used in, where known.
         run: Option<RunDigest>,
     },
-    /// Says a lesson is wrong. Marks it, does not delete it.
+    /// Marks a lesson as wrong without deleting it.
     Disputed {
         /// The lesson.
         lesson_id: LessonId,

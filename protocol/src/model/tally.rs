@@ -22,7 +22,7 @@ use super::{
 /// The order of one author's claims: sequence number, then record id.
 type Rank = (u64, RecordId);
 
-/// Keeps the claim of the higher rank.
+/// A last-writer-wins register: keeps the claim with the highest rank.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Latest<T> {
     rank: Rank,
@@ -203,13 +203,14 @@ pub struct LocalPolicy {
     pub me: AuthorId,
 }
 
-/// Weight added per net "helped" vote, for up to four votes.
+/// Increase of a lesson's recall score multiplier per "helped" vote in excess of "hurt" votes, for up to four votes.
 const HELPED_STEP: f32 = 0.05;
-/// Weight multiplier per net "hurt" vote.
+/// Multiplies a lesson's recall score once per "hurt" vote in excess of "helped" votes, for up to eight votes.
 const HURT_FACTOR: f32 = 0.8;
-/// Weight multiplier for a disputed lesson.
+/// Multiplies the recall score of a lesson that has a `Disputed` claim.
 const DISPUTED_FACTOR: f32 = 0.5;
-/// Weight multiplier for an unproven lesson.
+/// Multiplies the recall score of an undisputed lesson that nothing corroborates: one other principal taught it, no
+/// curator endorsed it, and it has no net "helped" vote.
 const UNPROVEN_FACTOR: f32 = 0.95;
 
 impl Tally {
@@ -225,7 +226,7 @@ impl Tally {
         }
     }
 
-    /// Folds one record in. Order and repeats do not matter.
+    /// Applies one record. Commutative and idempotent.
     pub fn apply(&mut self, record: &Record) {
         let (author, rank) = (record.author(), (record.seq(), record.id()));
         match record.claim() {
@@ -254,7 +255,7 @@ impl Tally {
             Claim::Revoked { author: revoked, keep_through_seq, .. } if author == self.owner => {
                 keep_latest(&mut self.revoked, *revoked, rank, *keep_through_seq);
             }
-            // The format lets anyone write these; only the owner's count.
+            // Ignore policies and revocations from anyone but the bank's owner.
             Claim::Policy(_) | Claim::Revoked { .. } => {}
             Claim::Rotated { new_author } => keep_latest(&mut self.rotated, author, rank, *new_author),
             Claim::Succeeds { old_author } => keep_latest(&mut self.succeeds, author, rank, *old_author),

@@ -17,7 +17,7 @@ use crate::{
 
 /// Maximum number of peers remembered as a source of one record.
 const MAX_SOURCES: usize = 8;
-/// Maximum number of suggestions kept of one peer.
+/// Maximum suggested record ids stored per peer.
 const MAX_PREFERRED: usize = 2 * MAX_FETCH;
 /// Batch size until the mean record size is known.
 const INITIAL_BATCH_RECORDS: usize = 4;

@@ -40,7 +40,7 @@ pub const MAX_SHORT_IDS: usize = 3000;
 pub const MAX_FETCH: usize = 128;
 /// Size limit in bytes for the query.
 pub const MAX_QUERY_BYTES: usize = 4096;
-/// Maximum number of hits asked of a peer, and most it answers with.
+/// Maximum number of hits in a lesson query or its response.
 pub const MAX_ASKED_HITS: u32 = 16;
 /// Maximum task texts in a [`Message::Suggest`].
 pub const MAX_NEAR: usize = 4;

@@ -12,7 +12,7 @@ use crate::model::{canonical::DecodeError, identity::AuthorId, lesson::LessonId}
 pub const MAX_RUNS_OF_PEER: usize = 64;
 /// Maximum local runs advertised. The oldest finished run is evicted first.
 pub const MAX_RUNS_TOLD: usize = 256;
-/// Maximum marks in a [`RunHead`].
+/// Maximum write-ahead markers (started actions without a result) in a [`RunHead`].
 pub const MAX_RUN_MARKS: usize = 16;
 /// Maximum length of a mark's action. Longer actions are truncated with an ellipsis.
 pub const MAX_MARK_BYTES: usize = 512;
@@ -26,7 +26,7 @@ pub const MAX_RUN_STEPS: u32 = 2_048;
 pub const MAX_PIECES: usize = 256;
 /// Maximum length of a run's task text.
 pub const MAX_RUN_TASK_BYTES: usize = 16 * 1024;
-/// Maximum length of every other text field of a run.
+/// Maximum length in bytes of a run's name, task key, domain, agent name and each tag.
 pub const MAX_RUN_LINE_BYTES: usize = 256;
 /// Maximum tags per run.
 pub const MAX_RUN_TAGS: usize = 16;

@@ -94,7 +94,7 @@ impl StoredClaims {
 
     /// Whether the file lists this record for the slot and bank.
     pub fn has(&self, slot: u32, bank: u16, key: &ClaimKey) -> bool {
-        // Sorted, and unbounded in number.
+        // Use binary search, because a lesson can have any number of claims.
         self.at(slot).binary_search_by(|bytes| claim(bytes).cmp(&Some((bank, *key)))).is_ok()
     }
 

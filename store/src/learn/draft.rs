@@ -19,7 +19,7 @@ const MAX_CITATIONS: usize = 6;
 /// The `induced_by` value of lessons extracted without a model.
 pub const INDUCED_BY: &str = "extractive";
 
-/// Looks up a lesson that a run says it had been given, by id; `None` when this node does not hold it.
+/// Looks up an injected lesson by id; `None` if this node does not store it.
 pub type Given<'a> = &'a dyn Fn(&str) -> Option<LessonDraft>;
 
 /// A lesson with its evidence, ready to be taught.

@@ -21,20 +21,20 @@ use std::{
 use folklore_protocol::lesson::{LessonDraft, LessonKind};
 use rust_stemmers::{Algorithm, Stemmer};
 
-/// Words in a row that are compared.
+/// Words per shingle (a window of consecutive words).
 const SHINGLE: usize = 5;
-/// Runs of words of the shorter text that may be missing: a clause that was moved, not two words that were swapped.
+/// Maximum shingles of the shorter text that the longer may lack. Allows a moved clause, but not two swapped words.
 const MAX_LOST: usize = 8;
-/// And of a short text, one of so many.
+/// At most one shingle in this many may be missing, which tightens `MAX_LOST` for short texts.
 const LOST_ONE_IN: usize = 10;
-/// The shorter text has at least this share of the longer's words, in percent: more is not the same any more.
+/// Minimum word count of the shorter text, as a percentage of the longer text's.
 const LENGTH_MIN_PERCENT: usize = 55;
-/// And this where all of it stands in the longer as it is.
+/// Replaces `LENGTH_MIN_PERCENT` when every shingle of the shorter text occurs in the longer.
 const WHOLE_LENGTH_MIN_PERCENT: usize = 40;
-/// Words of a sentence that may be missing.
+/// Maximum words in a narrative sentence that the comparison may ignore.
 const MAX_NARRATIVE_WORDS: usize = 30;
 
-/// Words that carry no meaning of their own. Words that deny are none of them.
+/// Stop words, sorted for binary search. All other words, including negations, are content words.
 const FUNCTION_WORDS: &[&str] = &[
     "a", "after", "again", "also", "an", "and", "are", "as", "at", "be", "been", "before", "being", "but", "by", "can",
     "could", "did", "do", "does", "done", "for", "from", "had", "has", "have", "he", "here", "how", "i", "if", "in",
@@ -43,10 +43,10 @@ const FUNCTION_WORDS: &[&str] = &[
     "these", "they", "this", "those", "time", "to", "very", "was", "we", "were", "what", "when", "where", "which",
     "while", "who", "will", "with", "would", "you", "your",
 ];
-/// Words that turn what they stand beside into its opposite.
+/// Negation words. "t" is the last token of contractions such as "don't".
 const NEGATIONS: &[&str] = &["not", "no", "never", "without", "cannot", "none", "nor", "neither", "except", "t"];
 
-/// Words by which a sentence says what is to be done and not what was.
+/// Words that mark a sentence as advice rather than narrative.
 const DIRECTIVES: &[&str] =
     &["will", "should", "must", "need", "always", "next", "try", "would", "shall", "can", "could"];
 
@@ -55,15 +55,15 @@ const DIRECTIVES: &[&str] =
 pub struct Gist {
     kind: LessonKind,
     domain: String,
-    /// Conditions, task, content: what is shortest comes first.
+    /// `applies_when`, `not_when`, `task` and `content`: the typically shorter fields are compared first.
     texts: [Text; 4],
 }
 
-/// A text, and what is made of it when a comparison asks.
+/// A lesson field with its lazily computed tokens and quoted phrases.
 #[derive(Debug, Clone)]
 struct Text {
     text: String,
-    /// What stands between double quotation marks, each by the hash of its words, ascending.
+    /// Hashes of the double-quoted phrases, sorted and distinct.
     quoted: OnceLock<Vec<WordHash>>,
     words: OnceLock<Words>,
 }
@@ -92,7 +92,7 @@ impl Text {
         })
     }
 
-    /// Whether the other quotes all that this does.
+    /// Whether every phrase quoted in this text is also quoted in `other`.
     fn quotes_occur_in(&self, other: &Self) -> bool {
         self.quoted().iter().all(|quoted| other.quoted().binary_search(quoted).is_ok())
     }
@@ -101,9 +101,9 @@ impl Text {
         if self.text == other.text {
             return true;
         }
-        // Other marks may be single ones, which words have inside them, too.
+        // Compare quotations only if both texts use double quotes. Single quotes are ambiguous with apostrophes.
         let both_quote = !self.quoted().is_empty() && !other.quoted().is_empty();
-        // Whichever is the shorter, it quotes what the other does not. Most pairs of one template end here.
+        // Fast rejection: each text quotes a phrase that the other lacks, as most instances of one template do.
         let each_quotes_more = both_quote && !self.quotes_occur_in(other) && !other.quotes_occur_in(self);
         if each_quotes_more && !same_letters(&self.text, &other.text) {
             return false;
@@ -117,7 +117,7 @@ impl Text {
     }
 }
 
-/// Whether two texts have the same letters and digits one after the other, as all have whose words are the same.
+/// Whether two texts are equal in their letters, digits and underscores, ignoring case.
 fn same_letters(a: &str, b: &str) -> bool {
     fn spelled(text: &str) -> impl Iterator<Item = char> {
         text.chars().filter(|c| c.is_alphanumeric() || *c == '_').flat_map(char::to_lowercase)
@@ -131,14 +131,14 @@ type WordHash = u64;
 #[derive(Debug, Clone)]
 struct Words {
     words: Vec<WordHash>,
-    /// Those that carry meaning, each once, ascending by hash, with where each begins and ends in `text`.
+    /// The distinct content words, sorted by hash, each with its byte range in `text`.
     meaning: Vec<(WordHash, Range<usize>)>,
-    /// The words in lower case, one after the other.
+    /// The lower-case words, concatenated without separators.
     text: String,
-    /// Stems of those that carry meaning. Most comparisons can do without.
+    /// Stems of the content words. Lazy, because most comparisons do not need them.
     stems: OnceLock<HashSet<String>>,
     negations: usize,
-    /// Where sentences that only tell what the writer did begin and end among the words.
+    /// Start and end indices in `words` of each narrative sentence ("I clicked on …").
     narrative: Vec<(usize, usize)>,
 }
 
@@ -173,7 +173,7 @@ impl Words {
         Self { words, meaning, text, stems: OnceLock::new(), negations, narrative: Vec::new() }
     }
 
-    /// Whether a text that is as long or longer says this.
+    /// Whether this text is a near-duplicate of `long`, which must have at least as many words.
     fn is_duplicate_of(&self, long: &Self) -> bool {
         if self.words.is_empty() || 100 * self.words.len() < WHOLE_LENGTH_MIN_PERCENT * long.words.len() {
             return false;
@@ -185,12 +185,13 @@ impl Words {
                 .is_some_and(|narrative| self.is_covered_by(long, 0..narrative.start, narrative.end..all.end))
     }
 
-    /// The text of a word that carries meaning.
+    /// The word at a byte range of `text`.
     fn text(&self, place: &Range<usize>) -> &str {
         self.text.get(place.clone()).unwrap_or_default()
     }
 
-    /// Whether every word of these parts that carries meaning stands in the other too, by its stem.
+    /// Whether the stem of every content word in `parts` occurs in `long`. `is_all` means that `parts` is the whole
+    /// text.
     fn stems_occur_in(&self, long: &Self, parts: &[&[WordHash]], is_all: bool) -> bool {
         let is_in = |(word, _): &&(WordHash, Range<usize>)| is_all || parts.iter().any(|part| part.contains(word));
         let mut theirs = long.meaning.iter().map(|(word, _)| *word).peekable();
@@ -204,7 +205,8 @@ impl Words {
             let stemmer = Stemmer::create(Algorithm::English);
             let stem = stemmer.stem(word);
             let first = stem.chars().next();
-            // Most comparisons end at the first missing word: stem only words with its initial for that one.
+            // Most comparisons fail on the first missing word, so for that word stem only candidates with the same
+            // initial.
             let alike = |(_, place): &&(WordHash, Range<usize>)| long.text(place).chars().next() == first;
             match at {
                 0 => long.meaning.iter().filter(alike).any(|(_, place)| stemmer.stem(long.text(place)) == stem),
@@ -220,7 +222,8 @@ impl Words {
         })
     }
 
-    /// Whether the other says all that these two parts of this one do, one behind the other.
+    /// Whether the word ranges `before` and `behind`, concatenated, pass the stem, shingle, length and negation checks
+    /// against `long`.
     fn is_covered_by(&self, long: &Self, before: Range<usize>, behind: Range<usize>) -> bool {
         let is_all = before.len() + behind.len() == self.words.len();
         let parts = [before, behind].map(|part| self.words.get(part).unwrap_or_default());
@@ -229,7 +232,7 @@ impl Words {
         }
         let words = parts.concat();
         let (ours, theirs) = (shingles(&words), shingles(&long.words));
-        // Too short to say anything by runs of words, and not equal.
+        // A text shorter than one shingle must match exactly, which was checked earlier.
         if ours.is_empty() {
             return false;
         }
@@ -262,7 +265,7 @@ impl Words {
     }
 }
 
-/// Each run of [`SHINGLE`] words once, ascending.
+/// The distinct windows of [`SHINGLE`] consecutive words, sorted.
 fn shingles(words: &[WordHash]) -> Vec<&[WordHash]> {
     let mut runs: Vec<&[WordHash]> = words.windows(SHINGLE).collect();
     runs.sort_unstable();
@@ -279,14 +282,14 @@ fn hashed(word: &str) -> WordHash {
     key().hash_one(word)
 }
 
-/// The hash of some words in a row. What ends a word's hash keeps "a bc" and "ab c" apart.
+/// Hashes a word sequence. Hashing a `str` appends a terminator, so "a bc" and "ab c" differ.
 fn hashed_together<'w>(words: impl Iterator<Item = &'w str>) -> WordHash {
     let mut hasher = key().build_hasher();
     words.for_each(|word| word.hash(&mut hasher));
     hasher.finish()
 }
 
-/// A text's sentences, each with what ends it.
+/// Splits a text into sentences, keeping each terminator.
 fn sentences(text: &str) -> Vec<&str> {
     let (mut out, mut rest) = (Vec::new(), text);
     let ends = |pair: &(usize, char)| matches!(pair.1, '.' | '!' | '?' | '\n');
@@ -302,12 +305,12 @@ fn sentences(text: &str) -> Vec<&str> {
     out
 }
 
-/// Whether a sentence tells what its writer did, and directs nobody.
+/// Whether a sentence only reports its writer's actions: it is short, starts with "I" and has no directive word.
 fn is_narrative<'w>(mut words: impl ExactSizeIterator<Item = &'w str>) -> bool {
     words.len() <= MAX_NARRATIVE_WORDS && words.next() == Some("i") && !words.any(|word| DIRECTIVES.contains(&word))
 }
 
-/// Lower-case words, one after the other, and where each ends.
+/// A tokenised text: the concatenated lower-case words and the end offset of each.
 #[derive(Debug, Default)]
 struct Split {
     text: String,
@@ -315,7 +318,7 @@ struct Split {
 }
 
 impl Split {
-    /// Adds the words of a text. Scripts without spaces give a word a character.
+    /// Appends the words of `text`. In caseless scripts, such as Chinese, each character counts as a word.
     fn add(&mut self, text: &str) {
         let mut from = self.text.len();
         for c in text.chars() {
@@ -364,14 +367,15 @@ fn split(text: &str) -> Split {
 }
 
 impl Gist {
-    /// Of a lesson.
+    /// Prepares a lesson for comparison.
     #[must_use]
     pub fn of(lesson: &LessonDraft) -> Self {
         let texts = [&lesson.applies_when, &lesson.not_when, &lesson.task, &lesson.content];
         Self { kind: lesson.kind, domain: lesson.domain.clone(), texts: texts.map(|text| Text::of(text)) }
     }
 
-    /// Whether the other says the same, of the same task and under the same conditions. Titles may differ.
+    /// Whether both lessons have the same kind and domain, and near-duplicate conditions, task and content. Ignores
+    /// titles.
     #[must_use]
     pub fn same(&self, other: &Self) -> bool {
         let mut pairs = self.texts.iter().zip(&other.texts);
@@ -394,7 +398,7 @@ pub fn adds_nothing(held: &LessonDraft, ours: &LessonDraft) -> bool {
         && texts(held).iter().zip(&texts(ours)).all(|(part, whole)| part == whole || is_part(part, whole))
 }
 
-/// Whether a text is whole sentences of another in a row, without any that was denied in between or around them.
+/// Whether `part` consists of consecutive complete sentences of `whole` and includes all of its negations.
 fn is_part(part: &str, whole: &str) -> bool {
     const ENDS: [char; 7] = ['.', '!', '?', '…', '。', '！', '？'];
     const ENDS_WITHOUT_SPACE: [char; 3] = ['。', '！', '？'];
@@ -406,7 +410,7 @@ fn is_part(part: &str, whole: &str) -> bool {
         let (before, rest) = whole.split_at(at);
         let (said, after) = rest.split_at(part.len());
         let begins = before.is_empty() || ends(before.trim_end(), &before[before.trim_end().len()..]);
-        // What comes straight after it without a space would be another word.
+        // The match must start and end at sentence boundaries.
         begins && (after.is_empty() || ends(said, after))
     };
     !part.is_empty() && negations(part) == negations(whole) && whole.match_indices(part).any(|(at, _)| stands_alone(at))

@@ -32,15 +32,15 @@ pub const MAX_LESSONS_A_RUN: usize = 3;
 /// Contrasts taken from the runs of one task.
 pub const MAX_CONTRASTS: usize = 5;
 
-/// For runs that had been given no lesson, or when nothing is known of those.
+/// A lookup that finds no lesson, for runs whose injected lessons are absent or unknown.
 pub const NONE_GIVEN: Given<'static> = &|_| None;
 
-/// Why a run taught nothing, or less than it might.
+/// Why a run, or one rule applied to it, produced no lesson.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NoLesson {
     /// The run's source line.
     pub run: String,
-    /// In one line.
+    /// A one-line explanation.
     pub reason: String,
 }
 
@@ -49,7 +49,7 @@ pub struct NoLesson {
 pub struct Induced {
     /// The lessons.
     pub lessons: Vec<Draft>,
-    /// Runs and rules that gave none.
+    /// Explanations for the runs and rules that produced no lesson.
     pub no_lesson: Vec<NoLesson>,
 }
 

@@ -4,7 +4,7 @@ use crate::run::Step;
 use folklore_fixes::ToolKind;
 use serde_json::{Map, Value};
 
-/// What an action is.
+/// A step's parsed action.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Move<'a> {
     /// A tool call: `name {"argument":"value"}`.
@@ -14,7 +14,7 @@ pub enum Move<'a> {
         /// Its arguments.
         arguments: Map<String, Value>,
     },
-    /// Words to the user: `respond: words`.
+    /// A message to the user: `respond: words`.
     Say(&'a str),
     /// A shell command, or an action in another notation such as `click('12')`.
     Command(&'a str),
@@ -23,7 +23,7 @@ pub enum Move<'a> {
 }
 
 impl<'a> Move<'a> {
-    /// Reads an action.
+    /// Parses an action.
     #[must_use]
     pub fn of(action: &'a str) -> Self {
         let action = action.trim();
@@ -73,9 +73,9 @@ fn is_tool_name(name: &str) -> bool {
 /// The side effect of a tool call, inferred from the tool's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// It looks, computes or notes.
+    /// The tool has no side effect: a lookup, calculation or note.
     Reads,
-    /// It changes something.
+    /// The tool modifies state.
     Writes,
     /// It hands the task over to a person or another agent.
     HandsOff,
@@ -89,7 +89,7 @@ pub fn effect(tool: &str) -> Effect {
     }
     let name = tool.rsplit("__").next().and_then(|name| name.rsplit(['.', ':', '/']).next()).unwrap_or(tool);
     let name = name.to_ascii_lowercase();
-    // Money is transferred too.
+    // "transfer" may refer to money, so a handoff must also name a recipient.
     let to_people = ["human", "agent", "person", "operator", "support"].iter().any(|word| name.contains(word));
     if name.starts_with("escalate") || name.starts_with("handoff") || (name.starts_with("transfer") && to_people) {
         Effect::HandsOff
@@ -121,7 +121,7 @@ pub fn error_line(observation: &str) -> Option<&str> {
     if is_missing(text) { body.clone().rfind(|line| is_missing(line)) } else { None }
 }
 
-/// `ValueError: words`, `pkg.SomeException: words`, `error[E0308]: words`.
+/// Whether a line looks like `ValueError: text`, `pkg.SomeException: text` or `error[E0308]: text`.
 fn is_exception(line: &str) -> bool {
     let head = line.split([':', ' ']).next().unwrap_or_default();
     (head.ends_with("Error") || head.ends_with("Exception")) && head.chars().next().is_some_and(char::is_alphabetic)
@@ -146,7 +146,7 @@ pub enum Work<'a> {
     Search,
     /// Reads a file.
     View,
-    /// Changes a file that stays, or makes one.
+    /// Creates or modifies a file, with its path if known.
     Edit(Option<&'a str>),
     /// Runs tests of the project.
     Test,
@@ -160,7 +160,7 @@ pub enum Work<'a> {
     Other,
 }
 
-/// Reads what a command is for.
+/// Classifies a shell command by its purpose.
 #[must_use]
 pub fn work(command: &str) -> Work<'_> {
     const TESTS: &[&str] = &[
@@ -186,12 +186,12 @@ pub fn work(command: &str) -> Work<'_> {
         "manage.py test",
     ];
     let first = command.lines().next().unwrap_or_default().trim();
-    // `cd x && real command`
+    // Skip a leading `cd DIR &&`.
     let first = match first.split_once("&&") {
         Some((cd, rest)) if cd.trim_start().starts_with("cd ") => rest.trim_start(),
         _ => first,
     };
-    // `NAME=value command`
+    // Skip leading environment assignments, as in `NAME=value command`.
     let is_setting = |word: &&str| word.split_once('=').is_some_and(|(name, _)| is_tool_name(name));
     let program = first.split_whitespace().find(|word| !is_setting(word)).unwrap_or_default();
     let program = program.rsplit('/').next().unwrap_or(program);
@@ -231,7 +231,7 @@ pub fn work(command: &str) -> Work<'_> {
     }
 }
 
-/// `cat <<'EOF' > path`, `cat > path <<EOF`, `tee path <<EOF`.
+/// The file written by `cat <<'EOF' > path`, `cat > path <<EOF` or `tee path <<EOF`.
 fn heredoc_target(line: &str) -> Option<&str> {
     if !line.contains("<<") {
         return None;

@@ -31,8 +31,8 @@ impl Side {
     }
 }
 
-/// A piece of `text` fit for a quote: from one line, without backquotes, at most `max` bytes, cut after a word where
-/// one ends near. `None` when nothing is left.
+/// A quotable excerpt of `text`: one line, no backquotes, at most `max` bytes, preferably cut at a word boundary.
+/// `None` if it would be empty.
 #[must_use]
 pub fn piece(text: &str, max: usize) -> Option<&str> {
     let line = text.lines().map(str::trim).find(|line| line.chars().any(char::is_alphanumeric))?;
@@ -58,7 +58,7 @@ pub(super) fn sentences(text: &str) -> impl Iterator<Item = &str> + Clone {
             if rest.is_empty() {
                 return None;
             }
-            // The first, without looking at the others: a line may be a whole step long.
+            // Scan only to the first sentence end, because a line can be very long.
             let mut ends = rest.match_indices(['.', '?', '!']).map(|(at, _)| at + 1);
             let end = ends.find(|end| rest[*end..].chars().next().is_none_or(char::is_whitespace));
             let (sentence, behind) = rest.split_at(end.unwrap_or(rest.len()));
@@ -68,7 +68,7 @@ pub(super) fn sentences(text: &str) -> impl Iterator<Item = &str> + Clone {
     })
 }
 
-/// [`piece`] in backquotes, with a mark outside them when it was cut.
+/// [`piece`] in backquotes, with an ellipsis outside them if it was truncated.
 #[must_use]
 pub fn quoted(text: &str, max: usize) -> Option<String> {
     let shown = piece(text, max)?;
@@ -76,7 +76,7 @@ pub fn quoted(text: &str, max: usize) -> Option<String> {
     Some(if shown.len() == whole.len() { format!("`{shown}`") } else { format!("`{shown}`…") })
 }
 
-/// `"name":value` as it stands in a call's compact JSON; `None` when the action does not show it.
+/// Quotes `"name":value` from a call's compact JSON; `None` if the action does not contain it.
 #[must_use]
 pub fn argument(action: &str, name: &str, value: &Value, max: usize) -> Option<String> {
     let whole = format!("{}:{value}", Value::from(name));
@@ -86,7 +86,7 @@ pub fn argument(action: &str, name: &str, value: &Value, max: usize) -> Option<S
     quoted(&whole, max)
 }
 
-/// What every quote in a lesson is checked against.
+/// The runs that a lesson's quotes are verified against.
 #[derive(Debug, Clone, Copy)]
 pub struct Sources<'a> {
     /// The run, or for a contrast the one that succeeded.
@@ -100,7 +100,7 @@ pub fn check(content: &str, sources: Sources<'_>) -> Result<(), String> {
     content.lines().flat_map(clauses).try_for_each(|clause| check_clause(clause, sources))
 }
 
-/// The clauses of a line. Quotes are whole, whatever stands in them.
+/// Splits a line into clauses, never inside a backquoted span.
 fn clauses(line: &str) -> Vec<&str> {
     let (mut out, mut start, mut in_quote) = (Vec::new(), 0, false);
     let mut marks = line.char_indices().peekable();
@@ -124,7 +124,7 @@ fn clauses(line: &str) -> Vec<&str> {
 fn check_clause(clause: &str, sources: Sources<'_>) -> Result<(), String> {
     let mut waiting: Vec<&str> = Vec::new();
     let mut rest = clause;
-    // What stands behind the last pointer.
+    // The text after the last pointer, which no citation supports.
     let mut unproven = clause;
     while let Some(at) = rest.find(['`', '[']) {
         let after = rest.get(at + 1..).unwrap_or_default();
@@ -151,10 +151,10 @@ fn check_clause(clause: &str, sources: Sources<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether a span stands at one place.
+/// Tests whether a quoted span occurs in the text that a pointer cites.
 type Finder<'a> = Box<dyn Fn(&str) -> bool + 'a>;
 
-/// How to look for a span at a pointer; `None` when the text is no pointer or points nowhere.
+/// The matcher for the text that `pointer` cites; `None` if the pointer is malformed or its target is missing.
 fn lookup<'a>(pointer: &str, sources: Sources<'a>) -> Option<Finder<'a>> {
     let judged = sources.second.unwrap_or(sources.first);
     match pointer {

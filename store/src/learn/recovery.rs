@@ -34,7 +34,7 @@ fn was_injected(recovery: &Recovery, run: &Run, given: Given<'_>) -> bool {
     let repair = run.steps.get(recovery.failed_step + 1..=recovery.fixed_step).unwrap_or_default();
     let is_same_error = |lesson: &LessonDraft| lesson.tags.contains(&recovery.error_tag);
     run.injected.iter().filter_map(|id| given(id)).filter(is_same_error).any(|lesson| {
-        // Where the injected fix was tried in vain, the failure that was finally fixed comes after that try.
+        // An injected fix that did not work precedes the last failed step, so it is not part of `repair`.
         lesson.tags.contains(&recovery.fix_tag)
             || repair.iter().any(|step| folklore_fixes::applies_fix(&lesson.content, &step.action))
     })

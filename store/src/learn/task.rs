@@ -1,16 +1,16 @@
-//! The task in general terms: what another agent with another task of the kind would ask for.
+//! Generalises a task's text so that queries about similar tasks match it.
 //!
-//! Names, numbers and dates of the one instance go where that is easy; the words stay. This is a matter of recall, not
-//! of secrecy: what must not leave a node is the business of redaction.
+//! Removes instance-specific names, numbers and dates on a best-effort basis. This improves recall and is not a privacy
+//! measure: redaction removes secrets.
 
 use crate::run::{Run, shorten};
 use std::borrow::Cow;
 
-/// Bytes of a general task. Longer texts make the embedding of the task vague.
+/// Maximum length of a generalised task. Longer texts dilute its embedding.
 pub const MAX_GENERAL_BYTES: usize = 600;
-/// Bytes of a task's one-line name.
+/// Maximum length of a task's one-line name.
 pub const MAX_NAME_BYTES: usize = 110;
-/// Bytes of an issue's body beside its title.
+/// Maximum length of the excerpt of an issue's body that follows its title.
 const MAX_BODY_BYTES: usize = 320;
 
 const MONTHS: [&str; 12] = [
@@ -34,7 +34,7 @@ pub fn name(run: &Run) -> String {
     name_of(run, &general(run))
 }
 
-/// As [`name`], of a run whose task is this in [`general`] terms.
+/// Like [`name`], given the precomputed result of [`general`].
 fn name_of(run: &Run, general: &str) -> String {
     let first = run.task.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
     let first = first.trim_start_matches(['#', '*', ' ']);
@@ -52,7 +52,7 @@ pub fn general(run: &Run) -> String {
     shorten(text.trim(), MAX_GENERAL_BYTES)
 }
 
-/// A text with a title line and a body, as issues have; an instruction is one paragraph.
+/// Whether a task looks like an issue, with a title line and a body, rather than a one-paragraph instruction.
 fn is_issue(task: &str) -> bool {
     let mut lines = task.lines().filter(|line| !line.trim().is_empty());
     lines.next().is_some_and(|title| title.len() <= 200) && lines.next().is_some()
@@ -82,7 +82,7 @@ fn issue(task: &str) -> String {
     shorten(format!("{title}{end} {body}").trim(), MAX_GENERAL_BYTES)
 }
 
-/// A line of sentences: several words, few signs, no link alone.
+/// Whether a line is prose: several words, few symbols, and not just a link.
 fn is_prose(line: &str) -> bool {
     let letters = line.chars().filter(|c| c.is_alphabetic() || *c == ' ').count();
     let all = line.chars().count();
@@ -110,7 +110,7 @@ fn third_person(task: &str) -> String {
     let is_role = played.iter().any(|start| joined.starts_with(start));
     let mut out = String::new();
     for sentence in sentences(&joined) {
-        // What comes behind would be cut off again.
+        // Stop early, because further sentences would be truncated anyway.
         if out.len() > MAX_GENERAL_BYTES {
             break;
         }
@@ -198,7 +198,7 @@ fn capital(text: &str) -> String {
 
 /// "You want your money" becomes "They want their money".
 fn turn(sentence: &str, is_first: bool) -> String {
-    // After these, "you" is who something is done to.
+    // Words after which "you" is a grammatical object and becomes "them".
     const TAKES_OBJECT: &[&str] = &[
         "about", "ask", "asks", "at", "by", "charge", "charges", "cost", "costs", "for", "from", "give", "gives",
         "help", "helps", "let", "lets", "of", "offer", "offers", "on", "refund", "refunds", "remind", "reminds",
@@ -246,7 +246,7 @@ fn turn(sentence: &str, is_first: bool) -> String {
     text
 }
 
-/// Without ids, long numbers and dates.
+/// Removes ids, long numbers and dates from a text.
 fn anonymous(text: &str) -> String {
     let words: Vec<&str> = text.split(' ').collect();
     let mut out: Vec<Cow<'_, str>> = Vec::new();
@@ -264,7 +264,7 @@ fn anonymous(text: &str) -> String {
             continue;
         }
         if is_instance_word(core) {
-            // The punctuation that ended the clause stays.
+            // Keep the removed word's trailing punctuation.
             let end: String = word.chars().rev().take_while(|c| matches!(c, '.' | ',' | ';' | ')')).collect();
             if let (Some(last), false) = (out.last_mut(), end.is_empty()) {
                 last.to_mut().extend(end.chars().rev());
@@ -275,7 +275,7 @@ fn anonymous(text: &str) -> String {
         at += 1;
     }
     let text = out.join(" ");
-    // Marks that lost the word between them.
+    // Clean up the punctuation left around removed words.
     let is_left = |pair: &[u8]| matches!(pair, b"( " | b"()" | b" ," | b",,");
     if !text.as_bytes().windows(2).any(is_left) {
         return text;
@@ -283,7 +283,7 @@ fn anonymous(text: &str) -> String {
     text.replace("( ", "(").replace("()", "").replace(" ,", ",").replace(",,", ",")
 }
 
-/// An order number, a reservation code, a user id, a date, a long number.
+/// Whether a word is specific to one task instance: an order number, reservation code, user id, date or long number.
 fn is_instance_word(word: &str) -> bool {
     let digits = word.bytes().filter(u8::is_ascii_digit).count();
     if digits == 0 {

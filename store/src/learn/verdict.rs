@@ -1,17 +1,17 @@
-//! Compares what a run did with what its judge expected.
+//! Compares a run's tool calls with the judge's reference solution.
 //!
-//! Only calls that change something count: benchmarks of this kind judge by the state that is left behind, so another
-//! way of looking things up is no fault. A call that came back with an error changed nothing. Equal calls are paired
-//! first; then calls of one tool by how many arguments agree; what is left over was missing or not expected.
+//! Only successful state-changing calls count, because these benchmarks judge the final state. Identical calls are
+//! paired first, then calls of the same tool by the number of equal arguments. Unpaired calls are reported as missing
+//! or unexpected.
 
 use super::moves::{change, went_through};
 use crate::run::{Run, RunStatus, Step, shorten};
 use serde_json::{Map, Value};
 use std::fmt::Write as _;
 
-/// Bytes of one call that are written out in a judge's reason.
+/// Maximum length of a call quoted in a generated failure reason.
 const SHOWN_CALL_BYTES: usize = 240;
-/// Bytes of one argument's value that are written out.
+/// Maximum length of an argument value quoted in a generated failure reason.
 const SHOWN_VALUE_BYTES: usize = 120;
 
 /// One argument that was not what the judge expected.
@@ -19,18 +19,18 @@ const SHOWN_VALUE_BYTES: usize = 120;
 pub struct Difference {
     /// The argument's name.
     pub argument: String,
-    /// What the run passed; `None` when it left it out.
+    /// The value that the run passed; `None` if it omitted the argument.
     pub made: Option<Value>,
-    /// What the judge expected; `None` when it was not to be passed.
+    /// The expected value; `None` if the reference omits the argument.
     pub wanted: Option<Value>,
 }
 
-/// What sets a run apart from its judge's reference.
+/// The differences between a run and the reference solution.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Comparison {
     /// Changes the judge expected and the run never made, as indices into the expected moves.
     pub missing: Vec<usize>,
-    /// Steps that changed what was not to be changed, as indices into the steps.
+    /// Indices of the steps that made a change absent from the reference solution.
     pub unexpected: Vec<usize>,
     /// Steps that used the expected tool with other arguments: step, expected move, arguments that differ.
     pub changed: Vec<(usize, usize, Vec<Difference>)>,
@@ -39,7 +39,7 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Whether the run left behind what the judge expected.
+    /// Whether the run made exactly the expected changes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.missing.is_empty() && self.unexpected.is_empty() && self.changed.is_empty()
@@ -53,7 +53,7 @@ pub fn compare(run: &Run) -> Option<Comparison> {
     Some(compare_with(&run.steps, expected.iter().map(String::as_str)))
 }
 
-/// Compares steps with the moves that they are measured by.
+/// Compares steps with the `expected` actions of a reference solution.
 pub(super) fn compare_with<'a>(steps: &'a [Step], expected: impl Iterator<Item = &'a str>) -> Comparison {
     let mut wanted: Vec<(usize, &str, Map<String, Value>)> = writes(expected).collect();
     let mut made: Vec<(usize, &str, Map<String, Value>)> = writes(steps.iter().map(|step| step.action.as_str()))
@@ -85,7 +85,7 @@ pub(super) fn compare_with<'a>(steps: &'a [Step], expected: impl Iterator<Item =
     found
 }
 
-/// The calls among actions that change something.
+/// The state-changing tool calls among `actions`.
 fn writes<'a>(actions: impl Iterator<Item = &'a str>) -> impl Iterator<Item = (usize, &'a str, Map<String, Value>)> {
     actions.enumerate().filter_map(|(at, action)| change(action).map(|(name, arguments)| (at, name, arguments)))
 }
@@ -108,7 +108,7 @@ pub(super) fn differences(made: &Map<String, Value>, wanted: &Map<String, Value>
         .collect()
 }
 
-/// Equal but for how a number is written and in which order a list is.
+/// Whether two JSON values are equal, ignoring number formatting and array order.
 fn same(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Number(a), Value::Number(b)) => a.as_f64() == b.as_f64(),
@@ -123,8 +123,7 @@ fn same(a: &Value, b: &Value) -> bool {
     }
 }
 
-/// Writes the judge's reason into a failed run whose label has none, from what the judge expected. Runs that were not
-/// judged to have failed, or that bring a reason, are left as they are.
+/// Generates a failed run's missing failure reason from the judge's expectations. Other runs are unchanged.
 pub fn explain_verdict(run: &mut Run) {
     let failed = matches!(run.outcome.status, RunStatus::Failure | RunStatus::Partial);
     if !failed || run.outcome.reason.is_some() {

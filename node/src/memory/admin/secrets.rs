@@ -128,7 +128,7 @@ pub(super) fn scan(store: &Store) -> Answer<Vec<Check>> {
         if info.ended.is_some() {
             continue;
         }
-        // By its id: a peer's run may have the name of one of this node's.
+        // Look up by id, because a peer's run may have the same name as a local run.
         let checkpoint = match store.checkpoint_of(&info.id) {
             Ok(checkpoint) => checkpoint,
             // The run ended or advanced during the scan.

@@ -41,7 +41,7 @@ pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(
         return None;
     }
     lookups.extend(record);
-    // The lookups need ids of their own.
+    // Also trace the earlier lookups that supplied the ids for these lookups.
     let mut chain: Vec<&Call<'_>> = Vec::new();
     while !lookups.is_empty() && chain.len() < MAX_LISTED {
         let lookup = lookups.remove(0);

@@ -33,7 +33,7 @@ pub struct External<'a> {
 pub enum Source {
     /// In the index, under this slot.
     Slot(u32),
-    /// Among the externals of the call, at this position.
+    /// An index into the external lessons passed to the ranker.
     External(usize),
 }
 
