@@ -35,6 +35,8 @@ fn rule(sentence: &str, objects: bool) -> Option<String> {
     let filler =
         regex!(r"(?i)^((no|nope|wrong|wait|actually|also|and|but|please|remember|note|ok|okay)\b[\s,:;!—–-]*)+");
     let text = filler.replace(sentence, "");
+    // A request may follow the rule in the same sentence.
+    let text = regex!(r"(?i)(\b(always|never)\b.*?), (and )?(please|now|so) .*").replace(&text, "$1");
     let directive = regex!(
         r"(?i)(?:^|[,;:—–-] |(?:now on|forward|future|repo|project|here) )(?:please )?",
         r"(we |you |this (?:repo|repository|project|codebase) )?(?:should |must )?",
@@ -55,7 +57,8 @@ fn rule(sentence: &str, objects: bool) -> Option<String> {
                 || has_lasting_scope(&text) && (is_instruction || objects))
     });
     let is_temporary =
-        regex!(r"(?i)^let.?s |for now|this time|today|just (this )?once|this (task|session|pr)\b|\?").is_match(&text);
+        regex!(r"(?i)^(let.?s|i|hope) |for now|this time|today|just (this )?once|this (task|session|pr)\b|\?")
+            .is_match(&text);
     let needs_context = regex!(r"(?i)^(\S+ ){1,4}(it|that|this|them|those)( again| here)?[.!]*$").is_match(&text);
     if !is_standing || is_temporary || needs_context || text.len() > MAX_RULE_BYTES {
         return None;

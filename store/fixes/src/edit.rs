@@ -42,7 +42,8 @@ impl Edit {
 /// Whether a file configures a build, a tool or the environment.
 pub(crate) fn is_config(path: &str) -> bool {
     regex!(
-        r"(?i)\.(toml|ya?ml|json|ini|cfg|conf|env|properties|gradle|kts|csproj|mod|mk|cmake)$|^\.|\.config\.",
+        r"(?i)\.(toml|ya?ml|ini|cfg|conf|env|properties|gradle|kts|csproj|mod|mk|cmake)$|^\.|\.config\.",
+        r"|(package|composer|deno|biome|turbo|conf\w*|settings)(\.\w+)?\.jsonc?$",
         r"|^(makefile|dockerfile|gemfile|cmakelists|requirements|pom\.xml|setup\.py|conftest\.py)",
     )
     .is_match(basename(path))

@@ -117,6 +117,15 @@ pub(crate) fn is_usage_error(error: &ErrorSignature) -> bool {
     .is_match(error.line())
 }
 
+/// A program, package or option is unavailable, which no change to the project's source repairs.
+pub(crate) fn is_launch_error(error: &ErrorSignature) -> bool {
+    regex!(
+        r"(?i)command not found|no module named|cannot find (module|package) '[@\w]|permission denied|missing script",
+        r"|(unknown|unrecognized) (flag|option|argument|command)"
+    )
+    .is_match(error.line())
+}
+
 /// The error may go away by itself.
 pub(crate) fn is_transient(error: &ErrorSignature) -> bool {
     regex!(

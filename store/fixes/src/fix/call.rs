@@ -30,6 +30,13 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
         let call = prerequisite(episode, failed).map(|instruction| vec![instruction]);
         return call.or_else(|| super::setup::fix(episode, false)).unwrap_or_default();
     }
+    let asks_for_other_action = ["action", "command", "operation"]
+        .iter()
+        .any(|key| failed.text(key) != retry.text(key) && !mentions(episode.error.line(), key));
+    let is_named = |change: &ArgumentChange| !stems(&change.name).is_disjoint(&stems(episode.output()));
+    if asks_for_other_action || changes.len() > 1 && !changes.iter().any(is_named) {
+        return Vec::new();
+    }
     // Asking for something else avoids a missing thing without fixing anything.
     let is_missing = regex!("(?i)not exist|not found|no such|EISDIR").is_match(episode.error.line());
     let same_keys = failed.arguments.keys().all(|key| retry.arguments.contains_key(key));
@@ -40,7 +47,7 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
         return Vec::new();
     }
     // Where the error names some of the changed arguments, other new values are incidental.
-    let is_named = |change: &ArgumentChange| !stems(&change.name).is_disjoint(&stems(episode.error.line()));
+
     if changes.iter().any(|change| is_named(change) && change.advice.is_some()) {
         changes.retain(|change| is_named(change) || change.advice.is_some());
     }

@@ -24,7 +24,7 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     }
     let variables: Vec<&str> = environment(retry).filter(|word| !environment(failed).any(|old| old == *word)).collect();
     let is_tied = |variable: &&str| variable.contains("PATH=") || is_echoed(episode, variable);
-    if !variables.is_empty() && !episode.is_within(2) && !variables.iter().any(is_tied) {
+    if !variables.is_empty() && !episode.is_controlled(2) && !variables.iter().any(is_tied) {
         return None;
     }
     let mut fix: Vec<_> =
@@ -92,13 +92,18 @@ impl WordChange<'_> {
     fn is_slip(&self) -> bool {
         let Self { episode, failed, old, new, removed, added } = self;
         let is_misspelt = |word: &&str| !among(word, NEAR_NAMES) && added.iter().any(|new| is_typo(word, new));
-        let is_wrong_path = |word: &&str| is_target(word) && self.is_blamed(word) && !old.contains(&"-m");
+        let is_wrong_path = |word: &&str| {
+            is_target(word)
+                && self.is_blamed(word)
+                && !old.windows(2).any(|pair| pair[0] == "-m" && removed.contains(&pair[1]))
+        };
         let is_requested =
             |word: &&str| word.starts_with("--") && added.is_empty() && mentions(episode.trace.task, word);
         let is_own_interface =
             is_interpreter(failed.program()) && [old, new].iter().all(|w| w.get(1) == Some(&"<script>"));
-        let is_misplaced =
-            old.first().zip(new.first()).is_some_and(|(a, b)| a != b && has_extension(a) && basename(a) == basename(b));
+        let is_misplaced = old.first().zip(new.first()).is_some_and(|(a, b)| {
+            a != b && (has_extension(a) || a.contains('/') && b.contains("/tmp/")) && basename(a) == basename(b)
+        });
         let only_looks = ToolKind::of_command(failed) != ToolKind::Execute && self.blamed_option().is_none();
         is_usage_error(episode.error) && removed.iter().any(is_misspelt)
             || is_misplaced
@@ -108,7 +113,9 @@ impl WordChange<'_> {
 
     /// Skipping a check, or selecting fewer tests, avoids an error without fixing it.
     fn is_evasion(&self) -> bool {
-        let skips = regex!(r"(?i)^-(-no-verify|[-D]skip|-exit-zero|-passWithNoTests|-allow-empty|-admin$)");
+        let skips = regex!(
+            r"(?i)^-(-no-verify|[-D]skip|-exit-zero|-passWithNoTests|-allow-empty|-admin$)|=(ignore|skip|warn)$"
+        );
         let selects = regex!(r"^(-k|-t|-run|--(ignore|deselect|exclude|grep|filter|lib|test).*)$");
         let names_tests = self.removed.is_empty()
             && self.added.first().is_some_and(|word| !word.starts_with('-') && !is_assignment(word));
@@ -144,8 +151,11 @@ impl WordChange<'_> {
                 |at: usize| if part[at].contains(' ') || is_id(part[at]) || is_subject(at) { "…" } else { part[at] };
             let shown: Vec<&str> = (0..part.len()).map(shown).collect();
             let is_option = added.first().is_some_and(|word| word.starts_with(['-', '+']) || is_assignment(word));
-            return (is_option && !added.iter().any(|word| word.contains('{')))
-                .then(|| format!("add `{}` to the command", shown.join(" ")));
+            return (is_option
+                && part.len() <= added.len() + 1
+                && !part.contains(&"--")
+                && !added.iter().any(|word| word.contains('{')))
+            .then(|| format!("add `{}` to the command", shown.join(" ")));
         }
         if !self.is_equivalent_swap() {
             return None;
@@ -231,14 +241,20 @@ fn is_explained(episode: &Episode<'_>, removed: &[&str], added: &[&str]) -> bool
     let adds_option = removed.is_empty()
         && added.first().is_some_and(|word| word.starts_with('-') && added.iter().skip(2).all(is_printed));
     // A small change that is retried at once is an experiment of its own, unless a flaky test decides it.
-    let is_experiment = episode.is_within(2) && added.len() <= 3 && (!runs_tests(failed) || is_environmental);
-    let is_tied =
-        episode.is_within(4) && (is_unresolved(episode.error) || added.iter().any(|word| is_echoed(episode, word)));
+    let is_experiment = episode.is_controlled(2) && added.len() <= 3 && (!runs_tests(failed) || is_environmental);
+    let is_tied = episode.is_within(4)
+        && added.len() <= 3
+        && (removed.is_empty() && is_unresolved(episode.error)
+            || added.iter().any(|word| word.starts_with('-') && is_echoed(episode, word)));
+    let is_other_job = failed.program() == retry.program()
+        && !runs_tests(retry)
+        && is_unresolved(episode.error)
+        && !error.contains("deprecated");
     let moves_elsewhere = added.iter().any(|word| regex!("^/(Users|home|tmp)/").is_match(word))
         && !is_unresolved(episode.error)
         && !is_usage_error(episode.error);
-    is_blamed && (is_relaunched || episode.is_within(5))
-        || is_suggested && added.len() + removed.len() <= MAX_CHANGED_WORDS
+    is_blamed && (is_relaunched || episode.is_within(5)) && !is_other_job
+        || is_suggested && added.len() <= 3 && removed.len() <= 2
         || is_relaunched && is_environmental
         || (changes_options || adds_option)
             && (is_experiment || is_tied)

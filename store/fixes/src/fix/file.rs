@@ -133,6 +133,12 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
     let is_task = error.occurs_in(episode.trace.task);
     match place {
         Place::Config(name) => {
+            // A check that is relaxed is not fixed, and a type error in a configuration file is a bug like any other.
+            if !episode.is_controlled(6)
+                || regex!(r"(?i)threshold|coverage|error TS2[3-9]").is_match(error.line()) && !is_unresolved(error)
+            {
+                return false;
+            }
             let is_tied = !stems(&(old + &new)).is_disjoint(&stems(error.line()));
             is_tied
                 || !touches_source

@@ -7,7 +7,7 @@ mod file;
 mod setup;
 
 use crate::action::Action;
-use crate::outcome::is_usage_error;
+use crate::outcome::is_launch_error;
 use crate::shell::Command;
 use crate::signature::ErrorSignature;
 use crate::trace::{ParsedStep, Trace};
@@ -42,6 +42,18 @@ impl Episode<'_> {
     fn is_within(&self, steps: usize) -> bool {
         self.steps().len() <= steps
             && !self.steps().iter().any(|step| step.action == Action::Message && !step.raw.observation.is_empty())
+    }
+
+    /// Whether failure and retry form a controlled experiment: one short command each, within `steps` steps.
+    ///
+    /// A change that the error neither names nor usually calls for is believed only then.
+    fn is_controlled(&self, steps: usize) -> bool {
+        let is_short = |attempt: &Attempt<'_>| {
+            let commands = self.trace.steps[attempt.at].action.commands();
+            commands.len() <= 3
+                && attempt.command.is_none_or(|command| command.words.len() <= 8 && command.display().len() <= 100)
+        };
+        self.is_within(steps) && [self.failed, self.retry].iter().all(is_short)
     }
 
     /// The steps after the failure, up to and including the retry.
@@ -86,7 +98,7 @@ pub(crate) fn find(episode: &Episode<'_>) -> Vec<Instruction> {
     }
     fix.extend(changed_command);
     // After a change to the project's source, that change is the likelier reason for the success.
-    if files.touches_source && !is_usage_error(episode.error) {
+    if files.touches_source && !is_launch_error(episode.error) {
         fix.clear();
     }
     let is_explained = !fix.is_empty();

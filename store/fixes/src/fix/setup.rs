@@ -50,7 +50,7 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
         _ => {
             is_only_change
                 && is_simple_retry(episode)
-                && episode.is_within(4)
+                && episode.is_controlled(4)
                 && matches!(rated[..], [(_, command)] if is_plain(command))
         }
     };
@@ -58,7 +58,10 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
     // Later commands run in the environment that these create.
     let is_context = |command: &Command| among(command.program(), "export source .") || mentions(&command.text, "venv");
     let chosen = rated.iter().filter(|(relevance, command)| *relevance == best || is_context(command));
-    let chosen: Vec<&Command> = chosen.map(|(_, command)| *command).collect();
+    let mut chosen: Vec<&Command> = chosen.map(|(_, command)| *command).rev().collect();
+    // Of several tries that differ only in options, the last one worked.
+    chosen.dedup_by(|a, b| a.program() == b.program() && a.operands().eq(b.operands()));
+    chosen.reverse();
     // A later command of the same tool probably completes the chosen ones, as a rebase completes a fetch.
     let mut later =
         rated.iter().map(|(_, command)| command).skip_while(|command| Some(*command) != chosen.last()).skip(1);
@@ -94,7 +97,7 @@ fn portable(command: &Command) -> Option<String> {
     let text = command.display();
     let text = regex!(r"(^|\s)(?:/(?:Users|home|tmp)|~)/\S*/([^\s/]+/[^\s/]+)").replace_all(&text, "$1…/$2");
     let has_id = command.operands().any(is_id) && !installs(command);
-    (!has_id && !text.contains(" /tmp/") && text.len() <= MAX_COMMAND_BYTES).then(|| text.into_owned())
+    (!has_id && !regex!("(^| )/tmp/").is_match(&text) && text.len() <= MAX_COMMAND_BYTES).then(|| text.into_owned())
 }
 
 fn describe(chosen: &[&Command]) -> Option<Instruction> {
@@ -160,7 +163,10 @@ fn errors_cured_by(verb: &str) -> Option<&'static regex::Regex> {
     const PROVIDE: &str = "install ci add init setup bootstrap migrate generate build rebuild pull fetch sync update \
         upgrade tidy clean uninstall";
     Some(match verb {
-        "export" | "source" | "." | "unset" | "activate" | "use" | "venv" | "config" | "configure" => regex!(""),
+        "export" | "source" | "." | "unset" | "activate" | "use" | "venv" | "config" | "configure" => regex!(
+            r"(?i)not (found|set|defined)|no such|missing|module|requir|environ|config|version|locale|codec|locate|KeyError",
+            r"|shared (object|librar)|auth|credential|identity|proxy|certificate|permi",
+        ),
         "kill" | "pkill" => regex!(r"(?i)in ?use|already|lock|busy"),
         "start" | "restart" | "up" | "enable" => regex!(r"(?i)connect|refused|running|reach|enabled"),
         "login" | "auth" => regex!(r"(?i)auth|log(ged)? ?in|credential|token|denied|40[13]"),
