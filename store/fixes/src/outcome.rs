@@ -126,6 +126,10 @@ pub(crate) fn is_launch_error(error: &ErrorSignature) -> bool {
     .is_match(error.line())
 }
 
+pub(crate) fn is_missing_module(error: &ErrorSignature) -> bool {
+    regex!(r"(?i)no module named|cannot find (module|package)").is_match(error.line())
+}
+
 /// The error may go away by itself.
 pub(crate) fn is_transient(error: &ErrorSignature) -> bool {
     regex!(

@@ -17,7 +17,8 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
     // No call repairs a tool's own crash, and a poll has nothing to repair.
     let crashed = regex!(r"Cannot read properties|NullPointer|'NoneType'|(?i)internal (server )?error")
         .is_match(episode.error.line());
-    if crashed || ToolKind::of_tool(&failed.name) == ToolKind::Wait {
+    let needs_consent = regex!(r"(?i)(confirm with|ask) the user").is_match(episode.output());
+    if crashed || needs_consent || ToolKind::of_tool(&failed.name) == ToolKind::Wait {
         return Vec::new();
     }
     if failed.name != retry.name {
@@ -175,7 +176,9 @@ fn prerequisite(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
         }
         let changes_state = matches!(step.action.kind(), ToolKind::Other | ToolKind::Execute | ToolKind::Edit);
 
-        if !stems(&call.name).is_disjoint(&error) && (changes_state || asks_for_order(episode)) {
+        if !stems(&call.name).is_disjoint(&error)
+            && (changes_state || asks_for_order(episode) && !call.name.to_lowercase().contains("todo"))
+        {
             named.push(describe(call, failed));
         } else if call.name != failed.name
             && changes_state

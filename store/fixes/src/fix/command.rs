@@ -154,6 +154,7 @@ impl WordChange<'_> {
             return (is_option
                 && part.len() <= added.len() + 1
                 && !part.contains(&"--")
+                && !part.iter().any(|word| word.contains('\n'))
                 && !added.iter().any(|word| word.contains('{')))
             .then(|| format!("add `{}` to the command", shown.join(" ")));
         }
@@ -179,10 +180,10 @@ impl WordChange<'_> {
             return (is_variant || is_named) && !regex!(r"(?i)block|danger|discard").is_match(episode.error.line());
         }
         let both_test = runs_tests(failed) && (new == "check" || episode.retry.command.is_some_and(runs_tests));
+        let is_renamed = regex!(r"(?i)script|command|target|task").is_match(episode.error.line())
+            && !stems(&old).is_disjoint(&stems(&new));
         let is_version = [&old, &new].iter().all(|word| regex!(r"^[0-9.]+$").is_match(word));
-        is_version
-            || is_named
-                && (both_test || installs(failed) || !stems(&old).is_disjoint(&stems(&new)) || self.is_blamed(&new))
+        is_version || is_named && (both_test || installs(failed) || is_renamed || self.is_blamed(&new))
     }
 
     fn other_program(&self) -> Option<Instruction> {

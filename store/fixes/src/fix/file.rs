@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::diff::{Hunk, hunks};
 use super::{Episode, Instruction};
 use crate::edit::{Change, is_config};
-use crate::outcome::{Outcome, is_syntax_error, is_unresolved, is_usage_error};
+use crate::outcome::{Outcome, is_missing_module, is_syntax_error, is_unresolved, is_usage_error};
 use crate::text::{among, basename, clip, identifiers, is_id, is_typo, mentions, stems};
 
 /// A hunk that adds more lines is a rewrite, not a fix.
@@ -139,11 +139,13 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
             {
                 return false;
             }
-            let is_tied = !stems(&(old + &new)).is_disjoint(&stems(error.line()));
-            is_tied
-                || !touches_source
-                    && episode.is_within(4)
-                    && (episode.output().contains(name) || is_unresolved(error) || is_usage_error(error))
+            let is_named = |word: &&str| !stems(word).is_empty() && mentions(error.line(), word);
+            let is_only_change = episode.steps().len() <= 3 && hunk.added.len() == 1 && !touches_source;
+            let is_tied = !stems(&(old + &new)).is_disjoint(&stems(error.line()))
+                || episode.output().contains(name)
+                || is_unresolved(error)
+                || is_usage_error(error);
+            hunk.introduced().iter().any(is_named) && hunk.added.len() <= 3 || is_only_change && is_tied
         }
         Place::Script => {
             let is_logic_error = regex!(
@@ -153,13 +155,13 @@ fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: 
             let wording = stems(&error.display(|_| true));
             let paraphrases_task =
                 wording.len() >= 6 && (&wording & &stems(episode.trace.task)).len() * 4 >= wording.len() * 3;
-            let misses_module = regex!(r"(?i)no module named|cannot find (module|package)").is_match(error.line());
+
             let concerns_module =
                 mentions(&new, "path") || error.names().any(|name| hunk.lines().any(|line| mentions(line, name)));
             // A shell script and a child process can fail in any of their commands.
-            let is_indirect = regex!("CalledProcessError|ENOENT").is_match(error.line())
+            let is_indirect = regex!("CalledProcessError|ENOENT|FileNotFound").is_match(error.line())
                 || episode.failed.command.is_some_and(|command| among(command.program(), "ssh bash sh zsh docker"));
-            if misses_module && !concerns_module || is_indirect {
+            if is_missing_module(error) && !concerns_module || is_indirect {
                 return false;
             }
             let is_distant = episode.retry.at - episode.failed.at > MAX_SCRIPT_DISTANCE;
@@ -197,8 +199,7 @@ fn resolves_name(episode: &Episode<'_>, hunk: &Hunk) -> bool {
     let is_named = |word: &&str| !among(word, "import from use type") && mentions(error.line(), word);
     // A header or trait is not named after what it declares, but compilers suggest it.
     let is_suggested = |line: &String| line.contains("#include") || episode.output().contains(line.trim());
-    hunk.introduced().iter().any(is_named)
-        || hunk.added.iter().any(is_suggested)
+    !is_missing_module(error) && (hunk.introduced().iter().any(is_named) || hunk.added.iter().any(is_suggested))
         || error.names().any(|name| hunk.removed.iter().any(|line| mentions(line, name)))
 }
 

@@ -36,7 +36,10 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
         candidates(episode).into_iter().filter_map(|command| Some((relevance(episode, command)?, command))).collect();
     let best = rated.iter().map(|(relevance, _)| *relevance).max();
     let is_plain = |command: &Command| {
-        command.words.len() <= 5 && !command.text.contains(" -- ") && !command.display().contains(['|', '"', '\''])
+        command.words.len() <= 4
+            && !regex!("--all|check|verify").is_match(&command.text)
+            && !command.text.contains(" -- ")
+            && !command.display().contains(['|', '"', '\''])
     };
     let is_credible = match best {
         Some(Relevance::Named) => episode.steps().len() <= 12,
@@ -50,7 +53,7 @@ pub(super) fn fix(episode: &Episode<'_>, is_only_change: bool) -> Option<Vec<Ins
         _ => {
             is_only_change
                 && is_simple_retry(episode)
-                && episode.is_controlled(4)
+                && episode.is_controlled(3)
                 && matches!(rated[..], [(_, command)] if is_plain(command))
         }
     };
@@ -160,13 +163,14 @@ fn is_same_file_operation(a: &Command, b: &Command) -> bool {
 
 /// The errors that a set-up verb usually cures. `None` for any other word.
 fn errors_cured_by(verb: &str) -> Option<&'static regex::Regex> {
-    const PROVIDE: &str = "install ci add init setup bootstrap migrate generate build rebuild pull fetch sync update \
+    const PROVIDE: &str = "install ci add setup bootstrap migrate generate build rebuild pull fetch sync update \
         upgrade tidy clean uninstall";
     Some(match verb {
         "export" | "source" | "." | "unset" | "activate" | "use" | "venv" | "config" | "configure" => regex!(
             r"(?i)not (found|set|defined)|no such|missing|module|requir|environ|config|version|locale|codec|locate|KeyError",
             r"|shared (object|librar)|auth|credential|identity|proxy|certificate|permi",
         ),
+        "init" => regex!(r"(?i)init|repository|package\.json|go\.mod|manifest|no such table"),
         "kill" | "pkill" => regex!(r"(?i)in ?use|already|lock|busy"),
         "start" | "restart" | "up" | "enable" => regex!(r"(?i)connect|refused|running|reach|enabled"),
         "login" | "auth" => regex!(r"(?i)auth|log(ged)? ?in|credential|token|denied|40[13]"),
