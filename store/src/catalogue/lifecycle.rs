@@ -45,7 +45,7 @@ pub struct Opening {
     pub from_file: bool,
     /// Opening the vectors, and reading the file.
     pub file: Duration,
-    /// Attaching stored vectors to the file's lessons.
+    /// Time spent attaching stored vectors to the lessons of the catalogue snapshot.
     pub vectors: Duration,
     /// Replaying lessons and records that are newer than the file.
     pub later: Duration,

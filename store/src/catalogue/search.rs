@@ -125,7 +125,7 @@ impl Search<'_> {
         ranked.hits.first().map(|scored| scored.rescaled(best_bm25, ranked.query.embedded))
     }
 
-    /// The lessons with an `error:` tag, best supported first. Each scores 1 times its weight.
+    /// Up to `k` stored lessons with this tag, and the matching lessons that peers offered, best supported first.
     pub fn signature_hits(&self, tag: &str) -> Vec<Hit> {
         let stored = self.catalogue.tagged_in(self.inner, &[tag], self.options).into_iter().map(|listed| {
             let weight = self.inner.slot(&listed.lesson.id()).map_or(0.0, |slot| self.weight(slot));

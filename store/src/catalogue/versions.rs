@@ -86,8 +86,8 @@ impl Catalogue {
     }
 }
 
-/// Reorders `hits` so that later versions precede earlier ones. Adds a hit's latest version if ranking missed it: a
-/// correction need not share the query's words.
+/// Puts later versions before those they replace. A missing latest version is added if it reaches the minimum score and
+/// was taught directly or, for a query that is not an error, is relevant.
 pub(super) fn latest_first(search: &Search<'_>, hits: Vec<Hit>, best_bm25: f32) -> Vec<Hit> {
     let mut by_topic: BTreeMap<Key, Vec<Version>> = BTreeMap::new();
     let mut emitted: BTreeSet<LessonId> = hits.iter().flat_map(|hit| &hit.also).copied().collect();

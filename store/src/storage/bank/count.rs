@@ -178,7 +178,7 @@ pub(crate) struct CountFile {
     dirty: bool,
 }
 
-/// The state of the count file at open.
+/// The state, at open, of the file that counts stored values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CountFileState {
     /// There was none.
