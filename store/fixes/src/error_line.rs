@@ -127,6 +127,6 @@ fn confidence(line: &str) -> Option<Confidence> {
     if diagnostic.is_match(line) {
         Some(Confidence::Diagnostic)
     } else {
-        possible.is_match(line).then_some(Confidence::Possible)
+        (possible.is_match(line) && !line.ends_with([';', '{'])).then_some(Confidence::Possible)
     }
 }

@@ -47,10 +47,15 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
     {
         return Vec::new();
     }
-    // Where the error names some of the changed arguments, other new values are incidental.
+    // Where the error names some of the changed arguments, the others are incidental.
 
     if changes.iter().any(|change| is_named(change) && change.advice.is_some()) {
-        changes.retain(|change| is_named(change) || change.advice.is_some());
+        // Dropping several arguments that the error does not mention makes it another request.
+        let dropped = changes.iter().filter(|change| !is_named(change) && !retry.arguments.contains_key(&change.name));
+        if dropped.count() > 1 {
+            return Vec::new();
+        }
+        changes.retain(is_named);
     }
     let advice: Option<Vec<String>> = changes.into_iter().map(|change| change.advice).collect();
     let mut advice = advice.unwrap_or_default();
@@ -97,8 +102,7 @@ fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<Str
         return Some(format!("pass `{key}` as {}, not as {}", type_name(new), type_name(old)));
     }
     let quotes = |value: &Value| mentions(error, value.to_string().trim_matches('"'));
-    let is_about_value =
-        regex!(r"(?i)invalid|unsupported|must|allowed|exceed|too (large|many|long)|timed? ?out|not found|format");
+    let is_about_value = regex!(r"(?i)invalid|unsupported|must|allowed|exceed|too (large|many|long)|not found|format");
     if stems(key).is_disjoint(&stems(error)) && !quotes(old) && !quotes(new) && !is_about_value.is_match(error) {
         return None;
     }

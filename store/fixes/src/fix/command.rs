@@ -114,7 +114,7 @@ impl WordChange<'_> {
     /// Skipping a check, or selecting fewer tests, avoids an error without fixing it.
     fn is_evasion(&self) -> bool {
         let skips = regex!(
-            r"(?i)^-(-no-verify|[-D]skip|-exit-zero|-passWithNoTests|-allow-empty|-admin$)|=(ignore|skip|warn)$"
+            r"(?i)^-(-no-verify|[-D]skip|-exit-zero|-passWithNoTests|-allow-empty|-admin$|-filter|-exclude|-ignore=|only-)|=(ignore|skip|warn)$"
         );
         let selects = regex!(r"^(-k|-t|-run|--(ignore|deselect|exclude|grep|filter|lib|test).*)$");
         let names_tests = self.removed.is_empty()
@@ -181,9 +181,12 @@ impl WordChange<'_> {
         }
         let both_test = runs_tests(failed) && (new == "check" || episode.retry.command.is_some_and(runs_tests));
         let is_renamed = regex!(r"(?i)script|command|target|task").is_match(episode.error.line())
-            && !stems(&old).is_disjoint(&stems(&new));
+            && !stems(&old).is_disjoint(&stems(&new))
+            || old.starts_with(&new);
+        let is_offered = self.is_blamed(&new)
+            && regex!(r"(?i)\b(use|mean|instead|try|one of|choose|expected)\b").is_match(episode.error.line());
         let is_version = [&old, &new].iter().all(|word| regex!(r"^[0-9.]+$").is_match(word));
-        is_version || is_named && (both_test || installs(failed) || is_renamed || self.is_blamed(&new))
+        is_version || is_named && (both_test || installs(failed) || is_renamed || is_offered)
     }
 
     fn other_program(&self) -> Option<Instruction> {

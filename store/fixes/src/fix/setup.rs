@@ -166,11 +166,14 @@ fn errors_cured_by(verb: &str) -> Option<&'static regex::Regex> {
     const PROVIDE: &str = "install ci add setup bootstrap migrate generate build rebuild pull fetch sync update \
         upgrade tidy clean uninstall";
     Some(match verb {
-        "export" | "source" | "." | "unset" | "activate" | "use" | "venv" | "config" | "configure" => regex!(
-            r"(?i)not (found|set|defined)|no such|missing|module|requir|environ|config|version|locale|codec|locate|KeyError",
+        "export" | "source" | "." | "unset" | "activate" | "use" | "venv" => regex!(
+            r"(?i)not (found|set|defined)|no such|missing|module|requir|environ|not configured|version|locale|codec|locate|KeyError",
             r"|shared (object|librar)|auth|credential|identity|proxy|certificate|permi",
         ),
         "init" => regex!(r"(?i)init|repository|package\.json|go\.mod|manifest|no such table"),
+        "config" | "configure" => {
+            regex!(r"(?i)config|not set|identity|makefile|auth|credential|proxy|certificate|owner")
+        }
         "kill" | "pkill" => regex!(r"(?i)in ?use|already|lock|busy"),
         "start" | "restart" | "up" | "enable" => regex!(r"(?i)connect|refused|running|reach|enabled"),
         "login" | "auth" => regex!(r"(?i)auth|log(ged)? ?in|credential|token|denied|40[13]"),
