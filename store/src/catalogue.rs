@@ -142,8 +142,8 @@ impl Catalogue {
     }
 
     /// Removes lessons that the store has forgotten: drops them from all indexes, overwrites their vectors (also those
-    /// of unused embedders) and saves the file without their terms. Their claims stay. Also finishes interrupted
-    /// erasures.
+    /// of unused embedders) and saves the catalogue file without their terms. Their claims stay. Also finishes
+    /// interrupted erasures.
     ///
     /// # Errors
     /// Lists the files that could not be cleaned. The next open retries.

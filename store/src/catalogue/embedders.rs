@@ -66,9 +66,9 @@ pub struct Embedding {
     pub embedder: EmbedderIdentity,
     /// The number of lessons that have no vectors yet.
     pub waiting: usize,
-    /// Whether it serves queries. Until then, the previous or the built-in embedder does.
+    /// Whether the embedder serves queries. Until then, the previous or the built-in embedder does.
     pub answers: bool,
-    /// Whether it serves queries and its vectors are persisted, so that earlier embedders can be retired.
+    /// Whether the embedder serves queries and its vectors are persisted, so that earlier embedders can be retired.
     pub may_take_over: bool,
 }
 

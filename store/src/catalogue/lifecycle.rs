@@ -43,11 +43,11 @@ pub struct Preparation {
 pub struct Opening {
     /// Whether the catalogue file was used.
     pub from_file: bool,
-    /// Opening the vectors, and reading the file.
+    /// Time spent opening the vectors and reading the catalogue file.
     pub file: Duration,
     /// Time spent attaching stored vectors to the lessons of the catalogue snapshot.
     pub vectors: Duration,
-    /// Replaying lessons and records that are newer than the file.
+    /// Replaying lessons and records that are newer than the catalogue file.
     pub later: Duration,
     /// Writing new vectors to disk.
     pub settling: Duration,
@@ -121,7 +121,7 @@ impl Catalogue {
         opening.file += lap();
         let mut bodies = BTreeSet::new();
         store.for_each_lesson_from(first, |lesson| {
-            // The lesson's records may all be in the file, so the replay below might not refresh it.
+            // The lesson's records may all be in the catalogue file, so the replay below might not refresh it.
             if inner.add_lesson(lesson) && first > 0 {
                 bodies.insert(lesson.id());
             }

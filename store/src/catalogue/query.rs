@@ -1,4 +1,4 @@
-//! Query analysis: finds the errors in a query and tells raw tool output from a task written in prose.
+//! Query analysis: finds the errors in a query and distinguishes raw tool output from a task written in prose.
 
 use folklore_fixes::{ErrorSignature, lookup_tags};
 use folklore_protocol::{

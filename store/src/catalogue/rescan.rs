@@ -50,8 +50,8 @@ impl Catalogue {
         self.read().unjudged.len()
     }
 
-    /// Rescans all lessons if the redaction rules have changed, then saves the file. Run it in the background. Stops
-    /// when `goes_on` returns false, in which case the next open starts over.
+    /// Rescans all lessons if the redaction rules have changed, then saves the catalogue file. Run it in the
+    /// background. Stops when `goes_on` returns false, in which case the next open starts over.
     pub fn judge_again(&self, goes_on: impl Fn() -> bool) {
         if self.unjudged() == 0 {
             return;

@@ -15,9 +15,10 @@
 //!
 //! Banks, domains and rules are indices into lists in the header.
 //!
-//! The header has the arrival number that the snapshot covers, and a digest of the store's values below it. The file is
-//! ignored if the digest differs, as after data loss, erasure or a restore. Newer values are replayed from the store,
-//! so a stale, damaged or missing file only costs time. Changed redaction rules trigger a [rescan](super::rescan).
+//! The header has the arrival number that the snapshot covers, and a digest of the store's values below it. The
+//! snapshot is ignored if the digest differs, as after data loss, erasure or a restore. Newer values are replayed from
+//! the store, so a stale, damaged or missing file only costs time. Changed redaction rules trigger a
+//! [rescan](super::rescan).
 
 use std::{io, path::Path, sync::Arc};
 
@@ -92,7 +93,7 @@ impl StoredClaims {
         self.at(slot).iter().filter_map(move |bytes| claim(bytes).filter(|(of, _)| *of == bank)).map(|c| c.1)
     }
 
-    /// Whether the file lists this record for the slot and bank.
+    /// Whether the catalogue file lists this record for the slot and bank.
     pub fn has(&self, slot: u32, bank: u16, key: &ClaimKey) -> bool {
         // Use binary search, because a lesson can have any number of claims.
         self.at(slot).binary_search_by(|bytes| claim(bytes).cmp(&Some((bank, *key)))).is_ok()
@@ -131,7 +132,7 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    /// Reads the file. Returns `None` if it is missing, damaged, outdated or another node's.
+    /// Reads the catalogue file. Returns `None` if it is missing, damaged, outdated or another node's.
     pub fn open(path: &Path, me: &AuthorId) -> io::Result<Option<Self>> {
         // Earlier releases wrote no key index, so their file is rebuilt.
         let file = Sections::open(path, MAGIC)?.filter(|file| file.ranges().len() > KEYS);
@@ -168,7 +169,7 @@ impl Snapshot {
         fits.then_some(Snapshot { file, header, rules, entries, sorted, words })
     }
 
-    /// Attaches stored vectors to the file's lessons and returns the slots that have none.
+    /// Attaches stored vectors to the catalogue file's lessons and returns the slots that have none.
     pub fn claim_vectors(&self, ranker: &mut Ranker) -> Vec<u32> {
         ranker.claim_all((0u32..).zip(&self.entries).map(|(slot, entry)| (slot, &entry.id.0)))
     }
@@ -194,7 +195,7 @@ impl Inner {
         if store.content_digest(header.below) != header.held {
             return None;
         }
-        // The file's bank numbers must equal the catalogue's.
+        // The catalogue file's bank numbers must equal the catalogue's.
         let banks: Vec<u16> = header.banks.iter().map(|bank| self.number(&bank.id)).collect::<Option<_>>()?;
         if banks.iter().copied().ne(0..banks.len() as u16) {
             return None;
@@ -254,7 +255,7 @@ impl Inner {
         self.entries.len() + self.bank_states.iter().map(|bank_state| bank_state.records).sum::<usize>()
     }
 
-    /// The number of lessons and records that are not in the file that was opened.
+    /// The number of lessons and records that are not in the catalogue file that was opened.
     pub fn unsaved(&self) -> usize {
         let recent = self
             .bank_states
@@ -265,7 +266,7 @@ impl Inner {
         recent + self.entries.len().saturating_sub(self.by_id.stored())
     }
 
-    /// Writes a new file. The caller can [finish](Writer::finish) it after releasing the lock.
+    /// Writes a new catalogue file. The caller can [finish](Writer::finish) it after releasing the lock.
     pub fn write(&self, path: &Path, store: &Store, me: &AuthorId) -> io::Result<Writer> {
         let below = store.covered(
             self.known(),

@@ -45,11 +45,11 @@ pub(super) struct Inner {
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     pub id: LessonId,
-    /// The [`task_key`] of its task.
+    /// The [`task_key`] of the lesson's task.
     pub task: u64,
     /// Index into [`Domains`].
     pub domain: u32,
-    /// One plus the index of the redaction rule that matches its text, or 0.
+    /// One plus the index of the redaction rule that matches the lesson's text, or 0.
     pub secret: u16,
     pub kind: LessonKind,
     /// Tombstone for a forgotten lesson.
@@ -99,7 +99,7 @@ pub(super) struct BankState {
     pub edition: u64,
     /// Slots that are recallable in this bank.
     shown: SlotSet,
-    /// The number of indexed records, including those in the file.
+    /// The number of indexed records, including those in the catalogue file.
     pub records: usize,
 }
 
@@ -145,7 +145,7 @@ impl Claims {
     }
 }
 
-/// Maps lesson ids to slots: a sorted array for the file's lessons and a tree for newer ones.
+/// Maps lesson ids to slots: a sorted array for the catalogue file's lessons and a tree for newer ones.
 #[derive(Debug, Default)]
 pub(super) struct SlotsById {
     sorted: Vec<u32>,
@@ -153,7 +153,7 @@ pub(super) struct SlotsById {
 }
 
 impl SlotsById {
-    /// The slots of the file, ascending by id.
+    /// The slots of the catalogue file, ascending by id.
     pub fn new(sorted: Vec<u32>) -> Self {
         SlotsById { sorted, recent: BTreeMap::new() }
     }
@@ -167,7 +167,7 @@ impl SlotsById {
         self.sorted.get(at).copied().filter(|slot| entries.get(*slot as usize).is_some_and(|entry| !entry.gone))
     }
 
-    /// The number of slots that came from the file.
+    /// The number of slots that came from the catalogue file.
     pub fn stored(&self) -> usize {
         self.sorted.len()
     }
@@ -176,7 +176,7 @@ impl SlotsById {
         self.recent.insert(id, slot);
     }
 
-    /// Removes a recent id. For an id from the file, the caller must mark its entry as `gone`.
+    /// Removes a recent id. For an id from the catalogue file, the caller must mark its entry as `gone`.
     pub fn remove(&mut self, id: &LessonId) {
         self.recent.remove(id);
     }
@@ -475,7 +475,7 @@ impl Inner {
         self.by_id.remove(id);
         self.show(slot);
         self.embedders.remove(slot);
-        // The file's claims are looked up by slot, so move them to the in-memory set.
+        // The catalogue file's claims are looked up by slot, so move them to the in-memory set.
         for (number, keys) in claims {
             if let Some(bank_state) = self.bank_states.get_mut(usize::from(number)) {
                 keys.into_iter().for_each(|key| {

@@ -57,7 +57,7 @@ pub struct Hit {
     pub state: State,
     /// The lesson's authors and ratings.
     pub standing: Standing,
-    /// The peer it came from; `None` for this node's own bank.
+    /// The peer that the lesson came from; `None` for this node's own bank.
     pub peer: Option<AuthorId>,
     /// Lessons folded into this hit because they are equal after trivial normalisation, best first.
     pub also: Vec<LessonId>,

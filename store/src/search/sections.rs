@@ -74,7 +74,7 @@ impl Sections {
         Some(Sections { bytes: Bytes::Held(bytes), ranges })
     }
 
-    /// What a file of these sections would be, with no hashes to keep out what makes no sense.
+    /// Builds a container directly from sections, bypassing the checksums that would reject malformed input.
     pub fn held(sections: &[&[u8]]) -> Self {
         let ends = sections.iter().scan(0, |end, section| {
             let start = *end;
@@ -84,7 +84,7 @@ impl Sections {
         Sections { ranges: ends.collect(), bytes: Bytes::Held(sections.concat()) }
     }
 
-    /// Where each section is in the file.
+    /// The byte range of each section.
     pub fn ranges(&self) -> &[Range<usize>] {
         &self.ranges
     }
@@ -95,7 +95,7 @@ impl Sections {
     }
 }
 
-/// Where the sections are, if all of the file is as it was written.
+/// The section ranges, if the whole container passes verification.
 fn check(bytes: &[u8], magic: &[u8; MAGIC_BYTES]) -> Option<Vec<Range<usize>>> {
     let (rest, trailer) = bytes.split_last_chunk::<TRAILER_BYTES>()?;
     let (numbers, hash) = trailer.split_at_checked(16)?;
@@ -150,7 +150,7 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    /// Begins a file beside `path`.
+    /// Creates a temporary file next to `path`.
     pub fn create(path: &Path, magic: &[u8; MAGIC_BYTES]) -> io::Result<Self> {
         let beside = path.with_extension("new");
         let file = File::create(&beside)?;
@@ -201,7 +201,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Ends the file and puts it in place, durably.
+    /// Completes the container and durably renames it to its final path.
     pub fn finish(mut self) -> io::Result<()> {
         let table_at = self.at();
         if !self.chunk.is_empty() {

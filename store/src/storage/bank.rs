@@ -107,14 +107,14 @@ pub struct Store(Arc<Inner>, Option<Arc<MaintenanceThread>>);
 impl std::panic::UnwindSafe for Store {}
 impl std::panic::RefUnwindSafe for Store {}
 
-/// Who holds several locks takes them in this order:
+/// Lock order:
 ///
 /// 1. `compacting`, `order`, the turn to write ([`Queue::pause`], or being the one that commits), the disk's `in_use`;
 /// 2. `wanted`, `index`;
 /// 3. of the disk: `base`, `log`, `count`, `summary`.
 ///
-/// One exception: who holds `order` may wait for a commit while reading `index`, since `index` is locked for writing
-/// only by who holds `order` too. `upkeep` and the inside of the queue are held for a moment, and nothing is taken
+/// One exception: the holder of `order` may wait for a commit while read-locking `index`, because write-locking `index`
+/// also requires `order`. `upkeep` and the queue's internal mutex are locked briefly, and no other lock is acquired
 /// meanwhile.
 #[derive(Debug)]
 struct Inner {
@@ -134,7 +134,7 @@ struct Inner {
     options: OpenOptions,
     last_rewrite_bytes: AtomicU64,
     _lock: DirLock,
-    /// Gone only after the lock is: see [`BankWatch`].
+    /// Dropped after the directory lock is released; see [`BankWatch`].
     open: Arc<()>,
 }
 
@@ -186,7 +186,7 @@ pub struct OpenReport {
     pub counts: Counts,
     /// Descriptions of the recovery steps, in order. Empty for a healthy store.
     pub steps: Vec<String>,
-    /// Values that were there and could not be read back; their bytes are kept in `bank.quarantine`.
+    /// Stored values that were unreadable. Their bytes are kept in `bank.quarantine`.
     pub damaged: Vec<Damaged>,
     /// Number of values in the count file that are missing, including damaged ones.
     pub lost: u64,
@@ -197,7 +197,7 @@ pub struct OpenReport {
 }
 
 impl OpenReport {
-    /// Whether there is nothing to tell an operator.
+    /// Whether there is nothing to report to an operator.
     pub fn is_clean(&self) -> bool {
         self.steps.is_empty() && self.damaged.is_empty() && self.lost == 0 && self.restored.is_none()
     }
@@ -221,7 +221,7 @@ impl OpenReport {
 pub struct Restored {
     /// Why a restore or loss is suspected.
     pub why: String,
-    /// The lowest number that an own record gets from now on.
+    /// The minimum sequence number of future local records.
     pub next_seq: u64,
 }
 
@@ -241,11 +241,11 @@ pub struct Counts {
 /// A bank as a node knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BankInfo {
-    /// Its id: what [`BankId::new`] gives for owner, salt and name.
+    /// The bank's id, derived by [`BankId::new`] from the owner, salt and name.
     pub id: BankId,
-    /// Its name.
+    /// The bank's name.
     pub name: String,
-    /// Its owner.
+    /// The bank's owner.
     pub owner: AuthorId,
     /// Makes the id unguessable.
     pub salt: BankSalt,
@@ -268,7 +268,7 @@ impl BankInfo {
 pub struct Incoming {
     /// The record.
     pub record: Record,
-    /// The lesson it teaches.
+    /// The lesson that the record teaches.
     pub body: Option<Lesson>,
 }
 
@@ -277,7 +277,7 @@ pub struct Incoming {
 pub enum Admission {
     /// New, and durable now.
     Stored,
-    /// It was there already. Its body was stored if it was missing.
+    /// The record was already stored. Its lesson body was added if missing.
     Known,
     /// Not stored.
     Declined {
@@ -306,7 +306,7 @@ pub struct Written {
     pub runs: Vec<RunStored>,
 }
 
-/// What happened to a claim that was to be written.
+/// The result of writing a claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClaimOutcome {
     /// Signed and stored.
@@ -340,7 +340,7 @@ impl Inner {
 }
 
 impl Store {
-    /// Opens the bank of a data directory, making both if they are absent, and repairs what it can.
+    /// Opens a data directory's store, creating both if absent, and repairs damage where possible.
     ///
     /// # Errors
     /// See [`OpenError`]; nothing is lost by a failed attempt.
@@ -465,7 +465,8 @@ impl Store {
         if why.is_none() && held.is_some() {
             return Ok(None);
         }
-        // A new marker first: if it stops here, the next opening finds a marker it does not know and jumps again.
+        // Renew the marker first: after a crash here, the next open finds an unknown marker and skips sequence numbers
+        // again.
         marker::renew(&paths.marker).map_err(|e| open_io("write the marker", &paths.marker, e))?;
         let marker = marker::identity(&paths.marker, &paths.database).map_err(marker_io)?;
         let floor = why.map(|why| {

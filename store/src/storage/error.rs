@@ -10,7 +10,7 @@ pub(crate) const ROOM_TO_GO_ON_BYTES: u64 = 32 * 1024 * 1024;
 /// Why a data directory could not be opened. Nothing in it was lost by the attempt.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process has it open.
+    /// Another process has the data directory open.
     #[error(
         "another process has the bank in {dir} open: use that one (`folklore status`), or stop it before starting again"
     )]
@@ -18,13 +18,13 @@ pub enum OpenError {
         /// The data directory.
         dir: PathBuf,
     },
-    /// The file system or a mode forbids writing there.
+    /// The file system or file permissions deny write access.
     #[error(
         "no permission to write {path}: give this user read and write access, or choose another data directory \
          ({source})"
     )]
     Denied {
-        /// What could not be written.
+        /// The path that could not be written.
         path: PathBuf,
         /// The OS error.
         source: io::Error,
@@ -32,13 +32,13 @@ pub enum OpenError {
     /// The file system is mounted read-only.
     #[error("{path} is on a read-only file system: mount it writable, or choose another data directory")]
     ReadOnly {
-        /// What could not be written.
+        /// The path that could not be written.
         path: PathBuf,
     },
     /// No space left.
     #[error("the disk that holds {path} is full: free some space and start again; nothing is lost")]
     DiskFull {
-        /// What could not be written.
+        /// The path that could not be written.
         path: PathBuf,
     },
     /// Another error of the file system.
@@ -59,12 +59,12 @@ pub enum OpenError {
     Unrecoverable {
         /// The bank's directory.
         path: PathBuf,
-        /// What failed.
+        /// A description of the failure.
         detail: String,
     },
 }
 
-/// Why nothing was written. Unless the variant says otherwise the bank is as it was and can go on.
+/// Why a write failed. Unless the variant says otherwise, the store is unchanged and remains usable.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
     /// The bank has not been added here.
@@ -78,7 +78,7 @@ pub enum WriteError {
     Claim {
         /// Which claim, from 0.
         index: usize,
-        /// What is wrong with it.
+        /// Why the claim is invalid.
         source: RecordError,
     },
     /// A body does not match its claim.
@@ -90,9 +90,9 @@ pub enum WriteError {
     /// A value is over its limit.
     #[error("{what} has {len} bytes, the limit is {limit}: split it or leave it out")]
     TooLarge {
-        /// What is too large.
+        /// The kind of value that is too large.
         what: &'static str,
-        /// Its bytes.
+        /// The value's size in bytes.
         len: usize,
         /// Bytes allowed.
         limit: usize,
@@ -119,10 +119,10 @@ pub enum WriteError {
     Stopped(String),
 }
 
-/// Why something could not be read. The bank is as it was.
+/// Why a read failed. The store is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// The bytes on disk are not what was written.
+    /// The stored bytes are corrupt.
     #[error("{what} is damaged on disk ({detail}): restart to recover it, or `sync` with a peer that has it")]
     Damaged {
         /// The damaged value.
@@ -130,7 +130,7 @@ pub enum ReadError {
         /// The kind of damage.
         detail: String,
     },
-    /// The database refused.
+    /// The database returned an error.
     #[error("the bank could not be read ({0}): check the disk, then restart to run recovery")]
     Database(String),
 }

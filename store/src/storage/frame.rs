@@ -31,9 +31,9 @@ pub const RUN_PART_BYTES: usize = 8 * 1024;
 pub const HEADER_BYTES: usize = 62;
 /// Longest frame.
 pub const MAX_FRAME_BYTES: usize = HEADER_BYTES + MAX_PART_BYTES;
-/// Longest pack: what the longest frame has, so that every frame fits into one. Measured with groups of 1,000, sled
-/// takes five times as many records a second in values of 28 KB as in one value each for record and body, and reads
-/// back as fast.
+/// Maximum pack size. Equals the maximum frame size, so that every frame fits in a pack. Measured with groups of 1,000,
+/// sled takes five times as many records a second in values of 28 KB as in one value each for record and body, and
+/// reads back as fast.
 pub const MAX_PACK_BYTES: usize = MAX_FRAME_BYTES;
 /// The first byte of a pack's key. No tree has it.
 pub const PACK_LETTER: u8 = b'p';
@@ -45,7 +45,7 @@ const HASHED_HEADER_BYTES: usize = 30;
 const HASHED_TOGETHER_MIN: usize = 3 * 1024;
 const HASH_KEY: &[u8; 32] = b"folklore 2026 bank frame v1\0\0\0\0\0";
 
-/// What a value is. The letter is the first byte of its key and part of the format on disk.
+/// The kind of a stored value. The letter is the first byte of its key and part of the format on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Tree {
     /// A bank's id, name and owner.
@@ -54,7 +54,7 @@ pub enum Tree {
     Lesson,
     /// An entry in an open run's log. Its slot is reused after the run ends.
     Log,
-    /// Something an operator should know that recovery or admission found.
+    /// An operator note from recovery or record admission.
     Note,
     /// A record.
     Record,
@@ -101,12 +101,12 @@ impl fmt::Display for Tree {
     }
 }
 
-/// Where a frame lives. Values arrive in ascending numbers: random keys halve sled's rate and grow its file.
+/// A frame's key. Arrival numbers ascend: random keys halve sled's rate and grow its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     /// The kind of value.
     pub tree: Tree,
-    /// Its arrival number, unique over all trees.
+    /// The value's arrival number, unique over all trees.
     pub arrival: u64,
     /// Which part of a value that is longer than a frame, from 0.
     pub part: u16,
@@ -153,7 +153,7 @@ impl fmt::Display for Key {
     }
 }
 
-/// Whether a frame holds a value or says that one was erased.
+/// Whether a frame contains a value or a tombstone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// A value.
@@ -165,7 +165,7 @@ pub enum Kind {
 /// A frame whose hash is good.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
-    /// Where it belongs.
+    /// The frame's key.
     pub key: Key,
     /// Value or erased.
     pub kind: Kind,
@@ -226,7 +226,7 @@ impl Frame<'_> {
 }
 
 impl<'a> Frame<'a> {
-    /// Reads the value that sled holds under `key`: exactly one good frame of that key.
+    /// Reads the value that sled stores under `key`: exactly one good frame of that key.
     pub fn read(key: Key, bytes: &'a [u8]) -> Result<Self, FrameError> {
         let frame = Self::at_start(bytes)?;
         if HEADER_BYTES + frame.payload.len() != bytes.len() {
@@ -322,7 +322,7 @@ pub fn pack_first(raw_key: &[u8]) -> Option<u64> {
 /// A valid frame of a pack, or an error with the frame's apparent key.
 pub(crate) type Piece<'a> = Result<Frame<'a>, (Option<Key>, FrameError)>;
 
-/// The frames of a pack in order, each checked. Behind a damaged one it goes on at the next good one.
+/// Verifies and yields a pack's frames in order. After a damaged frame, resumes at the next valid one.
 pub(crate) fn unpack(bytes: &[u8]) -> impl Iterator<Item = Piece<'_>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
@@ -332,7 +332,7 @@ pub(crate) fn unpack(bytes: &[u8]) -> impl Iterator<Item = Piece<'_>> {
         let checked = Frame::at_start(rest);
         let skip = match (&checked, Frame::unchecked(rest)) {
             (Ok(frame), _) => frame.len(),
-            // Its length may be what is damaged.
+            // The frame's length field may itself be corrupt.
             (Err(_), Ok(frame)) if rest.len() == frame.len() || Frame::at_start(&rest[frame.len()..]).is_ok() => {
                 frame.len()
             }
@@ -344,7 +344,7 @@ pub(crate) fn unpack(bytes: &[u8]) -> impl Iterator<Item = Piece<'_>> {
     })
 }
 
-/// The frame of `key` in a pack, checked; `None` if the pack does not hold it.
+/// The frame of `key` in a pack, checked; `None` if the pack does not contain it.
 pub(crate) fn find(pack: &[u8], key: Key) -> Result<Option<Frame<'_>>, FrameError> {
     let mut rest = pack;
     while let Ok(frame) = Frame::unchecked(rest) {
@@ -353,7 +353,7 @@ pub(crate) fn find(pack: &[u8], key: Key) -> Result<Option<Frame<'_>>, FrameErro
         }
         rest = &rest[frame.len()..];
     }
-    // A damaged length led astray, or it is not here.
+    // Either a corrupt length misdirected the walk, or the frame is not in this pack.
     let found = carve(pack).map(|(_, frame)| frame).find(|frame| frame.key == key);
     if found.is_none() && !rest.is_empty() { Err(FrameError::Header) } else { Ok(found) }
 }

@@ -19,7 +19,7 @@ use crate::{
 
 /// Most jobs that wait or have failed. Each takes about half a kilobyte in memory and on disk.
 pub const MAX_JOBS: usize = 16_384;
-/// Longest work of a job, bytes: it names runs, it does not hold them.
+/// Maximum job payload size in bytes. A payload refers to runs instead of containing them.
 pub const MAX_WORK_BYTES: usize = 8 * 1024;
 /// Bytes kept of the reason why a job failed.
 pub const MAX_FAILURE_BYTES: usize = 512;
@@ -62,11 +62,11 @@ impl fmt::Debug for JobId {
 pub struct Job {
     /// Sequence number in the queue.
     pub number: u64,
-    /// When it came, milliseconds since 1970.
+    /// When the job was queued, in milliseconds since 1970.
     pub queued_ms: u64,
     /// The payload, opaque to the queue.
     pub work: Vec<u8>,
-    /// Why it was given up; empty while it waits.
+    /// Why the job failed; empty while it is waiting.
     pub failure: String,
 }
 
@@ -82,7 +82,7 @@ impl Job {
         JobId::of(&self.work)
     }
 
-    /// Whether it was given up and waits for a person to retry or drop it.
+    /// Whether the job has failed and waits for a person to retry or drop it.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         !self.failure.is_empty()
@@ -187,7 +187,7 @@ impl Inner {
         Some(slot)
     }
 
-    /// A slot has been written, or could not be.
+    /// Marks a job's slot write as finished, whether or not it succeeded.
     fn wrote(&mut self, id: &JobId) {
         if let Some(entry) = self.jobs.get_mut(id) {
             entry.writes = false;
@@ -195,7 +195,7 @@ impl Inner {
     }
 }
 
-/// The queue of a bank. Cheap to clone; all clones are one queue. There may be only one a bank.
+/// A store's job queue. Clones are cheap and share state. Open at most one queue per store.
 #[derive(Debug, Clone)]
 pub struct Jobs {
     store: Store,
@@ -231,7 +231,7 @@ impl Jobs {
                 }
                 Ok(job) => {
                     inner.next_number = inner.next_number.max(job.number + 1);
-                    // One job in two slots could only be an older copy of it.
+                    // If a job appears in two slots, one can only be an older copy.
                     inner.jobs.insert(job.id(), Entry::new(slot, job, true));
                 }
                 Err(error) => notes.push(format!("skipped the job in slot {slot}, which cannot be decoded: {error}")),
@@ -289,8 +289,8 @@ impl Jobs {
         Ok(queued)
     }
 
-    /// Takes the oldest waiting job that `wanted` accepts. Nobody else gets it until it is [put back](Self::put_back),
-    /// [done](Self::done) or [failed](Self::fail).
+    /// Takes the oldest waiting job that `wanted` accepts. No other worker gets it until it is [put
+    /// back](Self::put_back), [done](Self::done) or [failed](Self::fail).
     #[must_use]
     pub fn take(&self, wanted: impl Fn(&Job) -> bool) -> Option<Job> {
         let mut inner = self.inner();
@@ -423,7 +423,7 @@ impl Jobs {
     }
 }
 
-/// Jobs with a slot, on their way to disk.
+/// Jobs with reserved slots that are not durable yet.
 #[derive(Debug)]
 pub struct Queued {
     jobs: Jobs,
@@ -435,7 +435,7 @@ pub struct Queued {
 }
 
 impl Queued {
-    /// What has to be written.
+    /// The settings that the caller must write to persist the jobs.
     #[must_use]
     pub fn settings(&self) -> Settings {
         self.settings.clone()
@@ -447,7 +447,7 @@ impl Queued {
         &self.ids
     }
 
-    /// The settings are on disk: the jobs are in the queue.
+    /// Confirms the jobs as queued. Call once their settings are durable.
     pub fn keep(mut self) {
         self.kept = true;
         let mut inner = self.jobs.inner();

@@ -18,24 +18,24 @@ const MAX_HEAD_BYTES: usize = MAX_TASK_KEY_BYTES + 128;
 /// A run in the bank.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunRow {
-    /// BLAKE3 of the run, as whoever made it computes it. The same run is stored once.
+    /// The run's BLAKE3 digest, computed by the caller. Runs are deduplicated by digest.
     pub digest: RunDigest,
-    /// What task it was an attempt at; runs of one task share the key.
+    /// Identifies the task. All runs of one task share this key.
     pub task_key: String,
-    /// How it ended.
+    /// The run's outcome.
     pub outcome: Outcome,
-    /// The run itself. The bank cuts it into parts and puts it together again, and looks no further.
+    /// The encoded run. The store splits and reassembles these bytes without interpreting them.
     pub bytes: Vec<u8>,
     /// The stored outcome that `outcome` may replace if the run exists. Not persisted.
     pub over: Outcome,
 }
 
-/// What happened to a run that was to be written.
+/// The result of writing a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunStored {
-    /// It is new and stored.
+    /// The run was new and has been stored.
     Stored,
-    /// It was there; nothing changed.
+    /// The run was already stored; nothing changed.
     Duplicate,
     /// The run existed and its outcome was updated.
     Relabelled,
@@ -77,7 +77,7 @@ impl RunRow {
 }
 
 impl RunHead {
-    /// Reads the head; also returns what follows it. The first part of a value is enough.
+    /// Decodes a run's header and returns it with the remaining bytes. The value's first part is enough.
     pub(crate) fn split_off(value: &[u8]) -> Result<(Self, &[u8]), DecodeError> {
         let (len, rest) = value.split_first_chunk::<2>().ok_or(DecodeError::Empty)?;
         let (head, bytes) = rest

@@ -31,7 +31,7 @@ struct Placed<T: ?Sized> {
 static PLACED: &Placed<[u8]> = &Placed { _before: [0; 28], table: *include_bytes!("../../../weights/static256.bin") };
 static WEIGHTS: &[u8] = &PLACED.table;
 
-/// Below this length a summed vector points nowhere: the pieces cancelled, or all their rows are zero.
+/// Below this length a summed vector has no meaningful direction: the pieces cancelled, or all their rows are zero.
 const NORM_MIN: f32 = 1e-6;
 
 /// The share of a text's letters that must be known. Without it the one Latin name in a Chinese question would stand
@@ -84,7 +84,7 @@ impl Table {
         let known = self.pieces.for_each(text, |id| {
             let at = usize::from(id) * BUILTIN_DIM;
             if let (Some(&scale), Some(row)) = (self.scales.get(usize::from(id)), self.rows.get(at..at + BUILTIN_DIM)) {
-                // The table is larger than the caches; by the time that rows are summed this one is here.
+                // The table exceeds the CPU caches, so prefetch the row before it is summed.
                 prefetch(row);
                 picks.push((row, scale));
             }

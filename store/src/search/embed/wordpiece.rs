@@ -10,16 +10,16 @@ const WORD_BYTES_MAX: usize = 400;
 pub(super) const PIECE_BYTES_MAX: usize = 32;
 /// Hash table buckets per piece.
 const PLACES_PER_PIECE: usize = 2;
-/// Bits of a filter for each piece: one prefix in about eight that is no piece passes it. It stays in the nearest
-/// cache, and the table does not.
+/// Filter bits per piece, for a false positive rate of about one in eight. Unlike the table, the filter fits in the L1
+/// cache.
 const FILTER_BITS_PER_PIECE: usize = 8;
 /// Bits of a bucket that store the id. The rest store the hash.
 const ID_BITS: u32 = 16;
 
-/// The bytes of a piece, with zeros behind. No word has a zero, so they tell how long it is.
+/// A piece's bytes, zero-padded. Words contain no zero byte, so the padding determines the length.
 type Key = [u64; PIECE_BYTES_MAX / 8];
 
-/// What the parts of a key are multiplied by: odd numbers, from the digits of π.
+/// Hash multipliers for the parts of a key: odd numbers from the digits of π.
 const FACTORS: Key = [0x243f_6a88_85a3_08d3, 0x1319_8a2e_0370_7345, 0xa409_3822_299f_31d1, 0x082e_fa98_ec4e_6c89];
 
 /// The bytes that a key of each length has, as masks.
@@ -60,7 +60,8 @@ fn hash(key: &Key, len: usize) -> u64 {
     mixed ^ mixed >> 32
 }
 
-/// Pieces of one kind, by open addressing, behind a filter: most prefixes that the greedy match tries are no pieces.
+/// An open-addressing hash table of pieces of one kind. A filter precedes it, because most prefixes that the greedy
+/// match tries are not pieces.
 struct Table {
     /// A bit for each hash that a piece has.
     filter: Vec<u64>,
@@ -94,7 +95,7 @@ impl Table {
         table
     }
 
-    /// The word and the bit of the filter for a hash; by other bits of it than its place.
+    /// The filter's word and bit for a hash. Uses different hash bits than the bucket index.
     fn filter_bit(&self, hash: u64) -> (usize, u64) {
         ((hash >> 40) as usize & (self.filter.len() - 1), 1 << (hash >> 34 & 63))
     }
@@ -131,12 +132,12 @@ impl Table {
     }
 }
 
-/// What an ASCII character does to the word that it stands in.
+/// How an ASCII character affects word splitting.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
     Within,
     Ends,
-    /// Ends it and is a word itself.
+    /// Ends the current word and forms a word of its own.
     Alone,
 }
 
@@ -183,7 +184,7 @@ impl Pieces {
         Pieces { begin: Table::new(&begin), more: Table::new(&more) }
     }
 
-    /// Calls `found` with the id of every piece of `text`, in order; tells how much of the text they are.
+    /// Calls `found` with the id of every piece of `text`, in order; returns how much of the text they cover.
     pub(super) fn for_each(&self, text: &str, mut found: impl FnMut(u16)) -> Known {
         let mut known = Known::default();
         if text.is_ascii() {
@@ -221,7 +222,7 @@ impl Pieces {
         self.word::<false>(&word, word.len(), found, known);
     }
 
-    /// The same for what most texts are: no decomposition, no look at tables of categories, and words are slices.
+    /// Fast path for ASCII, the common case: no decomposition or category lookups, and words are slices.
     fn for_each_ascii(&self, text: &str, found: &mut impl FnMut(u16), known: &mut Known) {
         let mut lower = text.to_ascii_lowercase();
         // No early exit, so the compiler can vectorize the check.
@@ -243,13 +244,13 @@ impl Pieces {
         self.word::<true>(last, last.len(), found, known);
     }
 
-    /// The word that the first `len` bytes of a text are: greedy longest match from the left; one character is skipped
-    /// where nothing matches.
+    /// Splits the word in the first `len` bytes of `text` by greedy longest match from the left. Skips one character
+    /// where no piece matches.
     fn word<const ASCII: bool>(&self, text: &str, len: usize, found: &mut impl FnMut(u16), known: &mut Known) {
         if len > WORD_BYTES_MAX || len == 0 {
             return;
         }
-        // In ASCII, what is neither control, space nor punctuation; and a word of punctuation is one character.
+        // An ASCII word is either all letters and digits or a single punctuation character.
         let is_mark = text.as_bytes().first().is_some_and(u8::is_ascii_punctuation);
         let letters = |from: usize, to: usize| match ASCII {
             true => {
@@ -266,7 +267,7 @@ impl Pieces {
         while at < len {
             let rest = text.as_bytes().get(at..).unwrap_or_default();
             let table = if at == 0 { &self.begin } else { &self.more };
-            // A piece is whole characters, so what is left after one is too.
+            // Pieces consist of whole characters, so the remainder starts at a character boundary.
             at += match table.longest_of(&first_bytes(rest), len - at) {
                 Some((id, bytes)) => {
                     found(id);

@@ -16,7 +16,7 @@ pub struct QueryFigures {
     pub recall_1: f64,
     /// Relevant hits in the top five, divided by the number of relevant lessons capped at five.
     pub recall_5: f64,
-    /// The same for ten.
+    /// Like `recall_5`, for the top ten.
     pub recall_10: f64,
     /// Reciprocal rank of the first relevant hit; 0 if there is none.
     pub reciprocal_rank: f64,
@@ -58,8 +58,8 @@ pub(super) fn figures(ranking: &[usize], relevant: &[(usize, f32)]) -> QueryFigu
     }
 }
 
-/// The mean of `values` and its interval by the percentile bootstrap (Efron 1979): the mean of as many values drawn
-/// with repetition, `resamples` times.
+/// The mean of `values` and its interval by the percentile bootstrap (Efron 1979): the mean of as many values sampled
+/// with replacement, `resamples` times.
 pub(super) fn bootstrap(values: &[f64], seed: u64, resamples: usize) -> Interval {
     let value = mean(values.iter().copied(), values.len());
     if values.is_empty() || resamples == 0 {

@@ -28,11 +28,11 @@ const DEPTH: usize = 100;
 /// A lesson of a set: its keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Doc {
-    /// Its name in the set.
+    /// The lesson's name in the set.
     pub id: String,
-    /// Its task.
+    /// The lesson's task.
     pub task: String,
-    /// The rest of its text.
+    /// The rest of the lesson's text.
     pub text: String,
 }
 
@@ -50,9 +50,9 @@ pub struct Query {
 /// A labelled set.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Set {
-    /// Its name.
+    /// The set's name.
     pub name: String,
-    /// What it is made of, in one line.
+    /// A one-line description of the set.
     pub about: String,
     /// The bank.
     pub docs: Vec<Doc>,
@@ -67,9 +67,9 @@ pub enum Half {
     /// Every query.
     #[default]
     All,
-    /// Those that constants may be fitted on.
+    /// The queries that constants may be tuned on.
     Fitted,
-    /// The others.
+    /// The queries excluded from tuning.
     HeldOut,
 }
 
@@ -118,7 +118,7 @@ pub struct SystemReport {
     pub recall_1: Interval,
     /// Relevant hits in the top five, divided by the number of relevant lessons capped at five.
     pub recall_5: Interval,
-    /// The same for ten.
+    /// Like `recall_5`, for the top ten.
     pub recall_10: Interval,
     /// Mean reciprocal rank.
     pub mrr: Interval,
@@ -126,12 +126,12 @@ pub struct SystemReport {
     pub ndcg_10: Interval,
 }
 
-/// What the gate let through.
+/// Counts of queries that passed the relevance gate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct GateReport {
     /// Queries with a relevant lesson.
     pub on_topic: usize,
-    /// Of these, those that got an answer.
+    /// On-topic queries that passed the gate.
     pub on_topic_answered: usize,
     /// On-topic queries whose first hit is relevant.
     pub on_topic_right: usize,
@@ -146,7 +146,7 @@ pub struct GateReport {
 pub struct SetReport {
     /// The set's name.
     pub set: String,
-    /// What it is made of.
+    /// A one-line description of the set.
     pub about: String,
     /// Lessons in the bank.
     pub docs: usize,
@@ -156,7 +156,7 @@ pub struct SetReport {
     pub systems: Vec<SystemReport>,
     /// nDCG@10 of the hybrid less that of the better of the other two, query by query.
     pub hybrid_gain: Interval,
-    /// What the gate does with the queries.
+    /// Counts of queries that passed the relevance gate.
     pub gate: GateReport,
 }
 

@@ -3,7 +3,7 @@
 //! The opening is rephrased and words are replaced from a synonym table. Names are kept because they identify the
 //! problem.
 
-/// Openings and what they are turned into; the first that fits.
+/// Question openings and their replacements. The first match applies.
 const OPENINGS: [(&str, &str); 14] = [
     ("how many more", "by what number greater are the"),
     ("how many total", "what is the overall count of"),
@@ -21,7 +21,7 @@ const OPENINGS: [(&str, &str); 14] = [
     ("what", "which"),
 ];
 
-/// Words and others for them. Where a word stands in several forms, each has its own.
+/// Words and their synonyms. Each inflected form has its own entry.
 const WORDS: [(&str, &str); 84] = [
     ("total", "overall"),
     ("altogether", "combined"),
@@ -117,14 +117,14 @@ pub(super) fn paraphrase(question: &str) -> String {
         lower.strip_prefix(from).is_some_and(|rest| rest.is_empty() || rest.starts_with(char::is_whitespace))
     });
     let (mut out, rest) = match opening {
-        // Lower-casing changes no lengths of what stands in the table, which is ASCII.
+        // The openings are ASCII, so lower-casing preserves their length.
         Some((from, to)) => (vec![(*to).to_owned()], plain.get(from.len()..).unwrap_or_default()),
         None => (Vec::new(), plain),
     };
     for word in rest.split_whitespace() {
         let bare = word.trim_matches(|ch: char| !ch.is_alphanumeric()).to_lowercase();
         let other = WORDS.iter().find(|(from, _)| *from == bare);
-        // Helping verbs go: the new opening asks already.
+        // Drop auxiliary verbs: the new opening already forms the question.
         if ["does", "do", "did", "will", "would"].contains(&bare.as_str()) {
             continue;
         }

@@ -29,22 +29,22 @@ const MAX_SET_BYTES: u64 = 1 << 30;
 /// Why a set cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SetError {
-    /// The file cannot be read.
+    /// The set's file cannot be read.
     #[error("cannot read {path}: {reason}")]
     Unreadable {
-        /// Which file.
+        /// The path of the set's file.
         path: String,
         /// The OS error.
         reason: String,
     },
-    /// A line is not as it should be.
+    /// A line is invalid.
     #[error("{set}, line {line}: {reason}")]
     Line {
         /// Which set.
         set: String,
         /// Which line, from 1.
         line: usize,
-        /// What is wrong, and what is wanted.
+        /// The problem and the expected form.
         reason: String,
     },
     /// There is nothing to evaluate.
@@ -142,7 +142,7 @@ pub fn all_shared() -> [&'static str; 4] {
 /// A set by name, made of the shared data in `dir`; `None` for a name that is none of [`all_shared`].
 ///
 /// # Errors
-/// When its files are absent or not as they were.
+/// If the set's files are missing or have an unexpected format.
 pub fn shared(name: &str, dir: &Path) -> Option<Result<Set, SetError>> {
     match name {
         "web-tasks" => Some(web_tasks(dir)),
@@ -209,8 +209,8 @@ fn web_tasks(dir: &Path) -> Result<Set, SetError> {
     Ok(Set { name: "web-tasks".into(), about, docs, queries })
 }
 
-/// Support tickets: what a customer says is answered by the tickets of others, the better the more of the complaint and
-/// of its causes they share.
+/// Support tickets: a customer's message is the query, and other tickets are graded by how much of the complaint and
+/// its causes they share.
 fn tickets(dir: &Path) -> Result<Set, SetError> {
     let path = dir.join("retrieval/tau2_telecom_tasks_small.json");
     let (mut docs, mut asked) = (Vec::new(), Vec::new());
@@ -259,8 +259,8 @@ fn task_types(dir: &Path) -> Result<Set, SetError> {
 
 /// Steps of word problems: a subquestion in other words is answered by its step, among 5,000 texts.
 ///
-/// The bank is every step of the file and, up to 5,000, lines of models' solutions to its first problems; the queries
-/// are of the problems after those, so that no solution answers one.
+/// The bank has every step of the data set, padded to 5,000 texts with lines of models' solutions to the first
+/// problems. Queries come from later problems, so that no solution answers one.
 fn steps(dir: &Path) -> Result<Set, SetError> {
     let problems = lines(&dir.join("procedural/gsm8k_test_socratic_1-660.jsonl"))?;
     let solved = lines(&dir.join("procedural/gsm8k_model_solutions_1-250.jsonl"))?;

@@ -5,9 +5,9 @@
 //! The index can be saved to a file that the next open maps, with later additions in memory. `benches/lexical.rs`
 //! measures its build rate and memory.
 //!
-//! Each document has a *place*, an ascending internal number, so posting lists are append-only. Postings and
-//! per-document term lists are delta-encoded. Removal leaves a tombstone and updates the frequencies; postings are
-//! compacted once more than half of the places are tombstones.
+//! Each document has an ascending internal *document number* (`place` in the code), so posting lists are append-only.
+//! Postings and per-document term lists are delta-encoded. Removal leaves a tombstone and updates the frequencies;
+//! postings are compacted once more than half of the documents are tombstones.
 
 mod background;
 mod bag;
@@ -49,7 +49,7 @@ const CHUNK_BYTES_MAX: usize = 24;
 const REWRITE_MIN: usize = 1024;
 /// The length of a removed document: longer than any can be, whose text is bounded.
 const REMOVED: u32 = u32::MAX;
-/// No place.
+/// Marks a slot without a document.
 const NONE: u32 = u32::MAX;
 /// Postings that are read in the time that it takes to read one document: a miss of the cache and some ninety terms.
 const POSTINGS_PER_DOCUMENT: usize = 64;
@@ -57,48 +57,48 @@ const POSTINGS_PER_DOCUMENT: usize = 64;
 /// A term's postings and statistics.
 #[derive(Debug)]
 struct Term {
-    /// The places that have it, ascending, and how often; of removed documents too. Without those in the file.
+    /// Ascending document numbers with term frequencies. Includes removed documents, but not postings in the index
+    /// file.
     postings: Vec<u8>,
-    /// Where the first of them is counted from: behind the last one in the file.
+    /// The base of the first delta: one past the term's last document number in the index file.
     from: u64,
     last: Option<u32>,
     /// Document frequency.
     documents: u32,
     /// Highest term frequency ever seen.
     count_max: u32,
-    /// The length of the shortest document that ever had it.
+    /// The length of the shortest document that ever contained the term.
     length_min: u32,
-    /// The share of background documents that have it.
+    /// The share of background documents that contain the term.
     background: f32,
 }
 
 /// An inverted index that grows and shrinks in place.
 ///
-/// Scores depend on the set of documents held and on nothing else: not on the order they came in, nor on what was
-/// removed.
+/// Scores depend only on the current set of documents, not on insertion order or past removals.
 #[derive(Debug, Default)]
 pub struct LexicalIndex {
-    /// What was read from a file.
+    /// The part of the index that was loaded from a file.
     base: Base,
-    /// Number of leading documents that are in the file; 0 after compaction.
+    /// Number of leading documents that are in the index file; 0 after compaction.
     stored_documents: usize,
-    /// Numbers of terms that the file does not have, and goes on from those that it has.
+    /// Ids of terms that are not in the index file. Numbering continues after the stored terms.
     term_ids: HashMap<Box<str>, u32>,
     /// Cache of recent chunks' terms. Words repeat, and a lookup costs a tenth of tokenising.
     chunks: HashMap<Box<str>, Box<[u32]>>,
-    /// Terms that the file does not have.
+    /// Terms that the index file does not have.
     terms: Vec<Term>,
-    /// Terms that the file has and that something was added to or taken from since.
+    /// Terms from the index file whose documents have changed since it was loaded.
     changed: HashMap<u32, Term>,
-    /// The slot of each place.
+    /// The slot of each document number.
     slots: Vec<u32>,
-    /// The documents that are not in the file.
+    /// The documents that are not in the index file.
     documents: Documents,
-    /// Terms of each document, counted with repetition; [`REMOVED`] once it is.
+    /// Each document's length in terms, or [`REMOVED`].
     lengths: Vec<u32>,
-    /// The place of each slot, or [`NONE`].
+    /// The document number of each slot, or [`NONE`].
     place_of_slot: Vec<u32>,
-    /// Slots that have a place.
+    /// Number of slots that have a document.
     held: usize,
     /// Total length of all live documents, in terms.
     length_sum: u64,
@@ -134,14 +134,15 @@ impl LexicalIndex {
         postings + stored + self.documents.bytes()
     }
 
-    /// Indexes `texts` together as the document of `slot`, in place of what `slot` had before.
+    /// Indexes `texts` together as the document of `slot`, replacing any previous document.
     pub fn add(&mut self, slot: u32, texts: &[&str]) {
         self.remove(slot);
         let mut ids: Vec<u32> = Vec::new();
         texts.iter().for_each(|text| chunks(text, |chunk| self.chunk(chunk, &mut ids)));
         let length = u32::try_from(ids.len()).unwrap_or(REMOVED).min(REMOVED - 1);
         ids.sort_unstable();
-        // A slot is a u32 and a rewrite keeps places below twice the slots; what is beyond is not indexed.
+        // Slots are u32, and compaction keeps document numbers below twice the slot count. A document whose number
+        // would overflow is not indexed.
         let Some(place) = u32::try_from(self.slots.len()).ok().filter(|place| *place != NONE) else { return };
         let mut bytes = Vec::with_capacity(2 * ids.len());
         let mut last = None;
@@ -184,7 +185,7 @@ impl LexicalIndex {
         (self.base.terms() + self.terms.len()) as u32
     }
 
-    /// Whether postings in the file are still a part of the index.
+    /// Whether postings in the index file are still a part of the index.
     fn stored_postings_hold(&self) -> bool {
         self.stored_documents == self.base.documents()
     }
@@ -224,7 +225,7 @@ impl LexicalIndex {
         self.changed.get_mut(&id)
     }
 
-    /// The places of a term, ascending, and how often they have it; of removed documents too.
+    /// The term's document numbers, ascending, with frequencies. Includes removed documents.
     fn postings(&self, id: u32) -> impl Iterator<Item = (u32, u32)> {
         self.term_at(id).into_iter().flat_map(|term| term.postings())
     }
@@ -233,7 +234,7 @@ impl LexicalIndex {
         self.term_ids.get(term).copied().or_else(|| self.base.find(term))
     }
 
-    /// The packed terms of the document at a place.
+    /// The packed terms of a document, by document number.
     #[inline]
     fn packed(&self, place: u32) -> &[u8] {
         match (place as usize).checked_sub(self.stored_documents) {
@@ -301,7 +302,7 @@ impl LexicalIndex {
             .collect();
         let empty = |term: &mut Term| (term.postings, term.from, term.last) = (Vec::new(), 0, None);
         self.terms.iter_mut().for_each(empty);
-        // From here on the file's postings count no more, so each of its terms has its own.
+        // The index file's postings are now obsolete, so each stored term needs an in-memory list.
         for id in 0..self.base.terms() as u32 {
             self.term_mut(id).map(empty);
         }
@@ -327,7 +328,7 @@ impl LexicalIndex {
         self.sums = Mutex::default();
     }
 
-    /// Fetches what [`LexicalIndex::matching`] reads for a slot into the cache.
+    /// Prefetches the data that [`LexicalIndex::matching`] reads for a slot into the cache.
     pub(crate) fn prefetch(&self, slot: u32) {
         if let Some(place) = self.place(slot) {
             prefetch(self.packed(place));
@@ -344,7 +345,7 @@ impl LexicalIndex {
         })
     }
 
-    /// The BM25 of the document of `slot`; 0 where it shares no term with the query or is not held.
+    /// The BM25 of the document of `slot`; 0 where it shares no term with the query or is not indexed.
     #[must_use]
     pub fn score(&self, query: &Weighed<'_>, slot: u32) -> f32 {
         self.matching(query, slot).bm25
@@ -363,8 +364,7 @@ impl LexicalIndex {
         self.term_at(query.number(at)?)
     }
 
-    /// The length of the document at a place; and into `counts` how often it has those terms of the query that are
-    /// `wanted`, by number.
+    /// Returns a document's length, and writes its frequency of each `wanted` query term to `counts`.
     #[inline]
     fn count(&self, query: &Weighed<'_>, wanted: &[(u32, usize)], place: u32, counts: &mut Vec<u32>) -> u32 {
         counts.clear();

@@ -35,7 +35,7 @@ pub(crate) fn keep_best(scored: &mut Vec<(u32, f32)>, k: usize) {
 pub(crate) struct Best {
     k: usize,
     kept: Vec<(u32, f32)>,
-    /// What scores less cannot be among the best any more.
+    /// Scores below this threshold cannot enter the top `k`.
     pub worst_kept: f32,
 }
 
@@ -49,7 +49,7 @@ impl Best {
             return;
         }
         self.kept.push((slot, score));
-        // Now and then, so that each costs little.
+        // Prune in batches to amortise the cost.
         if self.kept.len() >= 2 * self.k + 64 {
             self.settle();
         }

@@ -14,7 +14,7 @@ use unicode_segmentation::UnicodeSegmentation;
 
 /// Incremented whenever tokenisation changes, so that stored indexes are rebuilt.
 pub const VERSION: u32 = 1;
-/// Bytes above which a term is dropped: hashes, keys and base64 that nobody asks for again and that would swell the
+/// Bytes above which a term is dropped: hashes, keys and base64 that are never searched for and that would swell the
 /// index.
 pub const TERM_BYTES_MAX: usize = 64;
 
@@ -38,9 +38,9 @@ pub fn tokenize(text: &str) -> Vec<Token> {
     tokens.out
 }
 
-/// Calls `each` for the chunks of `text`, what stands between white space: the terms of a text are those of its chunks.
+/// Calls `each` for every whitespace-separated chunk of `text`. A text's terms are those of its chunks.
 pub(crate) fn chunks(text: &str, mut each: impl FnMut(&str)) {
-    // What stands between white space is folded by itself: nothing is composed across it.
+    // Fold each chunk separately: characters never compose across white space.
     for piece in text.split_whitespace() {
         if piece.is_ascii() {
             each(piece); // Nothing is folded in ASCII.
@@ -88,7 +88,7 @@ impl Tokens {
         }
     }
 
-    /// `whole` as one term, then what `parts` adds. One part that is the same term again is left out.
+    /// Emits `whole` as one term, then the terms from `parts`. Omits a part that repeats the whole term.
     fn compound(&mut self, whole: &str, parts: impl FnOnce(&mut Self)) {
         let joined: String = whole.chars().filter(|ch| !matches!(ch, '_' | '-')).flat_map(char::to_lowercase).collect();
         let at = self.out.len();
@@ -157,8 +157,7 @@ impl Tokens {
         }
     }
 
-    /// Runs of a script without spaces by pairs of characters, a lone character alone, and what else the chunk holds as
-    /// words.
+    /// Tokenises scripts without spaces as character pairs or a lone character, and the rest of the chunk as words.
     fn unspaced(&mut self, chunk: &str) {
         let chars: Vec<char> = chunk.chars().collect();
         for run in chars.chunk_by(|a, b| is_unspaced(*a) == is_unspaced(*b)) {
@@ -207,7 +206,7 @@ fn is_compound_chunk(chunk: &str) -> bool {
         })
 }
 
-/// `HTTPServerName` is `HTTP`, `Server`, `Name`; digits stay with what precedes them.
+/// `HTTPServerName` is `HTTP`, `Server`, `Name`; digits stay with the preceding part.
 fn camel_parts(name: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut start = 0;

@@ -10,7 +10,7 @@ pub(crate) struct Buffer {
     len: usize,
 }
 
-/// Integers, so that zeroed ones come from the system as they are, and no page is touched before it is used.
+/// Uses integers so that the OS supplies zeroed memory lazily, and no page is touched before use.
 type Line = [u64; 8];
 
 impl Buffer {

@@ -22,9 +22,8 @@ impl Map {
         Map { map: None, len: 0, in_huge_pages: false }
     }
 
-    /// Whether what is shown next is to be in pages of 2 MiB, where the system can: for what is read again and again.
-    /// It is then read from the disk in such pieces; what is in memory in smaller ones stays so until it is [read
-    /// again](Map::reread).
+    /// Requests 2 MiB pages, where supported, for later mappings of frequently read data. Disk reads then use that
+    /// size. Data already cached in smaller pages stays so until it is [read again](Map::reread).
     pub fn in_huge_pages(&mut self, wanted: bool) {
         self.in_huge_pages = wanted;
     }
@@ -81,8 +80,8 @@ impl Map {
     /// The exposed bytes.
     pub fn bytes(&self) -> &[u8] {
         match &self.map {
-            // SAFETY: `show` made the map at least `len` long and checked that the file is; see there. The slice
-            // borrows `self`, so the map outlives it.
+            // SAFETY: `show` made the map at least `len` long and checked that the mapped file is too; see `show`. The
+            // slice borrows `self`, so the map outlives it.
             Some(map) => unsafe { std::slice::from_raw_parts(map.as_ptr(), self.len) },
             None => &[],
         }

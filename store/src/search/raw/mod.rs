@@ -18,7 +18,7 @@ use std::sync::OnceLock;
 pub(crate) use buffer::{Buffer, as_bytes, as_f32, as_i8, as_i16};
 pub(crate) use map::Map;
 
-/// Vectors of one group: what a 256-bit register takes in one step.
+/// Vectors per group: one step of a 256-bit register.
 pub(crate) const GROUP: usize = 32;
 /// Bytes that a group's codes take for each four components: two vectors a byte.
 pub(crate) const NIBBLE_BYTES: usize = GROUP / 2;
@@ -28,9 +28,9 @@ pub(crate) const ENTRY_MAX: u8 = 60;
 
 /// Codes to be scanned against the tables of one query.
 ///
-/// `codes` holds whole groups. A group is `positions` pieces of 16 bytes, one for every four components; byte `j` of a
-/// piece has the four bits of vector `j` below and those of vector `j + 16` above. `tables` has 16 entries a position,
-/// of at most [`ENTRY_MAX`]. `factors` has one number of 0..=32767 a vector.
+/// `codes` contains whole groups. A group is `positions` pieces of 16 bytes, one for every four components; byte `j` of
+/// a piece has the four bits of vector `j` below and those of vector `j + 16` above. `tables` has 16 entries a
+/// position, of at most [`ENTRY_MAX`]. `factors` has one number of 0..=32767 a vector.
 ///
 /// The score of a vector is, all in `i16`:
 /// `sum = Σ tables[position][bits]`, `score = ((sum − bias) << shift) × factor`, divided by 2^15 and rounded.
@@ -49,7 +49,7 @@ pub(crate) struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    /// Pieces of a group, if the slices fit one another; what every kernel relies on.
+    /// The number of positions per group, if the slice lengths are consistent. Every kernel relies on this check.
     fn positions(&self) -> Option<usize> {
         let positions = self.tables.len() / 16;
         let whole = positions > 0
@@ -115,8 +115,8 @@ impl Kernels {
     }
 }
 
-/// Tells the processor that `bytes` will be read soon. Where there is no such instruction, the first of them is read:
-/// nothing waits for that.
+/// Hints that `bytes` will be read soon. Without a prefetch instruction, reads the first byte instead; no later work
+/// waits for that read.
 #[inline]
 pub(crate) fn prefetch(bytes: &[u8]) {
     #[cfg(target_arch = "x86_64")]

@@ -26,7 +26,7 @@ fn scan(scan: &Scan<'_>, positions: usize, found: &mut Vec<Hit>) {
 
 fn score(sum: u16, bias: i16, shift: u32, factor: i16) -> i16 {
     let centred = sum.cast_signed().wrapping_sub(bias) << shift;
-    // What the rounding multiply of SSSE3 and of NEON does.
+    // Matches the rounding multiply of SSSE3 and NEON.
     ((i32::from(centred) * i32::from(factor) + 0x4000) >> 15) as i16
 }
 

@@ -6,7 +6,7 @@ use super::{GROUP, Hit, Kernels, NIBBLE_BYTES, Pick, Scan};
 
 /// Prefetch distance for codes. Hardware prefetching stops at page boundaries, and a page is only a few groups.
 const AHEAD_BYTES: usize = 4096;
-/// The same for factors.
+/// Prefetch distance for factors, in groups.
 const AHEAD_GROUPS: usize = 8;
 
 /// The kernels that this CPU supports.
@@ -83,7 +83,7 @@ fn fetch_ahead(codes: &[u8]) {
     }
 }
 
-/// Turns the sums of a group into scores and tells those above the bar.
+/// Converts a group's sums to scores and appends those above the threshold to `found`.
 #[inline]
 #[target_feature(enable = "avx2")]
 fn tell(scan: &Scan<'_>, sums: [__m256i; 2], factors: &[i16; GROUP], first: u32, found: &mut Vec<Hit>) {

@@ -22,9 +22,9 @@ pub struct Prepared {
 pub struct External<'a> {
     /// The lesson's task.
     pub task: &'a str,
-    /// The rest of its text.
+    /// The rest of the lesson's text.
     pub text: &'a str,
-    /// Multiplies its score, as [`RankOptions::weight`] does for slots. Not positive: excluded.
+    /// Multiplies the lesson's score, as [`RankOptions::weight`] does for slots. Not positive: excluded.
     pub weight: f32,
 }
 

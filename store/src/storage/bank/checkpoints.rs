@@ -71,7 +71,7 @@ pub(super) struct StartedRef {
     /// Hash of the full action, used to match the step that resolves this mark.
     started: [u8; 32],
     pub at_ms: u64,
-    /// Truncated to the length sent to peers.
+    /// The action, truncated to the length sent to peers.
     pub action: String,
 }
 
@@ -268,7 +268,8 @@ impl Logs {
                 Entry::Head(head) => self.apply(ChangeKind::Head(slot, head)),
                 Entry::Step { run, n, state, at_ms, .. } => {
                     let step = StepRef { slot, state, at_ms };
-                    // Of two with one number, which only damage leaves, the later one was acknowledged last.
+                    // Only corruption leaves two steps with the same number. The later generation was acknowledged
+                    // last.
                     let later = steps.get(&(run, n)).is_none_or(|held| held.slot.generation < slot.generation);
                     if later {
                         steps.insert((run, n), step);
@@ -418,7 +419,7 @@ impl Plan<'_> {
         Ok(Slot { arrival, generation, parts, bytes })
     }
 
-    /// Puts an entry in place of another.
+    /// Replaces the entry in `slot`.
     fn log_replace(&mut self, slot: Slot, entry: &Entry) -> Result<Slot, WriteError> {
         let value = entry.to_bytes();
         let generation = self.after(slot.generation);
@@ -501,7 +502,7 @@ impl Plan<'_> {
 }
 
 impl Store {
-    /// Plans a change of the logs; durable when it returns. An error leaves everything as it was.
+    /// Plans and durably commits a change to the run logs. An error leaves the logs unchanged.
     pub(super) fn log_group<T>(
         &self,
         plan: impl FnOnce(&mut Plan<'_>, &Index) -> Result<Result<T, RunError>, WriteError>,
@@ -512,7 +513,7 @@ impl Store {
         })?
     }
 
-    /// Begins a run. Returns its first lease. Durable when it returns.
+    /// Durably begins a run and returns its first lease.
     pub fn begin_run(&self, new: NewRun, at_ms: u64) -> Result<Lease, RunError> {
         self.begin_from(new, None, at_ms)
     }
@@ -638,8 +639,8 @@ impl Store {
         })
     }
 
-    /// Notes that what is to be step `n` was started: until a step with that action is recorded, or one that settles
-    /// it, its effects are uncertain. Durable when it returns; the same again changes nothing.
+    /// Durably marks step `n` as started. Its effects are uncertain until a recorded step has the same action or
+    /// settles the mark. Idempotent.
     pub fn mark_started(&self, lease: &Lease, n: u32, what: &Step, at_ms: u64) -> Result<(), RunError> {
         self.log_group(|plan, index| {
             let state = match index.logs.get(&lease.name).and_then(|state| state.admit(lease).map(|()| state)) {
@@ -674,9 +675,8 @@ impl Store {
         })
     }
 
-    /// Notes lessons that the agent of a run was given, so that they are not given again and not learned again from it.
-    /// Those noted before, and more than a finished run keeps, are left out. Durable when it returns; says whether
-    /// there was anything new.
+    /// Durably records the lessons given to a run's agent, so that they are neither given again nor relearned from the
+    /// run. Skips duplicates and lessons beyond a finished run's limit. Returns whether any were new.
     pub fn note_given(&self, lease: &Lease, lessons: &[LessonId]) -> Result<bool, RunError> {
         self.log_group(|plan, index| {
             let state = match index.logs.get(&lease.name).and_then(|state| state.admit(lease).map(|()| state)) {
@@ -718,7 +718,7 @@ impl Store {
         })
     }
 
-    /// Everything durable of a run, its chain checked.
+    /// Reads a run's complete durable state and verifies its hash chain.
     ///
     /// # Errors
     /// [`RunError::Read`] where a step is damaged, or does not follow from those before it.
@@ -779,10 +779,10 @@ impl Store {
         Ok(Entry::from_bytes(&bytes).map_err(|e| damaged(slot, e))?)
     }
 
-    /// Ends a run: what was learned of it and the finished run are written, its steps are erased, as one durable group.
+    /// Ends a run in one durable group: writes its lessons and the finished run, and erases its steps.
     ///
     /// # Errors
-    /// State unchanged, except after [`WriteError::Stopped`], where what is on disk is not certain.
+    /// State unchanged, except after [`WriteError::Stopped`], where the on-disk state is uncertain.
     pub fn end_run(&self, keypair: &Keypair, at_ms: u64, batch: Batch, ending: &Ending) -> Result<Written, RunError> {
         self.end_run_with(keypair, at_ms, batch, &[], ending)
     }
@@ -822,7 +822,7 @@ impl Store {
         out
     }
 
-    /// What is known of a run by its name.
+    /// Looks up a run's metadata by name.
     pub fn run_info(&self, name: &str) -> Result<RunInfo, RunError> {
         self.index().logs.get(name).map(State::info)
     }

@@ -34,9 +34,9 @@ use crate::storage::{
     frame::{self, Packer},
 };
 
-/// Ratio of file size to live data above which compaction is due. sled's normal ratio is 1.5 to 2.5.
+/// Ratio of database file size to live data above which compaction is due. sled's normal ratio is 1.5 to 2.5.
 const WASTEFUL_TIMES: u64 = 3;
-/// The file must also have grown by half since the last compaction, or another would reclaim little.
+/// The database file must also have grown by half since the last compaction, or another would reclaim little.
 const GROWN_TIMES_HALF: u64 = 3;
 /// Disk space that compaction leaves free for other writes.
 const SPARE_ROOM_BYTES: u64 = 64 * 1024 * 1024;
@@ -46,7 +46,7 @@ const BATCH_BYTES: usize = 1024 * 1024;
 const LAST_CHANGES: usize = 200;
 /// Catch-up rounds before giving up because writers outpace the copy.
 const MAX_ROUNDS: usize = 50;
-/// The fresh database's lock, which sled gives back a moment after it is closed.
+/// Retries for the new database's lock, which sled releases shortly after closing.
 const LOCK_RETRIES: u32 = 100;
 const LOCK_RETRY: Duration = Duration::from_millis(20);
 
@@ -59,9 +59,9 @@ thread_local! {
 /// The result of a compaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rewritten {
-    /// Bytes of the file before.
+    /// Size of the database file before compaction, in bytes.
     pub before: u64,
-    /// Bytes of the file after.
+    /// Size of the database file after compaction, in bytes.
     pub after: u64,
 }
 
@@ -74,7 +74,7 @@ impl fmt::Display for Rewritten {
 /// Why compaction failed. The store keeps using the old database.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RewriteError {
-    /// The file system or sled refused.
+    /// An error from the file system or sled.
     #[error("could not {doing}: {detail}; check the disk; compaction will be retried")]
     Failed {
         /// The attempted operation, as a verb phrase.
@@ -186,7 +186,7 @@ impl Store {
                 fs::remove_dir_all(left).map_err(|e| failed("remove an earlier copy", e))?;
             }
         }
-        // A copy must not be what fills the disk.
+        // Check free space first: the copy must not fill the disk.
         let room = recover::room(paths).map_err(|e| failed("check the free disk space", e))?;
         let needed = disk.live.load(Ordering::Relaxed).saturating_mul(WASTEFUL_TIMES).saturating_add(SPARE_ROOM_BYTES);
         if room < needed {
@@ -226,7 +226,7 @@ impl Store {
         }
         self.know_both_files(&fresh.path.join("db"))?;
         self.switch(&mut fresh, mark, &mut scan)?;
-        // Not after a switch that failed: then it may be the database.
+        // Remove the old directory only after a successful switch: otherwise it may be the live database.
         fs::remove_dir_all(&paths.old).ok();
         self.know_both_files(&paths.database)
     }
@@ -274,7 +274,7 @@ impl Store {
         let db = self.0.disk.handle().ok_or(RewriteError::Closing)?;
         for key in keys {
             if frame::pack_first(&key).is_some_and(|first| first < mark) {
-                // Its frames lie in other packs by now.
+                // The changed pack's frames have already been merged into other packs.
                 return Err(RewriteError::Overtaken);
             }
             match db.get(&key).map_err(|e| failed("read the database", sled_text(&e)))? {
@@ -285,7 +285,7 @@ impl Store {
         fresh.write()
     }
 
-    /// Puts the copy in place of the database. Writers wait meanwhile, and readers for the renames.
+    /// Replaces the database with the copy. Writers block throughout, readers only during the renames.
     fn switch(&self, fresh: &mut Fresh, mark: u64, scan: &mut Scan) -> Result<(), RewriteError> {
         let (disk, paths) = (&self.0.disk, &self.0.disk.paths);
         let _order = self.order();
@@ -335,7 +335,7 @@ impl Store {
     }
 }
 
-/// Gives the copy the name of the database, which was moved aside, durably.
+/// Durably renames the copy to the database's path. The old database must already have been moved aside.
 fn put_in_place(paths: &recover::Paths) -> io::Result<()> {
     #[cfg(test)]
     if NAMING.get() == 0 {

@@ -65,12 +65,12 @@ impl ValueCount {
         self.kinds[place(tree)] += 1;
     }
 
-    /// How many values there are of each kind; `None` where that was not written down.
+    /// Value counts per kind; `None` if they were not persisted.
     pub fn kinds(&self) -> Option<Kinds> {
         (self.kinds.iter().sum::<u64>() == self.items).then_some(self.kinds)
     }
 
-    /// Whether both are of the same values.
+    /// Whether both counts cover the same values.
     pub fn same_values(&self, other: &Self) -> bool {
         (self.items, self.digest) == (other.items, other.digest)
     }
@@ -78,7 +78,7 @@ impl ValueCount {
     /// Encoded size outside the count file.
     pub const BYTES: usize = 8 + 8 + 32;
 
-    /// Its words, little-endian.
+    /// Encodes the count as little-endian words.
     pub fn to_bytes(self) -> [u8; Self::BYTES] {
         let mut out = [0; Self::BYTES];
         let words = [self.next_arrival, self.items].into_iter().chain(self.digest);
@@ -86,7 +86,7 @@ impl ValueCount {
         out
     }
 
-    /// Reads what [`ValueCount::to_bytes`] wrote.
+    /// Decodes the bytes that [`ValueCount::to_bytes`] wrote.
     pub fn from_bytes(bytes: &[u8; Self::BYTES]) -> Self {
         let mut words = bytes.chunks_exact(8).map(word);
         let mut next = || words.next().unwrap_or(0);
@@ -181,16 +181,16 @@ pub(crate) struct CountFile {
 /// The state, at open, of the file that counts stored values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CountFileState {
-    /// There was none.
+    /// The count file does not exist.
     Absent,
-    /// There was one, and neither slot is good.
+    /// The count file exists, but neither slot is valid.
     Damaged,
     /// The newer good slot.
     Count(Count),
 }
 
 impl CountFileState {
-    /// What the file at `path` says. Changes nothing.
+    /// Reads the state of the count file at `path` without modifying it.
     pub fn at(path: &Path) -> io::Result<Self> {
         match File::open(path) {
             Ok(mut file) => Self::read(&mut file),
@@ -212,7 +212,7 @@ impl CountFileState {
 }
 
 impl CountFile {
-    /// Opens or creates the file and reads the newer of its good slots.
+    /// Opens or creates the count file and reads the newer valid slot.
     pub fn open(path: &Path) -> io::Result<(Self, CountFileState)> {
         let mut file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let found = CountFileState::read(&mut file)?;
@@ -220,7 +220,7 @@ impl CountFile {
         Ok((Self { file, last, synced: Instant::now(), dirty: false }, found))
     }
 
-    /// Writes a new count into the older slot. Call only after what it counts is synced.
+    /// Writes a new count into the older slot. Call only after the counted values are synced.
     pub fn write(&mut self, count: Count, sync: bool) -> io::Result<()> {
         let count = Count { turn: self.last.turn + 1, ..count };
         self.file.write_all_at(&count.to_bytes(), count.turn % 2 * SLOT_BYTES)?;
@@ -232,7 +232,7 @@ impl CountFile {
         Ok(())
     }
 
-    /// Makes what was written durable.
+    /// Syncs the count file.
     pub fn sync(&mut self) -> io::Result<()> {
         if self.dirty {
             self.file.sync_data()?;

@@ -24,7 +24,7 @@ pub(crate) enum Fact {
 }
 
 impl Fact {
-    /// The arrival number of the value that it is about; a pack has none of its own.
+    /// The arrival number of the fact's value; `None` for a pack.
     pub fn arrival(&self) -> Option<u64> {
         match self {
             Self::Pack(_) => None,
@@ -41,7 +41,7 @@ pub(crate) struct RecordFact {
     pub bank: BankId,
     pub author: AuthorId,
     pub seq: u64,
-    /// The lesson that it teaches (true) or withdraws (false).
+    /// The lesson that the record teaches (true) or withdraws (false).
     pub word: Option<(LessonId, bool)>,
 }
 
@@ -56,7 +56,7 @@ impl RecordFact {
         Self { id: record.id(), bank: record.bank(), author: record.author(), seq: record.seq(), word }
     }
 
-    /// The body that it names.
+    /// The id of the lesson body that the record refers to.
     pub fn body(&self) -> Option<LessonId> {
         self.word.filter(|(_, taught)| *taught).map(|(lesson, _)| lesson)
     }

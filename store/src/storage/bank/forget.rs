@@ -29,7 +29,7 @@ const OVERTAKEN_MAX: usize = 3;
 /// The result of forgetting lessons. They are no longer visible or accepted from peers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Forgotten {
-    /// Lessons whose text was here and is erased.
+    /// Number of stored lesson bodies that were erased.
     pub erased: usize,
     /// Why compaction failed, leaving the text in the database file. It is retried automatically.
     pub not_rewritten: Option<RewriteError>,
@@ -128,7 +128,7 @@ impl Plan<'_> {
         if self.index.forgotten.len() + new > MAX_FORGOTTEN {
             return Err(WriteError::ForgottenFull(MAX_FORGOTTEN));
         }
-        // Packs as they are to be, several lessons may be in one.
+        // The updated packs. One pack may contain several of the lessons.
         let mut packs: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
         let mut erased = 0;
         for id in lessons {
@@ -169,7 +169,7 @@ impl Plan<'_> {
                     *bytes = out;
                 }
                 None => {
-                    // From before there were packs.
+                    // The body was stored in the older format, outside any pack.
                     let bytes = read(&key.to_bytes())?.ok_or_else(|| damaged("not in the database"))?;
                     let frame = Frame::read(key, &bytes).map_err(|e| damaged(&e.to_string()))?;
                     let generation = self.after(frame.generation);

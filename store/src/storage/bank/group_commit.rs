@@ -32,7 +32,7 @@ const ROUND_BYTES: usize = 2 * 1024 * 1024;
 /// large pages touched once stay in memory regardless of the cache size. A caller [asks again](Database::ask_again) to
 /// fill the queue.
 pub(super) const SLED_QUEUE_PLACES: usize = 64;
-/// Values of one group or run that lie on one page of sled: it has up to 16 and is then cut in two.
+/// Values of one group or run per sled page. sled splits a page in two beyond 16 values.
 pub(super) const SLED_PAGE_VALUES: usize = 9;
 /// Extra lookups per written value. The write itself counts as two accesses.
 const ASKED_AFTER_WRITING: usize = SLED_QUEUE_PLACES.div_ceil(SLED_PAGE_VALUES) - 2;
@@ -50,7 +50,7 @@ pub(super) struct Group {
     pub facts: Vec<Fact>,
     /// The arrival number after the last one in the group.
     pub next_arrival: u64,
-    /// One above the highest own seq in the group; 0 if there is none.
+    /// One above the highest local sequence number in the group; 0 if there is none.
     pub seq_bound: u64,
 }
 
@@ -73,7 +73,7 @@ pub(super) struct Database {
 pub(super) struct Disk {
     /// `None` while the database is being replaced. Must not be locked recursively.
     pub base: RwLock<Option<Database>>,
-    /// Read-locked by each [`Handle`]: sled cannot reopen the file while one exists.
+    /// Read-locked by each [`Handle`]: sled cannot reopen the database file while one exists.
     pub in_use: RwLock<()>,
     pub count: Mutex<(CountFile, Count)>,
     pub summary: Mutex<Option<Summary>>,
@@ -89,7 +89,7 @@ pub(super) struct Disk {
 
 /// A database handle that blocks neither writes nor compaction.
 pub(super) struct Handle<'a> {
-    // In the order in which they must be dropped.
+    // Fields are in the required drop order.
     db: sled::Db,
     _in_use: RwLockReadGuard<'a, ()>,
 }
@@ -129,8 +129,8 @@ impl Database {
 impl Disk {
     /// Writes the groups as one batch and returns once it is durable.
     ///
-    /// sled's flush calls `sync_file_range` on Linux, which neither empties the disk's cache nor writes the file's
-    /// length and extents, so a sync of ours follows.
+    /// sled's flush calls `sync_file_range` on Linux, which neither empties the disk's cache nor writes the database
+    /// file's length and extents, so a sync of ours follows.
     fn commit(&self, groups: &[Group]) -> Result<(), String> {
         let mut batch = sled::Batch::default();
         for (key, value) in groups.iter().flat_map(|g| &g.changes) {
@@ -142,7 +142,7 @@ impl Disk {
         let guard = self.base.read();
         let base = guard.as_ref().ok_or(BETWEEN)?;
         base.write(batch)?;
-        // It is durable, whatever comes of this.
+        // The batch is already durable, so a failed lookup does not fail the commit.
         let mut written = groups.iter().flat_map(|g| &g.changes).filter(|(_, value)| value.is_some());
         let asked = written.try_for_each(|(key, _)| base.ask_again(key, ASKED_AFTER_WRITING));
         if let Err(error) = asked {
@@ -239,7 +239,7 @@ impl Drop for Disk {
             count.tally
         };
         let base = self.base.write().take();
-        // sled may panic where the disk fails it; what was acknowledged is durable all the same.
+        // sled may panic on a disk error. Acknowledged writes are already durable.
         let closed = catch_unwind(AssertUnwindSafe(|| drop(base)));
         let summary = self.summary().take();
         if let (Ok(()), Some(summary), false) = (closed, summary, self.doubtful.load(Ordering::Relaxed)) {
@@ -261,11 +261,11 @@ pub(super) fn guarded<T>(f: impl FnOnce() -> Result<T, sled::Error>) -> Result<T
     }
 }
 
-/// An error of sled in words a user knows.
+/// Formats a sled error for users.
 pub(crate) fn sled_text(error: &sled::Error) -> String {
     match error {
         sled::Error::Io(e) => io_text(e),
-        // Its own text speaks of file offsets and backtraces.
+        // sled's own message contains file offsets and backtraces.
         sled::Error::Corruption { .. } => "sled reports data corruption".into(),
         other => other.to_string(),
     }
@@ -386,7 +386,7 @@ impl Queue {
     }
 }
 
-/// While it lives nothing is committed; groups may still be queued.
+/// A guard that blocks commits. Groups may still be queued.
 #[derive(Debug)]
 pub(super) struct Pause<'a>(&'a Queue);
 
@@ -408,7 +408,7 @@ impl Queue {
         Pause(self)
     }
 
-    /// Takes no more writes, as after one that failed.
+    /// Refuses further writes, as after a failed commit.
     pub fn stop(&self, reason: String) {
         self.lock().failed = Some(reason);
         self.wake.notify_all();

@@ -39,10 +39,10 @@ impl<K: Hashed> ShardedIdMap<K> {
         self.0.iter().map(|table| table.len()).sum()
     }
 
-    /// Makes room for so many more, if they are spread as hashes are.
+    /// Reserves capacity for `more` uniformly distributed ids.
     pub fn reserve(&mut self, more: usize) {
         let each = more / self.0.len();
-        // None of the tables gets much more than its part: four times the square root of it, once in thousands.
+        // A shard exceeds its expected size by four times the square root only once in thousands of cases.
         let each = each + 4 * each.isqrt();
         self.0.iter_mut().for_each(|table| table.reserve(each));
     }
@@ -55,17 +55,17 @@ impl<K: Hashed> ShardedIdMap<K> {
         self.0[usize::from(id.first_byte())].get(id)
     }
 
-    /// Returns the number that the id had.
+    /// Inserts an id and returns its previous arrival number.
     pub fn insert(&mut self, id: K, arrival: u64) -> Option<u64> {
         self.0[usize::from(id.first_byte())].insert(id, arrival)
     }
 
-    /// Returns the number that the id had.
+    /// Removes an id and returns its arrival number.
     pub fn remove(&mut self, id: &K) -> Option<u64> {
         self.0[usize::from(id.first_byte())].remove(id)
     }
 
-    /// In no order.
+    /// Iterates over ids and arrival numbers in arbitrary order.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &u64)> {
         self.0.iter().flatten()
     }

@@ -15,19 +15,19 @@ const BLOCK: usize = 16;
 /// Why a record of another node is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// Its signature.
+    /// The record failed signature verification.
     #[error("invalid record: {0}")]
     Record(#[from] RecordError),
-    /// The body that came along.
+    /// The accompanying lesson body is invalid.
     #[error("invalid lesson body: {0}")]
     Body(#[from] LessonError),
 }
 
-/// Checks records of others, each with the bytes of its body if they came along; answers in their order.
+/// Verifies peers' records and any accompanying lesson bodies. Results are in input order.
 ///
-/// Each signature is checked by itself and strictly. Checking them in batches would be twice as fast, but accepts keys
-/// and signatures that the strict rule refuses, and then two nodes would hold different sets. What is saved is
-/// unpacking the same author's key for each.
+/// Each signature is verified individually and strictly. Batch verification would be twice as fast, but accepts keys
+/// and signatures that strict verification rejects, so nodes would diverge. The only saving is that an author's key is
+/// not decompressed again for each record.
 pub fn check(items: &[(UnverifiedRecord, Option<Vec<u8>>)]) -> Vec<Result<Incoming, Refused>> {
     let work = |keys: &mut Keys, (record, body): &(UnverifiedRecord, Option<Vec<u8>>)| {
         let body = body.as_deref().map(Lesson::from_bytes).transpose()?;

@@ -24,7 +24,7 @@ use crate::storage::frame::Tree;
 
 /// A map keyed by 32-byte hashes or public keys. A secret seed is enough to prevent hash flooding.
 pub(crate) type IdMap<K, V> = HashMap<K, V, RandomState>;
-/// A set of ids, in the same way.
+/// A set of ids, with the same seeded hasher as `IdMap`.
 pub(crate) type IdSet<K> = HashSet<K, RandomState>;
 
 #[derive(Debug, Default)]
@@ -42,9 +42,9 @@ pub(crate) struct Index {
     pub runs: IdMap<RunDigest, RunRef>,
     pub tasks: HashMap<String, Vec<RunDigest>>,
     pub settings: HashMap<String, SettingRef>,
-    /// Authors whose keys sign here.
+    /// Local authors: those whose keys sign on this node.
     pub own: BTreeSet<AuthorId>,
-    /// No own record gets a number below this one; raised after a restore.
+    /// Minimum sequence number for new local records; raised after a restore.
     pub seq_floor: u64,
     pub notes: Vec<String>,
     /// Logs of open runs.
@@ -55,12 +55,12 @@ pub(crate) struct Index {
 pub(crate) struct BankState {
     pub id: BankId,
     pub info: Option<BankInfo>,
-    /// In order of arrival.
+    /// The bank's records in arrival order.
     pub records: Vec<(u64, RecordId)>,
     pub highest_seq: IdMap<AuthorId, u64>,
     pub own: IdMap<AuthorId, OwnState>,
-    /// Lessons that records of this bank teach and whose body is not here. Records may name any bytes, so these are
-    /// hashed as such.
+    /// Lessons taught in this bank whose bodies are not stored. A record may name arbitrary bytes as an id, so this set
+    /// uses the default hasher.
     pub missing: HashSet<LessonId>,
 }
 
@@ -108,7 +108,7 @@ impl OwnState {
 }
 
 impl Index {
-    /// The pack that holds the value of an arrival number, if a pack does.
+    /// The pack that contains the value with this arrival number, if any.
     pub fn pack_of(&self, arrival: u64) -> Option<u64> {
         let behind = self.packs.partition_point(|first| *first <= arrival);
         self.packs.get(behind.checked_sub(1)?).copied()
@@ -118,7 +118,7 @@ impl Index {
         self.banks.get(*self.bank_of.get(id)?)
     }
 
-    /// The state of a bank, made on first sight: after damage its records may be there without its name.
+    /// A bank's state, created on first use: after corruption, records may exist without their bank's name.
     pub fn bank_mut(&mut self, id: &BankId) -> &mut BankState {
         let at = *self.bank_of.entry(*id).or_insert_with(|| {
             self.banks.push(BankState {
@@ -134,7 +134,7 @@ impl Index {
         &mut self.banks[at]
     }
 
-    /// Makes room for so many records and bodies.
+    /// Reserves capacity for the given numbers of records and lesson bodies.
     pub fn reserve(&mut self, records: usize, lessons: usize) {
         self.records.reserve(records);
         self.lessons.reserve(lessons);
@@ -188,7 +188,7 @@ impl Index {
 
     fn forget(&mut self, arrival: u64, lesson: LessonId) {
         match self.lessons.get(&lesson) {
-            // It came again, later.
+            // The body was stored again after this tombstone.
             Some(held) if *held > arrival => return,
             Some(_) => self.lessons.remove(&lesson),
             None => None,
@@ -220,7 +220,7 @@ impl Index {
         Some(highest.checked_add(1)?.max(self.seq_floor))
     }
 
-    /// The highest number any own author has used in any bank.
+    /// The highest sequence number that any local author has used in any bank.
     pub fn highest_own_seq(&self) -> u64 {
         let own = |author: &AuthorId| self.own.contains(author);
         self.banks.iter().flat_map(|b| &b.highest_seq).filter(|(a, _)| own(a)).map(|(_, s)| *s).max().unwrap_or(0)

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{run::digest_hex, storage::frame::Tree};
 
-/// Ids of each kind that a line names; a bank that lost its whole file lost millions.
+/// Maximum ids of each kind in a report line. Losing the whole database file can lose millions.
 const MAX_LISTED: usize = 20;
 
 /// Values that are in the count file but missing, with ids where known.
@@ -88,13 +88,13 @@ impl Lost {
         unnamed
     }
 
-    /// Whether more are named than a line shows.
+    /// Whether there are more ids than a report line shows.
     pub(crate) fn is_cut(&self) -> bool {
         self.records.len().max(self.lessons.len()).max(self.runs.len()) > MAX_LISTED
     }
 }
 
-/// What a fact is about, as a report names it.
+/// The name of a fact's value, for reports.
 pub(super) fn name_of(fact: &Fact) -> Option<String> {
     match fact {
         Fact::Record(_, record) => Some(record_line(&(record.id, record.word.map(|(lesson, _)| lesson)))),
@@ -117,7 +117,7 @@ pub(super) fn run_line(run: &RunDigest) -> String {
 }
 
 impl fmt::Display for Lost {
-    /// The first of each kind by name, and how many more there are.
+    /// Lists the first ids of each kind and counts the rest.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts: Vec<String> = self.records.iter().take(MAX_LISTED).map(record_line).collect();
         parts.extend(self.lessons.iter().take(MAX_LISTED).map(lesson_line));

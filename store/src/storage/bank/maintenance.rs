@@ -34,7 +34,7 @@ const MAX_RECOVERED: usize = 100;
 pub struct Upkeep {
     /// Bytes of the database file.
     pub file_bytes: u64,
-    /// Bytes of the values in it, runs rounded up to whole parts after a quick opening.
+    /// Total size of the stored values. After an open from the summary, run sizes are estimated from their part counts.
     pub live_bytes: u64,
     /// Compactions since the store was opened.
     pub rewrites: u32,
@@ -50,7 +50,7 @@ pub struct Upkeep {
     pub recovered: Vec<String>,
 }
 
-/// The running thread; dropping it ends it.
+/// A handle that stops the maintenance thread when dropped.
 #[derive(Debug)]
 pub(super) struct MaintenanceThread {
     signal: Arc<Signal>,
@@ -172,7 +172,7 @@ impl Store {
         let mut index = self.index_mut();
         let mut base = disk.base.write();
         let old = base.take();
-        // sled may panic while it closes a file that failed it.
+        // sled may panic when closing the database after an I/O error.
         drop(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| drop(old))));
         // Flush the summary, which identifies any lost values.
         disk.summary().iter_mut().for_each(Summary::flush);
@@ -185,7 +185,7 @@ impl Store {
         let count = Count { session, tally: scan.tally, ..before };
         {
             let (count_file, last) = &mut *disk.count();
-            // Only once it is written: until then another attempt is to find the same loss.
+            // Update the in-memory count only after the write succeeds, so that a retry detects the same loss.
             count_file.write(count, true).map_err(|e| e.to_string())?;
             *last = count;
         }

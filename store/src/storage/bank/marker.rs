@@ -21,7 +21,7 @@ pub(crate) type Identity = [u8; IDENTITY_BYTES];
 
 const TEXT: &str = "This file's identity tells Folklore whether this directory was copied. Copying is fine.\n";
 
-/// Makes a new marker in place of any that is there, durably.
+/// Durably creates a new marker file, replacing any existing one.
 pub(crate) fn renew(marker: &Path) -> io::Result<()> {
     let fresh = marker.with_extension("marker-new");
     let mut file = File::create(&fresh)?;
@@ -55,7 +55,7 @@ fn birth_ns(meta: &Metadata) -> u64 {
         .map_or(0, |d| d.as_secs().wrapping_mul(1_000_000_000).wrapping_add(u64::from(d.subsec_nanos())))
 }
 
-/// Syncs the directory that holds `path`, so that a name made or changed in it lasts.
+/// Syncs the parent directory of `path`, making a creation or rename durable.
 pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(dir) if dir.as_os_str().is_empty() => File::open(".")?.sync_all(),

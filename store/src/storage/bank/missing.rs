@@ -1,7 +1,7 @@
 //! Tracks lost values until they are restored.
 //!
 //! `bank.lost` lists one per line. It is written before the count file is lowered, so every later start reports the
-//! loss until the values return or the user deletes the file.
+//! loss until the values return or the user deletes `bank.lost`.
 
 use std::{
     collections::HashSet,
@@ -23,15 +23,15 @@ use super::{
 };
 use crate::storage::frame::Tree;
 
-/// Ids of each kind that the file names, 150 bytes each; more than these are counted. A bank of a million lessons that
-/// is lost whole is named whole.
+/// Maximum ids of each kind in `bank.lost`, 150 bytes each. Further losses are only counted. Enough to list the total
+/// loss of a bank with a million lessons.
 const MAX_NAMED: usize = 1_000_000;
 /// Most count-only loss entries retained, oldest first. They accumulate across opens.
 const MAX_COUNTED: usize = 100;
-/// Longest file that is read: all that it may name.
+/// Read limit for `bank.lost`, large enough for the maximum number of ids.
 const MAX_FILE_BYTES: u64 = 512 * 1024 * 1024;
 
-/// What is missing, as the file lists it.
+/// The missing values listed in `bank.lost`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Missing {
     /// Lost values with known ids.
@@ -41,7 +41,7 @@ pub(crate) struct Missing {
 }
 
 impl Missing {
-    /// What the file lists; lines that make no sense are passed over.
+    /// Reads the lost list at `path`, skipping malformed lines.
     pub fn read(path: &Path) -> io::Result<Self> {
         let mut bytes = Vec::new();
         match File::open(path) {
@@ -63,7 +63,7 @@ impl Missing {
         } else if let Some(lesson) = line.strip_prefix("the text of lesson ") {
             self.named.lessons.push(lesson.parse().ok()?);
         } else if let Some(run) = line.strip_prefix("run ") {
-            // Both are a hash in 64 digits.
+            // A run digest has the same text form as a record id: 64 hex digits.
             self.named.runs.push(run.parse::<RecordId>().ok()?.0);
         } else if line.starts_with(|first: char| first.is_ascii_digit()) && self.counted.len() < MAX_COUNTED {
             self.counted.push(line.to_owned());
@@ -97,7 +97,7 @@ impl Missing {
         self.named.runs.retain(|digest| !here(index.runs.get(digest).map(|run| &run.arrival)));
     }
 
-    /// Puts the list into the file's place, durably; an empty one has no file.
+    /// Durably replaces the lost list at `path`, or removes it if the list is empty.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         if self.is_empty() {
             return match fs::remove_file(path) {
@@ -126,13 +126,13 @@ impl Missing {
         self.len() == 0
     }
 
-    /// Records and lessons: what peers may hold.
+    /// Number of missing records and lessons, the values that peers may be able to restore.
     fn refillable(&self) -> usize {
         self.named.records.len() + self.named.lessons.len()
     }
 }
 
-/// Adds those that are not there yet, up to [`MAX_NAMED`]. Returns how many more there are.
+/// Appends the items of `more` that are not listed yet, up to [`MAX_NAMED`] in total. Returns how many did not fit.
 fn add_new<T: Clone, I: Hash + Eq>(held: &mut Vec<T>, more: &[T], id: impl Fn(&T) -> I) -> u64 {
     let known: HashSet<I> = held.iter().map(&id).collect();
     let mut new: Vec<T> = more.iter().filter(|one| !known.contains(&id(one))).cloned().collect();
@@ -144,7 +144,7 @@ fn add_new<T: Clone, I: Hash + Eq>(held: &mut Vec<T>, more: &[T], id: impl Fn(&T
 }
 
 impl fmt::Display for Missing {
-    /// The first of each kind by name, and how many more there are.
+    /// Lists the first ids of each kind and counts the rest.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let named = self.named.to_string();
         let parts = Some(named.as_str()).filter(|named| !named.is_empty());
@@ -170,16 +170,16 @@ pub(super) struct LossTracker(Mutex<LossState>);
 struct LossState {
     missing: Missing,
     file: PathBuf,
-    /// How many records and lessons were missing when this was begun.
+    /// Number of records and lessons that were missing when tracking started.
     of: usize,
-    /// Whether peers may hold more than is here, named or not.
+    /// Whether peers may have values that this store lacks, identified or not.
     may_lack: bool,
     /// Record, lesson and run counts at the last check.
     looked_at: Option<(usize, usize, usize)>,
 }
 
 impl LossTracker {
-    /// Starts from the file's list. `may_lack` means there may also be unidentified losses.
+    /// Starts from the list in `bank.lost`. `may_lack` means there may also be unidentified losses.
     pub fn new(missing: Missing, file: &Path, may_lack: bool) -> Self {
         Self(Mutex::new(LossState::new(missing, file, may_lack)))
     }
@@ -191,7 +191,7 @@ impl LossTracker {
         *watched = LossState::new(missing, &watched.file, may_lack);
     }
 
-    /// Notes that there may be more than is listed.
+    /// Records that there may be unlisted losses.
     pub fn doubt(&self) {
         self.lock().may_lack = true;
     }
@@ -229,7 +229,7 @@ impl Store {
         wanted
     }
 
-    /// How much of what the bank lost has come back since it was opened.
+    /// Progress in restoring lost values since the store was opened.
     pub fn refilled(&self) -> Refilled {
         let wanted = self.wanted();
         Refilled { back: (wanted.of - wanted.missing.refillable()) as u64, of: wanted.of as u64 }

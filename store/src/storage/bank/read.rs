@@ -24,7 +24,7 @@ use crate::{
     },
 };
 
-/// Values that a thread reads at a time when many are: some packs full, since neighbours lie in one pack.
+/// Values per thread in a bulk read. Spans several packs, since consecutive values share a pack.
 pub(super) const BLOCK: usize = 1024;
 
 fn damaged(what: impl ToString, detail: impl ToString) -> ReadError {
@@ -150,7 +150,7 @@ impl<'a> Reader<'a> {
             }
             out.extend_from_slice(frame.payload);
             if key.tree == Tree::Run {
-                // Runs are large and many are read once. Most parts lie on one page.
+                // Runs are large and many are read once. Most parts share one page.
                 let on_page = usize::from(parts).min(SLED_PAGE_VALUES);
                 self.store.0.disk.ask_again(&key.to_bytes(), SLED_QUEUE_PLACES / on_page)?;
             }
@@ -168,7 +168,7 @@ impl<'a> Reader<'a> {
         if record.id() != *id {
             return Err(damaged(name(), "another record"));
         }
-        // It was verified before it was stored, under a hash that was just checked.
+        // The signature was verified before the record was stored, and the frame's checksum was just checked.
         Ok(record.assume_verified())
     }
 
@@ -200,8 +200,7 @@ impl Store {
         arrival.map(|arrival| Reader::new(self).record(arrival, id)).transpose()
     }
 
-    /// The records among `ids` that are here, each with the body it teaches where that is here too. Unknown ids are
-    /// left out.
+    /// The stored records among `ids`, each with the lesson body it teaches, if stored. Skips unknown ids.
     pub fn records(&self, ids: &[RecordId]) -> Result<Vec<(Record, Option<Lesson>)>, ReadError> {
         let mut out = Vec::with_capacity(ids.len());
         let mut reader = Reader::new(self);
@@ -223,12 +222,12 @@ impl Store {
         arrival.map_or(Ok(None), |arrival| Reader::new(self).lesson(arrival, id))
     }
 
-    /// Whether the body of a lesson is here.
+    /// Whether a lesson's body is stored.
     pub fn has_lesson(&self, id: &LessonId) -> bool {
         self.shown(self.index().lessons.get(id)).is_some()
     }
 
-    /// The ids of a bank's records in the order in which they came.
+    /// The ids of a bank's records in arrival order.
     pub fn record_ids(&self, bank: &BankId) -> Vec<RecordId> {
         self.arrivals(bank).into_iter().map(|(_, id)| id).collect()
     }
@@ -241,13 +240,13 @@ impl Store {
         bank.records[..shown].to_vec()
     }
 
-    /// Calls `f` with each record of a bank, in the order in which they came. Records that come meanwhile are left out.
+    /// Calls `f` with each record of a bank, in arrival order. Skips records that arrive during the call.
     pub fn for_each_record(&self, bank: &BankId, mut f: impl FnMut(&Record)) -> Result<(), ReadError> {
         self.read_records(&self.arrivals(bank), |record| f(record))
     }
 
-    /// Calls `f` with the records of these ids that are here and can be read, in no order, some of them more than once;
-    /// says whether that is all of them.
+    /// Calls `f` with each stored, readable record among `ids`, in arbitrary order and possibly more than once. Returns
+    /// whether all were read.
     pub(crate) fn each_readable(&self, ids: impl Iterator<Item = RecordId>, mut f: impl FnMut(&Record)) -> bool {
         let (mut wanted, mut found) = (0, Vec::new());
         let durable = self.0.queue.durable();
@@ -260,7 +259,7 @@ impl Store {
             }
         }
         let mut whole = found.len() == wanted;
-        // Neighbours lie in one pack.
+        // Sort, because consecutive records share a pack.
         found.sort_unstable();
         if self.read_records(&found, &mut f).is_err() {
             whole = false;
@@ -285,12 +284,12 @@ impl Store {
         )
     }
 
-    /// Calls `f` with each lesson whose body is here, in the order in which the bodies came.
+    /// Calls `f` with each stored lesson body, in arrival order.
     pub fn for_each_lesson(&self, f: impl FnMut(&Lesson)) -> Result<(), ReadError> {
         self.for_each_lesson_from(0, f)
     }
 
-    /// As [`Store::for_each_lesson`], for those that came with this arrival number or later.
+    /// As [`Store::for_each_lesson`], for lessons with an arrival number of at least `first`.
     pub(crate) fn for_each_lesson_from(&self, first: u64, mut f: impl FnMut(&Lesson)) -> Result<(), ReadError> {
         let mut lessons = self.lesson_arrivals(first);
         lessons.sort_unstable();
@@ -306,14 +305,14 @@ impl Store {
 
     fn lesson_arrivals(&self, first: u64) -> Vec<(u64, LessonId)> {
         let (wanted, index) = (first..self.0.queue.durable(), self.index());
-        // Mostly there is nothing new, and a million lessons need not be looked at for it.
+        // Usually nothing is new, so avoid scanning up to millions of lessons.
         if first >= index.next_arrival {
             return Vec::new();
         }
         index.lessons.iter().map(|(id, a)| (*a, *id)).filter(|(a, _)| wanted.contains(a)).collect()
     }
 
-    /// As [`Store::for_each_record`], for those that came with this arrival number or later.
+    /// As [`Store::for_each_record`], for records with this arrival number or later.
     pub(crate) fn for_each_record_from(
         &self,
         bank: &BankId,
@@ -369,7 +368,7 @@ impl Store {
         banks.iter().filter_map(of_bank).chain([first]).min().unwrap_or(durable)
     }
 
-    /// Lessons that records of the bank teach and whose body is not here, sorted.
+    /// Lessons that records of the bank teach and whose body is not stored, sorted.
     pub fn missing_bodies(&self, bank: &BankId) -> Vec<LessonId> {
         let mut out: Vec<LessonId> =
             self.index().bank(bank).map(|b| b.missing.iter().copied().collect()).unwrap_or_default();
@@ -387,29 +386,29 @@ impl Store {
         Ok(Some(run))
     }
 
-    /// How a run ended, without reading it; `None` if it is not here.
+    /// How a run ended, without reading it; `None` if it is not stored.
     pub fn run_outcome(&self, digest: &RunDigest) -> Option<Outcome> {
         let run = self.index().runs.get(digest).copied();
         run.filter(|r| r.arrival < self.0.queue.durable()).map(|r| r.outcome)
     }
 
-    /// About how many bytes a run has, without reading it: never less, and at most a part more.
+    /// A run's approximate size in bytes, without reading the run. Never too low, and at most one part too high.
     pub fn run_bytes(&self, digest: &RunDigest) -> Option<u64> {
         let run = self.index().runs.get(digest).copied();
         run.map(|run| u64::from(run.parts) * frame::RUN_PART_BYTES as u64)
     }
 
-    /// The runs of a task, in the order in which they came.
+    /// The runs of a task, in arrival order.
     pub fn runs_of_task(&self, task_key: &str) -> Result<Vec<RunRow>, ReadError> {
         self.run_digests_of_task(task_key).iter().filter_map(|digest| self.run(digest).transpose()).collect()
     }
 
-    /// The digests of a task's runs, in the order in which they came: a task may have more runs than fit into memory.
+    /// The digests of a task's runs, in arrival order: a task may have more runs than fit into memory.
     pub fn run_digests_of_task(&self, task_key: &str) -> Vec<RunDigest> {
         self.index().tasks.get(task_key).cloned().unwrap_or_default()
     }
 
-    /// The digests of all runs held, in the order in which they came.
+    /// The digests of all stored runs, in arrival order.
     pub fn run_digests(&self) -> Vec<RunDigest> {
         let durable = self.0.queue.durable();
         let mut runs: Vec<(u64, RunDigest)> = self
@@ -423,7 +422,7 @@ impl Store {
         runs.into_iter().map(|(_, digest)| digest).collect()
     }
 
-    /// The runs whose digest in hex begins so: none, the one, or two of several.
+    /// Up to two run digests whose hex form starts with `prefix`. Two mean that the prefix is ambiguous.
     pub fn find_runs(&self, prefix: &str) -> Vec<RunDigest> {
         let durable = self.0.queue.durable();
         let index = self.index();
@@ -449,18 +448,18 @@ impl Store {
         self.index().settings.get(name).map(|s| s.value.clone())
     }
 
-    /// What recovery and admission noted for the operator, oldest first.
+    /// Operator notes from recovery and record admission, oldest first.
     pub fn notes(&self) -> Vec<String> {
         self.index().notes.clone()
     }
 
-    /// Values that were asked for and could not be read since the bank was opened, each in words: the first
-    /// [`MAX_UNREADABLE`] of them. Opening the bank again repairs what can be repaired.
+    /// Describes the first [`MAX_UNREADABLE`] values that could not be read since the store was opened. Reopening the
+    /// store repairs them where possible.
     pub fn unreadable(&self) -> Vec<String> {
         self.0.unreadable.lines()
     }
 
-    /// Whether the bank still takes writes; the error says what to do when it does not.
+    /// Checks that the store accepts writes. The error names the remedy.
     pub fn writable(&self) -> Result<(), WriteError> {
         self.0.queue.check()
     }

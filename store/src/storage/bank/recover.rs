@@ -4,7 +4,7 @@
 //! 2. Move sled's snapshot files aside, so that sled rebuilds them from its log.
 //! 3. If that fails or values are missing, salvage all frames from the raw files into a new database.
 //!
-//! sled overwrites what it considers a torn log tail, so the tail is backed up first and salvage reads the backup too.
+//! sled overwrites a log tail that it considers torn, so the tail is backed up first and salvage reads the backup too.
 //! Every stage reports its actions. Damaged files are kept.
 
 mod salvage;
@@ -37,8 +37,7 @@ pub(crate) const SEGMENT_BYTES: usize = 8 * 1024 * 1024;
 /// Segments that may wait for sled's next snapshot file when a bank is closed: 64 MiB, which copy and replay in a
 /// moment.
 const MAX_UNSUMMED_SEGMENTS: usize = 8;
-/// A handle that is just being closed, or a child process that is just being started, gives sled's lock back after at
-/// most this long.
+/// Retries for sled's lock, which a closing handle or a starting child process may keep briefly.
 const LOCK_RETRIES: u32 = 40;
 const LOCK_RETRY: Duration = Duration::from_millis(50);
 
@@ -48,7 +47,7 @@ pub(crate) struct Paths {
     pub dir: PathBuf,
     /// sled's directory.
     pub bank: PathBuf,
-    /// sled's file in it.
+    /// The database file in sled's directory.
     pub database: PathBuf,
     pub lock: PathBuf,
     pub count: PathBuf,
@@ -83,24 +82,24 @@ impl Paths {
         }
     }
 
-    /// Where the database lies: after a rebuild or rewrite that was cut short between its renames, where
-    /// [`finish_interrupted`] would take it from.
+    /// The current database directory. If a rebuild or compaction was interrupted between its renames, this is the
+    /// directory that [`finish_interrupted`] would install.
     pub fn bank_now(&self) -> &Path {
         [&self.bank, &self.rebuild, &self.old].into_iter().find(|path| path.exists()).unwrap_or(&self.bank)
     }
 
-    /// The summary that has the most names: after an opening that was cut short the one from before it.
+    /// The summary file that identifies the most values: the previous one if an open was interrupted.
     pub fn names_now(&self) -> &Path {
         if self.names.exists() { &self.names } else { &self.summary }
     }
 
-    /// Copies of log segments, made before an opening that has not ended well yet.
+    /// Backups of log segments, made for an open that has not succeeded yet.
     fn spares(&self) -> Vec<PathBuf> {
         (0..MAX_SPARES).map(|n| self.dir.join(format!("bank.spare-{n}"))).filter(|p| p.exists()).collect()
     }
 }
 
-/// One from an opening that was cut short, one from this opening.
+/// Maximum log backups: one from an interrupted open and one from the current open.
 const MAX_SPARES: usize = 2;
 
 /// An open database and the results of recovery.
@@ -110,19 +109,19 @@ pub(crate) struct Recovered {
     pub steps: Vec<String>,
     pub lost: u64,
     pub lost_values: Lost,
-    /// All that is missing, what earlier openings lost too.
+    /// All missing values, including losses found by earlier opens.
     pub missing: Missing,
     /// Whether recovery found a problem beyond cleaning up interrupted work.
     pub amiss: bool,
 }
 
-/// The lock of a data directory. Held until it is dropped, or the process ends, however it ends.
+/// The lock on a data directory. Released on drop, or when the process ends for any reason.
 #[derive(Debug)]
 pub(crate) struct DirLock(File);
 
 impl Drop for DirLock {
     fn drop(&mut self) {
-        // Closing the file is not enough: a child process that is just being started holds it too until it runs.
+        // Closing the lock file is not enough: a forked child process shares the lock until it calls exec.
         rustix::fs::flock(&self.0, rustix::fs::FlockOperation::Unlock).ok();
     }
 }
@@ -294,7 +293,7 @@ fn summary(paths: &Paths, counted: &ValueCount) -> Option<LoadedSummary> {
     let loaded = FileFingerprint::at(&paths.database).and_then(|look| Summary::load(&paths.summary, look));
     match loaded {
         Ok(loaded) => loaded.filter(|loaded| loaded.tally == *counted).map(|mut loaded| {
-            // The count also knows how many there are of each kind.
+            // Unlike the summary, the count file has per-kind counts.
             loaded.tally = *counted;
             loaded
         }),
@@ -305,7 +304,7 @@ fn summary(paths: &Paths, counted: &ValueCount) -> Option<LoadedSummary> {
     }
 }
 
-/// Opens sled and reads everything once, as far as the summary does not say it already.
+/// Opens sled and scans the values that the summary does not cover.
 fn attempt(
     paths: &Paths,
     counted: u64,
@@ -334,7 +333,7 @@ fn attempt(
             Ok(Err(error)) => error,
             Err(panic) => {
                 let detail = panic_text(panic.as_ref());
-                // sled also panics where the system refuses; then nothing is damaged.
+                // sled also panics on OS errors, which do not indicate corruption.
                 room_to_write(paths).map_err(Failure::System)?;
                 return Err(Failure::Damage(detail));
             }
@@ -347,7 +346,7 @@ fn attempt(
         if is_lock_error(&error) {
             return Err(match first {
                 First::Yes => Failure::System(OpenError::Locked { dir: paths.dir.clone() }),
-                // We hold the directory's lock, so it is an attempt of our own that panicked and kept sled's.
+                // This process has the directory lock, so one of its earlier attempts panicked and leaked sled's lock.
                 First::No => Failure::Damage("an earlier attempt still holds the file lock".into()),
             });
         }
@@ -355,7 +354,7 @@ fn attempt(
     }
 }
 
-/// sled with our settings. Background flushing is off: what is acknowledged is synced, and nothing else needs to be.
+/// Opens sled with background flushing off: acknowledged writes are synced explicitly, and no others need to be.
 pub(crate) fn open_sled(path: &Path) -> Result<sled::Db, sled::Error> {
     sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None).segment_size(SEGMENT_BYTES).open()
 }
@@ -379,7 +378,7 @@ pub(crate) fn is_lock_error(error: &sled::Error) -> bool {
 
 fn classify(paths: &Paths, error: sled::Error) -> Failure {
     match error {
-        // What sled makes of a missing or short file; all others come from the system.
+        // sled reports these error kinds for a missing or truncated file. All others come from the OS.
         sled::Error::Io(e)
             if matches!(
                 e.kind(),
@@ -411,7 +410,7 @@ pub(crate) fn room_to_go_on(paths: &Paths) -> Result<(), OpenError> {
     room_to_write(paths)
 }
 
-/// Whether the directory can be written at all: a megabyte, synced, and gone again.
+/// Checks that the data directory is writable by writing, syncing and deleting one megabyte.
 fn room_to_write(paths: &Paths) -> Result<(), OpenError> {
     let probe = paths.dir.join("bank.probe");
     let tried = fs::write(&probe, vec![0x5a; 1 << 20]).and_then(|()| File::open(&probe)?.sync_all());
@@ -419,12 +418,12 @@ fn room_to_write(paths: &Paths) -> Result<(), OpenError> {
     tried.and(removed).map_err(|e| open_io("write", &probe, e))
 }
 
-/// The names of files that sled renamed or made are durable before anything is built on them.
+/// Makes sled's file creations and renames durable before later writes depend on them.
 fn sync_names(paths: &Paths) -> Result<(), OpenError> {
     let sync = |path: &Path| sync_parent(path).map_err(|e| open_io("sync the directory of", path, e));
     sync(&paths.database)?;
     sync(&paths.bank)?;
-    // sled writes this one without a sync, and refuses to open without it if it is torn.
+    // sled does not sync its `conf` file, and refuses to open if that file is torn.
     let conf = paths.bank.join("conf");
     File::open(&conf).and_then(|f| f.sync_all()).map_err(|e| open_io("sync", &conf, e))
 }

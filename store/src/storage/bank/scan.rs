@@ -37,13 +37,13 @@ const FACTS_AT_ONCE: usize = 32;
 /// A value that could not be read back.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Damaged {
-    /// Its key, in words.
+    /// The value's key, formatted for display.
     pub key: String,
-    /// What is wrong.
+    /// A description of the failure.
     pub detail: String,
-    /// The keys in sled that belong to it.
+    /// The sled keys that belong to the value.
     pub(crate) raw_keys: Vec<Vec<u8>>,
-    /// Which frame it is, if it lies in a pack with others.
+    /// The key of the damaged frame, if the value is in a pack.
     pub(crate) frame: Option<Key>,
 }
 
@@ -66,13 +66,13 @@ pub(super) fn without_damaged(
     keys.map(|key| (key.clone(), kept(&key))).collect()
 }
 
-/// What the scan found.
+/// The results of a scan.
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
     pub index: Index,
-    /// All values.
+    /// The count of all values.
     pub tally: ValueCount,
-    /// The values below the arrival number that the count file names.
+    /// The count of the values below the count file's arrival number.
     pub below: ValueCount,
     pub damaged: Vec<Damaged>,
     /// The highest session in any frame.
@@ -86,12 +86,12 @@ pub(crate) struct Scan {
     pub bytes: u64,
     /// The lowest arrival number of each pack.
     pub pack_firsts: Vec<u64>,
-    /// The index is not wanted.
+    /// Verify only, without building the index.
     only_check: bool,
     open: Option<Value>,
 }
 
-/// A value whose parts are coming in.
+/// A value being reassembled from its parts.
 #[derive(Debug)]
 struct Value {
     first: Key,
@@ -104,8 +104,8 @@ struct Value {
 }
 
 impl Scan {
-    /// Takes the facts from the summary file, reads what is in no pack, and walks over the packs without decoding them.
-    /// `None` if the database does not hold exactly the values that the facts name.
+    /// Loads facts from the summary file, reads settings, banks, notes and run logs, and walks the packs without
+    /// decoding them. `None` unless the database contains exactly the values that the facts list.
     pub fn quick(db: &sled::Db, loaded: LoadedSummary) -> Result<Option<Self>, sled::Error> {
         let tally = loaded.tally;
         let mut scan = Self::default();
@@ -118,7 +118,7 @@ impl Scan {
         }
         scan.index.logs.settle();
         let alone = scan.tally.items;
-        // Three parts of about the same work, none of which needs another.
+        // Run three independent tasks of similar cost in parallel.
         let authors = scan.index.own.clone();
         let (walked, read, own) = thread::scope(|scope| {
             let (index, loaded) = (&mut scan.index, &loaded);
@@ -138,7 +138,7 @@ impl Scan {
         if named != met || items != tally.items || !scan.damaged.is_empty() {
             return Ok(None);
         }
-        // Runs are not read: of the last part half is as good a guess as any.
+        // Runs are not read, so estimate each run's last part as half full.
         const PART_BYTES: u64 = (frame::HEADER_BYTES + frame::RUN_PART_BYTES) as u64;
         let runs = scan.index.runs.values().map(|run| u64::from(run.parts) * PART_BYTES);
         let runs: u64 = runs.map(|bytes| bytes.saturating_sub(PART_BYTES / 2)).sum();
@@ -149,7 +149,7 @@ impl Scan {
         Ok(Some(scan))
     }
 
-    /// Reads everything, without making an index of it.
+    /// Verifies all values without building an index.
     pub fn check(db: &sled::Db, summary: Summary) -> Result<Self, sled::Error> {
         Self { summary: Some(summary), only_check: true, ..Self::default() }.read(db)
     }
@@ -163,7 +163,7 @@ impl Scan {
         Ok(scan)
     }
 
-    /// Ready for values that are put together elsewhere, in the order of their arrival.
+    /// Starts a scan of values that the caller reassembles and supplies in arrival order.
     pub fn of_files(counted: u64) -> Self {
         Self { below: ValueCount::below(counted), ..Self::default() }
     }
@@ -184,7 +184,7 @@ impl Scan {
 
     fn read(mut self, db: &sled::Db) -> Result<Self, sled::Error> {
         let scan = &mut self;
-        // Settings first: they say which authors are own.
+        // Read settings first: they identify the local authors.
         let settings = [Tree::Setting.letter()];
         for entry in db.scan_prefix(settings) {
             let (key, value) = entry?;
@@ -209,7 +209,7 @@ impl Scan {
         scan.packs(&packs);
         scan.index.logs.settle();
         for bank in &mut scan.index.banks {
-            // A bank from before there were packs has records outside of them.
+            // A store written before packs existed has records outside packs.
             bank.records.sort_unstable();
         }
         Ok(self)
@@ -260,7 +260,7 @@ impl Scan {
                 value.bytes.extend_from_slice(frame.payload);
             }
             Ok(frame) if key.part == value.seen && frame.generation == value.generation => {
-                // Of a run only the head is wanted, and that is in the first part.
+                // Only a run's header is needed, and the first part contains it.
                 if key.tree != Tree::Run {
                     value.bytes.extend_from_slice(frame.payload);
                 }
@@ -421,8 +421,8 @@ fn read_own(loaded: &LoadedSummary, authors: &BTreeSet<AuthorId>) -> BTreeMap<(B
     own
 }
 
-/// The arrival numbers of all values in packs, and of those that could be in one, in order, and their bytes. sled
-/// checks its own sums on the way. `None` if a pack holds anything else.
+/// The sorted arrival numbers and total size of all packed or packable values. sled verifies its own checksums during
+/// the walk. `None` if a pack contains anything else.
 fn walk(db: &sled::Db) -> Result<Option<(Vec<u64>, u64)>, sled::Error> {
     let (mut met, mut bytes) = (Vec::new(), 0);
     for tree in [Tree::Lesson, Tree::Record] {
@@ -450,7 +450,7 @@ fn walk(db: &sled::Db) -> Result<Option<(Vec<u64>, u64)>, sled::Error> {
     Ok(Some((met, bytes)))
 }
 
-/// What one pack holds.
+/// The decoded contents of one pack.
 struct PackRead {
     session: u64,
     tally: ValueCount,
@@ -512,7 +512,7 @@ fn fact_of(kind: Kind, key: Key, bytes: &[u8]) -> Result<(Fact, [u8; 32]), Strin
     }
     match key.tree {
         Tree::Record => {
-            // Verified before it was stored, under a hash that was just checked.
+            // The signature was verified before the record was stored, and the frame's checksum was just checked.
             let record = UnverifiedRecord::parse(bytes).map_err(|e| e.to_string())?.assume_verified();
             Ok((Fact::Record(arrival, RecordFact::of(&record)), record.id().0))
         }

@@ -65,7 +65,7 @@ struct Closed {
 pub(crate) struct Summary {
     file: File,
     chain: [u8; 32],
-    /// What was added and not written.
+    /// Encoded facts that have not been written yet.
     pending: Vec<u8>,
     names: Names,
     failed: bool,
@@ -76,7 +76,7 @@ pub(crate) struct Summary {
 pub(crate) struct Names {
     banks: HashMap<BankId, u32>,
     authors: HashMap<AuthorId, u32>,
-    /// The lesson named last, which the record behind a body names too.
+    /// The most recent lesson id. The record that follows a body refers to the same lesson.
     last: Option<LessonId>,
 }
 
@@ -98,26 +98,26 @@ impl LoadedSummary {
         self.bytes.len() / 100
     }
 
-    /// Calls `f` with each fact, in order. Returns how the file names banks and authors; `None` if it makes no sense.
+    /// Calls `f` with each fact, in order. Returns the summary's bank and author numbering; `None` if it is malformed.
     pub fn read(&self, mut f: impl FnMut(Fact)) -> Option<Names> {
         Reading::of(&self.bytes, self.end, &mut f).map(|reading| reading.names)
     }
 
-    /// Resumes appending after the last fact, once the file has been read.
+    /// Resumes appending after the last fact, once the summary file has been read.
     pub fn go_on(self, names: Names) -> Summary {
         Summary { file: self.file, chain: self.chain, pending: Vec::new(), names, failed: false }
     }
 }
 
 impl Summary {
-    /// Creates or truncates the file.
+    /// Creates or truncates the summary file.
     pub fn create(path: &Path) -> io::Result<Self> {
         let mut file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(path)?;
         file.write_all(MAGIC)?;
         Ok(Self { file, chain: *HASH_KEY, pending: Vec::new(), names: Names::default(), failed: false })
     }
 
-    /// Loads the file if it was closed cleanly with fingerprint `look`, and removes its closing block.
+    /// Loads the summary file if it was closed cleanly with fingerprint `look`, and removes its closing block.
     pub fn load(path: &Path, look: FileFingerprint) -> io::Result<Option<LoadedSummary>> {
         let bytes = match fs::read(path) {
             Ok(bytes) => bytes,
@@ -128,13 +128,13 @@ impl Summary {
             return Ok(None);
         };
         let mut file = OpenOptions::new().read(true).write(true).open(path)?;
-        // From here on it is a file that was not closed.
+        // Without its closing block, the summary no longer counts as cleanly closed.
         file.set_len(end as u64)?;
         file.seek(SeekFrom::End(0))?;
         Ok(Some(LoadedSummary { tally: closed.tally, bytes, end, chain, file }))
     }
 
-    /// Calls `f` with each fact up to the first damaged block, even if the file is stale or unfinished. Used to
+    /// Calls `f` with each fact up to the first damaged block, even if the summary file is stale or unfinished. Used to
     /// identify lost values.
     pub fn read_intact(path: &Path, mut f: impl FnMut(Fact)) -> io::Result<()> {
         let bytes = match fs::read(path) {
@@ -164,7 +164,7 @@ impl Summary {
         }
     }
 
-    /// Writes what was added so far.
+    /// Writes the pending facts.
     pub fn flush(&mut self) {
         if !self.pending.is_empty()
             && !self.failed
@@ -277,7 +277,7 @@ impl Names {
     }
 }
 
-/// The number of a bank or author, given out, and written down, at first sight.
+/// The number of a bank or author, assigned and recorded on first use.
 fn number<K: std::hash::Hash + Eq>(
     known: &mut HashMap<K, u32>,
     key: K,
@@ -339,7 +339,7 @@ struct Block<'a> {
 }
 
 /// Verifies the hash chain. Returns the end offset of the facts, the hash there and the closing block, which must end
-/// the file.
+/// the summary file.
 fn check(bytes: &[u8]) -> Option<(usize, [u8; 32], Closed)> {
     let mut rest = Fields(bytes.strip_prefix(MAGIC)?);
     let mut chain = *HASH_KEY;
@@ -370,7 +370,7 @@ impl Closed {
     }
 }
 
-/// What was named so far.
+/// Decoder state: the ids defined so far in the summary.
 #[derive(Default)]
 struct Reading {
     names: Names,
@@ -459,7 +459,7 @@ pub(crate) fn reread(bytes: &[u8]) -> Option<Vec<u8>> {
     Some(out)
 }
 
-/// The same of one block alone.
+/// Re-encodes the facts of a single block; `None` if it is invalid.
 pub(crate) fn reread_block(body: &[u8]) -> Option<Vec<u8>> {
     let (mut names, mut out) = (Names::default(), Vec::new());
     Reading::default().facts(body, &mut |fact| names.write(&fact, &mut out))?;

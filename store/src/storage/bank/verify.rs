@@ -39,7 +39,7 @@ pub struct VerifyReport {
     pub lessons: usize,
     /// Runs that read back whole.
     pub runs: usize,
-    /// Each thing that is wrong, by name.
+    /// One description per problem found.
     pub wrong: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ impl VerifyReport {
 }
 
 impl fmt::Display for VerifyReport {
-    /// What is wrong, the first [`MAX_SHOWN`] of it, or how much is right.
+    /// Lists the first [`MAX_SHOWN`] problems, or the verified counts if there are none.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { records, lessons, runs, wrong } = self;
         if self.ok() {
@@ -81,9 +81,8 @@ const MAX_SHOWN: usize = 100;
 const PROGRESS_EVERY: usize = 10_000;
 
 impl Store {
-    /// Checks the hash of every frame, the signature of every record, the id of every body, and that the database holds
-    /// what the count says, on all cores. Reads the whole bank; records cost 50 µs of a core each. `progress` is told
-    /// now and then.
+    /// Verifies every frame's checksum, record's signature and body's id, and that the database matches the value
+    /// count. Reads the whole store on all cores, at 50 µs of CPU time per record. Calls `progress` periodically.
     ///
     /// # Errors
     /// When the database cannot be read at all. Single damaged values are in the report.
@@ -124,7 +123,7 @@ impl Store {
         match checked {
             Ok(()) => {}
         }
-        // Frames that the index does not know, settings and notes among them, and the count.
+        // Check the value count and the unindexed frames, including settings and notes.
         let covered = self.0.disk.tally();
         let db = self.0.disk.handle().ok_or_else(|| ReadError::Database(BETWEEN.into()))?;
         let scan = guarded(|| Scan::run(&db, covered.next_arrival, None)).map_err(ReadError::Database)?;
@@ -139,15 +138,14 @@ impl Store {
     }
 }
 
-/// Values of files that a thread checks at a time: runs are among them, whole.
+/// Salvaged values that a thread checks per batch. Small, because the values include whole runs.
 const FILE_BLOCK: usize = 64;
 
-/// Checks the files of a bank that is not open, and perhaps cannot be opened: what can be read back from them by its
-/// hash and signature, and what cannot. So it finds what an opening would keep, not whether the database is in order.
-/// Changes nothing.
+/// Verifies hashes and signatures in the raw files of a closed store, even one that cannot be opened. Reports the
+/// values that recovery would keep or lose, not whether the database is consistent. Modifies nothing.
 ///
 /// # Errors
-/// When another process has the bank, or the files cannot be read at all.
+/// If another process has the store open, or its files cannot be read at all.
 pub fn verify_files(dir: &Path, mut progress: impl FnMut(VerifyProgress)) -> Result<VerifyReport, OpenError> {
     let paths = Paths::new(dir);
     let _lock = recover::lock_to_look(&paths)?;
@@ -202,7 +200,7 @@ pub fn verify_files(dir: &Path, mut progress: impl FnMut(VerifyProgress)) -> Res
     Ok(report)
 }
 
-/// Reads a value that was found in raw files, and says what is wrong with it. Of a run only the beginning comes back.
+/// Reads and verifies a value found in the raw files. For a run, returns only the beginning.
 fn read_back(carved: &Salvage, value: &SalvagedValue) -> Result<Vec<u8>, String> {
     let frames = carved.frames(value).map_err(|e| e.to_string())?;
     let mut bytes = recover::joined(&frames);
@@ -224,7 +222,7 @@ fn name_wrong(paths: &Paths, scan: &mut Scan, bad: BTreeMap<u64, (String, String
     let read = Summary::read_intact(paths.names_now(), |fact| {
         let Some(arrival) = fact.arrival() else { return };
         let Some(name) = lost::name_of(&fact) else {
-            // It was erased later.
+            // A later tombstone erased the value.
             if !bad.contains_key(&arrival) {
                 lines.remove(&arrival);
             }
@@ -269,7 +267,7 @@ impl fmt::Display for CheckTarget {
     }
 }
 
-/// What is wrong, without the name, which the report puts in front.
+/// Describes the error without the value's name, which the report prepends.
 fn detail(error: ReadError) -> String {
     match error {
         ReadError::Damaged { detail, .. } => detail,
@@ -286,7 +284,7 @@ fn check(reader: &mut Reader<'_>, arrival: u64, what: &CheckTarget) -> Result<()
                 UnverifiedRecord::parse(&bytes).and_then(UnverifiedRecord::verify).map_err(|e| e.to_string())?;
             if record.id() == *id { Ok(()) } else { Err("a different record is stored under its key".into()) }
         }
-        // Erased on purpose is not wrong.
+        // A deliberately erased lesson is not an error.
         CheckTarget::Lesson(id) => reader.lesson(arrival, id).map(|_| ()).map_err(detail),
         CheckTarget::Run(_) => {
             let value = reader.fetch(Tree::Run, arrival, name).map_err(detail)?.ok_or("erased")?;

@@ -70,7 +70,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// As [`Plan::put`], for the small values that are many: into a pack.
+    /// Like [`Plan::put`], but writes into a pack. For small, numerous values.
     fn pack(&mut self, tree: Tree, value: &[u8], identity: [u8; 32]) -> Result<u64, WriteError> {
         self.pack_as(Kind::Value, tree, value, identity)
     }
@@ -131,7 +131,7 @@ impl<'a> Plan<'a> {
         Ok((arrival, parts))
     }
 
-    /// The generation of a value that takes no other's place.
+    /// The generation of a new value that replaces none.
     pub(super) fn session_generation(&self) -> u64 {
         self.session << 32
     }
@@ -153,7 +153,7 @@ impl<'a> Plan<'a> {
         Ok(parts)
     }
 
-    /// The generation of a value that takes the place of one with `generation`.
+    /// The generation of a value that replaces one with `generation`.
     pub(super) fn after(&self, generation: u64) -> u64 {
         (generation + 1).max(self.session << 32)
     }
@@ -253,7 +253,7 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// Puts a value in place of the one under a key of sled, or takes that out.
+    /// Replaces the value under a sled key, or removes it if `value` is `None`.
     pub(super) fn change(&mut self, raw_key: Vec<u8>, value: Option<Vec<u8>>) {
         self.group.changes.push((raw_key, value.map(Into::into)));
     }
@@ -392,7 +392,7 @@ impl Index {
 /// Claims that a thread signs at a time: a signature takes 20 µs, starting a thread about twice that.
 const SIGNED_AT_ONCE: usize = 32;
 
-/// A claim of our own on its way to being a record.
+/// A local claim awaiting conversion to a record.
 struct PendingClaim {
     body: Option<Lesson>,
     what: ClaimAction,
@@ -415,7 +415,7 @@ struct LatestClaim {
 /// Where a claim is found.
 #[derive(Clone, Copy)]
 enum ClaimSource {
-    /// A record that is there.
+    /// An existing record.
     Record(RecordId),
     /// A claim in the same group, by index.
     Claim(usize),
@@ -424,7 +424,7 @@ enum ClaimSource {
 impl Store {
     /// Plans a group under the lock that orders writers, queues it, and returns once it is durable.
     ///
-    /// Also waits for whatever was queued before: an answer like "known" may rest on a group that is not durable yet.
+    /// Also waits for all earlier groups: a result such as "known" may depend on a group that is not durable yet.
     pub(super) fn group<T>(
         &self,
         plan: impl FnOnce(&Self, &mut Plan<'_>) -> Result<T, WriteError>,
@@ -458,7 +458,7 @@ impl Store {
         Ok(result)
     }
 
-    /// Makes a bank known here, durably. A bank already known is left as it is.
+    /// Durably registers a bank. Does nothing if the bank is already registered.
     pub fn add_bank(&self, info: BankInfo) -> Result<(), WriteError> {
         if BankId::new(&info.owner, &info.salt, &info.name) != info.id {
             return Err(WriteError::BankId(info.id));
@@ -473,13 +473,13 @@ impl Store {
         })
     }
 
-    /// Stores records of others, with their bodies, as one durable group. The answers are in the order of the records.
+    /// Stores peers' records and their bodies as one durable group. Results are in input order.
     ///
     /// The signatures are checked already, or there would be no [`Record`]. A body is stored once by its id, whatever
     /// banks share it. A record that is known brings its body in if that was missing.
     ///
     /// # Errors
-    /// State unchanged, except after [`WriteError::Stopped`], where what is on disk is not certain.
+    /// State unchanged, except after [`WriteError::Stopped`], where the on-disk state is uncertain.
     pub fn admit(&self, bank: BankId, incoming: Vec<Incoming>) -> Result<Vec<Admission>, WriteError> {
         self.group(|_, plan| {
             let state = plan.index.bank(&bank).filter(|b| b.info.is_some()).ok_or(WriteError::UnknownBank(bank))?;
@@ -523,7 +523,7 @@ impl Store {
     /// after a crash either all of it is there or none.
     ///
     /// # Errors
-    /// State unchanged, except after [`WriteError::Stopped`], where what is on disk is not certain.
+    /// State unchanged, except after [`WriteError::Stopped`], where the on-disk state is uncertain.
     pub fn write(&self, bank: BankId, keypair: &Keypair, at_ms: u64, batch: Batch) -> Result<Written, WriteError> {
         self.write_with(bank, keypair, at_ms, batch, &[])
     }
@@ -576,8 +576,8 @@ impl Store {
         })
     }
 
-    /// Stores a setting, durably. Up to [`MAX_SETTING_BYTES`]; sled keeps what is overwritten for long, so not for
-    /// anything large that changes often.
+    /// Stores a setting, durably. Up to [`MAX_SETTING_BYTES`]; sled is slow to reclaim overwritten data, so avoid large
+    /// values that change often.
     pub fn set_setting(&self, name: &str, value: &[u8]) -> Result<(), WriteError> {
         if name.starts_with(SETTING_PREFIX) {
             return Err(WriteError::Reserved(SETTING_PREFIX));

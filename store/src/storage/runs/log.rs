@@ -26,7 +26,7 @@ use crate::{
 pub const MAX_RUN_STEPS: u32 = run::MAX_STEPS as u32;
 /// Bytes of a step's three texts together. A longer observation belongs into a file that the step names.
 pub const MAX_STEP_BYTES: usize = 256 * 1024;
-/// Bytes of all steps of one run: what is left of [`super::MAX_RUN_BYTES`] when each has its overhead.
+/// Maximum total size of a run's steps: [`super::MAX_RUN_BYTES`] less the per-step overhead.
 pub const MAX_LOG_BYTES: u64 = 24 * 1024 * 1024;
 /// Most open runs per node. An agent needs only a few; the rest are abandoned and should be ended.
 pub const MAX_OPEN_RUNS: usize = 256;
@@ -38,7 +38,7 @@ pub const MAX_ENDED_KEPT: usize = 1024;
 pub const MAX_COPIES: usize = 256;
 /// Total size limit of remote run copies, which bounds the storage that peers can consume with them.
 pub const MAX_COPIED_BYTES: u64 = 512 * 1024 * 1024;
-/// Copies of one node's runs: as many as are followed of a peer.
+/// Maximum run copies per peer. Equals the number of runs tracked per peer.
 pub const MAX_COPIES_OF_PEER: usize = MAX_RUNS_OF_PEER;
 /// Bytes of the copies of one node's runs: five of the longest, or many of the usual ones.
 pub const MAX_COPIED_BYTES_OF_PEER: u64 = 128 * 1024 * 1024;
@@ -47,7 +47,7 @@ pub const MAX_DROPPED_COPIES: usize = 1024;
 /// Longest name of a run, bytes.
 pub const MAX_RUN_NAME_BYTES: usize = 64;
 
-/// Longest value of a log in the bank: a step and what stands around it, or a head with its task.
+/// Maximum size of a log entry: a step with its metadata, or a header with its task.
 const MAX_ENTRY_BYTES: usize = MAX_STEP_BYTES + run::MAX_TASK_BYTES + 16 * 1024;
 const ROOT_CONTEXT: &str = "folklore 2026 run log root v1";
 const STEP_CONTEXT: &str = "folklore 2026 run log step v1";
@@ -60,12 +60,12 @@ const COPY_CONTEXT: &str = "folklore 2026 copy of a run v1";
 pub struct StateHash(pub [u8; 32]);
 
 impl StateHash {
-    /// Of a run without steps.
+    /// The state hash of a run without steps.
     pub fn root(task_key: &str, task: &str) -> Self {
         Self(hash(ROOT_CONTEXT, &[&canonical::encode(&(task_key, task))]))
     }
 
-    /// After one more step, numbered `n`.
+    /// The state hash after appending step `n`.
     #[must_use]
     pub fn then(&self, n: u32, step: &Step) -> Self {
         Self(hash(STEP_CONTEXT, &[&self.0, &n.to_le_bytes(), &canonical::encode(step)]))
@@ -129,7 +129,7 @@ impl FromStr for Lease {
     }
 }
 
-/// Whether a run may be called so: letters, digits, `.`, `_` and `-`.
+/// Validates a run name: letters, digits, `.`, `_` and `-`.
 pub(crate) fn check_name(name: &str) -> Result<(), RunError> {
     let good = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if name.is_empty() || name.len() > MAX_RUN_NAME_BYTES || !name.chars().all(good) {
@@ -143,13 +143,13 @@ pub(crate) fn check_name(name: &str) -> Result<(), RunError> {
 pub struct NewRun {
     /// Random, and therefore globally unique.
     pub id: RunId,
-    /// What it is called here; unique among the runs of this node.
+    /// The run's name, unique on this node.
     pub name: String,
-    /// Where its lessons go when it has ended, and whose readers may take it over.
+    /// The bank that receives the run's lessons when it ends. The bank's readers may take the run over.
     pub bank: BankId,
-    /// Whether the bank's readers get its steps.
+    /// Whether the run's steps are shared with the bank's readers.
     pub shared: bool,
-    /// Runs of one task share it.
+    /// Identifies the task. All runs of one task share this key.
     pub task_key: String,
     /// The task in words.
     pub task: String,
@@ -195,7 +195,7 @@ pub struct Branch {
     pub from: AuthorId,
     /// Steps taken over.
     pub steps: u32,
-    /// The state after them.
+    /// The state hash after the steps taken over.
     pub state: StateHash,
 }
 
@@ -207,7 +207,7 @@ pub(crate) struct Head {
     pub bank: BankId,
     pub shared: bool,
     pub task_key: String,
-    /// Empty once it has ended: the finished run has it.
+    /// The task text. Empty once the run has ended, because the finished run stores it.
     pub task: String,
     pub domain: String,
     pub agent: String,
@@ -224,7 +224,7 @@ pub(crate) struct Head {
 /// The state of a remote run as reported by its owner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Copied {
-    /// Whose run it is.
+    /// The node that owns the run.
     pub from: AuthorId,
     /// Started marks.
     pub marks: Vec<Mark>,
@@ -235,9 +235,9 @@ pub(crate) struct Copied {
 /// A started mark of another node's run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Mark {
-    /// The number of the step that it was to be.
+    /// The intended step number.
     pub n: u32,
-    /// When, wall time there, milliseconds.
+    /// When the action started, in milliseconds on the owner's wall clock.
     pub at_ms: u64,
     /// The action, truncated to the advertised length.
     pub action: String,
@@ -260,11 +260,11 @@ pub struct Ended {
     pub outcome: Outcome,
     /// Digest of the finished run.
     pub digest: RunDigest,
-    /// Steps it had.
+    /// The run's step count.
     pub steps: u32,
-    /// Its last state.
+    /// The run's final state hash.
     pub state: StateHash,
-    /// When, wall time of this node, milliseconds.
+    /// When the run ended, in milliseconds on this node's wall clock.
     pub at_ms: u64,
 }
 
@@ -305,41 +305,41 @@ impl Entry {
 /// A step as it was recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recorded {
-    /// Its number, from 1.
+    /// The step number, from 1.
     pub n: u32,
-    /// The state after it.
+    /// The state hash after the step.
     pub state: StateHash,
-    /// When, wall time of this node, milliseconds.
+    /// When the step was recorded, in milliseconds on this node's wall clock.
     pub at_ms: u64,
-    /// What was done.
+    /// The step's contents.
     pub step: Step,
 }
 
 /// A started action with no recorded result. Its effects may or may not have happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uncertain {
-    /// The number it was to have. Another step may have got it since.
+    /// The intended step number. Another step may have taken it since.
     pub n: u32,
-    /// When it was started, wall time of this node, milliseconds.
+    /// When the action started, in milliseconds on this node's wall clock.
     pub at_ms: u64,
-    /// What was to be done.
+    /// The step that was started.
     pub what: Step,
 }
 
-/// What is known of a run without reading its steps.
+/// A run's metadata, available without reading its steps.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunInfo {
     /// The run's id on this node.
     pub id: RunId,
-    /// What it is called here.
+    /// The run's name on this node.
     pub name: String,
-    /// Its bank.
+    /// The run's bank.
     pub bank: BankId,
-    /// Whether the bank's readers get its steps.
+    /// Whether the run's steps are shared with the bank's readers.
     pub shared: bool,
-    /// Runs of one task share it.
+    /// Identifies the task. All runs of one task share this key.
     pub task_key: String,
-    /// The task in words; empty once it has ended.
+    /// The task text. Empty once the run has ended, because the finished run stores it.
     pub task: String,
     /// The field of work.
     pub domain: String,
@@ -351,23 +351,23 @@ pub struct RunInfo {
     pub lease: u64,
     /// Steps recorded.
     pub steps: u32,
-    /// The state after them.
+    /// The state hash after the recorded steps.
     pub state: StateHash,
     /// Number of unresolved started marks.
     pub uncertain: usize,
     /// Lessons that the agent was given.
     pub given: Vec<LessonId>,
-    /// When it began, wall time of this node, milliseconds.
+    /// When the run began, in milliseconds on this node's wall clock.
     pub began_ms: u64,
     /// When something was last recorded, wall time of this node, milliseconds.
     pub touched_ms: u64,
-    /// Where it was taken over from, if it was.
+    /// The run's origin, if it was taken over from another node.
     pub branch: Option<Branch>,
-    /// How it ended, if it has.
+    /// How the run ended; `None` while it is open.
     pub ended: Option<Ended>,
     /// The last step before a gap caused by corruption, if later steps survive.
     pub lost_after: Option<u32>,
-    /// The node whose run it is, if it is another's.
+    /// The owning node, if this is a copy of a remote run.
     pub copy_of: Option<AuthorId>,
 }
 
@@ -378,7 +378,7 @@ pub struct Checkpoint {
     pub info: RunInfo,
     /// Every step, in order.
     pub steps: Vec<Recorded>,
-    /// What may or may not have happened.
+    /// Started actions whose effects may or may not have happened.
     pub uncertain: Vec<Uncertain>,
     /// Completed steps recorded after one lost to corruption ([`RunInfo::lost_after`]). The next recorded step replaces
     /// them.
@@ -388,9 +388,9 @@ pub struct Checkpoint {
 /// The result of recording a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StepDone {
-    /// The state after it.
+    /// The state hash after the step.
     pub state: StateHash,
-    /// It was recorded before, with the same content: nothing changed.
+    /// Whether an identical step was already recorded, so nothing changed.
     pub known: bool,
 }
 
@@ -401,7 +401,7 @@ pub struct Ending {
     pub lease: Lease,
     /// The state that the finished run was made from.
     pub state: StateHash,
-    /// How it ended.
+    /// The run's outcome.
     pub outcome: Outcome,
     /// Digest of the finished run.
     pub digest: RunDigest,
@@ -419,14 +419,14 @@ pub enum RunError {
     /// A run without its lease.
     #[error("'{0}' has no lease: use RUN@LEASE as returned by 'begin' or 'resume'")]
     NotALease(String),
-    /// A new run under an old name.
+    /// The run name is already in use.
     #[error("a run named '{name}' already exists, for the task '{task}': {hint}")]
     Taken {
         /// The name.
         name: String,
-        /// Its task, shortened.
+        /// The existing run's task, shortened.
         task: String,
-        /// What to do.
+        /// The suggested remedy.
         hint: &'static str,
     },
     /// Another writer resumed the run.
@@ -462,7 +462,7 @@ pub enum RunError {
         name: String,
         /// The run's outcome.
         outcome: Outcome,
-        /// Steps it had.
+        /// The run's step count.
         steps: u32,
     },
     /// Another step has this number.
@@ -492,7 +492,7 @@ pub enum RunError {
         /// The number given.
         given: u32,
     },
-    /// A run of this node's own where a copy is meant.
+    /// The operation needs a remote run's copy, but the run is local.
     #[error("run '{0}' is a local run, not a copy: end it with 'folklore end'")]
     NotACopy(String),
     /// Steps came in while the run was being ended.
@@ -509,7 +509,7 @@ pub enum RunError {
         found: u64,
         /// The allowed amount.
         limit: u64,
-        /// What to do.
+        /// The suggested remedy.
         hint: &'static str,
     },
     /// Too many runs.
@@ -518,7 +518,7 @@ pub enum RunError {
          has been idle longest)"
     )]
     TooManyRuns(String),
-    /// Nothing was written, or it is not certain.
+    /// The write failed, or its outcome is uncertain.
     #[error(transparent)]
     Write(#[from] WriteError),
     /// The log could not be read.

@@ -21,7 +21,7 @@ use ndarray::{Array1, Array2, ArrayView1, ArrayView2, Axis};
 use super::integers;
 use crate::search::raw::{ENTRY_MAX, Kernels, Scan};
 
-/// Code lengths are multiples of this: 8 positions of four bits, what the widest kernel takes in one step.
+/// Code lengths are multiples of this: 8 positions of four bits, one step of the widest kernel.
 pub(super) const CODE_STEP: usize = 32;
 /// Fraction of the dimensions that a short code covers.
 const CODED: (usize, usize) = (5, 8);
@@ -33,10 +33,11 @@ const CENTRED_TOGETHER: usize = 512;
 const LEARNING_ROUNDS: usize = 8;
 /// Ridge term, as a fraction of the mean variance, for directions that the sample lacks but later vectors may have.
 const RIDGE: f32 = 1e-3;
-/// The largest factor, as it is kept.
+/// The largest quantized correction factor.
 const FACTOR_TOP: f32 = 32767.0;
-/// What that is, times the root of the code length. A rotated vector of length `r` has a factor of about
-/// `r × √(π/2) ÷ √length`, and no unit vector is further than 2 from a mean of unit vectors. Larger ones are cut off.
+/// The largest correction factor before quantization, times the square root of the code length. A rotated vector of
+/// length `r` has a factor of about `r × √(π/2) ÷ √length`, and no unit vector is further than 2 from a mean of unit
+/// vectors. Larger ones are cut off.
 const FACTOR_MAX: f32 = 3.0;
 /// Rounds of signs and transform. One leaves structure of sparse vectors visible.
 const ROUNDS: usize = 4;
@@ -53,7 +54,7 @@ pub(super) struct Rotation {
     /// One sign a component and round.
     signs: Vec<f32>,
     len: usize,
-    /// The largest power of two within `len`: what one transform spans. Where it is less than `len`, two that overlap
+    /// The width of one transform: the largest power of two up to `len`. If less than `len`, two overlapping transforms
     /// are applied.
     span: usize,
 }
@@ -119,18 +120,18 @@ pub(super) struct Code {
     pub factor: i16,
 }
 
-/// How vectors become as many components as a code has bits.
+/// Maps a vector to one component per code bit.
 #[derive(Debug, Clone)]
 enum Projection {
-    /// Onto learned directions, which are rotated: a row for each component. The same rows as integers, one behind the
-    /// other, are for queries: each reads all of them, and there is a projection for every centre.
+    /// Projects onto rotated, learned directions, one row per component. Queries use the contiguous quantized rows in
+    /// `integers`, because each query reads all rows of every centre's projection.
     Learned { rows: Array2<f32>, integers: Vec<u8> },
     /// The first components of the rotated vector.
     Rotated(Rotation),
 }
 
 impl Projection {
-    /// Onto the directions in which the vectors of a sample differ most, where those are learned; `mean` is theirs.
+    /// Learns a projection onto the sample's principal components, if the dimension allows. `mean` is the sample mean.
     fn learn(sample: ArrayView2<'_, f32>, mean: ArrayView1<'_, f32>, len: usize, seed: u64) -> Self {
         if !learns(sample.ncols(), len) {
             return Projection::rotated(sample.ncols(), len, seed);
@@ -164,7 +165,8 @@ impl Projection {
         }
     }
 
-    /// One query, given as integers too. It may be off by a hundredth of what the signs of a code leave out.
+    /// Projects a query; `rounded` is its quantized form. The error may reach a hundredth of the binary quantization
+    /// error.
     fn apply_to_query(&self, query: &[f32], rounded: &integers::Query, len: usize) -> Vec<f32> {
         match self {
             Projection::Learned { integers, .. } => {
@@ -175,7 +177,7 @@ impl Projection {
         }
     }
 
-    /// Vectors, one a row.
+    /// Projects each row of `vectors`.
     fn apply_all(&self, vectors: ArrayView2<'_, f32>, len: usize) -> Array2<f32> {
         if let Projection::Learned { rows, .. } = self {
             return vectors.dot(&rows.t());
@@ -216,7 +218,7 @@ fn directions(sample: ArrayView2<'_, f32>, mean: ArrayView1<'_, f32>, many: usiz
     rows
 }
 
-/// Makes each row orthogonal to those before it, and of length 1; zero where it points nowhere else.
+/// Makes each row orthogonal to those before it, and of length 1; a linearly dependent row becomes zero.
 fn orthonormalise(rows: &mut Array2<f32>) {
     for at in 0..rows.nrows() {
         let (done, mut rest) = rows.view_mut().split_at(Axis(0), at);
@@ -242,7 +244,7 @@ pub(super) struct Basis {
     projections: Vec<Projection>,
     /// A centre a row, of `dim` components.
     centres: Array2<f32>,
-    /// The same, projected.
+    /// The projected centres.
     projected: Array2<f32>,
     /// Vector count when the last centre was learned.
     learned_of: u32,
@@ -280,7 +282,7 @@ impl Basis {
         self.learned_of = u32::try_from(learned_of).unwrap_or(u32::MAX);
     }
 
-    /// A basis of long codes, relative to the centres of lists, one a row. The first is of what is in no list.
+    /// A basis for long codes relative to IVF centroids, one per row. The first centre is for vectors in no list.
     pub fn of_lists(centres: ArrayView2<'_, f32>, len: usize, seed: u64) -> Self {
         let mut basis = Basis::empty(centres.ncols(), len);
         let projection = Projection::rotated(centres.ncols(), len, seed);
@@ -290,7 +292,7 @@ impl Basis {
         basis
     }
 
-    /// The basis that was kept: a row a centre, and for each of them the rows of its projection, if those were learned.
+    /// Restores a stored basis from its centres, one per row, and their learned projections, if any.
     pub fn kept(
         centres: ArrayView2<'_, f32>,
         learned: Vec<Array2<f32>>,
@@ -312,7 +314,7 @@ impl Basis {
     fn push_centre(&mut self, centre: ArrayView1<'_, f32>) {
         if let Some(projection) = self.projections.last() {
             let projected = projection.apply(centre, self.projected.ncols());
-            // Both have as many components as there are columns.
+            // Cannot fail: each row's length matches its matrix.
             self.centres.push_row(centre).ok();
             self.projected.push_row(projected.view()).ok();
         }
@@ -360,7 +362,7 @@ impl Basis {
         let nibble = |four: &[f32; 4]| (0..).zip(four).fold(0, |bits, (at, x)| bits | (u8::from(*x > 0.0) << at));
         Code {
             nibbles: residual.as_chunks::<4>().0.iter().map(nibble).collect(),
-            // `as` keeps to the bounds of the type.
+            // The `as` cast saturates.
             factor: factor.round() as i16,
         }
     }
@@ -409,7 +411,7 @@ fn entries([a, b, c, d]: [f32; 4], middle: f32) -> [u8; 16] {
     std::array::from_fn(|bits| (low[bits % 4] + high[bits / 4]) as u8)
 }
 
-/// What belongs to a centre, where there is one for each or one for all.
+/// Selects a centre's element from a slice with either one element per centre or one shared element.
 fn of_centre<T>(all: &[T], centre: usize) -> Option<&T> {
     all.get(centre).or(all.last())
 }

@@ -26,19 +26,19 @@ use crate::search::raw::{Buffer, GROUP, NIBBLE_BYTES, as_bytes, as_f32, as_i16, 
 /// Vectors of a block. 80 KiB of codes at 256 components: large enough to be read at memory speed, small enough that a
 /// block that is not full may be kept in memory.
 pub(super) const BLOCK_ROWS: usize = 4096;
-/// Vectors that are coded at a time, whole groups. Queries score those that wait for it by their integers.
+/// Vectors encoded per batch, in whole groups. Queries score vectors that have no code yet by their 8-bit values.
 const CODED_TOGETHER: usize = 4 * GROUP;
-/// Bytes of a key, and of what says what it belongs to.
+/// Size of a stored key, including its checksum.
 const KEY_BYTES: usize = 40;
 
 /// Identifies a vector: one text of an item with a 32-byte id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Key {
-    /// Whose vector, such as a lesson's id.
+    /// The id of the item that owns the vector, such as a lesson.
     pub id: [u8; 32],
-    /// Which of its vectors, from 0.
+    /// The vector's index within the item, from 0.
     pub part: u16,
-    /// How many it has in all.
+    /// The item's total number of vectors.
     pub of: u16,
 }
 
@@ -90,7 +90,7 @@ impl Shape {
         self.keys_bytes() + rows * self.vector_bytes()
     }
 
-    /// Where the integers of one vector are.
+    /// The byte range of a vector's quantized row in the warm part.
     fn integers_at(&self, row: usize) -> std::ops::Range<usize> {
         self.warm_used(row)..self.warm_used(row + 1)
     }
@@ -100,7 +100,7 @@ impl Shape {
         if self.exact { self.dim * size_of::<f32>() } else { self.dim.div_ceil(2) }
     }
 
-    /// Where those of one vector are.
+    /// The byte range of an exact vector or its residuals in the cold part.
     fn vector_at(&self, row: usize) -> std::ops::Range<usize> {
         self.cold_used(row)..self.cold_used(row + 1)
     }
@@ -117,7 +117,7 @@ pub(super) struct Block<'a> {
     pub hot: &'a [u8],
     pub warm: &'a [u8],
     pub cold: &'a [u8],
-    /// Vectors in it; the rest is zeros.
+    /// Number of vectors in the block. Unused rows are zero.
     pub rows: usize,
     /// Vectors that have a code, the first ones: all of them but in the last block of an index.
     pub coded: usize,
@@ -155,7 +155,7 @@ impl<'a> Block<'a> {
         prefetch(self.row(row));
     }
 
-    /// Fetches what [`Block::vector`] reads into the cache.
+    /// Prefetches the data that [`Block::vector`] reads into the cache.
     pub fn prefetch_vector(&self, row: usize) {
         prefetch(self.cold.get(row * KEY_BYTES..(row + 1) * KEY_BYTES).unwrap_or_default());
         prefetch(self.cold.get(self.shape.vector_at(row)).unwrap_or_default());
@@ -256,8 +256,7 @@ impl OpenBlock {
         self.encode_all(basis);
     }
 
-    /// Codes what has no code yet, some groups at a time: the projection takes a matrix, which is read once for all of
-    /// them.
+    /// Encodes pending vectors several groups at a time, so the projection matrix is read once per batch.
     pub fn encode_all(&mut self, basis: &Basis) {
         for first in (self.coded..self.rows).step_by(CODED_TOGETHER) {
             let rows = first..(first + CODED_TOGETHER).min(self.rows);
@@ -299,7 +298,7 @@ impl OpenBlock {
     }
 }
 
-/// Overwrites a vector, its key and its code with zeros; `None` if there is no such place.
+/// Overwrites a vector, its key and its code with zeros; `None` if the row is out of range.
 pub(super) fn erase(shape: Shape, [hot, warm, cold]: [&mut [u8]; 3], at: usize) -> Option<()> {
     warm.get_mut(shape.integers_at(at))?.fill(0);
     cold.get_mut(shape.vector_at(at))?.fill(0);
@@ -316,9 +315,9 @@ pub(super) fn erase(shape: Shape, [hot, warm, cold]: [&mut [u8]; 3], at: usize) 
     Some(())
 }
 
-/// A check against damage, not against forgery: every query computes it for each vector that it answers with.
+/// A checksum that detects corruption, not forgery: every query computes it for each vector that it returns.
 fn check_of(row: &[u8], exact: &[u8]) -> u32 {
-    // Four chains, since one would wait for its multiplications. Each step is a bijection of the chain's state, so a
+    // Four independent chains hide the multiplication latency. Each step is a bijection of the chain's state, so a
     // change of one word is always noticed before the last folding.
     let mut chains = [0x9e37_79b9_7f4a_7c15u64, 0xd1b5_4a32_d192_ed03, 0x8cb9_2ba7_2f3d_8dd7, 0xaaaa_aaaa_5555_5555];
     for part in [row, exact] {

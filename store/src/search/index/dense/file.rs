@@ -34,7 +34,7 @@ use super::{
 use crate::search::{embed::EmbedderIdentity, raw::Map};
 
 const MAGIC: &[u8; 8] = b"FLKVBLK2";
-/// Bytes before each hot part: a page, so that what follows is aligned.
+/// Size of the header before each hot part: one page, to keep the hot part aligned.
 const HEADER_BYTES: usize = 4096;
 /// Digits of a space's name: 64 bits, which no two embedders of one node share.
 const SPACE_NAME_DIGITS: usize = 16;
@@ -126,7 +126,7 @@ impl Files {
             let head = Head::read(&dir.join("head")).map_err(VectorFileError::new("read", &dir))?;
             match head.filter(|head| opened.is_none() && head.identity == *identity) {
                 Some(head) => opened = Some(Self::open_generation(&dir, head, &mut found)?),
-                // Superseded, not finished, or damaged: what it has can be made again.
+                // The generation is superseded, unfinished or damaged. Its vectors can be recomputed.
                 None => {
                     if opened.is_none() {
                         found.notes.push(format!("the vector index in {} has no valid header", dir.display()));
@@ -164,7 +164,7 @@ impl Files {
         }
     }
 
-    /// Removes a generation that another has taken the place of.
+    /// Deletes this generation's files.
     pub fn discard(self) -> Result<(), VectorFileError> {
         fs::remove_dir_all(&self.dir).map_err(VectorFileError::new("remove", &self.dir))
     }
@@ -236,7 +236,7 @@ impl Files {
         HEADER_BYTES + self.shape.hot_bytes()
     }
 
-    /// Counts the whole blocks, cuts off the rest, maps them and checks each.
+    /// Truncates any incomplete block, then maps and verifies the complete ones.
     fn read_blocks(&mut self, found: &mut Found) -> io::Result<()> {
         let whole = |file: &File, stride: usize| Ok::<_, io::Error>(file.metadata()?.len() / stride as u64);
         let strides = [
@@ -366,7 +366,7 @@ impl Files {
         let counts = (view.rows as u32, view.centre as u32);
         self.put(number, counts, [view.hot, view.warm, view.cold])?;
         if view.rows < BLOCK_ROWS {
-            // What is left out is a hole, and reads as zeros.
+            // Unwritten ranges are sparse and read as zeros.
             self.cold.set_len(((number + 1) * self.shape.cold_bytes()) as u64)?;
             self.warm.set_len(((number + 1) * self.shape.warm_bytes()) as u64)?;
         }
@@ -379,7 +379,7 @@ impl Files {
         Ok(())
     }
 
-    /// Writes what so many vectors take of a block, the header last.
+    /// Writes the used portion of a block, header last.
     fn put(&mut self, number: usize, counts: (u32, u32), [hot, warm, cold]: [&[u8]; 3]) -> io::Result<()> {
         let (shape, rows) = (self.shape, counts.0 as usize);
         let mut header = header_of(number, counts, hot, cold.get(..shape.keys_bytes()).unwrap_or_default());
@@ -440,7 +440,7 @@ impl Files {
         log.append(frames).map_err(VectorFileError::new("write", &self.dir.join("log")))
     }
 
-    /// Notes in the log that a vector is damaged, so that the next opening does not take it for one.
+    /// Logs a vector as damaged, so that the next open does not use it.
     pub fn log_damaged(&mut self, row: u32) -> Result<(), VectorFileError> {
         self.damaged.push(row);
         self.log(&Entry::damaged_frame(row))
@@ -458,7 +458,7 @@ fn header_of(number: usize, (rows, centre): (u32, u32), hot: &[u8], keys: &[u8])
     header
 }
 
-/// The directories in one; none if there is no such one.
+/// The subdirectories of `dir`; empty if `dir` does not exist.
 pub(super) fn directories(dir: &Path) -> Result<Vec<PathBuf>, VectorFileError> {
     let list = || -> io::Result<Vec<PathBuf>> {
         let mut found = Vec::new();

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Form 1 stores exact vectors, form 2 quantization residuals. Codes 1 are short; codes 2 are long and relative to list
-//! centroids. Numbers are little-endian. The file is replaced atomically. If its layout is unknown, the index is
+//! centroids. Numbers are little-endian. The header file is replaced atomically. If its layout is unknown, the index is
 //! rebuilt.
 
 use std::{
@@ -32,8 +32,8 @@ const EXACT: u8 = 1;
 const COMPACT: u8 = 2;
 const SHORT: u8 = 1;
 const LONG: u8 = 2;
-/// More than any head has: names, and as many centres as there are lists at most, of 4,096 components; or directions of
-/// 512, learned as often as there are twice as many vectors.
+/// Upper bound on the header's size. Covers the names and either the maximum number of centroids at 4,096 dimensions,
+/// or directions at 512 dimensions learned at every doubling of the index.
 const HEAD_BYTES_MAX: u64 = 256 << 20;
 
 /// The decoded header.
@@ -41,7 +41,7 @@ const HEAD_BYTES_MAX: u64 = 256 << 20;
 pub(super) struct Head {
     pub identity: EmbedderIdentity,
     pub shape: Shape,
-    /// Of the rotation.
+    /// The seed of the random rotation.
     pub seed: u64,
     /// Learned when the first block is full.
     pub basis: Option<Basis>,
@@ -62,7 +62,7 @@ impl Head {
         }
     }
 
-    /// Puts the head in place of what was in `path`, durably.
+    /// Durably replaces the header file at `path`.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         replace(path, &self.encode())
     }
@@ -163,7 +163,7 @@ pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// A head as it would be written now; `None` if it is damaged.
+/// Decodes and re-encodes a header; `None` if it is damaged.
 pub(crate) fn reread(bytes: &[u8]) -> Option<Vec<u8>> {
     Head::decode(bytes).map(|head| head.encode())
 }

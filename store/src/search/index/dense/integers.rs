@@ -2,7 +2,7 @@
 
 use crate::search::raw::{Kernels, as_i8};
 
-/// Integers of a vector are padded with zeros to a multiple of this, what the widest kernel takes in one step.
+/// Rows are zero-padded to a multiple of this length, one step of the widest kernel.
 const ROW_STEP: usize = 64;
 /// Size of the scale after each row.
 const SCALE_BYTES: usize = 4;
@@ -12,14 +12,14 @@ fn row_len(dim: usize) -> usize {
     dim.next_multiple_of(ROW_STEP)
 }
 
-/// What those take with their scale.
+/// Size of a quantized row, including its scale.
 pub(super) fn row_bytes(dim: usize) -> usize {
     row_len(dim) + SCALE_BYTES
 }
 
-/// The largest component, whatever its sign; never zero. What is not a number is never the larger.
+/// The largest absolute component, never zero. Ignores NaN.
 fn largest_of(vector: &[f32]) -> f32 {
-    // Lane by lane, since each step of one chain would wait for the one before.
+    // Use independent lanes to avoid a serial dependency chain.
     let mut largest = [f32::MIN_POSITIVE; 16];
     let larger = |largest: &mut f32, x: &f32| *largest = if x.abs() > *largest { x.abs() } else { *largest };
     let (chunks, rest) = vector.as_chunks::<16>();
@@ -43,7 +43,7 @@ fn round(x: f32) -> i32 {
 /// Quantizes a component to −127..=127 and a residual of −8..8 sixteenths. Their sum is the nearest sixteenth, so
 /// requantizing is idempotent and compaction adds no error.
 fn parts_of(x: f32, scale: f32) -> (i8, i8) {
-    // Damage may have made it anything; the conversion saturates, and not a number is 0.
+    // Corrupt input may have any value; the conversion saturates and maps NaN to 0.
     let sixteenths = round((x / scale * 16.0).clamp(-2032.0, 2032.0));
     let integer = (sixteenths + 8).div_euclid(16);
     (integer as i8, (sixteenths - 16 * integer) as i8)
@@ -73,7 +73,7 @@ pub(super) fn read(row: &[u8]) -> Option<(&[i8], f32)> {
     Some((as_i8(integers), f32::from_le_bytes(*scale)))
 }
 
-/// A query to be compared with rows: integers of sixteen times as many steps, padded with zeros as those are.
+/// A quantized query, with sixteen times the resolution of a row and the same zero padding.
 pub(super) struct Query {
     integers: Vec<i16>,
     unit: f32,
@@ -89,7 +89,7 @@ impl Query {
         Query { integers, unit, kernels }
     }
 
-    /// The inner product with the vector of a row; `None` where there is no row. Damage may make it anything.
+    /// The inner product with the vector of a row; `None` where there is no row. A corrupt row may yield any value.
     pub fn product(&self, row: &[u8]) -> Option<f32> {
         let (integers, scale) = read(row).filter(|(integers, _)| integers.len() == self.integers.len())?;
         Some(self.kernels.dot(integers, &self.integers) as f32 * (scale * self.unit))

@@ -65,7 +65,7 @@ fn frame(parts: &[&[u8]]) -> Vec<u8> {
     [&(payload.len() as u32).to_le_bytes(), &payload[..], check].concat()
 }
 
-/// What a log says, up to the first frame that is not whole; and the bytes after that.
+/// Returns the log's entries up to the first invalid frame, and the number of remaining bytes.
 pub(super) fn read(path: &Path, dim: usize) -> io::Result<(Vec<Entry>, usize)> {
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
@@ -85,7 +85,7 @@ fn entries(bytes: &[u8], dim: usize) -> (Vec<Entry>, usize) {
     (entries, rest.len())
 }
 
-/// The frames of a log as they would be written now, and the bytes after those.
+/// Re-encodes a log's valid frames. Also returns the number of remaining bytes.
 pub(crate) fn reread(bytes: &[u8], dim: usize) -> (Vec<u8>, usize) {
     let (entries, rest) = entries(bytes, dim);
     let frames = entries.iter().flat_map(|entry| match entry {
@@ -108,7 +108,7 @@ fn next(bytes: &[u8], dim: usize) -> Option<(Entry, &[u8])> {
 pub(super) struct Log(File);
 
 impl Log {
-    /// Puts a log of these frames in place of the one that is there.
+    /// Replaces the log at `path` with one that contains `frames`.
     pub fn start(path: &Path, frames: &[u8]) -> io::Result<Self> {
         replace(path, frames)?;
         Ok(Log(File::options().append(true).open(path)?))

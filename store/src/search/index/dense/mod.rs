@@ -58,7 +58,7 @@ use crate::{
     },
 };
 
-/// How far from 1 the norm of a given vector may be; what is nearer is taken as it is.
+/// Allowed deviation of a vector's norm from 1. Vectors within the tolerance are not renormalised.
 const NORM_TOLERANCE: f32 = 1e-3;
 /// The most components of a vector. Sums over a code of this length just fit 16 bits.
 pub const MAX_DIM: usize = 4096;
@@ -75,7 +75,7 @@ const LEARNED_TOGETHER: usize = 4;
 /// Growth factor between retrainings of the basis. Topic drift degrades new codes, but each retraining adds a
 /// projection to every query.
 const LEARNED_AGAIN: usize = 4;
-/// The same while there are few vectors, when what comes next is most likely to be of something else.
+/// The retraining growth factor for a small index, where new vectors are most likely to cover new topics.
 const LEARNED_AGAIN_AT_FIRST: usize = 2;
 const FIRST_ROWS: usize = 4 * BLOCK_ROWS;
 
@@ -109,7 +109,7 @@ pub struct DenseIndex {
     basis: Option<Basis>,
     /// Blocks on disk, the first ones.
     files: Option<Files>,
-    /// The first write error, after which nothing is appended to the files.
+    /// The first write error, after which nothing is appended to the index files.
     failed: Option<VectorFileError>,
     /// Full blocks in memory: all of them without files, or those that could not be written.
     full: Vec<OpenBlock>,
@@ -149,18 +149,18 @@ impl DenseIndex {
         }
     }
 
-    /// Opens the index of an embedder's vectors below the directory `vectors`, or begins it; and says in words what was
-    /// damaged. The caller has that directory for itself. Nothing is found until it is [claimed](DenseIndex::claim),
-    /// and what is added is not sure to be on disk until the index is [settled](DenseIndex::settle).
+    /// Opens or creates an embedder's index under `vectors`, which the caller must own exclusively. Also returns damage
+    /// reports. Stored vectors are not searchable until [claimed](DenseIndex::claim), and new ones may not be on disk
+    /// until the index is [settled](DenseIndex::settle).
     ///
     /// # Errors
-    /// When the file system refuses. Nothing on disk is changed then, but for damage that was cut off.
+    /// On an I/O error. The index files are unchanged, except that damaged tails may have been truncated.
     pub fn open(vectors: &Path, identity: &EmbedderIdentity) -> Result<(Self, Vec<String>), VectorFileError> {
         Self::open_files(vectors, identity, true)
     }
 
-    /// As [`DenseIndex::open`], but an index that is begun here does not keep vectors as they were given: a third of
-    /// the room, and cosines that are some 0.00003 off. For tens of millions.
+    /// Like [`DenseIndex::open`], but a new index stores no exact vectors: it takes a third of the space, with a cosine
+    /// error of about 0.00003. Intended for tens of millions of vectors.
     ///
     /// # Errors
     /// As [`DenseIndex::open`].
@@ -197,12 +197,12 @@ impl DenseIndex {
         Ok((index, found.notes))
     }
 
-    /// Whether it has files.
+    /// Whether the index is backed by files.
     pub(crate) fn is_on_disk(&self) -> bool {
         self.files.is_some()
     }
 
-    /// Whether all its vectors are on disk, where the next opening finds them.
+    /// Whether all vectors are persisted for the next open.
     pub(crate) fn is_kept(&self) -> bool {
         self.is_on_disk() && self.failed.is_none() && self.stored.is_none()
     }
@@ -219,7 +219,7 @@ impl DenseIndex {
         self.slots.len() == 0
     }
 
-    /// The instruction set that it scans with.
+    /// The instruction set used for scans.
     #[must_use]
     pub fn kernels(&self) -> &'static str {
         self.kernels.name
@@ -241,7 +241,7 @@ impl DenseIndex {
         self.scanned_twice.load(Ordering::Relaxed)
     }
 
-    /// Gives `slot` the vectors that the index had on disk for `id`, if it had all of them; says whether it had.
+    /// Attaches the stored vectors of `id` to `slot` if all are present. Returns whether they were.
     pub fn claim(&mut self, slot: u32, id: &[u8; 32]) -> bool {
         let Some(mut stored) = self.stored.take() else { return false };
         let rows = stored.next(self, id).or_else(|| stored.complete(self, id));
@@ -252,11 +252,10 @@ impl DenseIndex {
         rows.is_some()
     }
 
-    /// Ends what opening began: what was not claimed is deleted, and everything is put on disk. From here on each added
-    /// vector is written to the log at once.
+    /// Completes opening: deletes unclaimed vectors and persists the rest. Later additions are logged immediately.
     ///
     /// # Errors
-    /// When the file system refuses. The index goes on in memory.
+    /// On an I/O error. The index continues in memory.
     pub fn settle(&mut self) -> Result<(), VectorFileError> {
         self.stored = None;
         if let Some(lists) = self.lists_due() {
@@ -306,7 +305,7 @@ impl DenseIndex {
         files.settle(&frames).inspect_err(|error| self.failed = Some(error.clone()))
     }
 
-    /// Why the files could not be written, if they could not once.
+    /// Returns the first write error, if any.
     fn check_written(&self) -> Result<(), VectorFileError> {
         self.failed.clone().map_or(Ok(()), Err)
     }
@@ -346,7 +345,7 @@ impl DenseIndex {
             self.seal();
         }
         if self.files.is_none() && self.dead_rows() > DEAD_ROWS_MIN.max(self.slots.live() / 2) {
-            // In memory only, nothing can fail.
+            // Compacting an in-memory index cannot fail.
             self.rewrite(0).ok();
         }
         Ok(())
@@ -357,10 +356,10 @@ impl DenseIndex {
         self.slots.clear(slot)
     }
 
-    /// Overwrites all vectors under these ids, on disk and in memory, those too that no slot has (any more).
+    /// Overwrites all vectors stored under `ids`, on disk and in memory, including those attached to no slot.
     ///
     /// # Errors
-    /// When the file system refuses. The vectors are found no more, but some of their bytes may still be there.
+    /// On an I/O error. The vectors are no longer searchable, but some of their bytes may remain.
     pub fn erase(&mut self, ids: &HashSet<[u8; 32]>) -> Result<(), VectorFileError> {
         let is_meant = |row: &u32| {
             let block = self.block(*row as usize / BLOCK_ROWS);
@@ -431,7 +430,8 @@ impl DenseIndex {
         Ok(())
     }
 
-    /// Does something with the files. When that fails they are left as they are, and the index goes on in memory.
+    /// Runs `action` on the index files. After a failure the files are left untouched and the index continues in
+    /// memory.
     fn write(&mut self, action: impl FnOnce(&mut Files) -> Result<(), VectorFileError>) -> bool {
         let Some(files) = self.files.as_mut().filter(|_| self.failed.is_none()) else { return false };
         match action(files) {
@@ -499,7 +499,7 @@ impl DenseIndex {
         self.basis.as_ref().map_or(0, |basis| basis.centres().nrows())
     }
 
-    /// The centre for codes of new vectors: the one learned last, or that of what is in no list.
+    /// The centre for encoding new vectors: the latest one or, if partitioned, the centre for vectors in no list.
     fn newest_centre(&self) -> usize {
         if self.shape.parted { 0 } else { self.centres().saturating_sub(1) }
     }
@@ -539,12 +539,12 @@ impl DenseIndex {
         let mut fresh = DenseIndex::new(self.shape.dim);
         (fresh.shape, fresh.seed, fresh.kernels) = (shape, self.seed, self.kernels);
         fresh.files = self.files.as_ref().map(|files| files.next_generation(shape, basis.clone())).transpose()?;
-        // Not settled: its log is written at the end.
+        // Leave the new index unsettled, so that its log is written once at the end.
         fresh.stored = self.files.is_some().then(Stored::default);
         fresh.basis = basis;
         fresh.open = OpenBlock::new(shape, 0);
         if let Err(error) = self.fill(&mut fresh, live, lists) {
-            // What is half written would keep a full disk full.
+            // A partly written generation would keep a full disk full.
             if let Some(Err(error)) = fresh.files.map(Files::discard) {
                 tracing::warn!(%error, "cannot remove a partly written generation of the vector index");
             }
@@ -554,7 +554,7 @@ impl DenseIndex {
         if let Some(old) = std::mem::replace(self, fresh).files
             && let Err(error) = old.discard()
         {
-            // The next opening takes the newer one and tries again.
+            // The next open uses the newer generation and retries the removal.
             tracing::warn!(%error, "cannot remove the previous generation of the vector index");
         }
         Ok(())
@@ -568,7 +568,7 @@ impl DenseIndex {
             by_list.sort_unstable();
             let lists = by_list.chunk_by(|a, b| a.0 == b.0);
             let blocks: Vec<&[(u32, u32)]> = lists.flat_map(|list| list.chunks(BLOCK_ROWS)).collect();
-            // What codes are relative to is read by all cores while the index is written.
+            // Clone the basis: worker threads read it while the new index is modified.
             let (shape, basis) = (fresh.shape, fresh.basis.clone());
             in_order(
                 &blocks,
@@ -618,7 +618,7 @@ impl DenseIndex {
         self.check_written()
     }
 
-    /// A basis for as many lists of these vectors. Their mean is the centre of what is added later, in no list.
+    /// Trains a basis with `lists` IVF centroids. The mean is the centre for later vectors, which join no list.
     fn basis_of_lists(&self, rows: &[u32], lists: usize, shape: Shape) -> Basis {
         let every = (rows.len() / (lists * partition::SAMPLE_PER_LIST)).max(1);
         let sample = self.gather(rows.iter().step_by(every));
@@ -636,7 +636,7 @@ impl DenseIndex {
         })
     }
 
-    /// Vectors from all over so many, one a row, to learn from.
+    /// A training sample spread across `rows`, one vector per matrix row. `of` is the number of `rows`.
     fn sample(&self, rows: impl Iterator<Item = u32>, of: usize) -> Array2<f32> {
         let every = of.div_ceil(LEARNED_FROM).max(1);
         let is_taken = |at: usize| (at / LEARNED_TOGETHER).is_multiple_of(every);
@@ -676,12 +676,12 @@ impl DenseIndex {
     /// Adds one vector, with its slot and key, to another index.
     fn copy(&self, row: u32, other: &mut DenseIndex) {
         if let Some((slot, key, vector)) = self.copied(row) {
-            // There is room: there are no more of them than here.
+            // Cannot overflow: the target index has no more vectors than this one.
             other.append(slot, &key, &vector).ok();
         }
     }
 
-    /// What another index needs of a vector; `None` if it was deleted or is damaged.
+    /// A vector with its slot and key, for copying; `None` if deleted or damaged.
     fn copied(&self, row: u32) -> Option<(u32, Key, Cow<'_, [f32]>)> {
         let (block, at) = (self.block(row as usize / BLOCK_ROWS)?, row as usize % BLOCK_ROWS);
         Some((self.slots.slot(row)?, block.key(at)?.0, block.vector(at)?))

@@ -12,7 +12,7 @@ use rayon::prelude::*;
 
 use super::DenseIndex;
 
-/// Vectors from which an index is partitioned at its next opening: what is scanned in about 20 ms.
+/// Minimum vector count for partitioning at the next open. A full scan of this many takes about 20 ms.
 pub(super) const PARTITION_MIN: usize = 16_000_000;
 /// Vectors of a list: about a block.
 const LIST_ROWS: usize = 4096;
@@ -51,7 +51,7 @@ pub(super) fn centroids(sample: ArrayView2<'_, f32>, lists: usize) -> Array2<f32
             }
         }
         for ((mut centre, sum), count) in centres.rows_mut().into_iter().zip(sums.rows()).zip(counts) {
-            // A centre that nothing is near to stays where it is.
+            // A centre with no assigned vectors is unchanged.
             if count > 0 {
                 centre.assign(&(&sum / count as f32));
             }

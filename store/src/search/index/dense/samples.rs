@@ -5,7 +5,7 @@ use rand_chacha::{
     rand_core::{Rng, SeedableRng},
 };
 
-/// Normal draws, by the sum of twelve even ones.
+/// Approximately normal samples, as the sum of twelve uniform ones.
 pub(crate) fn gaussian(rng: &mut ChaCha8Rng) -> f32 {
     let even = |rng: &mut ChaCha8Rng| rng.next_u32() as f32 / u32::MAX as f32;
     (0..12).map(|_| even(rng)).sum::<f32>() - 6.0

@@ -20,14 +20,14 @@ use crate::{
 
 /// Vectors up to which all are scored exactly.
 const EXACT_ROWS_MAX: usize = 2048;
-/// Candidates of the scan that are scored again by integers, at least. See `benches/index` for what recall that gives.
+/// Minimum scan candidates for integer rescoring. See `benches/index` for the resulting recall.
 const INTEGER_MIN: usize = 1_000;
 /// Candidates at a million vectors, and the factor per tenfold growth: larger indexes have more overestimates.
 const INTEGER_MILLION: f32 = 1_700.0;
 const INTEGER_TENFOLD: f32 = 1.5;
 /// Code length that these counts assume. Shorter codes are noisier and get proportionally more candidates.
 const INTEGER_BITS: usize = 160;
-/// The same at least, for each vector that is asked for.
+/// Minimum candidates for integer rescoring per requested vector.
 const INTEGER_PER_HIT: usize = 8;
 /// For a partitioned index: the minimum candidate count, and scanned vectors per candidate.
 const INTEGER_MIN_LONG: usize = 640;
@@ -42,19 +42,18 @@ const SAMPLE_GROUPS: usize = BLOCK_ROWS / GROUP / 4;
 /// The sampled threshold aims for this multiple of the wanted candidates. Neighbours may cluster and bias the sample,
 /// and a rescan costs more than extra candidates.
 const SAMPLE_MARGIN: f32 = 1.7;
-/// Of vectors in lists, one in this many is scanned: those of the nearest lists. In lists as many as 32 million vectors
-/// have, of 20,000 clusters, that finds 0.988 of the ten nearest of 32 million, and 0.998 of those of a million
-/// (`benches/index`).
+/// A query scans one in this many partitioned vectors, from the nearest lists. With the list count for 32 million
+/// vectors and 20,000 clusters, recall@10 is 0.988 at 32 million vectors and 0.998 at one million (`benches/index`).
 const PROBED_ONE_IN: usize = 3;
 /// Minimum vectors for a parallel scan. Smaller scans finish before another thread starts.
 const PARALLEL_ROWS_MIN: usize = 2_000_000;
-/// A set of slots that has at most one in this many of the vectors is walked, not scanned for.
+/// A slot set that covers at most one in this many vectors is read slot by slot instead of filtering a scan.
 const WALK_ONE_IN: usize = 16;
 /// How far apart two sums of the same products may be, made in different orders.
 const ROUNDING: f32 = 1e-5;
 /// Prefetch distance for integer rescoring, in vectors.
 const PREFETCH_INTEGERS: usize = 16;
-/// The same where it is scored exactly.
+/// Prefetch distance for exact scoring, in vectors.
 const PREFETCH_VECTORS: usize = 3;
 
 /// A nearest-neighbour candidate. Score and tie-breaker are packed into one key, higher is better, for fast selection.
@@ -73,7 +72,7 @@ impl Candidate {
         Candidate { key: u64::from(ordered) << 32 | u64::from(!tie), row }
     }
 
-    /// One that is to be scored again.
+    /// A candidate for rescoring, with ties broken by row.
     fn of_row(score: f32, row: u32) -> Self {
         Self::new(score, row, row)
     }
@@ -108,7 +107,7 @@ impl Best {
             return;
         }
         self.found.push(candidate);
-        // Selecting takes time in proportion to what is there, so it waits until half is to be thrown away.
+        // Selection takes linear time, so defer it until half of the candidates can be dropped.
         if self.found.len() >= 2 * self.want.max(1) {
             self.cut();
         }
@@ -116,7 +115,7 @@ impl Best {
 
     fn cut(&mut self) {
         if self.found.len() > self.want && self.want > 0 {
-            // Of copies, so that the candidates stay in the order in which they came: that of the file.
+            // Select on a copy of the keys, so that the candidates stay in on-disk order.
             let mut keys: Vec<u64> = self.found.iter().map(|candidate| candidate.key).collect();
             let (_, last, _) = keys.select_nth_unstable_by(self.want - 1, |a, b| b.cmp(a));
             let last = Candidate { key: *last, row: 0 };
@@ -132,7 +131,7 @@ impl Best {
     }
 }
 
-/// Reads rows whose numbers ascend, nearly: the block of the last one is at hand.
+/// Reads rows in mostly ascending order, caching the last block.
 struct Rows<'a> {
     index: &'a DenseIndex,
     block: Option<(usize, Block<'a>)>,
@@ -164,8 +163,8 @@ impl DenseIndex {
         self.search_harder(query, k, filter, 1)
     }
 
-    /// As [`DenseIndex::search`], with so many times the candidates: the more, the fewer are missed, and the longer it
-    /// takes. For tests and benchmarks.
+    /// Like [`DenseIndex::search`], with a multiple of the usual candidates: slower, but misses fewer. For tests and
+    /// benchmarks.
     #[must_use]
     pub fn search_harder(
         &self,
@@ -199,7 +198,7 @@ impl DenseIndex {
         self.rank(self.score_exactly(query, candidates), k)
     }
 
-    /// The vectors of these slots as they follow one another in the files: in another order, reading waits for each.
+    /// The rows of these slots in on-disk order. Any other order would stall on each read.
     pub(super) fn rows_of(&self, slots: &SlotSet) -> Vec<u32> {
         let mut rows: Vec<u32> = slots.iter().flat_map(|slot| self.slots.rows(slot)).collect();
         rows.sort_unstable();
@@ -216,7 +215,7 @@ impl DenseIndex {
         self.slots.rows(slot).filter_map(|row| self.cosine(query, row)).max_by(f32::total_cmp)
     }
 
-    /// Fetches what [`DenseIndex::similarity`] reads for a slot into the cache.
+    /// Prefetches the data that [`DenseIndex::similarity`] reads for a slot into the cache.
     pub(crate) fn prefetch(&self, slot: u32) {
         for row in self.slots.rows(slot) {
             if let Some(block) = self.block(row as usize / BLOCK_ROWS) {
@@ -233,13 +232,14 @@ impl DenseIndex {
         self.block(row / BLOCK_ROWS)?.vector(row % BLOCK_ROWS).map(Cow::into_owned)
     }
 
-    /// How many vectors hold at least `k` distinct slots, if there are so many; `None` where nothing is to be answered.
+    /// The number of vectors needed to cover `k` distinct slots, if that many exist; `None` if the result must be
+    /// empty.
     fn rows_for(&self, query: &[f32], k: usize) -> Option<usize> {
         let fits = query.len() == self.shape.dim && query.iter().all(|x| x.is_finite());
         (fits && k > 0).then(|| k.saturating_mul(self.slots.per_slot_max()))
     }
 
-    /// Whether a vector is there and passes.
+    /// Whether a vector is live and passes the filter.
     fn passes(&self, row: u32, filter: Option<&Filter<'_>>) -> bool {
         match filter {
             Some(filter) => self.slots.slot(row).is_some_and(filter),
@@ -254,7 +254,7 @@ impl DenseIndex {
         rows.filter(move |row| self.passes(*row, filter)).map(|row| Candidate::of_row(0.0, row))
     }
 
-    /// The best by code, in no order.
+    /// The best candidates by binary code, unordered.
     fn scan(&self, probe: &Probe, keep: usize, filter: Option<&Filter<'_>>, effort: usize) -> Vec<Candidate> {
         let blocks = self.probed(probe);
         let rows: usize = blocks.iter().map(|(_, block)| block.rows).sum();
@@ -300,7 +300,7 @@ impl DenseIndex {
         filter: Option<&Filter<'_>>,
     ) -> Best {
         let groups = |block: &Block<'_>| block.coded.div_ceil(GROUP);
-        // Places all over, in case what is near was added at one time, and yet whole pages of each.
+        // Sample whole pages spread across the index, because neighbours may have been added together.
         let sampled = |at: usize, block: &Block<'_>| {
             if !self.shape.parted && at.is_multiple_of(SAMPLED_ONE_IN) { groups(block).min(SAMPLE_GROUPS) } else { 0 }
         };
@@ -360,8 +360,8 @@ impl DenseIndex {
         }
     }
 
-    /// The slot nearest to each of these vectors, one a row, by its integers, of the `compared` nearest by their codes.
-    /// For an index in memory whose vectors all have [codes](DenseIndex::code_all).
+    /// The nearest slot to each row of `queries`, by integer rescoring of the `compared` best binary codes. Requires an
+    /// in-memory index whose vectors all have [codes](DenseIndex::code_all).
     pub(super) fn nearest(&self, queries: ArrayView2<'_, f32>, compared: usize) -> Vec<Option<u32>> {
         let mut probes = self.basis.as_ref().map(|basis| basis.probes(queries));
         let nearest_to = |query: ArrayView1<'_, f32>| {
@@ -399,7 +399,7 @@ impl DenseIndex {
         blocks
     }
 
-    /// The best by integers, a few more than `keep`, in no order.
+    /// The best candidates by integer score, a few more than `keep`, unordered.
     fn score_integers(&self, query: &[f32], candidates: Vec<Candidate>, keep: usize) -> Vec<Candidate> {
         let query = integers::Query::new(query, self.kernels);
         let (mut ahead, mut rows) = (Rows::of(self), Rows::of(self));
@@ -408,7 +408,7 @@ impl DenseIndex {
             if let Some(later) = candidates.get(at + PREFETCH_INTEGERS) {
                 prefetch(ahead.integers(later.row));
             }
-            // Damage may have made it anything.
+            // A corrupt row may yield a non-finite score.
             if let Some(score) = query.product(rows.integers(candidate.row)).filter(|score| score.is_finite()) {
                 best.push(Candidate::of_row(score, candidate.row));
             }
@@ -438,7 +438,7 @@ impl DenseIndex {
             for at in 0..block.rows {
                 let row = (number * BLOCK_ROWS + at) as u32;
                 let Some(slot) = self.slots.slot(row) else { continue };
-                // Rows below what is already kept need not bother the filter.
+                // Skip the filter for rows that score below the current threshold.
                 let estimate = products.as_ref().and_then(|p| p.get(at)).copied();
                 if estimate.is_some_and(|score| score + ROUNDING < best.bar)
                     || filter.is_some_and(|filter| !filter(slot))

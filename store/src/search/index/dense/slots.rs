@@ -8,7 +8,7 @@ const NONE: u32 = u32::MAX;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Slots {
     slot_of: Vec<u32>,
-    /// A bit for each vector that has a slot: what every query asks of many, and small enough to stay in the cache.
+    /// One bit per vector that has a slot. Every query tests many rows, and the bitset fits in the CPU cache.
     live_rows: NumberSet,
     /// The vector of the same slot that came before.
     before: Vec<u32>,
@@ -16,7 +16,7 @@ pub(super) struct Slots {
     last_of: Vec<u32>,
     /// Slots that have a vector.
     slots: usize,
-    /// The most vectors that one slot has had: how many may stand before the k-th distinct slot.
+    /// The most vectors that one slot has had, which bounds how many can rank before the k-th distinct slot.
     per_slot_max: usize,
 }
 

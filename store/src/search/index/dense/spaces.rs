@@ -9,15 +9,15 @@ use std::{
 use super::{DenseIndex, VectorFileError, file};
 use crate::search::embed::EmbedderIdentity;
 
-/// Bytes of the unit in which the file system counts what a file takes.
+/// The unit in which the file system reports disk usage, in bytes.
 const DISK_UNIT_BYTES: u64 = 512;
 
 /// The vectors of one embedder on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceOnDisk {
-    /// Its directory.
+    /// The space's directory.
     pub dir: PathBuf,
-    /// Their embedder; `None` if no header is readable.
+    /// The space's embedder; `None` if no header is readable.
     pub embedder: Option<EmbedderIdentity>,
     /// Disk usage in bytes.
     pub disk_bytes: u64,
@@ -27,7 +27,7 @@ impl DenseIndex {
     /// The spaces below the directory `vectors`.
     ///
     /// # Errors
-    /// When the file system refuses.
+    /// On an I/O error.
     pub(crate) fn spaces(vectors: &Path) -> Result<Vec<SpaceOnDisk>, VectorFileError> {
         let space = |dir: PathBuf| {
             let embedder = file::identity_of(&dir)?.map(|(identity, _)| identity);
@@ -42,7 +42,7 @@ impl DenseIndex {
         file::spaces(vectors).is_ok_and(|spaces| spaces.iter().any(|space| file::is_of(space, identity)))
     }
 
-    /// Removes all spaces below the directory `vectors` but those of the embedders `kept`, none of which may be open.
+    /// Removes all spaces under `vectors` except those of the embedders `kept`. The removed spaces must not be open.
     pub(crate) fn remove_below(vectors: &Path, kept: &[EmbedderIdentity]) -> Vec<VectorFileError> {
         let spaces = match file::spaces(vectors) {
             Ok(spaces) => spaces,

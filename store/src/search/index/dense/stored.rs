@@ -6,7 +6,7 @@ use super::{BLOCK_ROWS, DenseIndex, block::Key};
 /// after a miss.
 #[derive(Debug, Default)]
 pub(super) struct Stored {
-    /// Where the vectors behind those claimed last are.
+    /// The row after the most recently claimed vectors.
     next: u32,
     sorted: Option<Vec<(u64, u32)>>,
 }

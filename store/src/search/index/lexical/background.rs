@@ -10,9 +10,9 @@ use crate::search::index::tokens::tokenize;
 
 /// Number of virtual background documents. Fitted together with the gate.
 pub(super) const BACKGROUND_DOCS: f32 = 50.0;
-/// The share of background documents that hold a function word.
+/// The share of background documents that contain a function word.
 const FUNCTION_SHARE: f32 = 0.7;
-/// The share of background documents that hold a common word.
+/// The share of background documents that contain a common word.
 const COMMON_SHARE: f32 = 0.2;
 
 /// English words that carry no topic. Model-written.
@@ -52,7 +52,7 @@ const AGENT_WORDS: &str = "account agent app application article behaviour behav
     source specific status step string submit support system table task test text tool type typo unexpected update \
     upload url user variable warning web website wrong";
 
-/// The share of background documents that hold `term`.
+/// The share of background documents that contain `term`.
 pub(super) fn background_share(term: &str) -> f32 {
     static SHARES: OnceLock<HashMap<String, f32>> = OnceLock::new();
     let shares = SHARES.get_or_init(|| {

@@ -34,7 +34,7 @@ impl LexicalIndex {
         for (term, &count) in &document.counts {
             let id = match self.id_of(term) {
                 Some(id) => id,
-                // Counted down from the top, where no number of the index is.
+                // Count down from the maximum, to avoid the ids of indexed terms.
                 None => {
                     let next = u32::MAX - strangers.0.len() as u32;
                     *strangers.0.entry(term.clone()).or_insert(next)

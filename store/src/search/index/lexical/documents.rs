@@ -1,4 +1,4 @@
-//! The packed terms of documents that are not in the file.
+//! The packed terms of documents that are not in the index file.
 
 /// Bytes of one block of packed documents. A block is never moved, so growing copies nothing.
 const BLOCK_BYTES: usize = 1 << 20;
@@ -31,7 +31,7 @@ impl Documents {
         }
     }
 
-    /// One by its number; nothing where there is none.
+    /// A packed document by number; empty if absent.
     #[inline]
     pub fn get(&self, number: usize) -> &[u8] {
         let packed = |document: &Document| {
@@ -41,7 +41,7 @@ impl Documents {
         self.documents.get(number).and_then(packed).unwrap_or_default()
     }
 
-    /// Bytes of all of them.
+    /// Total size of the packed documents, in bytes.
     pub fn bytes(&self) -> usize {
         self.blocks.iter().map(Vec::len).sum()
     }

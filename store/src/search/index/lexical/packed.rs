@@ -18,7 +18,7 @@ fn varint(bytes: &mut Vec<u8>, mut value: u64) {
     bytes.push(value as u8);
 }
 
-/// Reads what [`push`] wrote. Ends early where the bytes do.
+/// Decodes a list written by [`push`]. Stops early on truncated input.
 pub(super) struct Unpack<'a> {
     bytes: &'a [u8],
     next: u64,
@@ -29,7 +29,7 @@ impl<'a> Unpack<'a> {
         Unpack { bytes, next: 0 }
     }
 
-    /// Of a list that goes on: its first gap is counted from `next`, one behind the last number before.
+    /// Decodes the continuation of a list. The first gap is relative to `next`, one past the previous number.
     pub(super) fn behind(bytes: &'a [u8], next: u64) -> Self {
         Unpack { bytes, next }
     }

@@ -6,8 +6,8 @@ use super::background::background_share;
 use super::{B, K1, weigh::idf};
 use crate::search::index::tokens::tokenize;
 
-/// A query of less idf mass than this many unknown words have is taken to have that much, so that a word or two,
-/// or function words alone, cannot be covered wholly by chance.
+/// Lower bound on a query's idf mass, in unknown words, so that one or two words, or function words alone, cannot be
+/// fully covered by chance.
 const MASS_MIN_UNKNOWN: f32 = 2.0;
 
 /// A query made ready once: its terms, each once, in order of first occurrence.
@@ -20,11 +20,11 @@ pub struct LexicalQuery {
 /// A token of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct QueryToken {
-    /// Its term, by place among the terms.
+    /// Index into the query's terms.
     term: usize,
     /// How many of the tokens that follow are its parts.
     parts: usize,
-    /// Whether its term stood earlier in the query.
+    /// Whether the token's term occurred earlier in the query.
     again: bool,
 }
 
@@ -46,7 +46,7 @@ impl LexicalQuery {
         LexicalQuery { tokens, terms }
     }
 
-    /// So many terms that are known by their numbers alone: for searching, and for nothing else.
+    /// A query of `terms` terms that have ids but no text. Usable only for searching.
     pub(super) fn unnamed(terms: usize) -> Self {
         LexicalQuery { tokens: Vec::new(), terms: vec![String::new(); terms] }
     }
@@ -68,8 +68,8 @@ impl LexicalQuery {
         self.terms.iter().map(|term| document.count(term)).collect()
     }
 
-    /// Weighs the terms by a corpus of which no index is at hand: how many of its `documents` have each term, and how
-    /// many terms they have together. The same weights as an index of these documents gives.
+    /// Weights the terms from corpus statistics alone: each term's document frequency, the number of `documents` and
+    /// their total length. Gives the same weights as an index of those documents.
     pub(crate) fn weigh_by(&self, frequencies: &[usize], documents: usize, length_sum: u64) -> Weighed<'_> {
         let weight = |(at, term): (usize, &String)| {
             idf(background_share(term), frequencies.get(at).copied().unwrap_or(0), documents)
@@ -118,19 +118,19 @@ pub struct Match {
     pub coverage: f32,
 }
 
-/// What the corpus says about one query: the weight of each of its terms, and the mean length of a document.
-/// Documents outside the index may take part; see [`LexicalIndex::weigh`](super::LexicalIndex::weigh).
+/// Corpus statistics for one query: the weight of each of its terms, and the mean length of a document. Documents
+/// outside the index may take part; see [`LexicalIndex::weigh`](super::LexicalIndex::weigh).
 #[derive(Clone, Debug)]
 pub struct Weighed<'q> {
     pub(super) query: &'q LexicalQuery,
-    /// One a term of the query.
+    /// The idf of each query term.
     idf: Vec<f32>,
-    /// Terms by their place in the query, weightiest first: the order in which every score is summed, so that equal
-    /// documents score equally wherever they are.
+    /// Query term positions by descending weight: the order in which every score is summed, so that equal documents
+    /// score equally wherever they are.
     pub(super) order: Vec<usize>,
-    /// The number of each term that the index knows with its place in the query, ascending.
+    /// The id and query position of each indexed term, ascending by id.
     pub(super) known: Vec<(u32, usize)>,
-    /// The number of each term, by its place in the query.
+    /// The number of each term, by its position in the query.
     ids: Vec<Option<u32>>,
     unknown_idf: f32,
     /// Length normalization per term of document length.
@@ -158,12 +158,12 @@ impl<'q> Weighed<'q> {
         Weighed { query, idf, order, known, ids, unknown_idf, length_slope: K1 * B / mean_length, mass }
     }
 
-    /// The number of a term by its place in the query, if the index knows it.
+    /// The number of a term by its position in the query, if the index knows it.
     pub(super) fn number(&self, at: usize) -> Option<u32> {
         self.ids.get(at).copied().flatten()
     }
 
-    /// The weight of a term by its place in the query.
+    /// The weight of a term by its position in the query.
     pub(super) fn idf(&self, at: usize) -> f32 {
         self.idf.get(at).copied().unwrap_or(0.0)
     }
@@ -182,14 +182,14 @@ impl<'q> Weighed<'q> {
         }
     }
 
-    /// How much the query says: its idf mass, counted in words that no lesson has. "fix bug" says less than one, a code
-    /// that no lesson names says one.
+    /// The query's idf mass, in units of one word that no lesson contains. "fix bug" has less than 1; an unknown error
+    /// code has 1.
     #[must_use]
     pub fn mass(&self) -> f32 {
         if self.unknown_idf > 0.0 { self.mass / self.unknown_idf } else { 0.0 }
     }
 
-    /// A document outside the index.
+    /// Matches the query against an unindexed document.
     #[must_use]
     pub fn matching(&self, document: &TermCounts) -> Match {
         let counts: Vec<u32> = self.query.terms.iter().map(|term| document.count(term)).collect();
@@ -202,7 +202,7 @@ impl<'q> Weighed<'q> {
         self.matching(document).bm25
     }
 
-    /// A document by how often it has each term of the query.
+    /// Scores a document from its frequency of each query term.
     pub(crate) fn match_counts(&self, counts: &[u32], length: u32) -> Match {
         let count = |at: usize| counts.get(at).copied().unwrap_or(0);
         let parts = self.order.iter().filter(|at| count(**at) > 0).map(|at| self.part(*at, count(*at), length));
@@ -211,7 +211,7 @@ impl<'q> Weighed<'q> {
 
     fn covered(&self, has: impl Fn(usize) -> bool) -> f32 {
         let mut covered = 0.0;
-        // Parts of a compound that the document has as a whole count as had.
+        // A matched compound also covers its parts.
         let mut covered_until = 0;
         for (at, token) in self.query.tokens.iter().enumerate() {
             let had = at < covered_until || has(token.term);

@@ -18,13 +18,13 @@ const READ_AHEAD: usize = 16;
 /// A sum of floats may be off by this share of itself.
 const ROUNDING: f32 = 1e-5;
 
-/// What the documents score by the terms read so far.
+/// Partial document scores over the terms processed so far.
 #[derive(Debug, Default)]
 pub(super) struct Sums {
-    /// One a place.
+    /// Scores, indexed by document number.
     sums: Vec<f32>,
-    /// The places whose sum is not 0, the first `count` of these; one more than there are places, since one is always
-    /// written.
+    /// The first `count` entries are the documents with a nonzero sum. Has one spare entry, because the next entry is
+    /// written unconditionally.
     touched: Vec<u32>,
     count: usize,
 }
@@ -34,7 +34,7 @@ impl Sums {
         self.touched.get(..self.count).unwrap_or_default()
     }
 
-    /// The places whose sum is not 0, with their sums.
+    /// The document numbers whose sum is not 0, with their sums.
     fn found(&self) -> impl Iterator<Item = (u32, f32)> {
         self.touched().iter().map(|place| (*place, self.sums.get(*place as usize).copied().unwrap_or(0.0)))
     }
@@ -53,7 +53,7 @@ impl Sums {
         self.count = 0;
     }
 
-    /// The `k`-th best sum; 0 where there are not so many.
+    /// The `k`-th best sum; 0 if there are fewer than `k`.
     fn kth_best(&self, k: usize) -> f32 {
         let mut best: Vec<f32> = Vec::with_capacity(2 * k.min(self.count));
         let mut bar = 0.0;
@@ -204,7 +204,8 @@ impl LexicalIndex {
         best.done()
     }
 
-    /// Adds a term to the sums of the documents that have it; to one that had none of those before only if it `enters`.
+    /// Adds a term's score to each document that contains it. An unseen document is admitted only if `enters` accepts
+    /// it.
     #[inline(always)]
     fn read(&self, term: TermRef<'_>, part: impl Fn(u32, u32) -> f32, sums: &mut Sums, enters: impl Fn(u32) -> bool) {
         let Sums { sums, touched, count: found } = sums;
@@ -226,8 +227,8 @@ impl LexicalIndex {
         term.each_posting(add);
     }
 
-    /// Adds the terms `rest` of the query, `more` at the most, to the sums of documents, and offers those that come in
-    /// question and have any of its terms.
+    /// Completes the scores in `open` with the query terms `rest`, which add at most `more`. Offers `best` the matching
+    /// documents that can still qualify.
     fn finish_all(&self, query: &Weighed<'_>, open: &[(u32, f32)], more: f32, rest: &[usize], best: &mut Best) {
         let mut wanted: Vec<(u32, usize)> = rest.iter().filter_map(|at| Some((query.number(*at)?, *at))).collect();
         wanted.sort_unstable();
@@ -253,7 +254,7 @@ impl LexicalIndex {
         self.term(query, at).map_or(0.0, |term| query.part(at, term.count_max, term.length_min))
     }
 
-    /// The most that several can add together, however that is summed up.
+    /// An upper bound on the combined score of `terms`, for any summation order.
     fn most_of(&self, query: &Weighed<'_>, terms: &[usize]) -> f32 {
         terms.iter().map(|at| self.most(query, *at)).sum::<f32>() * (1.0 + ROUNDING)
     }

@@ -5,15 +5,15 @@
 //! lengths    u32 per document
 //! documents  the packed terms of each document
 //! starts     u64 offset per document, and the end offset
-//! postings   the packed places of each term
+//! postings   the packed document numbers of each term
 //! terms      44 bytes per term: postings offset u64 · text offset u64 · postings bytes u32 · documents u32 ·
-//!            highest count u32 · shortest document u32 · last place u32 · background f32 · text bytes u32
+//!            highest count u32 · shortest document u32 · last document u32 · background f32 · text bytes u32
 //! texts      the text of each term
 //! slots      a linear-probing hash table of 2^n u32 values: term number + 1, or 0 if free
 //! ```
 //!
-//! Numbers are little-endian. A stored document's slot equals its place. The term hash has a random key to prevent hash
-//! flooding.
+//! Numbers are little-endian. A stored document's slot equals its document number. The term hash has a random key to
+//! prevent hash flooding.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -36,21 +36,21 @@ const SLOTS: usize = 7;
 const TERM_BYTES: usize = 44;
 /// Slots of the hash for each term, at least.
 const SLOTS_PER_TERM: usize = 2;
-/// A term that is left out, since no document has it any more, or a document that is.
+/// Marks an omitted document, or a term omitted because no document contains it.
 const GONE: u32 = u32::MAX;
 
 /// An index in a checksummed file. All accesses are still bounds-checked.
 #[derive(Debug, Default)]
 pub(super) struct Base {
     file: Option<Arc<Sections>>,
-    /// The number of the first of its sections.
+    /// The number of the index's first section.
     first: usize,
     documents: usize,
     terms: usize,
     key: [u8; 32],
 }
 
-/// What a stored index says of a term.
+/// A term's entry in the index file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StoredTerm<'a> {
     pub postings: &'a [u8],
@@ -87,12 +87,12 @@ impl Base {
         self.file.as_ref().map_or(&[], |file| file.get(self.first + number))
     }
 
-    /// Documents in it.
+    /// Number of stored documents.
     pub fn documents(&self) -> usize {
         self.documents
     }
 
-    /// Terms in it.
+    /// Number of stored terms.
     pub fn terms(&self) -> usize {
         self.terms
     }
@@ -158,7 +158,7 @@ fn hash(key: &[u8; 32], term: &str) -> usize {
     usize::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
-/// 256 bits that nobody outside of this process can guess.
+/// A 256-bit key that is unpredictable outside this process.
 fn random_key() -> [u8; 32] {
     let mut hasher = blake3::Hasher::new_derive_key("folklore 2026 key of the hash of stored terms");
     for n in 0..4u64 {
@@ -171,8 +171,8 @@ impl LexicalIndex {
     /// The number of sections that [`LexicalIndex::write`] writes.
     pub(crate) const SECTIONS: usize = SLOTS + 1;
 
-    /// Opens what [`LexicalIndex::write`] wrote, its sections beginning at `first`. Documents have the slots from 0 on.
-    /// `None` if the sections do not fit one another.
+    /// Opens an index that [`LexicalIndex::write`] wrote, its sections beginning at `first`. Documents have the slots
+    /// from 0 on. `None` if the sections do not fit one another.
     pub(crate) fn open(file: Arc<Sections>, first: usize) -> Option<Self> {
         let (base, lengths, length_sum) = Base::open(file, first)?;
         let slots: Vec<u32> = (0..u32::try_from(base.documents()).ok()?).collect();
@@ -188,8 +188,8 @@ impl LexicalIndex {
         })
     }
 
-    /// Writes the documents of `slots`, the first under slot 0 and so on, as sections of a file. Of others, and of
-    /// words that only they had, nothing is written.
+    /// Writes the documents of `slots`, the first under slot 0 and so on, as sections of a file. Omits other documents
+    /// and the terms that only they contain.
     pub(crate) fn write(&self, writer: &mut Writer, slots: &[u32]) -> io::Result<()> {
         let written = Written::new(self, slots);
         let key = random_key();
@@ -205,7 +205,7 @@ impl LexicalIndex {
         (documents > 0).then_some(documents)
     }
 
-    /// The new places of a term, and how often they have it.
+    /// A term's postings, with the new document numbers.
     fn kept(&self, id: u32, new_place: &[u32]) -> Vec<(u32, u32)> {
         let new = |(place, count): (u32, u32)| {
             new_place.get(place as usize).filter(|new| **new != GONE).map(|new| (*new, count))
@@ -214,20 +214,20 @@ impl LexicalIndex {
     }
 }
 
-/// What is written of an index, and the numbers that documents and terms have in the file.
+/// The documents and terms to write, and their numbers in the new index file.
 struct Written<'i> {
     index: &'i LexicalIndex,
-    /// The place of each document that is written, [`GONE`] where a slot has none.
+    /// The old number of each document to write; [`GONE`] for a slot without a document.
     places: Vec<u32>,
-    /// The new place of each place, or [`GONE`].
+    /// Maps each old document number to its new one, or [`GONE`].
     new_place: Vec<u32>,
-    /// Whether every place stays what it is, so that postings can be copied.
+    /// Whether all document numbers are unchanged, so that postings can be copied.
     same_places: bool,
     /// Each term that is written, by its old number, with how many of the documents have it.
     terms: Vec<(u32, u32)>,
     /// The new number of each term, or [`GONE`].
     new_term: Vec<u32>,
-    /// The texts of the terms that the file before does not have.
+    /// The texts of terms that are not in the previous index file.
     own_texts: Vec<&'i str>,
 }
 
@@ -295,7 +295,7 @@ impl<'i> Written<'i> {
         writer.write(&starts)
     }
 
-    /// The postings of each term, and what is known of it.
+    /// Writes each term's postings and statistics.
     fn write_terms(&self, writer: &mut Writer) -> io::Result<()> {
         writer.section()?;
         let mut records = Vec::with_capacity(TERM_BYTES * self.terms.len());
@@ -349,7 +349,7 @@ impl<'i> Written<'i> {
     }
 }
 
-/// Of numbers below `count`: the place of each among `kept`, or [`GONE`].
+/// Maps each number below `count` to its position in `kept`, or [`GONE`].
 fn renumbered(count: usize, kept: impl Iterator<Item = u32>) -> Vec<u32> {
     let mut new = vec![GONE; count];
     for (at, old) in (0u32..).zip(kept) {
@@ -360,7 +360,7 @@ fn renumbered(count: usize, kept: impl Iterator<Item = u32>) -> Vec<u32> {
     new
 }
 
-/// Packs ascending numbers with their counts into `bytes`, in place of what was there. Returns the last number.
+/// Packs ascending numbers with their counts into `bytes`, replacing its contents. Returns the last number.
 fn pack(bytes: &mut Vec<u8>, counts: impl Iterator<Item = (u32, u32)>) -> Option<u32> {
     bytes.clear();
     let mut last = None;
@@ -371,16 +371,16 @@ fn pack(bytes: &mut Vec<u8>, counts: impl Iterator<Item = (u32, u32)>) -> Option
     last
 }
 
-/// A term of the index, from the file and from what was added since.
+/// A term's stored data combined with later additions.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TermRef<'a> {
-    /// Postings in the file.
+    /// Postings in the index file.
     pub stored: &'a [u8],
-    /// Postings behind those.
+    /// Postings added since the index file was loaded.
     pub added: &'a [u8],
     /// Where the first of `added` is counted from.
     pub from: u64,
-    /// The last place of all.
+    /// The term's highest document number.
     pub last: Option<u32>,
     pub documents: u32,
     pub count_max: u32,
@@ -407,13 +407,13 @@ impl<'a> TermRef<'a> {
         }
     }
 
-    /// Places that have the term, ascending, with how often; of removed documents too.
+    /// The term's document numbers, ascending, with frequencies. Includes removed documents.
     pub fn postings(&self) -> impl Iterator<Item = (u32, u32)> + use<'a> {
         Unpack::new(self.stored).chain(Unpack::behind(self.added, self.from))
     }
 
-    /// As [`TermRef::postings`], as fast as long lists want it. `take` is false for a place that the index does not
-    /// have: from there on the bytes that it came from are damaged.
+    /// Like [`TermRef::postings`], but faster for long lists. `take` returns false for an unknown document number,
+    /// which means that the rest of that byte sequence is corrupt.
     #[inline(always)]
     pub fn each_posting(&self, mut take: impl FnMut(u32, u32) -> bool) {
         Unpack::new(self.stored).each(&mut take);

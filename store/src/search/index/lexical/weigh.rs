@@ -6,22 +6,22 @@ use super::{
 };
 use crate::search::index::SlotSet;
 
-/// Postings of a term that are counted one by one: a millisecond's work for all terms of a query. What is in more
-/// documents is rare nowhere.
+/// Postings of a term that are counted one by one: a millisecond's work for all terms of a query. A term with more
+/// postings is assumed common in every subset.
 const POSTINGS_COUNTED_MAX: usize = 1 << 16;
 
 /// The documents that supply a query's idf and length statistics.
 #[derive(Clone, Copy, Debug)]
 pub enum Corpus<'a> {
-    /// All of them.
+    /// All documents.
     All,
-    /// Those of these slots.
+    /// Only the documents in these slots.
     Only(&'a SlotSet),
-    /// All but those of these slots.
+    /// All documents except those in these slots.
     Without(&'a SlotSet),
 }
 
-/// What is known of some documents: how many they are, how many of them have each term of a query, and their terms.
+/// Statistics of a document subset: its size, each query term's document frequency, and the total length.
 struct Counted {
     documents: usize,
     frequencies: Vec<usize>,
@@ -68,8 +68,8 @@ impl LexicalIndex {
         Weighed::new(query, weights, &ids, idf(0.0, 0, documents), (mean_length as f32).max(1.0))
     }
 
-    /// Counts some documents for the terms of a query: by reading them where they are few, else by the postings of its
-    /// terms, of which those longer than [`POSTINGS_COUNTED_MAX`] are taken to be spread evenly.
+    /// Computes a subset's statistics for the query terms: from its documents if they are few, otherwise from the
+    /// postings. Posting lists longer than [`POSTINGS_COUNTED_MAX`] are assumed to be evenly spread.
     fn counted(&self, ids: &[Option<u32>], slots: &SlotSet) -> Counted {
         let mut counted = Counted { documents: 0, frequencies: vec![0; ids.len()], length_sum: 0 };
         let mut known: Vec<(u32, usize)> = ids.iter().enumerate().filter_map(|(at, id)| Some(((*id)?, at))).collect();
@@ -113,7 +113,7 @@ impl LexicalIndex {
 
 /// Inverse document frequency, never negative, of a term in `frequency` of `documents` and a share of the background.
 pub(super) fn idf(background_share: f32, frequency: usize, documents: usize) -> f32 {
-    // A damaged file may say more, and no weight is below zero.
+    // A corrupt index may report a frequency above the document count. Clamp it to keep the weight non-negative.
     let frequency = frequency.min(documents) as f32 + background_share * BACKGROUND_DOCS;
     let documents = documents as f32 + BACKGROUND_DOCS;
     (1.0 + (documents - frequency + 0.5) / (frequency + 0.5)).ln()

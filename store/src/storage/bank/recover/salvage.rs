@@ -26,12 +26,12 @@ const BATCH_BYTES: usize = 1024 * 1024;
 const SPARE_ROOM_BYTES: u64 = 8 * SEGMENT_BYTES as u64;
 /// Exceeds the number of leases any run will issue.
 const LEASE_GAP: u64 = 1_000_000;
-/// In front of each sled segment: a CRC, then its place in the log, both masked (sled 0.34.7, `SegmentHeader`).
+/// Size of a sled segment header: a CRC, then the segment's log position, both masked (sled 0.34.7, `SegmentHeader`).
 const SEGMENT_HEADER_BYTES: usize = 20;
 const LSN_MASK: i64 = i64::MAX;
 
 /// Copies the log segments that sled will replay, and so may overwrite, to a spare file: those at or after its newest
-/// snapshot, or all of them. Returns false if the disk has no room to spare; then the opening goes on without.
+/// snapshot, or all of them. Returns false if the disk has no room to spare; the open then continues without a backup.
 pub(super) fn spare(paths: &Paths, all: bool) -> Result<bool, OpenError> {
     let have = paths.spares().len();
     if have == super::MAX_SPARES && !all {
@@ -64,7 +64,7 @@ fn snapshot_lsn(bank: &Path) -> Result<Option<i64>, OpenError> {
     Ok(snapshots(bank)?.iter().filter_map(lsn).max())
 }
 
-/// Log segments that sled's newest snapshot does not reach, as far as their headers tell.
+/// Number of log segments that sled's newest snapshot does not cover, according to their headers.
 pub(super) fn unsummed_segments(paths: &Paths) -> io::Result<usize> {
     let first = match snapshot_lsn(&paths.bank) {
         Ok(lsn) => lsn.map(|lsn| lsn - lsn % SEGMENT_BYTES as i64),
@@ -93,7 +93,7 @@ fn copy_segments(database: &Path, target: &Path, from: Option<i64>) -> io::Resul
         let replayed = first.is_none_or(|first| {
             let mut head = [0; SEGMENT_HEADER_BYTES];
             match source.read_exact_at(&mut head[..size.min(SEGMENT_HEADER_BYTES)], at) {
-                // A header that makes no sense may be a damaged one.
+                // Include a segment with an invalid header, since the header may be damaged.
                 Ok(()) => segment_lsn(&head).is_none_or(|lsn| lsn >= first),
                 Err(_) => true,
             }
@@ -128,7 +128,7 @@ struct PartialValue {
     parts: Vec<Option<Place>>,
 }
 
-/// By arrival and tree, then each generation, in order. Nearly all values have one.
+/// Values by arrival number and tree, each with its generations in order. Nearly all have one generation.
 type Values = BTreeMap<(u64, Tree), Vec<(u64, PartialValue)>>;
 
 /// The newest generation of a value of which every part was found.
@@ -148,11 +148,11 @@ impl SalvagedValue {
     }
 }
 
-/// All values that raw files still hold.
+/// All values that can be recovered from the raw files.
 #[derive(Debug)]
 pub(crate) struct Salvage {
     files: Vec<File>,
-    /// By arrival.
+    /// The recovered values, in arrival order.
     pub values: Vec<SalvagedValue>,
     /// How many values were found in part only.
     torn: u64,
@@ -198,7 +198,7 @@ pub(super) fn rebuild(paths: &Paths, steps: &mut Vec<String>) -> Result<PathBuf,
     }
     let built = carve_into(paths, steps);
     if built.is_err() {
-        // What is half built is worth nothing, and its room may be needed.
+        // A partly built database is useless, and its disk space may be needed.
         fs::remove_dir_all(&paths.rebuild).ok();
     }
     built?;
@@ -274,7 +274,7 @@ fn with_later_lease(value: &SalvagedValue, frames: &[Vec<u8>]) -> Option<Vec<Vec
     Some(later.into_iter().map(|(_, frame)| frame).collect())
 }
 
-/// The value that lies in these frames.
+/// Reassembles a value from its frames.
 pub(crate) fn joined(frames: &[Vec<u8>]) -> Vec<u8> {
     frames.iter().filter_map(|f| Frame::at_start(f).ok()).flat_map(|f| f.payload.to_vec()).collect()
 }
