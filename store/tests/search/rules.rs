@@ -102,6 +102,13 @@ fn repeats_are_counted_and_opposite_outcomes_are_contrasted() {
 }
 
 #[test]
+fn an_attempt_that_was_stuck_at_its_first_call_skipped_nothing() {
+    let runs = [solved(&[MEMBER, LOAN, (RENEW, "ok")]), run(RunStatus::Failure, &[(LOAN.0, "Error: not found")])];
+    let kinds: Vec<_> = induce(&runs, NONE_GIVEN).lessons.iter().map(|draft| draft.fields.kind).collect();
+    assert_eq!(kinds, [LessonKind::Strategy]);
+}
+
+#[test]
 fn a_lesson_is_not_learned_again_from_its_own_injection() {
     let lesson = |run: &Run| from_run(run, NONE_GIVEN).lessons.remove(0).fields;
     let (same, other) = (lesson(&failed(&[(CLOSE, "ok")], &[RENEW])), lesson(&solved(&[LOAN, (RENEW, "ok")])));

@@ -193,6 +193,10 @@ fn skipped_entries(trace: &Trace<'_>, reference: &Reference<'_>) -> Option<Advic
 
 /// The change that the failed attempt got wrong depended on a lookup that it never made.
 fn skipped_lookup(ok: &Trace<'_>, failed: &Trace<'_>, reference: &Reference<'_>) -> Option<Advice> {
+    // An attempt whose every call was rejected was stuck before it could skip anything.
+    if !failed.calls.is_empty() && failed.calls.iter().all(|call| !call.succeeded) {
+        return None;
+    }
     let changed = reference.comparison.changed.iter().filter_map(|(_, at, _)| reference.calls.get(*at)?.as_ref());
     changed.chain(reference.missing()).take(MAX_LISTED).find_map(|call| {
         let (_, lookups) = procedure::preparation(ok, call)?;

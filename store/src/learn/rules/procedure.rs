@@ -65,7 +65,10 @@ pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(
 fn argument_sources<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> (Vec<String>, Vec<&'t Call<'t>>) {
     let (mut phrases, mut lookups) = (Vec::new(), Vec::new());
     for (name, value) in call.arguments.iter().take(MAX_ARGUMENTS) {
-        let looked_up = ids(name, value).into_iter().filter(|id| !trace.user_gave(id));
+        // An id that two arguments share was looked up for only one of them.
+        let others = call.arguments.iter().take(MAX_ARGUMENTS).filter(|(other, _)| *other != name);
+        let shared: Vec<_> = others.flat_map(|(other, value)| ids(other, value)).collect();
+        let looked_up = ids(name, value).into_iter().filter(|id| !trace.user_gave(id) && !shared.contains(id));
         let origins: Vec<_> = looked_up.filter_map(|id| trace.origin(id, call.step)).collect();
         if !origins.is_empty() {
             phrases.push(format!("`{name}` from {}", distinct(origins.iter().map(Origin::describe)).join(" or ")));
