@@ -24,6 +24,9 @@ pub(crate) struct Event {
     pub(super) id: String,
     pub(super) origin: Origin,
     pub(super) kind: Kind,
+    /// The subagent that the event belongs to. A subagent shares its parent's session, but not its context.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) subagent: Option<String>,
     /// The event was queued by the client, and nobody will see a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) replayed: bool,
@@ -49,10 +52,22 @@ pub(super) struct Origin {
 #[schemars(rename = "HookEventKind")]
 pub(super) enum Kind {
     SessionStart,
-    Prompt { text: String },
-    Tool { action: String, observation: String },
+    Prompt {
+        text: String,
+    },
+    Tool {
+        action: String,
+        observation: String,
+    },
     TurnEnd,
     SessionEnd,
+    /// A subagent begins. `text` is its task, or empty if the client does not send it.
+    SubagentStart {
+        #[serde(default)]
+        text: String,
+    },
+    /// The client has replaced the context by a summary.
+    Compacted,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -92,11 +107,11 @@ impl Event {
 
     fn texts(&mut self) -> impl Iterator<Item = (&mut String, usize)> {
         let Origin { agent, session, project, bank, confined: _ } = &mut self.origin;
-        let names = [&mut self.id, agent, session, project].into_iter().chain(bank);
+        let names = [&mut self.id, agent, session, project].into_iter().chain(bank).chain(&mut self.subagent);
         let bodies = match &mut self.kind {
-            Kind::Prompt { text } => vec![text],
+            Kind::Prompt { text } | Kind::SubagentStart { text } => vec![text],
             Kind::Tool { action, observation } => vec![action, observation],
-            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd => Vec::new(),
+            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd | Kind::Compacted => Vec::new(),
         };
         names.map(|name| (name, MAX_LINE_BYTES)).chain(bodies.into_iter().map(|body| (body, MAX_STEP_TEXT_BYTES)))
     }

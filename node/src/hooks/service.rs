@@ -141,7 +141,7 @@ impl Hooks {
             observation: observation.into(),
         };
         let mut entries = vec![match &event.kind {
-            Kind::SessionStart => return Ok(Vec::new()),
+            Kind::SessionStart | Kind::SubagentStart { .. } | Kind::Compacted => return Ok(Vec::new()),
             Kind::TurnEnd => return Ok(logged("learn", self.learn(journal))),
             Kind::SessionEnd => {
                 logged("end a run", self.expire(journal, Expiry::End));
