@@ -21,6 +21,7 @@ pub(super) struct Input<'a> {
     pub event_name: &'a str,
     pub session: &'a str,
     pub call_id: Option<&'a str>,
+    pub subagent: Option<&'a str>,
     /// The working directory, then the workspace roots.
     pub folders: Vec<PathBuf>,
     pub kind: Kind,
@@ -44,10 +45,25 @@ impl Agent {
     /// The events to register the hook for.
     pub(crate) fn events(self) -> &'static [&'static str] {
         match self {
-            Self::ClaudeCode => {
-                &["SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure", "Stop", "SessionEnd"]
-            }
-            Self::Codex => &["SessionStart", "UserPromptSubmit", "PostToolUse", "Stop", "SessionEnd"],
+            Self::ClaudeCode => &[
+                "SessionStart",
+                "UserPromptSubmit",
+                "PostToolUse",
+                "PostToolUseFailure",
+                "SubagentStart",
+                "SubagentStop",
+                "Stop",
+                "SessionEnd",
+            ],
+            Self::Codex => &[
+                "SessionStart",
+                "UserPromptSubmit",
+                "PostToolUse",
+                "SubagentStart",
+                "SubagentStop",
+                "Stop",
+                "SessionEnd",
+            ],
             Self::Gemini => &["SessionStart", "BeforeAgent", "AfterTool", "AfterAgent", "SessionEnd"],
             Self::Cursor => {
                 &["sessionStart", "beforeSubmitPrompt", "postToolUse", "postToolUseFailure", "stop", "sessionEnd"]
@@ -60,7 +76,9 @@ impl Agent {
         let event_name = text(json, "hook_event_name")?;
         let kind = match event_name {
             name if !self.events().contains(&name) => return Ok(None),
+            "SessionStart" if json["source"] == "compact" => Kind::Compacted,
             "SessionStart" | "sessionStart" => Kind::SessionStart,
+            "SubagentStart" => Kind::SubagentStart { text: String::new() },
             "UserPromptSubmit" | "BeforeAgent" | "beforeSubmitPrompt" => {
                 let text = steps::user_text(json["prompt"].as_str().ok_or(MissingField("prompt"))?);
                 if text.is_empty() {
@@ -72,7 +90,7 @@ impl Agent {
             "postToolUse" => tool_call(json, &json["tool_output"], false)?,
             "PostToolUseFailure" => tool_call(json, &json["error"], true)?,
             "postToolUseFailure" => tool_call(json, &json["error_message"], true)?,
-            "Stop" | "AfterAgent" | "stop" => Kind::TurnEnd,
+            "Stop" | "SubagentStop" | "AfterAgent" | "stop" => Kind::TurnEnd,
             "SessionEnd" | "sessionEnd" => Kind::SessionEnd,
             _ => return Ok(None),
         };
@@ -81,6 +99,7 @@ impl Agent {
             event_name,
             session: text(json, "conversation_id").or_else(|_| text(json, "session_id"))?,
             call_id: text(json, "tool_use_id").ok(),
+            subagent: text(json, "agent_id").ok(),
             folders: text(json, "cwd").into_iter().chain(roots).map(PathBuf::from).collect(),
             kind,
         }))

@@ -50,7 +50,8 @@ pub(crate) fn run(
         bank,
         confined: false,
     };
-    let mut event = Event { id: event_id(&input)?, origin, kind: input.kind, subagent: None, replayed: false };
+    let subagent = input.subagent.map(String::from);
+    let mut event = Event { id: event_id(&input)?, origin, kind: input.kind, subagent, replayed: false };
     event.bound();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let reply = if let Some(remote) = remote {
