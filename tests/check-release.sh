@@ -1,10 +1,17 @@
 #!/usr/bin/env bash
-# Checks this checkout against the last release: check-release.sh [sync|upgrade|api]. All run by default.
+# Checks this checkout against the releases: check-release.sh [sync|upgrade|api|all] [RELEASE]. All run by default.
 # See docs/compatibility.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-release=7ebee13
+# The first release speaks protocol 6 without any of the later capabilities.
+first_release=7ebee13
+if (($# < 2)); then
+    [[ -z ${FOLKLORE_RELEASED_PROGRAM:-} ]] || { echo "name the release of FOLKLORE_RELEASED_PROGRAM" >&2; exit 2; }
+    for release in "$first_release" e15f5ba; do tests/check-release.sh "${1:-all}" "$release"; done
+    exit
+fi
+release=$2
 target=${CARGO_TARGET_DIR:-target}
 
 build_release() {
@@ -61,8 +68,19 @@ share() {
     expect "any(.banks[]; .name == \"$bank\" and .held_root == $root)" "$member" bank list
 }
 
-# A released holder answers no query-only member, and sends it the bank only once it is a full member.
-query_released_holder() {
+# query_holder HOLDER MEMBER: a query-only member recalls from the holder, and its own lesson arrives there.
+query_holder() {
+    local holder=$1 member=$2 bank=held-by-$1 first second
+    "$holder" bank create "$bank"
+    first=$(teach "$holder" "$bank" "Renew the $holder certificate" "Reload the proxy afterwards.")
+    "$member" bank join "$("$holder" bank invite "$bank" | jq -r .ticket)" --query-only
+    expect ".hits[0].lesson.id == \"$first\"" "$member" recall --bank "$bank" "Renew the $holder certificate"
+    second=$(teach "$member" "$bank" "Trim the $member journal" "Use --vacuum-size.")
+    expect '.lesson.content == "Use --vacuum-size."' "$holder" show "$second"
+}
+
+# A holder of the first release answers no query-only member, and sends it the bank only once it is a full member.
+query_first_release() {
     local ticket records='.banks[] | select(.name == "queried") | .records'
     old bank create queried
     teach old queried "Renew the certificate" "Reload the proxy afterwards."
@@ -96,7 +114,7 @@ check_sync() {
         for node in old new; do expect .node "$node" status; done
         share old new
         share new old
-        query_released_holder
+        if [[ $release == "$first_release" ]]; then query_first_release; else query_holder old new; query_holder new old; fi
         for node in old new; do
             expect '.peers[0] | .connected and .barred_until == null' "$node" peers
             expect .ok "$node" doctor --verify
@@ -148,7 +166,7 @@ expect_progress() {
 check_upgrade() {
     prepare
     local -A daemons
-    local node writers=() b c
+    local node writers=() b c warnings
     {
         for node in a b c; do
             install_program "$node" "$FOLKLORE_RELEASED_PROGRAM"
@@ -167,10 +185,11 @@ check_upgrade() {
             start "$node"
             expect_progress
             [[ $node == a ]] || continue
-            # The released node must take the new kinds of record, and be the only one named in the warning.
+            # The released node must take the new kinds of record, and is named in a warning if it cannot enforce them.
             at a bank invite --name later
-            expect ".warnings[0] | contains(\"$c\") and (contains(\"$b\") | not)" \
-                at a bank policy --close --readers "$b,$c"
+            warnings='.warnings == []'
+            [[ $release != "$first_release" ]] || warnings=".warnings[0] | contains(\"$c\") and (contains(\"$b\") | not)"
+            expect "$warnings" at a bank policy --close --readers "$b,$c"
             expect_progress
         done
         touch "$scratch/stop"
@@ -186,14 +205,15 @@ check_upgrade() {
 
 check_api() {
     # Named one by one, because cargo-semver-checks otherwise skips unpublished crates.
-    cargo semver-checks --baseline-rev "$release" --release-type minor \
-        -p folklore-protocol -p folklore-store -p folklore-node -p folklore-sim
+    local crates=(-p folklore-protocol -p folklore-store -p folklore-node -p folklore-sim)
+    [[ $release == "$first_release" ]] || crates+=(-p folklore-fixes -p folklore-transformer)
+    cargo semver-checks --baseline-rev "$release" --release-type minor "${crates[@]}"
 }
 
-case ${1:-all} in
+case $1 in
     sync) check_sync ;;
     upgrade) check_upgrade ;;
     api) check_api ;;
     all) check_sync; check_upgrade; check_api ;;
-    *) echo "usage: $0 [sync|upgrade|api]" >&2; exit 2 ;;
+    *) echo "usage: $0 [sync|upgrade|api|all] [RELEASE]" >&2; exit 2 ;;
 esac

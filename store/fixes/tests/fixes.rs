@@ -70,6 +70,21 @@ fn the_stored_form_of_a_tag_is_stable() {
     assert_eq!(lookup_tags("bash: jq: command not found"), [expected]);
 }
 
+/// Each row has a failed command's output, the tags under which release e15f5ba may store a lesson about it, and the
+/// tags that the release looks up for it. Stored lessons carry these hashes, so the file is never regenerated.
+#[test]
+fn released_and_current_nodes_find_each_others_lessons_by_error() {
+    let rows = include_str!("error_tags.jsonl").lines().map(|line| serde_json::from_str(line).unwrap());
+    let rows: Vec<(String, Vec<String>, Vec<String>)> = rows.collect();
+    assert!(rows.len() >= 150);
+    for (output, stored, looked_up) in rows {
+        let current = lookup_tags(&output);
+        assert!(looked_up.iter().all(|tag| current.contains(tag)), "{output}: {current:?}");
+        let error = failure("./task", &format!("<returncode>1</returncode>\n{output}"));
+        assert!(error.map(|error| error.tags()).unwrap_or_default().starts_with(&stored), "{output}");
+    }
+}
+
 #[test]
 fn prose_and_viewed_files_are_not_errors() {
     assert_eq!(ErrorSignature::of("Fix the permission denied error when deploying"), None);

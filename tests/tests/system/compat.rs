@@ -1,5 +1,9 @@
 //! Checks this build against fixtures recorded with a release. Additions pass; removals and changed types fail.
 
+mod clients;
+mod schemas;
+mod stored;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -10,14 +14,16 @@ use std::{
 use folklore_tests::{Node, command::finish, folklore, node::text, program::workspace};
 use serde_json::{Value, json};
 
-const RELEASE: &str = "7ebee13";
+/// The first release that has hooks, tokens, invitations, bundles, backups and an MCP server.
+const HOOKS_RELEASE: &str = "e15f5ba";
+const RELEASES: [&str; 2] = ["7ebee13", HOOKS_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
 }
 
-fn recorded(name: &str) -> Vec<Value> {
-    let lines = fs::read_to_string(fixtures().join(RELEASE).join(name)).unwrap();
+fn recorded(release: &str, name: &str) -> Vec<Value> {
+    let lines = fs::read_to_string(fixtures().join(release).join(name)).unwrap();
     assert!(!lines.is_empty(), "{name} is empty");
     lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
@@ -70,22 +76,24 @@ fn without_ids(entry: &str) -> String {
 }
 
 /// Repeats recorded calls on a fresh node, and compares their codes and the shapes of their answers.
-fn replay(file: &str, send: impl Fn(&Node, &Value) -> (i32, Value)) {
+fn replay(release: &str, file: &str, send: impl Fn(&Node, &Value) -> (i32, Value)) {
     let (node, peer) = (Node::started("node"), Node::started("peer"));
     let mut values = BTreeMap::from([
         ("ticket".to_owned(), peer.ticket()),
         ("fixtures".to_owned(), fixtures().display().to_string()),
     ]);
     let mut breaks = Vec::new();
-    for template in recorded(file) {
+    for template in recorded(release, file) {
         let call = values.iter().fold(template.to_string(), |call, (name, v)| call.replace(&format!("${name}$"), v));
         let call: Value = serde_json::from_str(&call).unwrap();
         let name = template.get("args").unwrap_or(&template["path"]);
         let (code, answer) = send(&node, &call);
-        assert_eq!(call["code"], code, "{name}: {answer}");
-        breaks.extend(missing(strings(&call["shape"]), &answer).iter().map(|entry| format!("{name} lacks {entry}")));
-        // The release gave the resumed run a lesson of another bank. Runs now see only their own, so put one there.
-        if call["save"].get("run").is_some() {
+        assert_eq!(call["code"], code, "{release} {name}: {answer}");
+        breaks.extend(
+            missing(strings(&call["shape"]), &answer).iter().map(|entry| format!("{release} {name} lacks {entry}")),
+        );
+        // The first release gave the resumed run a lesson of another bank. Runs now see only their own, so put one there.
+        if call["save"].get("run").is_some() && release != HOOKS_RELEASE {
             let task = "Rotate the nginx access logs";
             let content = "Use logrotate.";
             node.teach(&json!({"kind": "pitfall", "title": task, "task": task, "content": content, "tags": ["ops"],
@@ -100,25 +108,29 @@ fn replay(file: &str, send: impl Fn(&Node, &Value) -> (i32, Value)) {
 
 #[test]
 fn commands_keep_their_exit_codes_and_json() {
-    replay("commands.jsonl", |node, call| {
-        let ran = node.run_with(strings(&call["args"]), &call["input"].to_string());
-        (ran.code.unwrap(), ran.json())
-    });
+    for release in RELEASES {
+        replay(release, "commands.jsonl", |node, call| {
+            let ran = node.run_with(strings(&call["args"]), &call["input"].to_string());
+            (ran.code.unwrap(), ran.json())
+        });
+    }
 }
 
 #[test]
 fn routes_keep_their_statuses_and_json() {
-    replay("routes.jsonl", |node, call| {
-        let body = if call["input"].is_null() { String::new() } else { call["input"].to_string() };
-        let (status, answer) = node.door().request(&text(&call["method"]), &text(&call["path"]), &body).unwrap();
-        let last_line = answer.lines().next_back().unwrap_or_default();
-        (status.into(), serde_json::from_str(last_line).unwrap_or(json!(answer)))
-    });
+    for release in RELEASES {
+        replay(release, "routes.jsonl", |node, call| {
+            let body = if call["input"].is_null() { String::new() } else { call["input"].to_string() };
+            let (status, answer) = node.door().request(&text(&call["method"]), &text(&call["path"]), &body).unwrap();
+            let last_line = answer.lines().next_back().unwrap_or_default();
+            (status.into(), serde_json::from_str(last_line).unwrap_or(json!(answer)))
+        });
+    }
 }
 
 #[test]
 fn commands_keep_their_flags() {
-    for row in recorded("flags.jsonl") {
+    for row in RELEASES.iter().flat_map(|release| recorded(release, "flags.jsonl")) {
         let command = text(&row["command"]);
         let run = |flags: &[&str]| finish(folklore(command.split_whitespace().chain(flags.iter().copied())), None);
         // Placeholders may be renamed: `--bank <BANK>` becomes `--bank <>`.
@@ -138,29 +150,38 @@ fn commands_keep_their_flags() {
 }
 
 fn strip_placeholder(text: &str) -> &str {
-    text.trim_start_matches(|c: char| c.is_ascii_uppercase() || c == '_')
+    text.trim_start_matches(|c: char| c.is_ascii_uppercase() || "_/:".contains(c))
 }
 
-fn released_home() -> Node {
+fn released_home(release: &str) -> Node {
     let node = Node::unmade("released");
     fs::create_dir(node.data()).unwrap();
     let mut unpack = Command::new("tar");
-    unpack.arg("-xzf").arg(fixtures().join(RELEASE).join("home.tar.gz")).arg("-C").arg(node.data());
+    unpack.arg("-xzf").arg(fixtures().join(release).join("home.tar.gz")).arg("-C").arg(node.data());
     finish(unpack, None).ok();
     node
 }
 
+/// Compares a running node with the release's answers about its home.
+fn assert_same_answers(release: &str, node: &Node, is_compared: impl Fn(&Value) -> bool) {
+    for query in recorded(release, "home.jsonl").into_iter().filter(is_compared) {
+        let answer = node.run(strings(&query["args"])).json();
+        let value = answer.pointer(&text(&query["pointer"]));
+        assert!(value.is_some_and(|value| extends(value, &query["value"])), "recorded {query}\nbut got {answer}");
+    }
+}
+
 #[test]
 fn a_released_home_opens_whole_and_stays_usable() {
-    let mut node = released_home();
+    RELEASES.into_iter().for_each(open_and_use_home);
+}
+
+fn open_and_use_home(release: &str) {
+    let mut node = released_home(release);
     // The second start reads what this build wrote when it closed the home.
     for _ in 0..2 {
         node.up();
-        for query in recorded("home.jsonl") {
-            let answer = node.run(strings(&query["args"])).json();
-            let value = answer.pointer(&text(&query["pointer"]));
-            assert!(value.is_some_and(|value| extends(value, &query["value"])), "recorded {query}\nbut got {answer}");
-        }
+        assert_same_answers(release, &node, |_| true);
         node.stop();
     }
     node.up();
@@ -177,7 +198,7 @@ fn a_released_home_opens_whole_and_stays_usable() {
 
 #[test]
 fn a_newer_home_asks_for_an_upgrade_and_is_not_rewritten() {
-    let node = released_home();
+    let node = released_home(HOOKS_RELEASE);
     let settings = node.data().join("home.json");
     fs::write(&settings, r#"{"version": 2}"#).unwrap();
     for args in [&["up"][..], &["up", "--detach"], &["init"]] {

@@ -1,0 +1,145 @@
+//! The JSON schemas of every route and MCP tool, which also cover the fields that no recorded call uses.
+
+use std::{collections::BTreeSet, process::Command};
+
+use folklore_tests::{Node, command::finish, node::text};
+use serde_json::{Value, json};
+
+use super::{HOOKS_RELEASE, fixtures, recorded};
+
+/// Ends the expansion of a schema that contains itself.
+const MAX_DEPTH: usize = 24;
+
+/// What a schema allows and requires, by path.
+#[derive(Default)]
+struct Fields {
+    /// `path`, `path:type` and `path=value`.
+    allowed: BTreeSet<String>,
+    /// The required fields, except those that only one alternative of a union requires.
+    required: BTreeSet<String>,
+}
+
+impl Fields {
+    /// `document` is where references are resolved.
+    fn of(schema: &Value, document: &Value) -> Self {
+        let mut fields = Self::default();
+        fields.add(schema, document, "", false, 0);
+        fields
+    }
+
+    fn add(&mut self, schema: &Value, document: &Value, path: &str, is_alternative: bool, depth: usize) {
+        if depth == MAX_DEPTH || schema.is_null() {
+            return;
+        }
+        let list = |key: &str| match &schema[key] {
+            Value::Array(items) => items.iter().collect(),
+            Value::Null => Vec::new(),
+            item => vec![item],
+        };
+        self.allowed.insert(path.to_owned());
+        self.allowed.extend(list("type").iter().map(|kind| format!("{path}:{}", text(kind))));
+        self.allowed.extend([list("enum"), list("const")].concat().iter().map(|value| format!("{path}={value}")));
+        self.required
+            .extend(list("required").iter().filter(|_| !is_alternative).map(|n| format!("{path}.{}", text(n))));
+        let mut descend = |child: &Value, suffix: &str, is_alternative: bool| {
+            self.add(child, document, &format!("{path}{suffix}"), is_alternative, depth + 1);
+        };
+        if let Some(reference) = schema["$ref"].as_str() {
+            descend(document.pointer(&reference[1..]).expect(reference), "", is_alternative);
+        }
+        list("allOf").iter().for_each(|part| descend(part, "", is_alternative));
+        [list("oneOf"), list("anyOf")].concat().iter().for_each(|part| descend(part, "", true));
+        descend(&schema["items"], "[]", false);
+        if schema["additionalProperties"].is_object() {
+            descend(&schema["additionalProperties"], ".*", false);
+        }
+        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+            descend(property, &format!(".{name}"), false);
+        }
+    }
+
+    fn removed_since(&self, old: &Self) -> Vec<String> {
+        old.allowed.difference(&self.allowed).map(|entry| format!("lacks {entry}")).collect()
+    }
+
+    /// Why a request that was valid under `old` may no longer be.
+    fn request_breaks(&self, old: &Self) -> Vec<String> {
+        let has_old_parent =
+            |field: &&String| field.rsplit_once('.').is_some_and(|(parent, _)| old.allowed.contains(parent));
+        let demands = self.required.difference(&old.required).filter(has_old_parent);
+        demands.map(|field| format!("now requires {field}")).chain(self.removed_since(old)).collect()
+    }
+}
+
+fn entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    object.as_object().into_iter().flatten()
+}
+
+#[test]
+fn routes_keep_their_request_and_response_fields() {
+    let mut unpack = Command::new("gzip");
+    unpack.arg("-dc").arg(fixtures().join(HOOKS_RELEASE).join("openapi.json.gz"));
+    let old = finish(unpack, None).ok().json();
+    let node = Node::started("node");
+    let new: Value = serde_json::from_str(&node.door().request("GET", "/openapi.json", "").unwrap().1).unwrap();
+    let (mut breaks, mut compared) = (Vec::new(), 0);
+    for (path, methods) in entries(&old["paths"]) {
+        for (method, before) in entries(methods) {
+            let after = &new["paths"][path][method];
+            assert!(after.is_object(), "{method} {path} is gone");
+            let mut found = Vec::new();
+            for (media, body) in entries(&before["requestBody"]["content"]) {
+                let current = Fields::of(&after["requestBody"]["content"][media]["schema"], &new);
+                found.extend(current.request_breaks(&Fields::of(&body["schema"], &old)));
+            }
+            for (media, body) in entries(&before["responses"]["200"]["content"]) {
+                let released = Fields::of(&body["schema"], &old);
+                compared += released.allowed.len();
+                let current = Fields::of(&after["responses"]["200"]["content"][media]["schema"], &new);
+                found.extend(current.removed_since(&released));
+            }
+            breaks.extend(found.iter().map(|problem| format!("{method} {path} {problem}")));
+        }
+    }
+    assert!(compared > 1000 && breaks.is_empty(), "of {compared} entries:\n{}", breaks.join("\n"));
+}
+
+#[test]
+fn mcp_tools_keep_their_arguments() {
+    let node = Node::started("node");
+    let hello =
+        json!({"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": {"name": "t", "version": "1"}});
+    let messages = [
+        json!({"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": hello}),
+        json!({"jsonrpc": "2.0", "method": "notifications/initialized"}),
+        json!({"jsonrpc": "2.0", "id": 2, "method": "tools/list"}),
+    ];
+    let output = node.run_with(["mcp"], &messages.map(|message| format!("{message}\n")).concat()).ok().stdout;
+    let answer: Value = serde_json::from_str(output.lines().next_back().unwrap()).unwrap();
+    let arguments = |tool: &Value| Fields::of(&tool["inputSchema"], &tool["inputSchema"]);
+    for old in recorded(HOOKS_RELEASE, "mcp.jsonl") {
+        let new = answer["result"]["tools"].as_array().unwrap().iter().find(|tool| tool["name"] == old["name"]);
+        let new = new.unwrap_or_else(|| panic!("the tool {} is gone", old["name"]));
+        let breaks = arguments(new).request_breaks(&arguments(&old));
+        assert!(breaks.is_empty(), "{}: {breaks:?}", old["name"]);
+    }
+}
+
+#[test]
+fn the_comparison_allows_optional_additions_only() {
+    let schema = |properties: Value, required: &[&str]| {
+        Fields::of(&json!({"type": "object", "properties": properties, "required": required}), &Value::Null)
+    };
+    let (id, kind) = (json!({"type": "string"}), json!({"enum": ["a", "b"]}));
+    let old = schema(json!({"id": id, "kind": kind}), &["id"]);
+    let added = json!({"id": id, "kind": {"enum": ["a", "b", "c"]}, "new": {"required": ["part"]}});
+    assert!(schema(added, &[]).request_breaks(&old).is_empty());
+    for broken in [
+        schema(json!({"id": id}), &["id"]),
+        schema(json!({"id": {"type": "integer"}, "kind": kind}), &["id"]),
+        schema(json!({"id": id, "kind": {"enum": ["a"]}}), &["id"]),
+        schema(json!({"id": id, "kind": kind}), &["id", "kind"]),
+    ] {
+        assert!(!broken.request_breaks(&old).is_empty());
+    }
+}
