@@ -11,8 +11,9 @@
 //! answering.json the active embedding service, without its key; used while migrating to another
 //! induction.json induction model settings (optional, user-edited)
 //! swarm.key      the pre-shared key of a private network, mode 0600 (optional, user-edited)
-//! daemon.json    the running daemon's address and API token, mode 0600
+//! daemon.json    the running daemon's address, API token and build, mode 0600
 //! daemon.log     the output of a daemon started in the background
+//! restart.lock   held while an outdated daemon is replaced
 //! door.token     the token alone, for programs that read it from a file (Prometheus), mode 0600
 //! hooks.json     retention of hook runs (optional, user-edited)
 //! hooks/         hook runs, queued events and approvals
@@ -47,9 +48,10 @@ use crate::{
     config::Config,
     embedding::{EmbedderOptions, EmbedderSettings},
     induction::{InductionOptions, Tuning},
-    json, private_dir,
+    json, outdated, private_dir,
     settings::{NetworkSettings, ServeSettings},
     ticket::Ticket,
+    version::Build,
 };
 
 /// Name of the bank that a fresh home owns.
@@ -201,9 +203,14 @@ impl std::fmt::Debug for DaemonNotice {
 
 /// The contents of `daemon.json`.
 #[derive(Serialize, Deserialize)]
-struct DaemonFile {
+pub(crate) struct DaemonFile {
     #[serde(flatten)]
-    notice: DaemonNotice,
+    pub notice: DaemonNotice,
+    #[serde(flatten)]
+    pub build: Build,
+    /// See [`outdated::missing_variables`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_variables: Vec<String>,
     /// `DEVICE:INODE` of the home that the daemon serves. Older daemons do not write it.
     directory: Option<String>,
 }
@@ -543,11 +550,16 @@ impl Home {
 
     /// What the last daemon said about itself, if it did not take it back. It may be dead: only asking it tells.
     pub fn daemon(&self) -> Result<Option<DaemonNotice>, HomeError> {
+        Ok(self.daemon_file()?.map(|file| file.notice))
+    }
+
+    pub(crate) fn daemon_file(&self) -> Result<Option<DaemonFile>, HomeError> {
         let Some(bytes) = self.read(DAEMON)? else { return Ok(None) };
-        let DaemonFile { notice, directory } = self.parse(DAEMON, &bytes, "remove it and start the daemon again")?;
+        let file: DaemonFile = self.parse(DAEMON, &bytes, "remove it and start the daemon again")?;
+        let DaemonFile { notice, directory, .. } = &file;
         // A copy of a live home contains the address and token of the original's daemon.
         if let Some(served) = directory
-            && served != self.directory_id()?
+            && *served != self.directory_id()?
         {
             return Ok(None);
         }
@@ -559,13 +571,21 @@ impl Home {
                 remedy: "remove it and start the daemon again",
             });
         }
-        Ok(Some(notice))
+        Ok(Some(file))
     }
 
     /// Says where this process, which holds the lock, answers. To be called when it does.
     pub fn write_daemon(&self, _lock: &HomeLock, notice: &DaemonNotice) -> Result<(), HomeError> {
         self.write(TOKEN, notice.token.as_bytes())?;
-        self.write_json(DAEMON, &DaemonFile { notice: notice.clone(), directory: Some(self.directory_id()?) })
+        let uses_service = self.induction_options().is_ok_and(|model| model != InductionOptions::default())
+            || self.embedder_settings().is_ok_and(|embedder| embedder != EmbedderSettings::default());
+        let file = DaemonFile {
+            notice: notice.clone(),
+            build: Build::current(),
+            missing_variables: outdated::missing_variables(uses_service),
+            directory: Some(self.directory_id()?),
+        };
+        self.write_json(DAEMON, &file)
     }
 
     /// Differs for a copy of the directory, but not for another path to it.

@@ -11,7 +11,7 @@ use std::{
 
 use reqwest::{Certificate, Url, redirect};
 
-use crate::api::ApiError;
+use crate::{api::ApiError, version::Build};
 
 /// The token has no flag, because other users of a machine can read command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "FOLKLORE_TOKEN";
@@ -89,6 +89,11 @@ impl Remote {
         } else {
             ApiError::failed(format!("the request to {self} failed ({cause}): {remedy}"))
         }
+    }
+
+    /// The likely reason why the daemon does not know a route or field.
+    pub(crate) fn may_be_older(&self) -> String {
+        format!("the daemon at {self} may be older than this program, {}: upgrade and restart it", Build::current())
     }
 
     /// The error for status 401.

@@ -55,6 +55,9 @@ pub struct ContextResponse {
     pub lessons: Vec<String>,
     /// Ids of dangerous lessons that were left out because nobody has run `folklore approve` for them.
     pub held: Vec<String>,
+    /// How many more lessons applied, but did not fit the budget.
+    #[serde(default)]
+    pub omitted: usize,
     /// Names the query-only banks that did not answer, for which the cache was searched instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,

@@ -1,9 +1,9 @@
-//! Waits for a background daemon, for `up --detach`, `down`, `install` and `mcp`.
+//! Waits for a background daemon, for `up --detach`, `down`, `install`, `mcp` and restarts.
 
 use std::{
     ffi::OsString,
     path::Path,
-    process::ExitStatus,
+    process::{Child, ExitStatus},
     time::{Duration, Instant},
 };
 
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ErrorCode, UpReady},
-    detach,
+    detach::{self, DetachError},
 };
 
 /// How long a daemon may take to open or close its store.
@@ -22,11 +22,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Starts a daemon unless one runs, and waits until it answers. The flag says whether this call started it.
 pub(super) async fn ensure_running(dir: &Path, flags: &[OsString]) -> Answer<(UpReady, bool)> {
+    await_ready(dir, None, || detach::spawn(dir, flags)).await
+}
+
+/// Waits until a daemon answers, and calls `spawn` for as long as this process has no `child`.
+pub(super) async fn await_ready(
+    dir: &Path,
+    mut child: Option<Child>,
+    spawn: impl Fn() -> Result<Option<Child>, DetachError>,
+) -> Answer<(UpReady, bool)> {
     let began = Instant::now();
-    let mut child = None;
     loop {
         if child.is_none() {
-            child = detach::spawn(dir, flags)?;
+            child = spawn()?;
         }
         if let Some(ready) = probe(dir).await? {
             let started = child.as_ref().is_some_and(|child| child.id() == ready.pid);

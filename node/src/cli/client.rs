@@ -1,6 +1,12 @@
 //! The CLI's client for the daemon's HTTP API.
 
-use std::{fs::File, future::Future, io::Write, path::Path, time::Duration};
+use std::{
+    fs::File,
+    future::Future,
+    io::Write,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use reqwest::{RequestBuilder, Response, StatusCode, header::CONTENT_TYPE};
 use serde::{Serialize, de::DeserializeOwned};
@@ -10,6 +16,7 @@ use tokio_util::io::ReaderStream;
 use crate::{
     api::{Answer, ApiError, ErrorBody, ImportEvent},
     home::{Home, HomeError},
+    outdated::{self, Outdated},
     remote::{self, Remote},
     transfer::cannot,
 };
@@ -46,7 +53,7 @@ pub(super) struct Client {
 /// What error messages say about the daemon.
 #[derive(Clone)]
 enum Daemon {
-    Local { pid: u32, absent: ApiError },
+    Local { pid: u32, absent: ApiError, dir: PathBuf },
     Remote(Remote),
 }
 
@@ -69,6 +76,19 @@ impl Daemon {
             Self::Remote(remote) => remote.unauthorized(),
             // This home's daemon has exited and another process has taken its port.
             Self::Local { absent, .. } => absent.clone(),
+        }
+    }
+
+    /// Adds the cause to the error with which an older daemon refuses a newer request.
+    fn explain(&self, error: ApiError) -> ApiError {
+        let cause = match self {
+            _ if !outdated::is_symptom(&error.message) => None,
+            Self::Local { dir, .. } => Outdated::find(dir).filter(|daemon| daemon.is_older).map(|it| it.advice()),
+            Self::Remote(remote) => Some(remote.may_be_older()),
+        };
+        match cause {
+            Some(cause) => ApiError::new(error.code, format!("{cause} (it answered: {})", error.message)),
+            None => error,
         }
     }
 
@@ -106,7 +126,7 @@ impl Client {
             .tls_certs_only([])
             .build()
             .map_err(|error| ApiError::failed(format!("cannot create an HTTP client: {error}")))?;
-        let daemon = Daemon::Local { pid: notice.pid, absent: no_daemon };
+        let daemon = Daemon::Local { pid: notice.pid, absent: no_daemon, dir: dir.to_owned() };
         Ok(Self { http, base_url: format!("http://{}", notice.http), token: notice.token, daemon, patience: PATIENCE })
     }
 
@@ -222,7 +242,7 @@ impl Client {
     async fn error_of(&self, response: Response) -> ApiError {
         let status = response.status();
         match self.wait(response.json::<ErrorBody>()).await {
-            Ok(Ok(body)) => body.error,
+            Ok(Ok(body)) => self.daemon.explain(body.error),
             Ok(Err(_)) => self.foreign(status),
             Err(error) => error,
         }

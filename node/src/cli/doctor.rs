@@ -17,6 +17,7 @@ use crate::{
     api::{Answer, ApiError, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
     config::Config,
     home::{Home, HomeError, HomeLock},
+    outdated::Outdated,
 };
 
 /// Timeout of `--verify`. Allows for a million records on a slow disk.
@@ -124,6 +125,7 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
         }
         return;
     }
+    checks.extend(Outdated::find(home.dir()).map(|daemon| Check::new("version", false, daemon.advice())));
     let asked = match Client::find(home.dir()) {
         Ok(client) => {
             let asked = client.post_long("doctor", &request, VERIFY_TIMEOUT);

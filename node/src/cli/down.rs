@@ -36,6 +36,10 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
 /// The pid comes from the daemon's own answer: the one in a stale `daemon.json` may belong to another process by now.
 async fn stop(dir: &Path) -> Answer<Option<u32>> {
     let began = Instant::now();
+    // A restart would otherwise start a daemon after this command has returned.
+    while detach::is_restarting(dir) {
+        pause(began, "restart").await?;
+    }
     let mut signalled = None;
     while detach::is_active(dir).map_err(|error| ApiError::failed(format!("{}: {error}", dir.display())))? {
         match (signalled, probe(dir).await) {
@@ -52,7 +56,7 @@ async fn stop(dir: &Path) -> Answer<Option<u32>> {
     Ok(signalled)
 }
 
-fn terminate(dir: &Path, pid: u32) -> Answer<()> {
+pub(super) fn terminate(dir: &Path, pid: u32) -> Answer<()> {
     let failed = |reason: String| ApiError::failed(format!("cannot stop the daemon (pid {pid}): {reason}"));
     let process = i32::try_from(pid).ok().and_then(Pid::from_raw).filter(|_| may_hold_lock(dir, pid));
     let process = process.ok_or_else(|| failed("it belongs to another container or user; stop it there".to_owned()))?;

@@ -1,6 +1,9 @@
 //! `folklore mcp`: serves MCP on stdin and stdout, and forwards the tools' requests to the daemon.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use clap::Args;
 use parking_lot::Mutex;
@@ -8,13 +11,14 @@ use rmcp::{service::ServerInitializeError, transport::io::stdio_pipes};
 
 use super::{
     Context,
-    background::ensure_running,
+    background::await_ready,
     client::{Client, typed},
 };
 use crate::{
     api::{Answer, ApiError, ErrorCode},
-    hooks::Project,
-    mcp::{Backend, Operation, Server},
+    detach::Invocation,
+    mcp::{Backend, Operation, Server, Workspace},
+    outdated,
     remote::Remote,
 };
 
@@ -23,6 +27,9 @@ pub(super) struct McpArgs {
     /// Recall from and write to this bank, by name or id [default: read all private banks, write to the default one]
     #[arg(long)]
     bank: Option<String>,
+    /// The folder that the agent works in [default: the client's roots, else the working directory]
+    #[arg(long, value_name = "DIR")]
+    project: Option<PathBuf>,
 }
 
 pub(super) async fn run(args: McpArgs, context: &mut Context) -> Answer<u8> {
@@ -32,7 +39,8 @@ pub(super) async fn run(args: McpArgs, context: &mut Context) -> Answer<u8> {
     };
     let daemon = Daemon { location, client: Mutex::default() };
     let failed = |error: &dyn std::error::Error| ApiError::failed(format!("the MCP connection failed: {error}"));
-    match rmcp::serve_server(Server::new(daemon, args.bank), stdio_pipes()).await {
+    let server = Server::new(daemon, args.bank).in_workspace(Workspace::new(args.project));
+    match rmcp::serve_server(server, stdio_pipes()).await {
         Ok(service) => service.waiting().await.map(|_| 0).map_err(|error| failed(&error)),
         Err(ServerInitializeError::ConnectionClosed(_)) => Ok(0),
         Err(error) => Err(failed(&error)),
@@ -53,17 +61,25 @@ enum Location {
 impl Daemon {
     async fn connect(&self) -> Answer<Client> {
         match &self.location {
-            Location::Home(home) => ensure_running(home, &[]).await.and_then(|_| Client::find(home)),
+            Location::Home(home) => connect_local(home).await,
             Location::Remote(remote) => Client::remote(remote.clone()),
         }
     }
 }
 
+async fn connect_local(home: &Path) -> Answer<Client> {
+    let dir = home.to_owned();
+    if let Ok(Some(warning)) = tokio::task::spawn_blocking(move || outdated::restart(&dir)).await {
+        tracing::warn!("{warning}");
+    }
+    let mut invocation = Invocation::new(&[]);
+    invocation.variables.insert(outdated::STARTED_BY_MCP.into(), "1".into());
+    await_ready(home, None, || invocation.spawn(home, None)).await?;
+    Client::find(home)
+}
+
 impl Backend for Daemon {
     async fn execute<Q: Operation>(&self, request: Q) -> Answer<Q::Response> {
-        if std::env::current_dir().is_ok_and(|dir| Project::of(&dir).opted_out) {
-            return Err(ApiError::refused("the user has turned Folklore off for this project"));
-        }
         let cached = self.client.lock().clone();
         if let Some(client) = cached {
             match client.post(Q::PATH, &request).await {

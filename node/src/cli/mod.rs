@@ -38,6 +38,7 @@ mod prompt;
 mod rate;
 mod recall;
 mod remote;
+mod restart;
 mod resume;
 mod retention;
 mod review;
@@ -71,8 +72,11 @@ use serde_json::value::RawValue;
 
 use crate::{
     api::{Answer, ApiError, ErrorBody, ErrorCode},
+    detach,
     home::Home,
+    outdated,
     remote::Remote,
+    version,
 };
 use client::Client;
 use output::Output;
@@ -89,7 +93,7 @@ const EXIT_SKIPPED: u8 = 6;
 #[derive(Debug, Parser)]
 #[command(
     name = "folklore",
-    version,
+    version = version::TEXT.as_str(),
     arg_required_else_help = true,
     after_help = "Exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 not found, 5 refused by policy, 6 some items skipped."
 )]
@@ -123,6 +127,9 @@ enum Command {
     Up(Box<up::UpArgs>),
     /// Stop the daemon
     Down,
+    /// Restart a background daemon that is older than this program
+    #[command(hide = true)]
+    RestartOutdated,
     /// Show the daemon's settings and where each comes from
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -216,6 +223,20 @@ enum Command {
     Completions(manual::CompletionsArgs),
     /// Print the man page, or write all pages to a directory
     Man(manual::ManArgs),
+}
+
+impl Command {
+    /// Whether an outdated daemon is restarted before this command runs. `hook` and `mcp` choose their own moment.
+    fn needs_current_daemon(&self) -> bool {
+        match self {
+            Self::Up(args) => args.detach,
+            Self::Down | Self::RestartOutdated | Self::Hook(_) | Self::Mcp(_) => false,
+            // A backup is what a careful user takes before an upgrade.
+            Self::Backup(_) | Self::Restore(_) | Self::Key(_) | Self::Uninstall(_) | Self::Config(_) => false,
+            Self::Eval(_) | Self::Demo | Self::Formats | Self::Completions(_) | Self::Man(_) => false,
+            _ => true,
+        }
+    }
 }
 
 /// Runs the command with this process's arguments and streams. `launch` runs a daemon.
@@ -312,6 +333,12 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
     }
     let result = cli.global.remote.select(&cli.command, &matches).and_then(|remote| {
         context.remote = remote;
+        if cli.command.needs_current_daemon()
+            && let (Ok(None), Ok(dir)) = (context.remote(), context.data())
+            && let Some(warning) = outdated::restart(&dir)
+        {
+            context.out.note(&format!("folklore: warning: {warning}"));
+        }
         dispatch(cli.command, cli.global.verbose, launch, context)
     });
     let code = result.unwrap_or_else(|error| report(&error, context));
@@ -329,6 +356,10 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Up(args) => up::run(*args, verbose, launch, context),
         Command::Config(command) => config::run(command, context),
         Command::Down => wait(down::run(context)),
+        Command::RestartOutdated => {
+            detach::close_inherited_files();
+            wait(restart::run(&context.data()?))
+        }
         Command::Formats => formats::run(context),
         Command::Completions(args) => manual::completions(&args, context),
         Command::Man(args) => manual::man(&args, context),

@@ -4,7 +4,7 @@ use super::{
     Context, peers,
     words::{bytes, count, fields, short_hash, short_node, table},
 };
-use crate::api::{Answer, BankInfo, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, Status, StorageInfo};
+use crate::api::{Answer, BankInfo, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo};
 
 pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     let answer = context.client()?.get("status").await?;
@@ -12,11 +12,12 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-fn text(s: &Status) -> String {
+fn text(StatusResponse { status: s, commit }: &StatusResponse) -> String {
+    let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
     let listening = if s.listening.is_empty() { "nowhere".to_owned() } else { s.listening.join("\n") };
     let about = fields(&[
         ("node", &s.node),
-        ("version", &format!("{} (pid {})", s.version, s.pid)),
+        ("version", &format!("{} ({commit}pid {})", s.version, s.pid)),
         ("home", &s.data),
         ("http", &s.http),
         ("listening", &listening),

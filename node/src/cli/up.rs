@@ -41,7 +41,7 @@ pub(super) struct UpArgs {
     log_format: Option<String>,
     /// Run in the background, logging to daemon.log in the home, and return once the daemon answers
     #[arg(long)]
-    detach: bool,
+    pub(super) detach: bool,
     /// Marks the process that `detach::spawn` starts
     #[arg(long, hide = true, conflicts_with = "detach")]
     background: bool,
@@ -232,6 +232,9 @@ impl<F> Launch for F where
 }
 
 pub(super) fn run(args: UpArgs, verbose: u8, launch: impl Launch, context: &mut Context) -> Answer<u8> {
+    if args.background {
+        detach::close_inherited_files();
+    }
     let config = args.load_config(&context.data()?)?;
     let json_log = config.text("log.format") == Some("json") && !args.detach;
     let verbosity = match (verbose, config.text("log.level")) {

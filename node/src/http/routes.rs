@@ -194,7 +194,9 @@ fn administration<M: MemoryApi>() -> Vec<Route<M>> {
             Content::of::<String>(PROMETHEUS_TEXT),
             Handler::Buffered(InspectNode, Box::new(|call| metrics(call).boxed())),
         ),
-        Route::get("/v1/status", ReadBank, "Show the node's status", |m| async move { m.status().await }),
+        Route::get("/v1/status", ReadBank, "Show the node's status", |m| async move {
+            m.status().await.map(api::StatusResponse::from)
+        }),
         Route::post("/v1/doctor", ManageNode, "Run health checks", |m, q| async move { m.doctor(q).await }),
         Route::get("/v1/tokens", ManageNode, "List tokens", |m| async move { m.token_list().await }),
         Route::post("/v1/token/create", ManageNode, "Create a token", |m, q| async move { m.token_create(q).await }),

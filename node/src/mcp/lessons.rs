@@ -61,6 +61,9 @@ impl Tool for Recall {
         let Self { query, k, run } = self;
         let found = select(target, ContextRequest { query, k, run, ..ContextRequest::default() }).await?;
         let mut text = if found.text.is_empty() { "No lesson applies.".to_owned() } else { found.text };
+        if found.omitted > 0 {
+            text += &format!("\nLeft out for lack of room: {} more. Narrow the query to see them.", found.omitted);
+        }
         text.extend(found.note.map(|note| format!("\nNote: {note}.")));
         if !found.held.is_empty() {
             // Without the approval command, which the model could run itself.

@@ -9,7 +9,9 @@ mod lessons;
 mod runs;
 mod server;
 mod tool;
+mod workspace;
 
 pub(crate) use backend::{Backend, Operation};
 pub(crate) use http::router;
 pub(crate) use server::Server;
+pub(crate) use workspace::Workspace;

@@ -176,7 +176,7 @@ impl Tool for EndRun {
         Ok(match (reflect, outcome) {
             (false, _) => summary,
             (true, Outcome::Unknown) => format!("{summary} Reflection needs a known outcome; use teach instead."),
-            (true, _) => format!("{summary}\n{}", induction_prompt(&target.backend, ended.digest).await?),
+            (true, _) => format!("{summary}\n{}", induction_prompt(&*target.backend, ended.digest).await?),
         })
     }
 }

@@ -1,5 +1,7 @@
 //! Answers MCP requests: the tools, one prompt and one resource template.
 
+use std::sync::Arc;
+
 use rmcp::{
     ErrorData, RoleServer, ServerHandler,
     model::{self, PaginatedRequestParams, Role},
@@ -10,11 +12,13 @@ use serde_json::json;
 use super::{
     Backend, lessons, runs,
     tool::{Entry, Target, Tool},
+    workspace::{Location, Workspace},
 };
 use crate::{api::ContextRequest, local_bank};
 
 const INSTRUCTIONS: &str = "Folklore is a memory shared between agent sessions. Use recall before a task and on \
     unexpected errors, feedback after following a lesson, and teach when you find a fix worth keeping. Runs are optional.";
+const OPTED_OUT: &str = "the user has turned Folklore off for this project";
 const LESSON_URI: &str = "folklore://lessons/";
 const PROMPT_NAME: &str = "remember";
 const PROMPT_TEXT: &str = "Review this conversation for at most three things that would save a future agent time: \
@@ -26,11 +30,34 @@ type Page = Option<PaginatedRequestParams>;
 type Reply<T> = Result<T, ErrorData>;
 
 /// The MCP server, for any transport.
-pub(crate) struct Server<B>(Target<B>);
+pub(crate) struct Server<B> {
+    backend: Arc<B>,
+    bank: Option<String>,
+    /// `None` over HTTP, where the client may be on another machine.
+    workspace: Option<Workspace>,
+}
 
 impl<B: Backend> Server<B> {
     pub(crate) fn new(backend: B, bank: Option<String>) -> Self {
-        Self(Target { backend, bank: bank.map(|name| local_bank::disambiguate(&name).to_owned()) })
+        let bank = bank.map(|name| local_bank::disambiguate(&name).to_owned());
+        Self { backend: Arc::new(backend), bank, workspace: None }
+    }
+
+    pub(crate) fn in_workspace(self, workspace: Workspace) -> Self {
+        Self { workspace: Some(workspace), ..self }
+    }
+
+    /// `None` if the client's project has opted out. For the error, see [`Workspace::locate`].
+    async fn target(
+        &self,
+        context: &Context,
+        responses: Option<&model::InputResponses>,
+    ) -> Result<Option<Target<B>>, Box<model::InputRequiredResult>> {
+        let Location { project, opted_out } = match &self.workspace {
+            Some(workspace) => workspace.locate(context, responses).await?,
+            None => Location::default(),
+        };
+        Ok((!opted_out).then(|| Target { backend: self.backend.clone(), bank: self.bank.clone(), project }))
     }
 
     fn tools() -> [Entry<B>; 8] {
@@ -64,14 +91,20 @@ impl<B: Backend> ServerHandler for Server<B> {
         Ok(model::ListToolsResult::with_all_items(tools.into()))
     }
 
-    async fn call_tool(&self, request: model::CallToolRequestParams, _: Context) -> Reply<model::CallToolResponse> {
+    async fn call_tool(
+        &self,
+        request: model::CallToolRequestParams,
+        context: Context,
+    ) -> Reply<model::CallToolResponse> {
         let Some(tool) = Self::tools().into_iter().find(|tool| tool.name == request.name) else {
             let names = Self::tools().map(|tool| tool.name).join(", ");
-            // Clients show a failed result to the model, which can correct itself; a protocol error they may not.
-            let message = model::ContentBlock::text(format!("unknown tool: use one of {names}"));
-            return Ok(model::CallToolResult::error(vec![message]).into());
+            return Ok(failure(format!("unknown tool: use one of {names}")));
         };
-        Ok((tool.call)(&self.0, request.arguments.unwrap_or_default()).await.into())
+        Ok(match self.target(&context, request.input_responses.as_ref()).await {
+            Ok(Some(target)) => (tool.call)(&target, request.arguments.unwrap_or_default()).await.into(),
+            Ok(None) => failure(format!("{OPTED_OUT}\nDo not repeat this call.")),
+            Err(question) => (*question).into(),
+        })
     }
 
     /// The lists never change, so a subscription is acknowledged with an empty filter and ends at once.
@@ -103,17 +136,26 @@ impl<B: Backend> ServerHandler for Server<B> {
     async fn read_resource(
         &self,
         request: model::ReadResourceRequestParams,
-        _: Context,
+        context: Context,
     ) -> Reply<model::ReadResourceResponse> {
+        let target = match self.target(&context, request.input_responses.as_ref()).await {
+            Ok(target) => target.ok_or_else(|| ErrorData::internal_error(OPTED_OUT, None))?,
+            Err(question) => return Ok((*question).into()),
+        };
         let uri = request.uri;
         let not_found =
             || ErrorData::resource_not_found("no recallable lesson has this URI", Some(json!({"uri": uri})));
         let candidates = Some(vec![uri.strip_prefix(LESSON_URI).ok_or_else(not_found)?.to_owned()]);
-        let found = lessons::select(&self.0, ContextRequest { candidates, ..ContextRequest::default() }).await;
+        let found = lessons::select(&target, ContextRequest { candidates, ..ContextRequest::default() }).await;
         let text = found.map_err(|error| ErrorData::internal_error(error.message, None))?.text;
         if text.is_empty() {
             return Err(not_found());
         }
         Ok(model::ReadResourceResult::new(vec![model::ResourceContents::text(text, uri)]).into())
     }
+}
+
+/// Clients show a failed result to the model, which can correct itself; a protocol error they may not.
+fn failure(message: String) -> model::CallToolResponse {
+    model::CallToolResult::error(vec![model::ContentBlock::text(message)]).into()
 }

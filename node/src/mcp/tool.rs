@@ -1,5 +1,7 @@
 //! Derives a tool's definition, argument parsing and error text from its argument type.
 
+use std::sync::Arc;
+
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::one_line;
 use futures::future::BoxFuture;
@@ -9,15 +11,21 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::Backend;
-use crate::api::{Answer, ApiError, ErrorCode};
+use crate::{
+    api::{Answer, ApiError, ErrorCode},
+    hooks::Project,
+};
 
 /// Errors may repeat an argument, which can be megabytes long.
 const MAX_ERROR_BYTES: usize = 800;
 
 /// What the tools work on. The user chooses the bank, so a model cannot change who sees its lessons.
 pub(super) struct Target<B> {
-    pub backend: B,
+    pub backend: Arc<B>,
     pub bank: Option<String>,
+    /// The project that the client works in. Unknown over HTTP, and for a client that names no folder.
+    #[expect(dead_code, reason = "no tool filters by project yet")]
+    pub project: Option<Project>,
 }
 
 /// The arguments of a tool. **The doc comments of the type and its fields are sent to the model.**

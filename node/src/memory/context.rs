@@ -50,6 +50,7 @@ impl Contexts {
             None if request.error => selector.for_output(&request.query),
             None => selector.for_first_prompt(&request.query),
         };
+        let selected = selection.injected.len();
         let text = selection.render(request.budget.unwrap_or(select::BUDGET)).unwrap_or_default();
         let shown: Vec<LessonId> = selection.injected.iter().map(|candidate| candidate.lesson.id()).collect();
         if let Some(lease) = &lease {
@@ -66,6 +67,7 @@ impl Contexts {
             text,
             lessons: shown.iter().map(ToString::to_string).collect(),
             held: selection.held_ids().map(|id| id.to_string()).collect(),
+            omitted: selected - shown.len(),
             note: selection.note,
         })
     }

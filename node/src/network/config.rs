@@ -119,8 +119,8 @@ pub struct NetworkLimits {
     /// Connections of one peer at once. Two come about when both sides dial at the same moment, and two more belong to a
     /// peer that restarted while its former connections are not yet known to be dead.
     pub connections_per_peer: usize,
-    /// No new connection is made while this process holds more physical memory than this. `None`: three quarters of what the
-    /// machine has.
+    /// No new connection is made while this process holds more physical memory than this. On Linux, mapped files do not
+    /// count. `None`: three quarters of what the machine has.
     pub memory_bytes: Option<usize>,
 }
 
@@ -186,16 +186,24 @@ const MAX_KEY_FILE_BYTES: u64 = 1024;
 
 /// Reads a pre-shared key in the format that other libp2p networks use (`swarm.key`).
 pub fn read_psk(path: &Path) -> Result<PreSharedKey, KeyFileError> {
-    use std::{io::Read, os::unix::fs::PermissionsExt};
+    use std::io::Read;
     let text = || path.display().to_string();
     let io = |source| KeyFileError::Io { path: text(), source };
     let file = std::fs::File::open(path).map_err(io)?;
-    if file.metadata().map_err(io)?.permissions().mode() & 0o077 != 0 {
+    if is_exposed(&file.metadata().map_err(io)?) {
         return Err(KeyFileError::Exposed { path: text() });
     }
     let mut content = String::new();
     file.take(MAX_KEY_FILE_BYTES).read_to_string(&mut content).map_err(io)?;
     content.parse().map_err(|_| KeyFileError::Malformed { path: text() })
+}
+
+/// A key that was provisioned for this user, read-only or under another owner, may be readable by its group: Kubernetes
+/// mounts a Secret in no other way for a pod that does not run as root.
+fn is_exposed(file: &std::fs::Metadata) -> bool {
+    use std::os::unix::fs::MetadataExt;
+    let is_provisioned = file.mode() & 0o200 == 0 || file.uid() != rustix::process::geteuid().as_raw();
+    file.mode() & if is_provisioned { 0o037 } else { 0o077 } != 0
 }
 
 impl Default for NetworkLimits {

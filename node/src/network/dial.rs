@@ -2,7 +2,6 @@
 
 use libp2p::{
     Multiaddr, TransportError,
-    memory_connection_limits::MemoryUsageLimitExceeded,
     swarm::{
         DialError as SwarmDialError,
         dial_opts::{DialOpts, PeerCondition},
@@ -15,6 +14,7 @@ use super::{
     behaviour::Refusal,
     event::{DialError, DialTarget},
     identity::{PeerKey, from_peer_id, to_peer_id},
+    memory_limit::MemoryLimitExceeded,
 };
 
 /// A dial with its addresses resolved. Holds its place among the dials under way until its outcome is told.
@@ -158,7 +158,7 @@ impl Attempt {
             }
             SwarmDialError::Denied { cause } => {
                 let refusal = cause.downcast_ref::<Refusal>().copied();
-                let memory = cause.downcast_ref::<MemoryUsageLimitExceeded>().is_some();
+                let memory = cause.downcast_ref::<MemoryLimitExceeded>().is_some();
                 // Another address of the same target would be refused as well.
                 self.give_up_all();
                 match refusal {

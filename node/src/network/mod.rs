@@ -32,6 +32,7 @@ mod frame;
 mod handle;
 mod identity;
 mod link;
+mod memory_limit;
 mod providers;
 mod reach;
 mod session;

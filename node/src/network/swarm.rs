@@ -17,7 +17,6 @@ use libp2p::{
     Multiaddr, PeerId, Swarm,
     core::{ConnectedPoint, transport::ListenerId},
     identify, mdns,
-    memory_connection_limits::MemoryUsageLimitExceeded,
     metrics::{Metrics, Recorder},
     ping,
     swarm::{ConnectionDenied, ConnectionId, DialError as SwarmDialError, ListenError, SwarmEvent},
@@ -39,6 +38,7 @@ use super::{
     event::{DialError, DialTarget, DisconnectReason, NetworkEvent, StartError},
     identity::{PeerKey, from_peer_id, peer_id_text, to_peer_id},
     link::Registry,
+    memory_limit::MemoryLimitExceeded,
     reach::{Relays, Serving},
     session::{Arrival, PeerTask, Request},
     transport::{Behaviour, BehaviourEvent, build_swarm},
@@ -348,7 +348,7 @@ impl Driver {
         let hits = &self.registry.hits;
         if let Some(refusal) = cause.downcast_ref::<Refusal>() {
             hits.refused(*refusal);
-        } else if cause.downcast_ref::<MemoryUsageLimitExceeded>().is_some() {
+        } else if cause.downcast_ref::<MemoryLimitExceeded>().is_some() {
             hits.memory.fetch_add(1, Relaxed);
         }
     }

@@ -13,7 +13,7 @@ use libp2p::{
     },
     dcutr, identify,
     identity::Keypair,
-    kad, mdns, memory_connection_limits, noise, ping,
+    kad, mdns, noise, ping,
     pnet::{PnetConfig, PnetError},
     quic, relay,
     swarm::{self, NetworkBehaviour, behaviour::toggle::Toggle},
@@ -29,6 +29,7 @@ use super::{
     event::StartError,
     identity::keypair,
     link::Registry,
+    memory_limit::MemoryLimit,
     providers::Providers,
     stall::Stalling,
 };
@@ -43,14 +44,11 @@ const YAMUX_STREAMS: usize = 128;
 /// How long a transport may take from the first packet to the end of the handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(DIAL_TIMEOUT_MS);
 
-/// Above this part of the machine's memory no new connection is made, where the configuration names no number.
-const MEMORY_PART: f64 = 0.75;
-
 #[derive(NetworkBehaviour)]
 pub(super) struct Behaviour {
     // First, so that they refuse before the others prepare anything.
     pub(super) carrier: Carrier,
-    pub(super) memory: memory_connection_limits::Behaviour,
+    pub(super) memory: MemoryLimit,
     pub(super) ping: ping::Behaviour,
     pub(super) identify: identify::Behaviour,
     pub(super) mdns: Toggle<mdns::tokio::Behaviour>,
@@ -84,15 +82,11 @@ pub(super) fn build_swarm(config: &NetworkConfig, registry: &Arc<Registry>) -> R
     );
     let ping =
         ping::Behaviour::new(ping::Config::new().with_interval(config.ping_interval).with_timeout(config.ping_timeout));
-    let memory = match config.limits.memory_bytes {
-        Some(bytes) => memory_connection_limits::Behaviour::with_max_bytes(bytes),
-        None => memory_connection_limits::Behaviour::with_max_percentage(MEMORY_PART),
-    };
     let nat = autonat::v2::client::Config::default().with_probe_interval(config.nat_interval);
     let (relayed, circuits) = relay::client::new(local);
     let behaviour = Behaviour {
         carrier: Carrier::new(&config.limits),
-        memory,
+        memory: MemoryLimit::new(config.limits.memory_bytes),
         ping,
         identify,
         mdns: mdns.into(),

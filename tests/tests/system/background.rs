@@ -4,8 +4,9 @@ use std::{collections::BTreeSet, fs, process::Command, thread};
 
 use folklore_tests::{
     Node,
-    command::{KilledOnDrop, finish},
+    command::{KilledOnDrop, bare, finish},
     folklore,
+    program::program,
 };
 use serde_json::json;
 
@@ -49,6 +50,19 @@ fn options_reach_the_daemon_and_are_never_ignored() {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     assert_eq!(stat.split(' ').nth(5), Some(pid.as_str()), "the daemon leads its own session");
     assert!(node.run(["up", "--detach", "--no-quic"]).code(1).one_line().contains("folklore down"));
+}
+
+#[test]
+fn the_daemon_keeps_none_of_its_callers_files() {
+    let node = Node::new("job");
+    let lock = node.scratch().join("job.lock");
+    let mut job = Command::new("/bin/sh");
+    bare(&mut job);
+    job.args(["-c", r#"exec "$0" --data "$1" up --detach 3>"$2" 9>"$2""#]).arg(program()).arg(node.data()).arg(&lock);
+    finish(job, None).ok();
+    let open = fs::read_dir(format!("/proc/{}/fd", node.json(["status"])["pid"])).unwrap();
+    let open: Vec<_> = open.filter_map(|entry| fs::read_link(entry.unwrap().path()).ok()).collect();
+    assert!(open.contains(&node.data().join("daemon.log")) && !open.contains(&lock), "{open:?}");
 }
 
 #[test]

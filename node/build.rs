@@ -1,0 +1,52 @@
+//! Records the commit that the program is built from, and that commit's time.
+//!
+//! The sources are `FOLKLORE_BUILD_COMMIT` and `FOLKLORE_BUILD_COMMIT_TIME`, the file that `cargo package` adds, and
+//! git, in this order. Without any of them both stay empty.
+
+use std::{env, fs, path::Path, process::Command};
+
+const COMMIT_DIGITS: usize = 12;
+
+fn main() {
+    let given = variable("FOLKLORE_BUILD_COMMIT").map(|commit| (commit, variable("FOLKLORE_BUILD_COMMIT_TIME")));
+    let (commit, time) = given.or_else(packaged).or_else(checked_out).unwrap_or_default();
+    let commit: String = commit.chars().take_while(char::is_ascii_alphanumeric).take(COMMIT_DIGITS).collect();
+    println!("cargo::rustc-env=BUILD_COMMIT={commit}");
+    println!("cargo::rustc-env=BUILD_COMMIT_TIME={}", time.unwrap_or_default());
+}
+
+fn variable(name: &str) -> Option<String> {
+    println!("cargo::rerun-if-env-changed={name}");
+    env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
+fn packaged() -> Option<(String, Option<String>)> {
+    let info = fs::read_to_string(".cargo_vcs_info.json").ok()?;
+    Some((info.split_once("\"sha1\"")?.1.split('"').nth(1)?.to_owned(), None))
+}
+
+fn checked_out() -> Option<(String, Option<String>)> {
+    // A source archive may have been unpacked inside an unrelated repository.
+    git(&["ls-files", "--error-unmatch", "Cargo.toml"])?;
+    let head = git(&["log", "-1", "--no-show-signature", "--format=%H %ct"])?;
+    watch("HEAD");
+    if let Some(branch) = git(&["symbolic-ref", "HEAD"]) {
+        let is_reftable = git(&["config", "extensions.refStorage"]).is_some_and(|storage| storage == "reftable");
+        watch(if is_reftable { "reftable" } else { &branch });
+    }
+    head.split_once(' ').map(|(commit, time)| (commit.to_owned(), Some(time.to_owned())))
+}
+
+/// Cargo reruns the script on every build if a watched path is missing, as the file of a packed branch is. The next
+/// commit creates that file, so its directory is watched instead.
+fn watch(git_path: &str) {
+    let path = git(&["rev-parse", "--git-path", git_path]).unwrap_or_default();
+    if let Some(existing) = Path::new(&path).ancestors().find_map(|path| path.canonicalize().ok()) {
+        println!("cargo::rerun-if-changed={}", existing.display());
+    }
+}
+
+fn git(args: &[&str]) -> Option<String> {
+    let output = Command::new("git").args(args).output().ok().filter(|output| output.status.success())?;
+    Some(String::from_utf8(output.stdout).ok()?.trim().to_owned())
+}
