@@ -17,6 +17,7 @@ mod failures;
 mod files;
 mod forward;
 mod journal;
+mod older_daemon;
 mod project;
 mod prompt_injection;
 mod rating;

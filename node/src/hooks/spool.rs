@@ -11,11 +11,14 @@ use serde::{Deserialize, Serialize};
 use super::{
     event::Event,
     files::{self, FileError, HOOKS_DIR},
+    older_daemon,
 };
 use crate::api::Answer;
 
 /// Bounds the disk use while no daemon can run: about 130 MB if every event has the largest size.
 const MAX_EVENTS: usize = 4_000;
+/// Beside the spool. The first daemons do not look here, and later ones leave what they cannot read to a successor.
+const NEWER_FORMATS: &str = "spool-newer";
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Spooled {
@@ -29,6 +32,16 @@ pub(super) struct Spool(PathBuf);
 impl Spool {
     pub fn new(home: &Path) -> Self {
         Self(home.join(HOOKS_DIR).join("spool"))
+    }
+
+    /// The spool from which no daemon, however old, would drop `event`.
+    pub fn for_event(home: &Path, event: &Event) -> Self {
+        let spool = Self::new(home);
+        if older_daemon::is_in_first_format(event) { spool } else { spool.newer_formats() }
+    }
+
+    fn newer_formats(&self) -> Self {
+        Self(self.0.with_file_name(NEWER_FORMATS))
     }
 
     /// The queue for one remote daemon. A local daemon never reads it.
@@ -54,9 +67,23 @@ impl Spool {
 
     /// Passes each event to `record` and deletes it. Stops at the first error and keeps that event.
     pub fn drain(&mut self, mut record: impl FnMut(Spooled) -> Answer<()>) -> Answer<()> {
-        for name in self.names()? {
-            self.read(&name)?.map_or(Ok(()), &mut record)?;
-            self.remove(&name)?;
+        let newer = self.newer_formats();
+        let mut waiting: Vec<_> = self.names()?.into_iter().map(|name| (name, false)).collect();
+        waiting.extend(newer.names()?.into_iter().map(|name| (name, true)));
+        waiting.sort_unstable();
+        for (name, is_newer) in waiting {
+            if !is_newer {
+                self.read(&name)?.map_or(Ok(()), &mut record)?;
+                self.remove(&name)?;
+                continue;
+            }
+            match newer.parse(&name)? {
+                Some(Ok(spooled)) => record(spooled)?,
+                // Valid JSON of a later format.
+                Some(Err(error)) if error.is_data() => continue,
+                _ => {}
+            }
+            newer.remove(&name)?;
         }
         Ok(())
     }
@@ -68,10 +95,13 @@ impl Spool {
 
     /// Returns `None` if the event is damaged or another process has removed it.
     pub fn read(&self, name: &str) -> Result<Option<Spooled>, FileError> {
+        let dropped = |error: &serde_json::Error| tracing::warn!(path = ?self.0.join(name), %error, "dropping a damaged hook event");
+        Ok(self.parse(name)?.and_then(|parsed| parsed.inspect_err(dropped).ok()))
+    }
+
+    fn parse(&self, name: &str) -> Result<Option<serde_json::Result<Spooled>>, FileError> {
         let path = self.0.join(name);
-        let Some(bytes) = files::at(&path, || files::optional(fs::read(&path)))? else { return Ok(None) };
-        let parsed = serde_json::from_slice(&bytes);
-        Ok(parsed.inspect_err(|error| tracing::warn!(?path, %error, "dropping a damaged hook event")).ok())
+        Ok(files::at(&path, || files::optional(fs::read(&path)))?.map(|bytes| serde_json::from_slice(&bytes)))
     }
 
     pub fn remove(&self, name: &str) -> Result<(), FileError> {

@@ -219,6 +219,36 @@ fn hooks_queue_events_during_an_outage_and_learn_from_them_later() {
 }
 
 #[test]
+fn queued_events_outlast_unusable_tokens_and_reach_only_their_bank() {
+    let mut setup = Setup::new();
+    setup.server.json(["bank", "create", "other"]);
+    let hook = |setup: &Setup, flags: &[&str], session: &str| {
+        let event = tool_event(session, "make", None).to_string();
+        finish(setup.command(&[&["hook", "claude-code"], flags].concat()), Some(&event)).ok().stderr
+    };
+    let new_token =
+        |setup: &Setup, flags: &[&str]| text(&setup.server.json([&["token", "create"], flags].concat())["token"]);
+    let team = ["--bank", "team"];
+    setup.link.cut();
+    assert!(hook(&setup, &team, "offline").contains("queued") && hook(&setup, &[], "unnamed").contains("queued"));
+    setup.link.heal();
+
+    setup.server.json(["token", "revoke", "agent"]);
+    until("the refusal", PATIENCE, || hook(&setup, &team, "refused").contains("revoked").then_some(()));
+    setup.token = new_token(&setup, &["reader", "--bank", "team", "--scope", "read"]);
+    until("the refusal", PATIENCE, || hook(&setup, &team, "refused").contains("write").then_some(()));
+    setup.token = new_token(&setup, &["stranger", "--bank", "other"]);
+    until("the refusal", PATIENCE, || (!hook(&setup, &team, "refused").contains("in time")).then_some(()));
+    until("a delivery", PATIENCE, || hook(&setup, &[], "elsewhere").is_empty().then_some(()));
+    let runs = |setup: &Setup| setup.server.json(["runs"])["runs"].as_array().unwrap().len();
+    assert_eq!(runs(&setup), 1, "another bank's token delivered queued events");
+
+    setup.token = new_token(&setup, &["successor", "--bank", "team"]);
+    until("a delivery", PATIENCE, || hook(&setup, &team, "online").is_empty().then_some(()));
+    assert_eq!(runs(&setup), 4, "elsewhere, offline, refused and online");
+}
+
+#[test]
 fn installed_commands_need_only_the_token_which_is_never_saved() {
     let setup = Setup::new();
     let install = || setup.run(&["install", "claude-code", "--url", &setup.url, "--json"]).ok().json();

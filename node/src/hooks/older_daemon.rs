@@ -1,0 +1,64 @@
+//! Keeps hooks working with a daemon that is older than this program.
+//!
+//! Such a daemon refuses events with fields that it does not know, and deletes them from its spool.
+
+use std::path::Path;
+
+use reqwest::{RequestBuilder, StatusCode};
+use serde_json::{Value, json};
+
+use super::event::{Event, Kind, Reply};
+use crate::{
+    api::ErrorBody,
+    outdated::{self, Outdated},
+};
+
+/// The event format of the first release that had hooks.
+const EVENT_FIELDS: [&str; 4] = ["id", "origin", "kind", "replayed"];
+const ORIGIN_FIELDS: [&str; 5] = ["agent", "session", "project", "bank", "confined"];
+const KINDS: [&str; 5] = ["session-start", "prompt", "tool", "turn-end", "session-end"];
+
+/// Posts `event`. If the daemon refuses its format, posts what the first format can carry of it.
+pub(super) async fn post(
+    request: impl Fn() -> RequestBuilder,
+    event: &Event,
+) -> reqwest::Result<(StatusCode, Vec<u8>)> {
+    let send = async |request: RequestBuilder| {
+        let response = request.send().await?;
+        Ok((response.status(), response.bytes().await?.to_vec()))
+    };
+    let answer: reqwest::Result<_> = send(request().json(event)).await;
+    if let Ok((StatusCode::BAD_REQUEST, body)) = &answer
+        && serde_json::from_slice(body).is_ok_and(|body: ErrorBody| outdated::is_symptom(&body.error.message))
+        && let Some(reduced) = in_first_format(event)
+    {
+        return send(request().json(&reduced)).await;
+    }
+    answer
+}
+
+/// Whether a daemon of any release can read `event`.
+pub(super) fn is_in_first_format(event: &Event) -> bool {
+    in_first_format(event).is_some_and(|reduced| reduced == json!(event))
+}
+
+fn in_first_format(event: &Event) -> Option<Value> {
+    let mut reduced = json!(event);
+    reduced.as_object_mut()?.retain(|field, _| EVENT_FIELDS.contains(&field.as_str()));
+    reduced["origin"].as_object_mut()?.retain(|field, _| ORIGIN_FIELDS.contains(&field.as_str()));
+    KINDS.iter().any(|kind| reduced["kind"]["type"] == *kind).then_some(reduced)
+}
+
+/// Has an outdated local daemon restarted, or says how to. Call it after the event is safe; it waits for nothing.
+pub(super) fn handle_outdated(home: &Path, kind: &Kind, reply: Option<&mut Reply>) {
+    let Some(daemon) = Outdated::find(home) else { return };
+    let message = match daemon.is_detached && outdated::restart_in_background(home).is_ok() {
+        true => "restarting the outdated daemon; if this message repeats, run 'folklore doctor'".to_owned(),
+        false => daemon.advice(),
+    };
+    tracing::warn!("{message}");
+    // Once in a conversation is enough for the user.
+    if let (Kind::SessionStart, Some(reply)) = (kind, reply) {
+        reply.notices.push(format!("Folklore: {message}"));
+    }
+}
