@@ -41,7 +41,7 @@ fn checked_out() -> Option<(String, Option<String>)> {
 /// commit creates that file, so its directory is watched instead.
 fn watch(git_path: &str) {
     let path = git(&["rev-parse", "--git-path", git_path]).unwrap_or_default();
-    if let Some(existing) = Path::new(&path).ancestors().find_map(|path| path.canonicalize().ok()) {
+    if let Some(existing) = Path::new(&path).ancestors().find(|path| path.exists()) {
         println!("cargo::rerun-if-changed={}", existing.display());
     }
 }
