@@ -1,7 +1,9 @@
 """Finds and starts the daemon of a local home."""
 
 import json
+import logging
 import os
+import re
 import shutil
 import subprocess
 from contextlib import suppress
@@ -13,11 +15,29 @@ from urllib.parse import urlsplit
 
 from ._errors import UnavailableError
 
+logger = logging.getLogger("folklore_memory")
+
 
 @dataclass(frozen=True)
 class Endpoint:
     url: str
     token: str = field(repr=False)
+
+    def advice(self) -> str | None:
+        """Why this daemon might not know a route or field, and what to do."""
+        return f"the daemon at {self.url} may be older than this package: if so, upgrade and restart it"
+
+
+@dataclass(frozen=True)
+class LocalEndpoint(Endpoint):
+    version: str
+
+    def advice(self) -> str | None:
+        return _advice.get(self)
+
+
+# The local daemons whose version this process has checked. The value is a warning if one is still outdated.
+_advice: dict[LocalEndpoint, str | None] = {}
 
 
 @dataclass(frozen=True)
@@ -25,7 +45,7 @@ class LocalDaemon:
     home: Path
     autostart: bool
 
-    def find(self) -> Endpoint | None:
+    def find(self) -> LocalEndpoint | None:
         """The address and token, which change at every start."""
         with suppress(OSError, ValueError, KeyError, TypeError):
             notice = json.loads((self.home / "daemon.json").read_bytes())
@@ -36,7 +56,32 @@ class LocalDaemon:
                 return None
             # This token grants full control, so it must not leave the machine whatever the file says.
             if ip_address(urlsplit(url).hostname or "").is_loopback:
-                return Endpoint(url, notice["token"])
+                return LocalEndpoint(url, str(notice["token"]), str(notice.get("version", "")))
+        return None
+
+    def find_current(self, timeout: float) -> Endpoint | None:
+        """Like `find`, but a daemon that this process has not met yet is first restarted if it is outdated."""
+        found = self.find()
+        if not found or found in _advice:
+            return found
+        _advice[found] = None
+        warning = self._restart_outdated(timeout) if self.autostart else None
+        if (current := self.find()) == found and (warning := warning or _compare_with_package(found)):
+            _advice[found] = warning
+            logger.warning("%s", warning)
+        return current
+
+    def _restart_outdated(self, timeout: float) -> str | None:
+        """Leaves the decision to the program, which knows its own commit. Returns its reason for not restarting."""
+        with suppress(UnavailableError, OSError, subprocess.TimeoutExpired):
+            command = [find_program(), "--data", str(self.home), "restart-outdated"]
+            # Not killed after the timeout, when it may have stopped one daemon and not yet started the next.
+            process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
+            )
+            _, error = process.communicate(timeout=timeout)
+            if process.returncode == 1:
+                return error.decode(errors="replace").strip().removeprefix("folklore: ")
         return None
 
     def start(self, timeout: float) -> Endpoint:
@@ -54,6 +99,17 @@ class LocalDaemon:
         if endpoint := self.find():
             return endpoint
         raise UnavailableError(f"no daemon runs for {self.home}: start one with `folklore up --detach`")
+
+
+def _compare_with_package(daemon: LocalEndpoint) -> str | None:
+    """A warning if the daemon is older. The first releases did not state their version."""
+    own = "0"
+    with suppress(metadata.PackageNotFoundError):
+        own = metadata.version("folklore-memory")
+    theirs, ours = ([int(number) for number in re.findall(r"\d+", text)[:3]] for text in (daemon.version, own))
+    if theirs >= ours:
+        return None
+    return "the daemon is older than this package: stop it with `folklore down` and start it with the new program"
 
 
 def default_home() -> Path:

@@ -14,7 +14,7 @@ from ._errors import ConflictError, NotFoundError, RefusedError
 from ._run import Run
 from ._run_lock import RunLock, RunLocks
 from ._text import MAX_TASK_BYTES, clip
-from ._transport import Transport, http_client
+from ._transport import Connections, Transport
 from ._types import Context, Hit, Json, Kind, Lesson, Standing, Verdict, decode
 
 MAX_HITS = 100
@@ -25,7 +25,7 @@ SPARE_HITS = 16
 
 
 class Memory:
-    """A client of one Folklore daemon. It connects on first use and is safe to share between threads.
+    """A client of one Folklore daemon. It connects on first use and is safe to share between threads and forks.
 
     Args:
         url: A remote daemon. Defaults to $FOLKLORE_URL unless `home` is given.
@@ -33,7 +33,7 @@ class Memory:
         home: A local daemon's directory. Defaults to that of the `folklore` command.
         bank: The bank to use. Naming one also copies open runs to its members.
         project: Tags what runs teach, and adds the project's corrections to their context.
-        autostart: Whether to start the local daemon when none runs.
+        autostart: Whether to start the local daemon when none runs, and to restart an outdated one.
         timeout: Seconds for a call, including its retries.
         retries: How often to repeat a call while the daemon is unavailable.
         ca_file: PEM certificates to trust instead of the system's. Defaults to $FOLKLORE_CA_FILE.
@@ -59,10 +59,10 @@ class Memory:
         url = url or (None if home else os.environ.get("FOLKLORE_URL"))
         directory = Path(home or default_home()).expanduser().absolute()
         target = _remote(url, token) if url else LocalDaemon(directory, autostart)
-        client = http_client(ca_file or os.environ.get("FOLKLORE_CA_FILE"))
+        connections = Connections(ca_file or os.environ.get("FOLKLORE_CA_FILE"))
         self.bank = bank
         self.project = project
-        self._transport = Transport(target, client, timeout, retries)
+        self._transport = Transport(target, connections, timeout, retries)
 
     def run(
         self,
@@ -193,7 +193,7 @@ class Memory:
 
     def close(self) -> None:
         """Close the connections. The daemon keeps running."""
-        self._transport.client.close()
+        self._transport.connections.close()
 
     def __deepcopy__(self, memo: object) -> "Memory":
         # Frameworks copy their components. The copies share the connections.

@@ -1,6 +1,8 @@
 """JSON over HTTP, with one deadline for a call and its retries."""
 
 import json
+import os
+import re
 import ssl
 import time
 import uuid
@@ -9,21 +11,41 @@ from dataclasses import dataclass
 import httpx
 
 from ._daemon import Endpoint, LocalDaemon
-from ._errors import BY_STATUS, FolkloreError, UnavailableError
+from ._errors import BY_STATUS, BadRequestError, FolkloreError, NotFoundError, UnavailableError
 from ._types import Json
 
 FIRST_BACKOFF_S = 0.1
+# How a daemon of any release refuses a route or field that it does not know.
+_UNKNOWN = re.compile(r"no endpoint at /|there is nothing at /|unknown (field|variant)")
 
 
-def http_client(ca_file: str | None) -> httpx.Client:
-    # Without `trust_env`, the token is never sent to a proxy named in the environment.
-    return httpx.Client(verify=ssl.create_default_context(cafile=ca_file), trust_env=False)
+class Connections:
+    """One connection pool for each process. A forked child that used its parent's sockets would get others' answers."""
+
+    def __init__(self, ca_file: str | None) -> None:
+        self.is_closed = False
+        self._tls = ssl.create_default_context(cafile=ca_file)
+        self._pool = self._open()
+
+    def client(self) -> httpx.Client:
+        # The inherited pool is not closed, because another thread may have held its lock during the fork.
+        if self._pool[0] != os.getpid():
+            self._pool = self._open()
+        return self._pool[1]
+
+    def close(self) -> None:
+        self.is_closed = True
+        self.client().close()
+
+    def _open(self) -> tuple[int, httpx.Client]:
+        # Without `trust_env`, the token is never sent to a proxy named in the environment.
+        return os.getpid(), httpx.Client(verify=self._tls, trust_env=False)
 
 
 @dataclass
 class Transport:
     target: Endpoint | LocalDaemon
-    client: httpx.Client
+    connections: Connections
     timeout: float
     retries: int
     cooldown: float = 0
@@ -32,7 +54,7 @@ class Transport:
 
     def call(self, route: str, body: Json | None = None) -> Json:
         """POST `body` without its `None` values, or GET if there is no body."""
-        if self.client.is_closed:
+        if self.connections.is_closed:
             raise FolkloreError("the client is closed")
         if time.monotonic() < self.blocked_until:
             raise UnavailableError("the daemon was unavailable a moment ago")
@@ -54,7 +76,7 @@ class Transport:
         if isinstance(self.target, Endpoint):
             return self.target
         # A killed daemon leaves its address behind, so a retry does not rely on it.
-        found = self.target.find() if attempt == 0 else None
+        found = self.target.find_current(_remaining(deadline)) if attempt == 0 else None
         return found or self.target.start(_remaining(deadline))
 
     def _send(self, endpoint: Endpoint, route: str, content: bytes | None, key: str, deadline: float) -> Json:
@@ -64,13 +86,19 @@ class Transport:
             "Idempotency-Key": key,
         }
         method, url = "GET" if content is None else "POST", f"{endpoint.url}/v1/{route}"
+        client = self.connections.client()
         try:
-            response = self.client.request(method, url, content=content, headers=headers, timeout=_remaining(deadline))
+            response = client.request(method, url, content=content, headers=headers, timeout=_remaining(deadline))
         except (httpx.HTTPError, httpx.InvalidURL) as error:
             raise UnavailableError(f"no answer from {endpoint.url}: {error}") from error
         if response.status_code == httpx.codes.UNAUTHORIZED and isinstance(self.target, LocalDaemon):
             raise UnavailableError(f"the daemon of {self.target.home} is no longer at {endpoint.url}")
-        return _decode(response)
+        try:
+            return _decode(response)
+        except (BadRequestError, NotFoundError) as error:
+            if _UNKNOWN.search(str(error)) and (advice := endpoint.advice()):
+                raise type(error)(f"{advice} (it answered: {error})") from None
+            raise
 
 
 def _remaining(deadline: float) -> float:

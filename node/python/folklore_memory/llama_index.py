@@ -1,19 +1,37 @@
 """A retriever and a memory block for LlamaIndex. Needs the `llama-index` extra."""
 
 import asyncio
+from collections import deque
 from typing import Any
 
+from llama_index.core.instrumentation import get_dispatcher  # type: ignore[attr-defined]
+from llama_index.core.instrumentation.span_handlers import NullSpanHandler
 from llama_index.core.llms import ChatMessage, MessageRole
 from llama_index.core.memory import BaseMemoryBlock
 from llama_index.core.retrievers import BaseRetriever
 from llama_index.core.schema import NodeWithScore, QueryBundle, TextNode
+from llama_index.core.tools import BaseTool
 from pydantic import Field
 
 from ._fail_open import fail_open
 from ._memory import Memory
-from ._text import reports_failure
+from ._text import clip, describe, reports_failure
 
 __all__ = ["FolkloreMemoryBlock", "FolkloreRetriever"]
+
+# The message and the description of the exceptions that tools have raised lately.
+_raised: deque[tuple[str, str]] = deque(maxlen=256)
+
+
+class _ToolExceptions(NullSpanHandler):
+    """An agent reduces a tool's exception to its message, which neither marks a failure nor identifies the error."""
+
+    def span_drop(self, *args: Any, instance: Any = None, err: BaseException | None = None, **kwargs: Any) -> None:
+        if isinstance(instance, BaseTool) and isinstance(err, Exception):
+            _raised.append((clip(str(err)), clip(describe(err))))
+
+
+get_dispatcher().add_span_handler(_ToolExceptions())
 
 
 class FolkloreRetriever(BaseRetriever):
@@ -51,6 +69,13 @@ class FolkloreMemoryBlock(BaseMemoryBlock[str]):
         guard = fail_open(self.memory)
         latest = {message.role: message.content or "" for message in messages}
         context = guard.context(latest.get(MessageRole.USER, ""))
-        output = latest.get(MessageRole.TOOL, "")
-        fix = guard.context(output, error=True, exclude=context.lessons) if reports_failure(output) else None
+        error = _error_in(latest.get(MessageRole.TOOL, ""))
+        fix = guard.context(error, error=True, exclude=context.lessons) if error else None
         return "\n".join(block.text for block in (context, fix) if block)
+
+
+def _error_in(output: str) -> str | None:
+    """The failure that a tool's result stands for, if any."""
+    if reports_failure(output):
+        return output
+    return dict(_raised.copy()).get(clip(output)) if output else None

@@ -17,7 +17,7 @@ import tomllib
 from llama_index.core.utils import get_tokenizer
 from mcp import Client, MCPError, StdioServerParameters
 from mcp.client.streamable_http import streamable_http_client
-from mcp.types import TextContent, TextResourceContents
+from mcp.types import ListRootsResult, Root, TextContent, TextResourceContents
 
 from daemons import PROGRAM, Daemon, wait_for
 
@@ -110,6 +110,22 @@ async def log_resume_and_reflect(client: Client) -> None:
     assert "Rejected" in await call(client, "submit_lessons", fails=True, digest=digest, answer=invented)
     learned = lesson_id(await call(client, "submit_lessons", digest=digest, answer=json.dumps(true)))
     assert learned in await call(client, "recall", query=lesson["title"])
+
+
+@pytest.mark.parametrize("mode", ["auto", "legacy"])
+async def test_the_clients_roots_decide_the_opt_out(daemon: Daemon, tmp_path: Path, mode: str) -> None:
+    project = tmp_path / "client work"
+    project.mkdir()
+
+    async def roots(context: object) -> ListRootsResult:
+        return ListRootsResult(roots=[Root(uri=project.as_uri())])
+
+    server = StdioServerParameters(command=str(PROGRAM), args=["mcp", "--data", str(daemon.home)], cwd="/")
+    async with Client(server, mode=mode, list_roots_callback=roots) as client:
+        taught = lesson_id(await call(client, "teach", **LESSON))
+        assert (await client.read_resource(f"folklore://lessons/{taught}")).contents
+        (project / ".folklore-ignore").touch()
+        assert "turned Folklore off" in await call(client, "recall", fails=True, query=TITLE)
 
 
 async def test_definitions_fit_the_token_budget(new_daemon: Callable[[], Daemon]) -> None:
