@@ -18,6 +18,9 @@ bank:
 # generates one. Set this if you deploy the output of `helm template`, which generates new tokens each time.
 existingSecret: ""
 
+# For a private network: a Secret whose key "swarm.key" holds the pre-shared key.
+pskSecret: ""
+
 # Further names by which clients reach the Service, such as the host of an Ingress.
 allowedHosts: []
 clusterDomain: cluster.local

@@ -67,6 +67,9 @@ spec:
             - { name: FOLKLORE_TOKENS_AGENTS_BANK, value: $(BANK) }
             - { name: FOLKLORE_TOKENS_PROMETHEUS_FILE, value: /run/tokens/prometheus }
             - { name: FOLKLORE_TOKENS_PROMETHEUS_SCOPE, value: read }
+            {{- if .Values.pskSecret }}
+            - { name: FOLKLORE_NETWORK_PSK, value: /run/psk/swarm.key }
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -93,12 +96,19 @@ spec:
             {{- if .Values.bank.ticketSecret }}
             - { name: ticket, mountPath: /run/bank, readOnly: true }
             {{- end }}
+            {{- if .Values.pskSecret }}
+            - { name: psk, mountPath: /run/psk, readOnly: true }
+            {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
         - { name: config, configMap: { name: {{ $name }} } }
         - { name: tokens, secret: { secretName: {{ include "folklore.secret" . }} } }
         {{- with .Values.bank.ticketSecret }}
         - { name: ticket, secret: { secretName: {{ . }}, optional: true } }
+        {{- end }}
+        {{- with .Values.pskSecret }}
+        # Mode 0440: the daemon refuses a key that everyone can read.
+        - { name: psk, secret: { secretName: {{ . }}, defaultMode: 288 } }
         {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }
