@@ -90,7 +90,7 @@ fn is_exception(line: &str) -> bool {
 }
 
 /// Summaries, warnings, stack frames and source excerpts, which accompany many different errors.
-fn is_noise(line: &str) -> bool {
+pub(crate) fn is_noise(line: &str) -> bool {
     regex!(
         r"(?i)^(exit code|exit status|process exited|command (failed|exited) with|process group|signal:|wall time)",
         r"|^(traceback \(|during handling|the above exception|at \S|throw |raise |note:|hint:|help:|usage:)",

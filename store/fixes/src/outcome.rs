@@ -55,7 +55,7 @@ pub(crate) fn shows_files(command: &Command) -> bool {
     among(command.program(), "cat head tail sed grep rg nl") && ToolKind::of_command(command) != ToolKind::Edit
 }
 
-fn has_failure_status(start: &str) -> bool {
+pub(crate) fn has_failure_status(start: &str) -> bool {
     regex!(r"(?i)^(<returncode>|(error: )?exit ?code:? |command exited with code )-?[1-9]|^<tool_use_error>")
         .is_match(start)
 }
@@ -68,7 +68,7 @@ fn starts_with_error(start: &str) -> bool {
     .is_match(start)
 }
 
-fn did_not_finish(start: &str) -> bool {
+pub(crate) fn did_not_finish(start: &str) -> bool {
     regex!(
         r"(?i)user (doesn't want|rejected|denied|cancell?ed)|(interrupted|rejected|aborted|cancell?ed) by (the )?user",
         r"|denied this tool|blocked by .*hook|failed for `",

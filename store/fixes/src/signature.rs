@@ -90,7 +90,7 @@ impl ErrorSignature {
         lines.map(|(_, line)| Self::from_line(line))
     }
 
-    fn from_line(line: String) -> Self {
+    pub(crate) fn from_line(line: String) -> Self {
         let message = message(&line);
         Self { tokens: tokens(&message), message, line }
     }
@@ -184,6 +184,18 @@ impl ErrorSignature {
         let rest: Vec<Token> = self.tokens.iter().filter(|token| !mentions(&token.text, input)).cloned().collect();
         let is_recognisable = rest.iter().filter(|token| token.role == Role::Fixed).count() > MIN_TEMPLATE_WORDS;
         is_recognisable.then(|| hashed(ERROR_PREFIX, &format!("input {}", words(&rest, MAX_WORDS))))
+    }
+
+    /// The tag and text of the message without any name. `None` if it has none, or too few other words.
+    pub(crate) fn without_names(&self) -> Option<(String, String)> {
+        self.names().next()?;
+        let fixed: Vec<Token> = self.tokens.iter().filter(|token| token.role == Role::Fixed).cloned().collect();
+        let mut shown = self.message.clone();
+        for token in self.tokens.iter().rev().filter(|token| token.role != Role::Fixed) {
+            shown.replace_range(token.span.clone(), "…");
+        }
+        let tag = hashed(ERROR_PREFIX, &format!("template {}", words(&fixed, MAX_WORDS)));
+        (fixed.len() >= MIN_TEMPLATE_WORDS).then(|| (tag, shown.replace('`', "'")))
     }
 
     /// The message for use in advice, with an ellipsis for each volatile part and each name that `hide` selects.

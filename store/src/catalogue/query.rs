@@ -1,6 +1,6 @@
 //! Query analysis: finds the errors in a query and distinguishes raw tool output from a task written in prose.
 
-use folklore_fixes::{ErrorSignature, lookup_tags};
+use folklore_fixes::{Cause, ErrorSignature, causes_in, lookup_tags};
 use folklore_protocol::{
     LessonDraft, LessonKind, Search,
     canonical::{Lines, normalise, shorten},
@@ -74,11 +74,15 @@ impl Query {
         let redacted = redact(&visible, Classes::ALL).text;
         let errors = ErrorSignature::all(&redacted);
         let is_output = is_output(&errors);
-        let tags = if errors.is_empty() {
+        let mut tags = if errors.is_empty() {
             lookup_tags(&redacted)
         } else {
             errors.iter().flat_map(ErrorSignature::tags).collect()
         };
+        let causes = if is_output || !errors.is_empty() { causes_in(&redacted) } else { Vec::new() };
+        for tag in causes.iter().flat_map(Cause::tags) {
+            tags.extend((!tags.iter().any(|known| known == tag)).then(|| tag.to_owned()));
+        }
         let error = errors.into_iter().next();
         let bounded = |text: &str| shorten(&normalise(text, Lines::Many), MAX_SIMILARITY_BYTES);
         let passages = match &error {

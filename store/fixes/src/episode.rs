@@ -1,0 +1,269 @@
+//! Detects episodes: a failure, what the agent changed, and the later success. Explaining one is a model's job.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use crate::action::{Action, ToolKind};
+use crate::cause::{self, Cause, CauseKind};
+use crate::goal::{essence, failed_command, installs, runs_program, runs_tests, same_call, same_command};
+use crate::outcome::{did_not_finish, has_failure_status};
+use crate::shell::Command;
+use crate::tags::{UNTIL_PREFIX, hashed};
+use crate::text::{among, head, is_typo};
+use crate::trace::Step;
+
+/// Steps after a failure in which its success is looked for.
+pub const EPISODE_STEPS: usize = 40;
+/// A fix is quick if it takes this many steps that change something, the success included.
+const QUICK_CHANGES: usize = 3;
+/// The same, counting steps that only look.
+const QUICK_STEPS: usize = 12;
+
+/// How an episode ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Ending {
+    /// A changed call or a set-up command soon got past the error.
+    QuickFix,
+    /// An edit, or a longer search, got past it.
+    Fix,
+    /// The error also occurred with the agent's changes set aside.
+    AlreadyBroken,
+}
+
+/// A failure that is not the task's own bug, and how it ended.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Episode {
+    /// Why the step failed.
+    pub cause: Cause,
+    /// How the episode ended.
+    pub ending: Ending,
+    /// The index of the last step that failed in this way.
+    pub failed_step: usize,
+    /// The indexes of the steps after it that ran or edited something, and of the last step.
+    pub changes: Vec<usize>,
+    /// The program and subcommand that failed, or the tool's name. It holds no argument.
+    pub subject: String,
+    /// The [`passing_tags`] entry of the failed command.
+    pub passing_tag: Option<String>,
+}
+
+/// What one more step showed.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Progress {
+    /// Why it failed, if it did.
+    pub causes: Vec<Cause>,
+    /// Whether it finished without an error.
+    pub succeeded: bool,
+    /// The episodes that it ended, the latest failure's first.
+    pub episodes: Vec<Episode>,
+}
+
+/// Follows one agent's steps. Several failures can be open at once, so parallel calls may arrive in any order.
+#[derive(Debug, Default)]
+pub struct EpisodeTracker {
+    recent: VecDeque<Tracked>,
+    /// The index of the next step.
+    next: usize,
+}
+
+#[derive(Debug)]
+struct Tracked {
+    index: usize,
+    action: Action,
+    succeeded: bool,
+    /// The causes that no later step has got past or met again.
+    open: Vec<Cause>,
+}
+
+/// The episodes of a finished run, in the order in which they ended.
+pub fn episodes(steps: &[Step<'_>]) -> Vec<Episode> {
+    let mut tracker = EpisodeTracker::default();
+    steps.iter().flat_map(|step| tracker.push(step).episodes).collect()
+}
+
+/// A tag for each program that `action` runs. A note about a failing command carries one, and ends when it passes.
+pub fn passing_tags(action: &str) -> Vec<String> {
+    Action::parse(action).commands().iter().filter(|command| runs_program(command)).map(passing_tag).collect()
+}
+
+fn passing_tag(command: &Command) -> String {
+    hashed(UNTIL_PREFIX, &command.argv().collect::<Vec<_>>().join(" "))
+}
+
+impl EpisodeTracker {
+    /// Adds the next step.
+    pub fn push(&mut self, step: &Step<'_>) -> Progress {
+        let (action, start) = (Action::parse(step.action), head(step.observation.trim_start(), 300));
+        let causes = cause::of_step(&action, step.observation);
+        let succeeded =
+            causes.is_empty() && action != Action::Message && !has_failure_status(start) && !did_not_finish(start);
+        let current = Tracked { index: self.next, action, succeeded, open: causes.clone() };
+        let mut episodes = Vec::new();
+        for at in (0..self.recent.len()).rev() {
+            let mut open = std::mem::take(&mut self.recent[at].open);
+            open.retain(|cause| {
+                let Some(ending) = self.ending(at, cause, &current) else { return true };
+                episodes.extend(ending.map(|ending| self.episode(at, cause, ending, &current)));
+                false
+            });
+            self.recent[at].open = open;
+        }
+        self.next += 1;
+        self.recent.push_back(current);
+        if self.recent.len() > EPISODE_STEPS {
+            self.recent.pop_front();
+        }
+        Progress { causes, succeeded, episodes }
+    }
+
+    /// `None` while the failure stays open, and `Some(None)` if it ends with nothing to learn.
+    fn ending(&self, at: usize, cause: &Cause, current: &Tracked) -> Option<Option<Ending>> {
+        let failed = &self.recent[at].action;
+        let between = || self.recent.iter().skip(at + 1);
+        if current.open.iter().any(|again| again.id() == cause.id()) {
+            let is_baseline = between().chain([current]).take_while(|_| !stashes(failed)).any(|it| stashes(&it.action));
+            let is_restored = between().any(|step| restores(&step.action));
+            return Some(
+                (is_baseline && !is_restored && cause.kind != CauseKind::Slip).then_some(Ending::AlreadyBroken),
+            );
+        }
+        // A command that now fails on the task's own code has got past a pitfall.
+        let is_own = |next: &Cause| !matches!(next.kind, CauseKind::Pitfall | CauseKind::Slip);
+        let got_further =
+            cause.kind == CauseKind::Pitfall && !current.open.is_empty() && current.open.iter().all(is_own);
+        if !current.succeeded && !got_further {
+            return None;
+        }
+        let retry = compare(failed, &current.action, &cause.line)?;
+        let done = || between().filter(|step| step.succeeded);
+        let edited = retry == Retry::Rewritten || done().chain([current]).any(|it| it.action.kind() == ToolKind::Edit);
+        let prepared = done().any(|step| prepares(&step.action));
+        let changed = retry == Retry::Changed || prepared;
+        let is_quick = between().count() < QUICK_STEPS
+            && done().filter(|step| changes_something(&step.action)).count() < QUICK_CHANGES;
+        Some(match cause.kind {
+            CauseKind::Slip | CauseKind::FailedCheck => None,
+            CauseKind::Code if edited => None,
+            _ if retry == Retry::Respelled => None,
+            CauseKind::LintRule if edited => Some(Ending::Fix),
+            _ if changed && is_quick => Some(Ending::QuickFix),
+            _ => (changed || edited || retry == Retry::OtherTests).then_some(Ending::Fix),
+        })
+    }
+
+    fn episode(&self, at: usize, cause: &Cause, ending: Ending, last: &Tracked) -> Episode {
+        let failed = &self.recent[at];
+        let command = failed_command(failed.action.commands(), &cause.line);
+        let changes = self.recent.iter().skip(at + 1).filter(|step| changes_something(&step.action));
+        Episode {
+            cause: cause.clone(),
+            ending,
+            failed_step: failed.index,
+            changes: changes.chain([last]).map(|step| step.index).collect(),
+            subject: match &failed.action {
+                Action::Call(call) => call.name.clone(),
+                _ => command.map(subject).unwrap_or_default(),
+            },
+            passing_tag: command.map(passing_tag),
+        }
+    }
+}
+
+/// How a later attempt at the same goal differs from the failed one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Retry {
+    Same,
+    Changed,
+    /// An inline script was changed, which is an edit.
+    Rewritten,
+    /// It runs other tests, which need not meet the error at all.
+    OtherTests,
+    /// A typing error was corrected.
+    Respelled,
+}
+
+/// `None` if `later` has another goal.
+fn compare(failed: &Action, later: &Action, error: &str) -> Option<Retry> {
+    if let (Action::Call(old), Action::Call(new)) = (failed, later) {
+        return same_call(old, new, error).then_some(if old == new { Retry::Same } else { Retry::Changed });
+    }
+    let goal = failed_command(failed.commands(), error)?;
+    let retry = later.commands().iter().rfind(|it| same_command(goal, it, error) || resembles(goal, it))?;
+    let differing: Vec<_> = goal.words.iter().zip(&retry.words).filter(|(old, new)| old != new).collect();
+    let is_new = |command: &Command| {
+        (command == retry || command.program() == "cd" || ToolKind::of_command(command) == ToolKind::Execute)
+            && failed.commands().iter().all(|old| old.display() != command.display())
+    };
+    let drops =
+        |command: &Command| runs_program(command) && !later.commands().iter().any(|new| resembles(command, new));
+    Some(match differing[..] {
+        [(old, new)] if goal.words.len() == retry.words.len() && !old.starts_with('-') && is_typo(old, new) => {
+            Retry::Respelled
+        }
+        _ if goal.inline_script().zip(retry.inline_script()).is_some_and(|(old, new)| old != new) => Retry::Rewritten,
+        _ if selects_other_tests(goal, retry) => Retry::OtherTests,
+        _ if later.commands().iter().any(is_new) || failed.commands().iter().any(drops) => Retry::Changed,
+        _ => Retry::Same,
+    })
+}
+
+fn selects_other_tests(failed: &Command, later: &Command) -> bool {
+    let same_runner = failed.words.first() == later.words.first() && runs_tests(failed) && runs_tests(later);
+    let is_filter = |word: &&str| among(word, "-k -t -run --grep --filter --deselect --ignore");
+    same_runner
+        && (later.operands().any(|word| word.contains(['/', ':']) && failed.operands().all(|old| old != word))
+            || later.argv().filter(is_filter).any(|word| failed.argv().all(|old| old != word)))
+}
+
+/// Whether `later` keeps most words of `failed`. This needs no understanding of the error or of the program.
+fn resembles(failed: &Command, later: &Command) -> bool {
+    let is_comparable = ToolKind::of_command(failed) == ToolKind::of_command(later)
+        && runs_program(failed) == runs_program(later)
+        && installs(failed) == installs(later);
+    let (old, new) = (essence(failed), essence(later));
+    let is_verb = |word: &&&str| regex!("^[a-z][a-z:-]*$").is_match(word);
+    // `make deps` does not retry `make`.
+    let other_verb = old.first() == new.first() && old.get(1).filter(is_verb) != new.get(1).filter(is_verb);
+    if !is_comparable || other_verb {
+        return false;
+    }
+    let words = |command: &Command| -> BTreeSet<String> {
+        let text = command.display();
+        // A commit message or a comment may be reworded.
+        let text = regex!(r#"(?s)"[^"]* [^"]*"|'[^']* [^']*'"#).replace_all(&text, " ");
+        let words = regex!(r"[\p{L}\p{N}_][\p{L}\p{N}_:-]*").find_iter(&text).map(|word| word.as_str());
+        words.filter(|word| !among(word, "python python3 m npx run exec")).map(str::to_owned).collect()
+    };
+    let (old, new) = (words(failed), words(later));
+    !old.is_empty() && old.intersection(&new).count() * 10 >= old.len() * 7
+}
+
+fn changes_something(action: &Action) -> bool {
+    *action != Action::Message && !matches!(action.kind(), ToolKind::Read | ToolKind::Search | ToolKind::Wait)
+}
+
+/// Whether a step may have set something up, as opposed to looking or editing.
+fn prepares(action: &Action) -> bool {
+    changes_something(action) && action.kind() != ToolKind::Edit
+}
+
+fn git_stash(action: &Action) -> impl Iterator<Item = bool> {
+    let stashes = action.commands().iter().filter(|it| it.program() == "git" && it.operands().next() == Some("stash"));
+    stashes.map(|command| command.operands().nth(1).is_none_or(|verb| verb == "push"))
+}
+
+fn stashes(action: &Action) -> bool {
+    git_stash(action).next() == Some(true)
+}
+
+fn restores(action: &Action) -> bool {
+    git_stash(action).last() == Some(false)
+}
+
+/// The program and the plain words that follow it, such as `npm run lint`.
+fn subject(command: &Command) -> String {
+    let verbs = command.argv().skip(1).take_while(|word| regex!("^[a-z][a-z:-]{0,19}$").is_match(word)).take(2);
+    std::iter::once(command.program()).chain(verbs).collect::<Vec<_>>().join(" ")
+}
