@@ -10,7 +10,7 @@
 //! Every line of lesson text starts with `| `, so a lesson can neither close the block nor forge an id line. The
 //! framing has no angle brackets because some clients escape them.
 
-use folklore_fixes::tags::FIX_PREFIX;
+use folklore_fixes::tags::{CORRECTION, EPISODE, FIX_PREFIX};
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
@@ -66,11 +66,16 @@ pub(crate) fn render<'a>(
     (!block.shown.is_empty()).then_some(block)
 }
 
+/// The characters that a lesson takes in a block.
+pub(crate) fn size(lesson: &LessonDraft) -> usize {
+    "[]\n".len() + SHORT_ID_CHARS + quote(&advice(lesson, true)).chars().count()
+}
+
 /// The content and its exception. With `context`, also the title and the condition, unless they only repeat it.
 fn advice(lesson: &LessonDraft, context: bool) -> String {
     let mut text = lesson.content.clone();
-    // The content of a recovery lesson already names its error.
-    if context && !lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX)) {
+    // The content of a recovery lesson or a rule already says when it applies.
+    if context && !lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX) || tag == EPISODE || tag == CORRECTION) {
         for (label, field) in [("When: ", &lesson.applies_when), ("", &lesson.title)] {
             if !text.contains(field.trim_end_matches(['.', '…'])) {
                 text = format!("{label}{field}\n{text}");

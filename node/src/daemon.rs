@@ -355,7 +355,12 @@ impl Daemon {
 
 fn open_hooks(home: &Home, memory: &Memory) -> Result<Arc<Hooks>, DaemonError> {
     let banks = memory.clone();
-    let hooks = Hooks::open(home, memory.ingest().clone(), Box::new(move |name| banks.bank(Some(name))));
+    let hooks = Hooks::open(
+        home,
+        memory.ingest().clone(),
+        memory.episodes().clone(),
+        Box::new(move |name| banks.bank(Some(name))),
+    );
     Ok(Arc::new(hooks?))
 }
 

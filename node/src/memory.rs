@@ -11,6 +11,7 @@ mod blocking;
 mod context;
 mod deliveries;
 mod embedders;
+mod episodes;
 mod erase_run;
 mod governance;
 mod import;
@@ -112,6 +113,10 @@ impl Memory {
 
     pub(crate) fn banks(&self) -> &banks::Banks {
         &self.0.banks
+    }
+
+    pub(crate) fn episodes(&self) -> &crate::episodes::Episodes {
+        &self.0.episodes
     }
 
     pub(crate) fn lessons(&self) -> &lessons::Lessons {
@@ -223,7 +228,11 @@ impl MemoryApi for Memory {
     }
 
     async fn teach_superseding(&self, request: api::SupersedeRequest) -> Answer<api::SupersedeResponse> {
-        let (bank, mut request) = self.blocking(move |s| Ok((s.lessons.target_of(&request)?, request))).await?;
+        if let Some(episode) = request.episode.clone() {
+            return self.blocking(move |s| s.answer_episode(&episode, request)).await;
+        }
+        let (bank, mut request) =
+            self.blocking(move |s| Ok((s.lessons.target_of(&request)?, s.with_tags(request)))).await?;
         // A concurrent join must not redirect the lesson. A public bank has to be named by the caller.
         if !bank.is_public() {
             request.lesson.bank = Some(bank.id.to_string());

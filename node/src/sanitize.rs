@@ -14,6 +14,8 @@ use folklore_store::{
 use crate::api;
 
 const BLOCK_START: &str = "BEGIN FOLKLORE";
+/// The start of a one-line request for a lesson.
+pub(crate) const REQUEST_START: &str = "Folklore asks";
 /// End markers of the prompt block and the compact block, longest first.
 const BLOCK_ENDS: [&str; 2] = ["END FOLKLORE EVIDENCE", "END FOLKLORE"];
 
@@ -111,6 +113,11 @@ pub(crate) fn brief(text: &str) -> String {
 
 /// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.
 pub(crate) fn strip_injected(text: &mut String) {
+    // A request quotes an error, which would make the success that it follows look like a failure.
+    while let Some(start) = text.find(&format!("{REQUEST_START} (episode=")) {
+        let end = text[start..].find('\n').map_or(text.len(), |length| start + length);
+        text.replace_range(start..end, "");
+    }
     // The second line break is that of a block inside a JSON string, such as a tool call's argument.
     for newline in ["\n", "\\n"] {
         if !text.contains(BLOCK_START) {

@@ -79,6 +79,10 @@ impl<M: MemoryApi> Authorized<M> {
         .await
     }
 
+    pub(crate) async fn lesson_request(&self, request: api::LessonRequest) -> Answer<api::LessonRequestResponse> {
+        self.blocking(Action::RecordRuns, move |daemon| daemon.memory.lesson_request(&request)).await
+    }
+
     pub(crate) async fn held_lessons(&self) -> Answer<HeldLessons> {
         self.blocking(Action::InspectNode, |daemon| daemon.hooks.approvals().list()).await
     }

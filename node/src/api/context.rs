@@ -32,8 +32,17 @@ pub struct ContextRequest {
     pub bank: Option<String>,
     /// Extends the search to the other banks. Ignored for a token that is limited to one bank.
     pub other_banks: OtherBanks,
-    /// A project name. A task also gets its corrections and pitfalls, and other projects' lessons need an exact error.
+    /// A project's name or git remote. A task also gets its briefing, and other projects' lessons need an exact error.
     pub project: Option<String>,
+    /// Up to four other names of the project, such as a fork's.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub project_aliases: Vec<String>,
+    /// Whether to leave out the project's briefing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub matches_only: bool,
+    /// What the project lacks of an earlier response's `needs`. Lessons that depend on it are set aside.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
     /// Full ids of lessons that the agent has already seen. No weaker match takes their place.
     pub exclude: Vec<String>,
     /// The requesting run, as `NAME@LEASE`. The lessons are recorded so that they are not relearned from it.
@@ -58,6 +67,9 @@ pub struct ContextResponse {
     /// How many more lessons applied, but did not fit the budget.
     #[serde(default)]
     pub omitted: usize,
+    /// The project's files, and package scripts as `script:NAME`, that the lessons depend on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub needs: Vec<String>,
     /// Names the query-only banks that did not answer, for which the cache was searched instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,

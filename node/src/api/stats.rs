@@ -48,6 +48,15 @@ pub(crate) struct UsageCounts {
     pub tokens: u64,
     /// Errors that agents recorded or asked about.
     pub errors: u64,
+    /// Failures with an error that an earlier conversation in the project had, once for each conversation and error.
+    #[serde(default)]
+    pub repeated: u64,
+    /// Requests to agents for a lesson.
+    #[serde(default)]
+    pub requests: u64,
+    /// Episodes that got a lesson, from the agent or a background author.
+    #[serde(default)]
+    pub answers: u64,
 }
 
 impl UsageCounts {
@@ -60,6 +69,9 @@ impl UsageCounts {
             hurt: self.hurt.saturating_add(other.hurt),
             tokens: self.tokens.saturating_add(other.tokens),
             errors: self.errors.saturating_add(other.errors),
+            repeated: self.repeated.saturating_add(other.repeated),
+            requests: self.requests.saturating_add(other.requests),
+            answers: self.answers.saturating_add(other.answers),
         }
     }
 }

@@ -22,12 +22,15 @@ pub struct SupersedeRequest {
     /// Id or id prefix of the lesson to replace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub supersedes: Option<String>,
+    /// The id in a request for a lesson. Only `content`, `tags` and `supersedes` count then; the rest is derived.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub episode: Option<String>,
 }
 
 impl SupersedeRequest {
     /// A request to teach `lesson` in place of the lesson `supersedes`.
     pub fn new(lesson: TeachRequest, supersedes: impl Into<String>) -> Self {
-        Self { lesson, supersedes: Some(supersedes.into()) }
+        Self { lesson, supersedes: Some(supersedes.into()), episode: None }
     }
 }
 
@@ -38,7 +41,13 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
     fn try_from(fields: Map<String, Value>) -> Result<Self, Self::Error> {
         let mut fields = normalise_spelling(fields)?;
         let supersedes = serde_json::from_value(fields.remove("supersedes").unwrap_or_default());
+        let episode: Option<String> = serde_json::from_value(fields.remove("episode").unwrap_or_default())
+            .map_err(|error| Error::custom(format!("episode: {error}")))?;
+        for (name, value) in [("kind", "pitfall"), ("title", "")].into_iter().filter(|_| episode.is_some()) {
+            fields.entry(name).or_insert(value.into());
+        }
         Ok(Self {
+            episode,
             supersedes: supersedes.map_err(|error| Error::custom(format!("supersedes: {error}")))?,
             lesson: serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?,
         })
@@ -104,7 +113,9 @@ pub enum SupersedeEffect {
 
 /// The correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
 pub(crate) async fn teach(memory: &impl MemoryApi, request: SupersedeRequest) -> Answer<SupersedeResponse> {
-    let SupersedeRequest { mut lesson, supersedes } = request;
+    let SupersedeRequest { mut lesson, supersedes, episode: None } = request else {
+        return Err(ApiError::not_found("this memory keeps no episodes: give a title instead"));
+    };
     let Some(prefix) = supersedes else {
         return Ok(SupersedeResponse {
             taught: memory.teach(lesson).await?,

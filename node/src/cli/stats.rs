@@ -30,7 +30,7 @@ fn text(stats: &Stats) -> String {
         return format!("no activity in {period}: connect an agent with 'folklore install'");
     }
     let header = ["date (UTC)", "learned", "received", "given", "helped", "hurt", "errors", "tokens (estimate)"];
-    let mut rows = vec![header.map(String::from).to_vec()];
+    let mut rows = vec![header.into_iter().chain(["repeated", "requests", "answers"]).map(String::from).collect()];
     let active = stats.days.iter().filter(|day| day.counts != UsageCounts::default());
     rows.extend(active.map(|day| row(&day.date, day.counts)));
     rows.push(row(&format!("total, {period}"), stats.totals));
@@ -47,9 +47,9 @@ fn text(stats: &Stats) -> String {
 
 fn row(
     label: &str,
-    UsageCounts { learned, received, given, helped, hurt, tokens, errors }: UsageCounts,
+    UsageCounts { learned, received, given, helped, hurt, tokens, errors, repeated, requests, answers }: UsageCounts,
 ) -> Vec<String> {
-    let counts = [learned, received, given, helped, hurt, errors, tokens];
+    let counts = [learned, received, given, helped, hurt, errors, tokens, repeated, requests, answers];
     [label.to_owned()].into_iter().chain(counts.map(|count| count.to_string())).collect()
 }
 

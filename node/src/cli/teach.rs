@@ -1,4 +1,4 @@
-//! `folklore teach`: store a lesson given as JSON on stdin.
+//! `folklore teach`: store a lesson given as JSON on stdin, or answer a request for one.
 
 use clap::Args;
 use folklore_store::run::clean;
@@ -25,11 +25,26 @@ pub(super) struct TeachArgs {
     /// as having hurt. Without --bank, the new lesson goes to its bank
     #[arg(long, value_name = "ID")]
     supersedes: Option<String>,
+    /// Answer the request for a lesson that named this episode. The lesson goes to that conversation's bank
+    #[arg(long, value_name = "ID")]
+    episode: Option<String>,
+    /// With --episode: when the lesson applies and what to do [default: read it from stdin]
+    #[arg(requires = "episode")]
+    text: Vec<String>,
+    /// The lesson holds only for now, like a test that fails on main. Agents get it for 14 days
+    #[arg(long)]
+    temporary: bool,
+    /// The advice can do harm, so agents get it only after 'folklore approve'
+    #[arg(long)]
+    risky: bool,
 }
 
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
-    let text = read_input(&mut *context.input, MAX_TEACH_BYTES, "the lesson")?;
+    let text = match args.text.is_empty() {
+        true => read_input(&mut *context.input, MAX_TEACH_BYTES, "the lesson")?,
+        false => args.text.join(" "),
+    };
     let answer = client.post("teach", &request(&text, args)?).await?;
     context.show(&answer, shown)?;
     Ok(0)
@@ -41,9 +56,16 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
     }
-    let parsed = json::read(text.as_bytes()).or_else(|_| json::read(unfenced(&clean(text)).as_bytes()));
-    let mut lesson: Map<String, Value> = parsed.map_err(|error| wrong(error.to_string()))?;
-    for (field, flag) in [("bank", args.bank), ("supersedes", args.supersedes)] {
+    let mut lesson: Map<String, Value> = match json::read(text.as_bytes()) {
+        Ok(lesson) => lesson,
+        Err(_) if args.episode.is_some() => Map::from_iter([("content".to_owned(), text.into())]),
+        Err(_) => json::read(unfenced(&clean(text)).as_bytes()).map_err(|error| wrong(error.to_string()))?,
+    };
+    for (_, tag) in [(args.temporary, "temporary"), (args.risky, "risky")].into_iter().filter(|(is_set, _)| *is_set) {
+        let tags = lesson.entry("tags").or_insert(Value::Array(Vec::new()));
+        tags.as_array_mut().into_iter().for_each(|tags| tags.push(tag.into()));
+    }
+    for (field, flag) in [("bank", args.bank), ("supersedes", args.supersedes), ("episode", args.episode)] {
         lesson.extend(flag.map(|value| (field.to_owned(), Value::String(value))));
     }
     Ok(lesson)

@@ -106,6 +106,7 @@ pub(super) static SETTINGS: &[Setting] = &[
     row("induction.reasoning_effort", Text).tied(PROVIDER),
     row("induction.context_tokens", Count).tied(PROVIDER),
     row("induction.concurrency", Count).tied(PROVIDER),
+    row("hooks.ask", Bool).or("true"),
     row("hooks.idle_seconds", Count).or("1800"),
     row("hooks.keep_seconds", Count).or("604800"),
     row("hooks.max_bytes", Count).or("268435456"),

@@ -76,7 +76,7 @@ impl Approvals {
     }
 
     /// Why the lesson must not be injected, if so.
-    pub(super) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
+    pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
         Danger::of(&text(lesson.fields())).filter(|_| !self.approved.contains(&lesson.id()))
     }
 
@@ -158,7 +158,7 @@ impl Approvals {
 }
 
 /// A lesson as it is shown. A peer's lesson may hold personal data that this node would have removed.
-pub(super) fn redacted(lesson: &Lesson) -> LessonDraft {
+pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
     let mut view = lesson.fields().clone();
     for field in [&mut view.title, &mut view.applies_when, &mut view.content, &mut view.not_when] {
         *field = redact(field, Classes::ALL).text.into_owned();

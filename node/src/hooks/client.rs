@@ -46,20 +46,30 @@ pub(crate) fn run(
     let origin = Origin {
         agent: agent.name().into(),
         session: input.session.into(),
-        project: project.name,
+        project: project.name.clone(),
+        aliases: project.aliases.clone(),
         bank,
         confined: false,
     };
     let subagent = input.subagent.map(String::from);
-    let mut event = Event { id: event_id(&input)?, origin, kind: input.kind, subagent, replayed: false };
+    let mut event =
+        Event { id: event_id(&input)?, origin, kind: input.kind, subagent, missing: Vec::new(), replayed: false };
     event.bound();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let reply = if let Some(remote) = remote {
-        runtime.block_on(Forwarder::new(remote, home)?.deliver(event, deadline))
-    } else {
+    let deliver = |event: Event| {
+        if let Some(remote) = remote {
+            return runtime.block_on(Forwarder::new(remote, home)?.deliver(event, deadline));
+        }
         // Plain HTTP on loopback: loading the system's certificates would take longer than the call.
         let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).tls_certs_only([]);
         runtime.block_on(Delivery { http: http.build()?, home, event, time: SystemTime::now(), deadline }.run())
+    };
+    // The daemon may be on another machine, so only the hook can see that a lesson's file is gone.
+    let reply = loop {
+        let reply = deliver(event.clone());
+        if !reply.as_ref().is_ok_and(|reply| project.find_missing(&reply.needs, &mut event.missing)) {
+            break reply;
+        }
     };
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();

@@ -11,7 +11,7 @@ use regex::bytes::{Regex, RegexBuilder};
 use super::prompt_injection;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Danger {
+pub(crate) enum Danger {
     RunsDownload,
     DisablesSecurity,
     DestroysData,

@@ -12,6 +12,8 @@ use crate::sanitize::strip_injected;
 
 /// The longest text that a client sends.
 const MAX_SENT_BYTES: usize = 1024 * 1024;
+/// The aliases and missing files that are kept of an event.
+const MAX_NAMES: usize = 32;
 /// The longest request: two texts, each byte escaped in JSON, and the names.
 pub(crate) const MAX_EVENT_BYTES: usize = 13 * MAX_SENT_BYTES;
 
@@ -27,6 +29,9 @@ pub(crate) struct Event {
     /// The subagent that the event belongs to. A subagent shares its parent's session, but not its context.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) subagent: Option<String>,
+    /// What the project lacks of a reply's `needs`. Repeating the event with it replaces that reply.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) missing: Vec<String>,
     /// The event was queued by the client, and nobody will see a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) replayed: bool,
@@ -40,6 +45,9 @@ pub(super) struct Origin {
     pub agent: String,
     pub session: String,
     pub project: String,
+    /// Other names of the project, such as a fork's. Lessons under these apply too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
     /// The name or id of the bank that the user chose.
     pub bank: Option<String>,
     /// Whether no other bank is read or written. Always true with a token for one bank.
@@ -78,6 +86,9 @@ pub(crate) struct Reply {
     pub(super) context: Option<String>,
     /// Lines for the user.
     pub(super) notices: Vec<String>,
+    /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) needs: Vec<String>,
 }
 
 impl Event {
@@ -99,6 +110,9 @@ impl Event {
 
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(super) fn redact(&mut self) {
+        self.origin.aliases.truncate(MAX_NAMES);
+        self.missing.truncate(MAX_NAMES);
+        self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         for (text, limit) in self.texts() {
             strip_injected(text);
             *text = shorten(&redact(&clean(text), Classes::CREDENTIAL).text, limit);
@@ -106,8 +120,9 @@ impl Event {
     }
 
     fn texts(&mut self) -> impl Iterator<Item = (&mut String, usize)> {
-        let Origin { agent, session, project, bank, confined: _ } = &mut self.origin;
-        let names = [&mut self.id, agent, session, project].into_iter().chain(bank).chain(&mut self.subagent);
+        let Origin { agent, session, project, aliases, bank, confined: _ } = &mut self.origin;
+        let names =
+            [&mut self.id, agent, session, project].into_iter().chain(aliases).chain(bank).chain(&mut self.subagent);
         let bodies = match &mut self.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => vec![text],
             Kind::Tool { action, observation } => vec![action, observation],

@@ -17,7 +17,7 @@ use super::{
     files::{self, FileError},
     session::{Entry, Session},
 };
-use crate::api::Answer;
+use crate::{api::Answer, episodes::Watch};
 
 const OPEN: &str = "open.jsonl";
 const ENDED: &str = "ended.jsonl";
@@ -25,6 +25,7 @@ const ENDED: &str = "ended.jsonl";
 const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
 const SHARDS: usize = 16;
 const CACHED_PER_SHARD: usize = 4;
+const CACHED_WATCHES: usize = 8;
 
 /// All journals of a home, with a bounded cache of loaded ones.
 pub(super) struct Journals {
@@ -84,6 +85,8 @@ pub(super) struct Journal {
     bytes: u64,
     snapshot_bytes: u64,
     session: Session,
+    /// By subagent, most recently used last. Derived from the session's steps.
+    watches: Vec<(Option<String>, Watch)>,
 }
 
 impl Journal {
@@ -110,6 +113,17 @@ impl Journal {
 
     pub fn session(&self) -> &Session {
         &self.session
+    }
+
+    /// The session, and a watch that has seen an agent's recorded steps. Push a new step to it before appending that.
+    pub fn watch(&mut self, subagent: Option<&str>) -> (&Session, &mut Watch) {
+        let cached = self.watches.iter().position(|(id, _)| id.as_deref() == subagent);
+        let watch =
+            cached.map_or_else(|| Watch::after(&self.session.steps_of(subagent)), |at| self.watches.remove(at).1);
+        self.watches.drain(..self.watches.len().saturating_sub(CACHED_WATCHES - 1));
+        let at = self.watches.len();
+        self.watches.push((subagent.map(String::from), watch));
+        (&self.session, &mut self.watches[at].1)
     }
 
     pub fn create(&mut self, session: Session) -> Result<(), FileError> {

@@ -14,6 +14,8 @@ const MIN_FILE_BYTES: u64 = 4096;
 #[derive(Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Retention {
+    /// Whether agents are asked for lessons.
+    pub ask: bool,
     idle_seconds: u64,
     keep_seconds: u64,
     max_bytes: u64,
@@ -21,7 +23,7 @@ pub(super) struct Retention {
 
 impl Default for Retention {
     fn default() -> Self {
-        Self { idle_seconds: 30 * 60, keep_seconds: 7 * 24 * 3600, max_bytes: 256 * 1024 * 1024 }
+        Self { ask: true, idle_seconds: 30 * 60, keep_seconds: 7 * 24 * 3600, max_bytes: 256 * 1024 * 1024 }
     }
 }
 

@@ -1,17 +1,24 @@
 //! The state of one conversation, as a fold over journal entries.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
-use super::{event::Origin, project, rating::Trial};
+use super::event::Origin;
+use crate::{episodes::trial::Trial, project, selection::Seen};
 
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;
 /// The number of recent event ids that are remembered. It exceeds what the spool can replay.
 const REMEMBERED_EVENTS: usize = 4_096;
+/// The subagents whose context is remembered. One that is dropped is briefed again.
+const MAX_SUBAGENTS: usize = 64;
+/// After this many steps a lesson is given again for its error: some clients compact without saying so.
+const REMINDER_STEPS: u32 = 100;
+/// A request that was not delivered within this many steps has lost its occasion.
+const REQUEST_STEPS: u32 = 3;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -23,17 +30,53 @@ pub(super) struct Session {
     pub task: String,
     /// The number of steps ever recorded.
     pub steps: u32,
-    /// The prompt that was answered with the project's lessons.
-    pub briefed_by: Option<String>,
-    /// By [`super::select::identity`].
-    pub offers: BTreeMap<String, Offer>,
+    /// What the main agent was told.
+    #[serde(flatten)]
+    main: Context,
+    subagents: BTreeMap<String, Context>,
+    /// The number of requests for a lesson.
+    pub requests: usize,
+    /// The files that the project was last found to lack.
+    pub missing: Vec<String>,
+    /// Standing rules in the prompts since the last extraction.
+    pub new_rules: Vec<String>,
     /// The latest event whose reply announced new lessons, and those lessons.
-    pub announced: (String, Vec<LessonId>),
+    announced: (String, Vec<LessonId>),
     /// Prompts and steps recorded since the last extraction.
     pub unlearned: usize,
-    window: VecDeque<Step>,
+    window: VecDeque<OwnedStep>,
     recorded: VecDeque<String>,
     lost_replies: VecDeque<String>,
+}
+
+/// What one agent has been told. A subagent does not see its parent's context.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Context {
+    /// The event that was answered with the briefing.
+    pub briefed_by: Option<String>,
+    /// Whether the client has compacted it.
+    pub compacted: bool,
+    /// By [`crate::selection::identity`].
+    pub offers: BTreeMap<String, Offer>,
+    request: Option<PendingRequest>,
+    last_step: u32,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct PendingRequest {
+    note: String,
+    step: u32,
+    /// The event whose reply carried it.
+    delivered_by: Option<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct OwnedStep {
+    #[serde(flatten)]
+    step: Step,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    subagent: Option<String>,
 }
 
 /// A lesson that was injected, or reported to the user as held.
@@ -45,19 +88,102 @@ pub(super) struct Offer {
     pub event: String,
     /// `None` for a held lesson.
     pub trial: Option<Trial>,
+    /// The number of steps at that event.
+    #[serde(default)]
+    pub step: u32,
+    /// It has left the context, but its trial goes on.
+    #[serde(default)]
+    pub compacted: bool,
+    /// It is disputed and was not injected. Its trial can only speak for it.
+    #[serde(default)]
+    pub withheld: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Entry {
     Snapshot(Box<Session>),
-    Task { event: String, at_ms: u64, text: String },
-    Step { event: String, at_ms: u64, n: u32, action: String, observation: String },
-    Briefed { event: String },
-    Offer { identity: String, offer: Offer },
-    Announced { event: String, lessons: Vec<LessonId> },
-    ReplyLost { event: String },
+    Task {
+        event: String,
+        at_ms: u64,
+        text: String,
+    },
+    Step {
+        event: String,
+        at_ms: u64,
+        n: u32,
+        action: String,
+        observation: String,
+    },
+    Briefed {
+        event: String,
+    },
+    Offer {
+        identity: String,
+        offer: Offer,
+    },
+    Announced {
+        event: String,
+        lessons: Vec<LessonId>,
+    },
+    ReplyLost {
+        event: String,
+    },
     Learned,
+    Compacted,
+    Request {
+        note: String,
+    },
+    RequestDelivered {
+        event: String,
+    },
+    /// The reply to `event` is replaced, because the project lacks `needs`.
+    Missing {
+        event: String,
+        needs: Vec<String>,
+    },
+    Rules {
+        rules: Vec<String>,
+    },
+    /// An entry that belongs to a subagent.
+    Subagent {
+        id: String,
+        entry: Box<Entry>,
+    },
+}
+
+impl Entry {
+    pub fn of(self, subagent: Option<&str>) -> Self {
+        match subagent {
+            Some(id) => Self::Subagent { id: id.to_owned(), entry: Box::new(self) },
+            None => self,
+        }
+    }
+}
+
+impl Context {
+    /// The lessons that need not be given again, after `steps` steps of the conversation.
+    pub fn seen(&self, steps: u32) -> BTreeMap<String, Seen> {
+        let is_fresh =
+            |offer: &Offer| !offer.compacted && !offer.withheld && steps.saturating_sub(offer.step) <= REMINDER_STEPS;
+        let seen = |offer: &Offer| {
+            if offer.trial.is_none() { Some(Seen::Held) } else { is_fresh(offer).then_some(Seen::Injected) }
+        };
+        self.offers.iter().filter_map(|(key, offer)| Some((key.clone(), seen(offer)?))).collect()
+    }
+
+    /// The request for a lesson that the next reply is to carry.
+    pub fn request(&self, steps: u32) -> Option<&str> {
+        let is_due = |it: &&PendingRequest| it.delivered_by.is_none() && steps.saturating_sub(it.step) <= REQUEST_STEPS;
+        self.request.as_ref().filter(is_due).map(|request| request.note.as_str())
+    }
+
+    /// Forgets what the reply to `event` carried.
+    fn take_back(&mut self, event: &str) {
+        self.offers.retain(|_, offer| offer.event != event);
+        self.briefed_by.take_if(|by| by == event);
+        self.request.iter_mut().for_each(|request| drop(request.delivered_by.take_if(|by| by == event)));
+    }
 }
 
 impl Session {
@@ -66,33 +192,86 @@ impl Session {
     }
 
     pub fn apply(&mut self, entry: Entry) {
+        self.apply_to(None, entry);
+    }
+
+    fn apply_to(&mut self, subagent: Option<&str>, entry: Entry) {
         match entry {
             Entry::Snapshot(session) => *self = *session,
+            Entry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             Entry::Task { event, at_ms, text } => {
                 self.task = text;
                 self.note(event, at_ms);
             }
             Entry::Step { event, at_ms, n, action, observation } => {
-                self.steps = n;
-                push_bounded(&mut self.window, Step { think: String::new(), action, observation }, WINDOW_STEPS);
+                (self.steps, self.context_mut(subagent).last_step) = (n, n);
+                let step = Step { think: String::new(), action, observation };
+                push_bounded(&mut self.window, OwnedStep { step, subagent: subagent.map(String::from) }, WINDOW_STEPS);
                 self.note(event, at_ms);
             }
-            Entry::Briefed { event } => self.briefed_by = Some(event),
-            Entry::Offer { identity, offer } => drop(self.offers.insert(identity, offer)),
+            Entry::Briefed { event } => self.context_mut(subagent).briefed_by = Some(event),
+            Entry::Offer { identity, offer } => drop(self.context_mut(subagent).offers.insert(identity, offer)),
             Entry::Announced { event, lessons } => self.announced = (event, lessons),
             Entry::ReplyLost { event } => {
-                self.offers.retain(|_, offer| offer.event != event);
-                self.briefed_by.take_if(|prompt| *prompt == event);
+                self.context_mut(subagent).take_back(&event);
                 push_bounded(&mut self.lost_replies, event, REMEMBERED_EVENTS);
             }
-            Entry::Learned => self.unlearned = 0,
+            Entry::Missing { event, needs } => {
+                self.context_mut(subagent).take_back(&event);
+                self.missing = needs;
+            }
+            Entry::Learned => (self.unlearned, self.new_rules) = (0, Vec::new()),
+            Entry::Rules { rules } => self.new_rules.extend(rules),
+            Entry::Compacted => {
+                let context = self.context_mut(subagent);
+                (context.briefed_by, context.compacted) = (None, true);
+                context.offers.values_mut().for_each(|offer| offer.compacted = true);
+            }
+            Entry::Request { note } => {
+                self.requests += 1;
+                self.context_mut(subagent).request =
+                    Some(PendingRequest { note, step: self.steps, delivered_by: None });
+            }
+            Entry::RequestDelivered { event } => {
+                self.context_mut(subagent).request.iter_mut().for_each(|it| it.delivered_by = Some(event.clone()));
+            }
         }
+    }
+
+    pub fn context(&self, subagent: Option<&str>) -> &Context {
+        static NEW: Context =
+            Context { briefed_by: None, compacted: false, offers: BTreeMap::new(), request: None, last_step: 0 };
+        subagent.map_or(&self.main, |id| self.subagents.get(id).unwrap_or(&NEW))
+    }
+
+    fn context_mut(&mut self, subagent: Option<&str>) -> &mut Context {
+        let Some(id) = subagent else { return &mut self.main };
+        if self.subagents.len() >= MAX_SUBAGENTS && !self.subagents.contains_key(id) {
+            let idle = self.subagents.iter().min_by_key(|(_, context)| context.last_step).map(|(id, _)| id.clone());
+            self.subagents.retain(|id, _| Some(id) != idle.as_ref());
+        }
+        self.subagents.entry(id.to_owned()).or_insert(Context { last_step: self.steps, ..Context::default() })
+    }
+
+    /// The recent steps of one agent.
+    pub fn steps_of(&self, subagent: Option<&str>) -> Vec<&Step> {
+        self.window.iter().filter(|it| it.subagent.as_deref() == subagent).map(|it| &it.step).collect()
     }
 
     fn note(&mut self, event: String, at_ms: u64) {
         self.touched_ms = at_ms;
         self.unlearned += 1;
         push_bounded(&mut self.recorded, event, REMEMBERED_EVENTS);
+    }
+
+    /// The project's tags, the main one first.
+    pub fn projects(&self) -> Vec<String> {
+        project::tags(&self.origin.project, &self.origin.aliases)
+    }
+
+    /// The new lessons that the reply to `event` announced, if it was the latest to announce any.
+    pub fn announced_by(&self, event: &str) -> &[LessonId] {
+        if self.announced.0 == event { &self.announced.1 } else { &[] }
     }
 
     pub fn has_recorded(&self, event: &str) -> bool {
@@ -108,17 +287,33 @@ impl Session {
         self.unlearned >= WINDOW_STEPS / 2
     }
 
-    /// The recent steps as an unlabelled run.
+    /// The recent steps of each agent as a run of its own.
+    pub fn runs_by_agent(&self) -> Vec<Run> {
+        let subagents: BTreeSet<_> = self.window.iter().map(|it| it.subagent.as_deref()).chain([None]).collect();
+        let run = |subagent: Option<&str>| {
+            let mut run = self.run(self.context(subagent), self.steps_of(subagent));
+            run.tags.extend(subagent.map(|_| "subagent".to_owned()));
+            run
+        };
+        subagents.into_iter().map(run).collect()
+    }
+
+    /// The recent steps of all agents as one unlabelled run.
     pub fn recent_run(&self) -> Run {
+        self.run(&self.main, self.window.iter().map(|it| &it.step).collect())
+    }
+
+    fn run(&self, context: &Context, steps: Vec<&Step>) -> Run {
+        let injected = context.offers.values().filter(|offer| offer.trial.is_some() && !offer.withheld);
         Run {
             task_key: self.origin.session.clone(),
             task: self.task.clone(),
             domain: "coding".into(),
             agent: self.origin.agent.clone(),
             source: Run::recorded("hook", false),
-            steps: self.window.iter().cloned().collect(),
-            tags: vec![project::tag(&self.origin.project)],
-            injected: self.offers.values().filter(|o| o.trial.is_some()).map(|o| o.lesson.to_string()).collect(),
+            steps: steps.into_iter().cloned().collect(),
+            tags: self.projects().into_iter().take(1).collect(),
+            injected: injected.map(|offer| offer.lesson.to_string()).collect(),
             ..Run::default()
         }
     }

@@ -99,6 +99,9 @@ fn runs<M: MemoryApi>() -> Vec<Route<M>> {
         }),
         Route::post("/v1/attempts", ReadBank, "List the runs of a task", |m, q| async move { m.attempts(q).await }),
         Route::post("/v1/refine", RecordRuns, "Build a self-review prompt", |m, q| async move { m.refine(q).await }),
+        Route::post("/v1/episodes/request", RecordRuns, "Ask a run's agent for a lesson", |m, q| async move {
+            m.lesson_request(q).await
+        }),
         Route::post("/v1/hook", RecordRuns, "Record a coding agent's event", |m, q| async move { m.hook(q).await })
             .body_limit(MAX_EVENT_BYTES),
         Route::get("/v1/hook/held", InspectNode, "List dangerous lessons", |m| async move { m.held_lessons().await }),

@@ -12,7 +12,7 @@
 
 use std::collections::HashMap;
 
-use folklore_fixes::tags::{ERROR_PREFIX, FIX_PREFIX};
+use folklore_fixes::tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::learn::merge::Gist;
 
@@ -92,6 +92,15 @@ impl<'a> Deduplicator<'a> {
     pub fn repeat(&self, lesson: &Lesson) -> Repeat {
         let pending = self.pending_label_free.iter().find(|other| same_identity(lesson, other));
         pending.map_or_else(|| self.stored_repeat(lesson), |pending| Repeat::Of(pending.clone()))
+    }
+
+    /// Whether a model's lesson answers the error of a recovery in its project. The rules are only the fallback.
+    pub fn is_explained(&self, recovery: &LessonDraft) -> bool {
+        let is_key = |tag: &&String| tag.starts_with(ERROR_PREFIX) || tag.starts_with(PROJECT_PREFIX);
+        let tags: Vec<&str> = recovery.tags.iter().filter(is_key).map(String::as_str).chain([EPISODE]).collect();
+        let is_public = self.writer.store.banks().iter().any(|bank| bank.id == self.bank && bank.is_public());
+        let is_used = |id| self.writer.catalogue.assess(&self.bank, id).is_some_and(|it| it.injectable(is_public));
+        recovery_key(recovery).is_some() && self.writer.catalogue.tagged_ids(&tags).iter().any(is_used)
     }
 
     /// Makes later copies of a new recovery or correction lesson repeats of it.

@@ -22,7 +22,7 @@ use folklore_protocol::{
     Admission, AuthorId, BankId, Claim, Evidence, Incoming, Keypair, Lesson, LessonDraft, LessonId,
 };
 use folklore_store::{
-    bank::Store,
+    bank::{Batch, Store},
     catalogue::Catalogue,
     jobs::{JobId, Settings},
     run::{MAX_STEP_TEXT_BYTES, Run, one_line},
@@ -151,6 +151,12 @@ impl Ingest {
             replaced: report.replaced,
             redacted: redactions.report(),
         })
+    }
+
+    /// Teaches a stored lesson again, with new evidence. That also lifts this node's withdrawal of it.
+    pub fn report_again(&self, bank: &BankId, lesson: &Lesson, evidence: Evidence) -> Result<()> {
+        let claims = vec![(Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson.clone()))];
+        self.0.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
     }
 
     /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.

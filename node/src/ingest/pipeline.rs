@@ -156,6 +156,9 @@ impl<'a> Pipeline<'a> {
 
     /// Stages a recovery or correction unless the bank has it or it awaits confirmation, and counts its runs.
     fn add_label_free(&mut self, mut draft: Draft, runs: &[&Run], session: Option<&str>) {
+        if self.dedup.is_explained(&draft.fields) {
+            return;
+        }
         let needs_confirmation = is_unconfirmed(&draft.fields);
         draft.fields.tags.retain(|tag| tag != UNCONFIRMED);
         let Some((lesson, evidence)) = self.validate(draft) else { return };

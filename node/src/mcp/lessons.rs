@@ -1,5 +1,9 @@
 //! The tools that read and write lessons.
 
+use folklore_fixes::{
+    ErrorSignature,
+    tags::{CORRECTION, TEMPORARY},
+};
 use folklore_protocol::{LessonKind, Verdict};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -14,11 +18,12 @@ use crate::{
         SupersedeRequest, TeachEvidence, TeachRequest,
     },
     compact::short_id,
+    episodes::title,
     local_bank,
 };
 
 /// The agent name in the evidence of lessons and runs.
-pub(super) const AGENT: &str = "mcp";
+pub(super) const AGENT: &str = crate::api::MCP_AGENT;
 /// Characters in a block: enough for the longest lesson.
 const BUDGET: usize = 12_000;
 
@@ -29,8 +34,21 @@ pub(super) async fn select(target: &Target<impl Backend>, request: ContextReques
         Some(local_bank::SELECTOR) => OtherBanks::Own,
         Some(_) => OtherBanks::None,
     };
-    let bank = target.bank.clone();
-    target.backend.execute(ContextRequest { bank, other_banks, budget: Some(BUDGET), ..request }).await
+    let mut request = ContextRequest { bank: target.bank.clone(), other_banks, budget: Some(BUDGET), ..request };
+    let Some(project) = &target.project else { return target.backend.execute(request).await };
+    // The first task in a project also gets its briefing.
+    let is_task = request.candidates.is_none() && !request.error && ErrorSignature::of(&request.query).is_none();
+    request.matches_only = !is_task || *target.briefed.lock() == project.name;
+    (request.project, request.project_aliases) = (Some(project.name.clone()), project.aliases.clone());
+    loop {
+        let found = target.backend.execute(request.clone()).await?;
+        if !project.find_missing(&found.needs, &mut request.missing) {
+            if is_task {
+                target.briefed.lock().clone_from(&project.name);
+            }
+            return Ok(found);
+        }
+    }
 }
 
 /// Lesson ids in the form in which a block shows them.
@@ -74,11 +92,15 @@ impl Tool for Recall {
 }
 
 /// Save a lesson for future agents: a fix you verified, a non-obvious procedure, or a correction from the user.
-/// Make it specific and self-contained. No secrets.
+/// Make it specific and self-contained. No secrets. When the user, in any language, says to remember something or
+/// refuses a call with a lasting rule, save that with rule=true.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Teach {
+    /// The id in Folklore's request. Then give only content
+    episode: Option<String>,
     /// One line
+    #[serde(default)]
     title: String,
     /// What to do and why, with exact commands
     content: String,
@@ -91,26 +113,42 @@ pub(super) struct Teach {
     kind: Option<LessonKind>,
     /// Id of a wrong or outdated lesson that this replaces
     supersedes: Option<String>,
+    /// Every conversation in this project should know it
+    #[serde(default)]
+    rule: bool,
+    /// It holds only for now, like a test that fails on main
+    #[serde(default)]
+    temporary: bool,
+    /// It can do harm, so a person must approve it
+    #[serde(default)]
+    risky: bool,
 }
 
 impl Tool for Teach {
     const NAME: &str = "teach";
-    const IF_NOT_FOUND: &str = "Take supersedes from a recall result. If the bank is unknown, tell the user.";
+    const IF_NOT_FOUND: &str = "Take episode from Folklore's request and supersedes from a recall result. If the bank is unknown, tell the user.";
 
     async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+        let flags =
+            [(self.temporary, TEMPORARY), (self.risky, "risky"), (self.rule && self.episode.is_none(), CORRECTION)];
+        let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();
+        tags.extend(target.project.iter().filter(|_| self.rule && self.episode.is_none()).map(|project| project.tag()));
         let lesson = TeachRequest {
             kind: self.kind.unwrap_or(LessonKind::Strategy),
-            title: self.title,
+            title: if self.title.is_empty() { title(&self.content) } else { self.title },
             applies_when: self.applies_when,
             not_when: self.not_when,
             content: self.content,
             task: String::new(),
             domain: String::new(),
-            tags: Vec::new(),
+            tags,
             bank: target.bank.clone(),
             evidence: Some(TeachEvidence { agent: AGENT.into(), ..TeachEvidence::default() }),
         };
-        let response = target.backend.execute(SupersedeRequest { lesson, supersedes: self.supersedes }).await?;
+        let response = target
+            .backend
+            .execute(SupersedeRequest { lesson, supersedes: self.supersedes, episode: self.episode })
+            .await?;
         let taught = response.taught;
         let id = short_id(taught.merged_into.as_ref().unwrap_or(&taught.id));
         // A joined bank's name is another node's text.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rmcp::{
     ErrorData, RoleServer, ServerHandler,
     model::{self, PaginatedRequestParams, Role},
@@ -17,7 +18,8 @@ use super::{
 use crate::{api::ContextRequest, local_bank};
 
 const INSTRUCTIONS: &str = "Folklore is a memory shared between agent sessions. Use recall before a task and on \
-    unexpected errors, feedback after following a lesson, and teach when you find a fix worth keeping. Runs are optional.";
+    unexpected errors, feedback after following a lesson, and teach when you find a fix worth keeping, when \
+    the user says to remember something, and when a Folklore hook asks with an episode id. Runs are optional.";
 const OPTED_OUT: &str = "the user has turned Folklore off for this project";
 const LESSON_URI: &str = "folklore://lessons/";
 const PROMPT_NAME: &str = "remember";
@@ -35,12 +37,13 @@ pub(crate) struct Server<B> {
     bank: Option<String>,
     /// `None` over HTTP, where the client may be on another machine.
     workspace: Option<Workspace>,
+    briefed: Arc<Mutex<String>>,
 }
 
 impl<B: Backend> Server<B> {
     pub(crate) fn new(backend: B, bank: Option<String>) -> Self {
         let bank = bank.map(|name| local_bank::disambiguate(&name).to_owned());
-        Self { backend: Arc::new(backend), bank, workspace: None }
+        Self { backend: Arc::new(backend), bank, workspace: None, briefed: Arc::default() }
     }
 
     pub(crate) fn in_workspace(self, workspace: Workspace) -> Self {
@@ -57,7 +60,12 @@ impl<B: Backend> Server<B> {
             Some(workspace) => workspace.locate(context, responses).await?,
             None => Location::default(),
         };
-        Ok((!opted_out).then(|| Target { backend: self.backend.clone(), bank: self.bank.clone(), project }))
+        Ok((!opted_out).then(|| Target {
+            backend: self.backend.clone(),
+            bank: self.bank.clone(),
+            project,
+            briefed: self.briefed.clone(),
+        }))
     }
 
     fn tools() -> [Entry<B>; 8] {
@@ -85,8 +93,9 @@ impl<B: Backend> ServerHandler for Server<B> {
     async fn list_tools(&self, _: Page, _: Context) -> Reply<model::ListToolsResult> {
         let mut tools = Self::tools().map(|tool| (tool.definition)());
         // Claude Code hides tools behind a search, and an agent does not search for what it has forgotten.
-        if let Some(recall) = tools.iter_mut().find(|tool| tool.name == lessons::Recall::NAME) {
-            recall.meta.get_or_insert_default().0.insert("anthropic/alwaysLoad".into(), true.into());
+        for tool in tools.iter_mut().filter(|tool| [lessons::Recall::NAME, lessons::Teach::NAME].contains(&&*tool.name))
+        {
+            tool.meta.get_or_insert_default().0.insert("anthropic/alwaysLoad".into(), true.into());
         }
         Ok(model::ListToolsResult::with_all_items(tools.into()))
     }

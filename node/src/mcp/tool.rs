@@ -5,6 +5,7 @@ use std::sync::Arc;
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::one_line;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use rmcp::model::{self, CallToolResult, ContentBlock, JsonObject, ToolAnnotations};
 use schemars::{JsonSchema, Schema, generate::SchemaSettings, transform::RecursiveTransform};
 use serde::de::DeserializeOwned;
@@ -24,8 +25,9 @@ pub(super) struct Target<B> {
     pub backend: Arc<B>,
     pub bank: Option<String>,
     /// The project that the client works in. Unknown over HTTP, and for a client that names no folder.
-    #[expect(dead_code, reason = "no tool filters by project yet")]
     pub project: Option<Project>,
+    /// The name of the project whose briefing the client has had.
+    pub briefed: Arc<Mutex<String>>,
 }
 
 /// The arguments of a tool. **The doc comments of the type and its fields are sent to the model.**

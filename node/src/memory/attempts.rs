@@ -199,7 +199,7 @@ impl Attempts {
     }
 
     /// Resolves a name, lease or run id. An open run is returned with its lease.
-    fn run_to_refine(&self, text: &str) -> Answer<(Run, BankId, Option<Lease>)> {
+    pub(super) fn run_to_refine(&self, text: &str) -> Answer<(Run, BankId, Option<Lease>)> {
         let name = text.rsplit_once('@').map_or(text, |(name, _)| name);
         let info = match self.banks.view.run(&self.store, name) {
             Ok(info) => info,

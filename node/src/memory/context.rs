@@ -8,20 +8,18 @@ use super::{banks::Banks, deliveries::Deliveries};
 use crate::{
     api::{self, Answer, ApiError, ContextRequest, ContextResponse},
     compact,
-    hooks::{
-        Approvals,
-        select::{self, Audience, Seen, Selector},
-    },
+    episodes::Episodes,
     ingest::Ingest,
-    local_bank,
+    local_bank, project,
     sanitize::brief,
+    selection::{self, Audience, Errors, Seen},
 };
 
 const MAX_EXCLUDED: usize = 4_096;
 
 pub(super) struct Contexts {
     pub ingest: Ingest,
-    pub approvals: Approvals,
+    pub episodes: Episodes,
     pub banks: Arc<Banks>,
     pub deliveries: Arc<Deliveries>,
 }
@@ -39,19 +37,25 @@ impl Contexts {
         let audience = Audience {
             bank: Some(bank.id),
             other_banks: if is_confined { api::OtherBanks::None } else { request.other_banks },
-            project: request.project.as_deref(),
+            projects: request
+                .project
+                .as_ref()
+                .map(|name| project::tags(name, &request.project_aliases))
+                .unwrap_or_default(),
+            missing: &request.missing,
             seen: self.seen(&request.exclude)?,
             matches: request.k.unwrap_or(api::DEFAULT_K),
             is_hook: false,
         };
-        let selector = Selector::new(&self.ingest, &self.approvals, audience);
+        let selector = self.episodes.selector(audience);
         let mut selection = match &request.candidates {
             Some(ids) => selector.among(ids.iter().filter_map(|id| self.find(id))),
-            None if request.error => selector.for_output(&request.query),
-            None => selector.for_first_prompt(&request.query),
+            None if request.error => selector.for_failure(&request.query, &Errors::in_output(&request.query)),
+            None if request.matches_only => selector.for_query(&request.query),
+            None => selector.for_task(&request.query, self.episodes.history()),
         };
         let selected = selection.injected.len();
-        let text = selection.render(request.budget.unwrap_or(select::BUDGET)).unwrap_or_default();
+        let text = selection.render(request.budget.unwrap_or(selection::BUDGET)).unwrap_or_default();
         let shown: Vec<LessonId> = selection.injected.iter().map(|candidate| candidate.lesson.id()).collect();
         if let Some(lease) = &lease {
             self.deliveries.record_ids(lease, &shown)?;
@@ -68,6 +72,7 @@ impl Contexts {
             lessons: shown.iter().map(ToString::to_string).collect(),
             held: selection.held_ids().map(|id| id.to_string()).collect(),
             omitted: selected - shown.len(),
+            needs: selection.injected.iter().flat_map(|candidate| selection::needs(&candidate.lesson)).collect(),
             note: selection.note,
         })
     }
@@ -81,7 +86,7 @@ impl Contexts {
         for text in ids {
             let invalid = |_| ApiError::bad_request(format!("'{}' in exclude is not a full lesson id", brief(text)));
             let lesson = self.ingest.catalogue().lesson(&text.parse::<LessonId>().map_err(invalid)?)?;
-            seen.extend(lesson.map(|lesson| (select::identity(&lesson), Seen::Injected)));
+            seen.extend(lesson.map(|lesson| (selection::identity(&lesson), Seen::Injected)));
         }
         Ok(seen)
     }
@@ -100,6 +105,8 @@ fn validate(request: &ContextRequest) -> Answer<()> {
         format!("give at most {} candidates", api::MAX_K)
     } else if request.exclude.len() > MAX_EXCLUDED {
         format!("exclude at most {MAX_EXCLUDED} lessons")
+    } else if request.missing.len() > MAX_EXCLUDED {
+        format!("name at most {MAX_EXCLUDED} missing files")
     } else {
         return Ok(());
     };

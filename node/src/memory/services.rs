@@ -16,6 +16,7 @@ use super::{
 use crate::{
     embedding::Embedding,
     engine::EngineHandle,
+    episodes::Episodes,
     home::{Home, HomeLock},
     hooks::Approvals,
     induction::Induction,
@@ -59,6 +60,7 @@ pub(super) struct Shared {
     parts: Parts,
     ingest: Ingest,
     approvals: Approvals,
+    episodes: Episodes,
     deliveries: Arc<Deliveries>,
     pool: BlockingPool,
     deciding: Arc<Mutex<()>>,
@@ -70,7 +72,8 @@ impl Shared {
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(key, store, catalogue, engine, metrics, induction);
         let approvals = Approvals::new(parts.home.dir(), ingest.clone());
-        Self { parts, ingest, approvals, deliveries, pool: BlockingPool::default(), deciding: Arc::default() }
+        let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
+        Self { parts, ingest, approvals, episodes, deliveries, pool: BlockingPool::default(), deciding: Arc::default() }
     }
 }
 
@@ -91,6 +94,7 @@ pub(super) struct Services {
     pub runs: Runs,
     pub importer: Importer,
     pub admin: Admin,
+    pub episodes: Episodes,
     pub ingest: Ingest,
     pub engine: EngineHandle,
     pub metrics: Arc<Metrics>,
@@ -100,7 +104,7 @@ pub(super) struct Services {
 impl Services {
     /// Only clones handles, so it is cheap enough to call for each request.
     pub fn new(shared: Arc<Shared>, view: View) -> Self {
-        let Shared { parts, ingest, approvals, deliveries, pool, deciding } = Shared::clone(&shared);
+        let Shared { parts, ingest, approvals, episodes, deliveries, pool, deciding } = Shared::clone(&shared);
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
         let me = key.author();
@@ -186,7 +190,8 @@ impl Services {
             recall: recall.clone(),
             deliveries: deliveries.clone(),
         };
-        let contexts = Contexts { ingest: ingest.clone(), approvals, banks: banks.clone(), deliveries };
+        let contexts =
+            Contexts { ingest: ingest.clone(), episodes: episodes.clone(), banks: banks.clone(), deliveries };
         let importer = Importer { ingest: ingest.clone(), induction: induction.clone() };
         let admin = Admin {
             me,
@@ -221,6 +226,7 @@ impl Services {
             runs,
             importer,
             admin,
+            episodes,
             ingest,
             engine,
             metrics,

@@ -9,12 +9,10 @@ use folklore_store::bank::BankInfo;
 use super::cannot;
 use crate::{
     api::{Answer, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
-    hooks::{
-        Approvals,
-        select::{Audience, Selector},
-    },
+    hooks::Approvals,
     ingest::Ingest,
     sanitize::{Redactions, redacted},
+    selection::{Audience, Selector},
 };
 
 pub(crate) struct Export<'a> {
@@ -80,14 +78,7 @@ impl Export<'_> {
     /// Asks the hooks' own selector, so that the two cannot disagree.
     fn is_injectable(&self, id: LessonId) -> bool {
         let other_banks = if self.banks.len() > 1 { OtherBanks::Own } else { OtherBanks::None };
-        let audience = Audience {
-            bank: Some(self.trusted),
-            other_banks,
-            project: None,
-            seen: Default::default(),
-            is_hook: false,
-            matches: 1,
-        };
+        let audience = Audience::new(Some(self.trusted), other_banks);
         !Selector::new(self.ingest, self.approvals, audience).among([id].into_iter()).injected.is_empty()
     }
 }

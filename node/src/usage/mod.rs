@@ -136,7 +136,7 @@ impl Usage {
         self.save(home).err().map(|error| format!("its error lines stay in {FILE} until the next save: {error}"))
     }
 
-    fn add(&self, bank: BankId, counts: UsageCounts) {
+    pub fn add(&self, bank: BankId, counts: UsageCounts) {
         if counts != UsageCounts::default() {
             self.update(|ledger| ledger.add(TimeMs::now(), bank, counts));
         }

@@ -12,7 +12,7 @@ use folklore_protocol::LessonId;
 use crate::{api::ApiError, private_dir};
 
 /// The directory in a home that holds all state of the hooks.
-pub(super) const HOOKS_DIR: &str = "hooks";
+pub(crate) const HOOKS_DIR: &str = "hooks";
 /// A temporary file of this age was left by a process that died.
 const ORPHAN_AGE: Duration = Duration::from_secs(3600);
 
@@ -30,12 +30,12 @@ impl From<FileError> for ApiError {
 }
 
 /// Runs `operation` and names `path` in its error.
-pub(super) fn at<T>(path: &Path, operation: impl FnOnce() -> io::Result<T>) -> Result<T, FileError> {
+pub(crate) fn at<T>(path: &Path, operation: impl FnOnce() -> io::Result<T>) -> Result<T, FileError> {
     operation().map_err(|source| FileError { path: path.to_owned(), source })
 }
 
 /// Turns "not found" into `None`.
-pub(super) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
@@ -43,7 +43,7 @@ pub(super) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 /// Writes `bytes` to a hidden temporary file in `dir`, which is created if necessary.
-pub(super) fn stage(dir: &Path, bytes: &[u8]) -> io::Result<tempfile::NamedTempFile> {
+pub(crate) fn stage(dir: &Path, bytes: &[u8]) -> io::Result<tempfile::NamedTempFile> {
     private_dir::create(dir)?;
     let mut file = tempfile::NamedTempFile::new_in(dir)?;
     file.write_all(bytes)?;
@@ -51,7 +51,7 @@ pub(super) fn stage(dir: &Path, bytes: &[u8]) -> io::Result<tempfile::NamedTempF
 }
 
 /// Replaces a file atomically and durably.
-pub(super) fn replace(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
+pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
     at(path, || {
         let file = stage(path.parent().unwrap_or(path), bytes)?;
         file.as_file().sync_all()?;
@@ -61,17 +61,17 @@ pub(super) fn replace(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
 }
 
 /// Syncs the directories of `HOME/hooks/DIR/FILE`, two of which may be new.
-pub(super) fn sync_parents(path: &Path) -> io::Result<()> {
+pub(crate) fn sync_parents(path: &Path) -> io::Result<()> {
     path.ancestors().skip(1).take(3).try_for_each(|dir| File::open(dir)?.sync_all())
 }
 
 /// Returns whether the file existed.
-pub(super) fn remove(path: &Path) -> Result<bool, FileError> {
+pub(crate) fn remove(path: &Path) -> Result<bool, FileError> {
     at(path, || Ok(optional(fs::remove_file(path))?.is_some()))
 }
 
 /// The sorted names in `dir`, without temporary files. Deletes orphaned temporary files.
-pub(super) fn list(dir: &Path) -> Result<Vec<String>, FileError> {
+pub(crate) fn list(dir: &Path) -> Result<Vec<String>, FileError> {
     at(dir, || {
         let mut names = Vec::new();
         for entry in optional(fs::read_dir(dir))?.into_iter().flatten() {
@@ -89,13 +89,13 @@ pub(super) fn list(dir: &Path) -> Result<Vec<String>, FileError> {
 }
 
 /// The time since a file was last written.
-pub(super) fn age(metadata: &fs::Metadata) -> Duration {
+pub(crate) fn age(metadata: &fs::Metadata) -> Duration {
     metadata.modified().ok().and_then(|time| time.elapsed().ok()).unwrap_or_default()
 }
 
 /// A durable set of lesson ids: a directory with an empty file for each.
 #[derive(Clone)]
-pub(super) struct LessonSet(pub PathBuf);
+pub(crate) struct LessonSet(pub PathBuf);
 
 impl LessonSet {
     pub fn insert(&self, id: &LessonId) -> Result<(), FileError> {

@@ -1,24 +1,30 @@
-//! Chooses the lessons to inject into a conversation.
+//! Chooses the lessons that an agent is given. Hooks, MCP, `/v1/context` and exports share these rules.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+mod briefing;
+mod errors;
+mod validity;
 
-use folklore_fixes::tags::{CORRECTION, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
-use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, LessonKind, Search, Standing, canonical::shorten};
+use std::collections::BTreeMap;
+
+use folklore_fixes::tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
+use folklore_protocol::{
+    BankId, Lesson, LessonDraft, LessonId, LessonKind, Search, Standing, State, canonical::shorten,
+};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish},
 };
 
-use super::{
-    approval::{Approvals, redacted},
-    danger::Danger,
-    project,
-    rating::Errors,
-    session::Session,
+use self::errors::error_tags;
+pub(crate) use self::{
+    errors::Errors,
+    validity::{expiry_tag, needs, supersedes_tag},
 };
 use crate::{
     api::OtherBanks,
     compact,
+    error_history::ErrorHistory,
+    hooks::{Approvals, danger::Danger, redacted},
     ingest::Ingest,
     network_recall::{self, BankSearch},
     sanitize,
@@ -26,8 +32,8 @@ use crate::{
 
 /// The default size of a block in characters.
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
-const MAX_CORRECTIONS: usize = 5;
-const MAX_PITFALLS: usize = 3;
+/// The causes of one failure that get a lesson each.
+const MAX_CAUSES: usize = 3;
 /// Lessons that are read per bank and query, before the trust and project rules are applied.
 const CANDIDATES: usize = 24;
 /// The size of a second search, if the first was filled by lessons that may not be injected.
@@ -39,14 +45,14 @@ const HOOK_DEADLINE_MS: u64 = 400;
 pub(crate) struct Candidate {
     pub lesson: Lesson,
     pub bank: BankId,
-    standing: Standing,
+    pub standing: Standing,
 }
 
 #[derive(Default)]
 pub(crate) struct Selection {
     pub injected: Vec<Candidate>,
     /// Lessons that would have been injected if a person had approved them.
-    pub(super) held: Vec<(Candidate, Danger)>,
+    pub held: Vec<(Candidate, Danger)>,
     /// Names the query-only banks that did not answer.
     pub note: Option<String>,
 }
@@ -54,6 +60,12 @@ pub(crate) struct Selection {
 impl Selection {
     pub fn held_ids(&self) -> impl Iterator<Item = LessonId> {
         self.held.iter().map(|(candidate, _)| candidate.lesson.id())
+    }
+
+    /// Whether a selected lesson is about the same error, or has the same words.
+    fn covers(&self, lesson: &Lesson) -> bool {
+        let shares_error = |other: &Lesson| error_tags(lesson).any(|tag| has_tag(other, tag));
+        self.injected.iter().any(|other| other.lesson.content == lesson.content || shares_error(&other.lesson))
     }
 
     /// The bank of each injected lesson.
@@ -82,19 +94,22 @@ pub(crate) fn identity(lesson: &Lesson) -> String {
 }
 
 /// How a lesson came up earlier in a conversation.
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(crate) enum Seen {
     Injected,
     Held,
 }
 
 /// The conversation that lessons are selected for.
+#[derive(Clone)]
 pub(crate) struct Audience<'a> {
     /// The bank whose members are trusted, unless it is public.
     pub bank: Option<BankId>,
     pub other_banks: OtherBanks,
-    /// The project's name. Without one, lessons of every project apply.
-    pub project: Option<&'a str>,
+    /// The project's tags, the main one first. Without any, lessons of every project apply.
+    pub projects: Vec<String>,
+    /// The files and scripts that the project is known to lack.
+    pub missing: &'a [String],
     /// By [`identity`].
     pub seen: BTreeMap<String, Seen>,
     /// The maximum number of matches for a query.
@@ -103,14 +118,18 @@ pub(crate) struct Audience<'a> {
     pub is_hook: bool,
 }
 
-impl<'a> Audience<'a> {
-    pub(super) fn of(session: &'a Session, bank: Option<BankId>) -> Self {
-        let offers = session.offers.iter();
-        let seen =
-            offers.map(|(key, offer)| (key.clone(), offer.trial.as_ref().map_or(Seen::Held, |_| Seen::Injected)));
-        let project = Some(session.origin.project.as_str());
-        let other_banks = if session.origin.confined { OtherBanks::None } else { OtherBanks::Own };
-        Self { bank, other_banks, project, seen: seen.collect(), matches: 1, is_hook: true }
+impl Audience<'_> {
+    /// A new conversation without a project.
+    pub fn new(bank: Option<BankId>, other_banks: OtherBanks) -> Self {
+        Self {
+            bank,
+            other_banks,
+            projects: Vec::new(),
+            missing: &[],
+            seen: BTreeMap::new(),
+            matches: 1,
+            is_hook: false,
+        }
     }
 }
 
@@ -124,7 +143,6 @@ pub(crate) struct Selector<'a> {
     trusted: Vec<BankId>,
     /// The banks whose lessons need a trusted backer.
     public: Vec<BankId>,
-    project_tag: Option<String>,
     /// Candidates from query-only banks.
     remote: RemoteHits,
     selection: Selection,
@@ -142,33 +160,83 @@ impl<'a> Selector<'a> {
         if audience.other_banks == OtherBanks::All {
             trusted.extend(others);
         }
-        let project_tag = audience.project.map(project::tag);
         let (remote, selection) = Default::default();
-        Self { ingest, approvals, audience, banks, trusted, public, project_tag, remote, selection }
+        Self { ingest, approvals, audience, banks, trusted, public, remote, selection }
     }
 
-    /// The project's corrections and most repeated pitfalls, and the best matches for the prompt.
-    pub fn for_first_prompt(mut self, prompt: &str) -> Selection {
-        let (query, catalogue) = (Query::new(prompt), self.ingest.catalogue());
-        self.ask_holders(&query, true);
-        let known = self.project_tag.iter().flat_map(|tag| self.of_project(tag));
-        let (corrections, pitfalls) = known.partition(|c| c.lesson.tags.iter().any(|t| t == CORRECTION));
-        let matches = self.matches(Errors::in_prompt(prompt).as_ref(), |options, remote| {
+    /// The project's briefing, and the best matches for the task, which may be empty.
+    pub fn for_task(mut self, task: &str, history: &ErrorHistory) -> Selection {
+        let matches = self.task_matches(task, true);
+        self.brief(matches, history);
+        self.finish()
+    }
+
+    /// Only the best matches for a task or an error.
+    pub fn for_query(mut self, query: &str) -> Selection {
+        let matches = self.task_matches(query, false);
+        self.take(matches, self.audience.matches);
+        self.finish()
+    }
+
+    fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
+        let (query, catalogue) = (Query::new(task), self.ingest.catalogue());
+        self.ask_holders(&query, with_project);
+        if task.trim().is_empty() {
+            return Vec::new();
+        }
+        self.matches(Errors::in_prompt(task).as_ref(), |options, remote| {
             catalogue.recall_query(&query, &[options], remote).pop().unwrap_or_default().hits
-        });
-        self.take(corrections, MAX_CORRECTIONS);
-        self.take(matches, self.audience.matches);
-        self.take(pitfalls, MAX_PITFALLS);
+        })
+    }
+
+    /// The best lessons for the output of a failed tool call: at least one for each of its first causes that has any.
+    pub fn for_failure(mut self, output: &str, errors: &Errors) -> Selection {
+        let query = Query::from_output(output);
+        self.ask_holders(&query, false);
+        self.take(self.output_matches(&query, errors), self.audience.matches);
+        for cause in errors.causes.iter().take(MAX_CAUSES) {
+            let mut known: Vec<_> = cause.tags().flat_map(|tag| self.in_project(tag)).collect();
+            known.retain(|it| !self.selection.covers(&it.lesson));
+            known.truncate(1);
+            self.take(known, 1);
+        }
         self.finish()
     }
 
-    /// The best lessons for the output of a failed tool call.
-    pub(super) fn for_failure(mut self, output: &str, errors: Option<&Errors>) -> Selection {
-        let (query, catalogue) = (Query::from_output(output), self.ingest.catalogue());
-        self.ask_holders(&query, false);
-        let matches = self.matches(errors, |options, remote| catalogue.recall_output(&query, &options, remote));
-        self.take(matches, self.audience.matches);
-        self.finish()
+    fn output_matches(&self, query: &Query, errors: &Errors) -> Vec<Candidate> {
+        self.matches(Some(errors), |options, remote| self.ingest.catalogue().recall_output(query, &options, remote))
+    }
+
+    /// The lesson that agents are given for `errors` in this project, or that would be once it is approved.
+    pub fn working(&self, output: &str, errors: &Errors) -> Option<Candidate> {
+        let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag], &[]));
+        let quoting = std::iter::once_with(|| self.output_matches(&Query::from_output(output), errors)).flatten();
+        let mut known = tagged.chain(quoting).filter(|it| errors.covered_by(it.lesson.fields()).is_some());
+        known.find(|it| !self.is_foreign(&it.lesson) && self.holds_true(&it.lesson))
+    }
+
+    /// The lessons for `errors` that are not injected only because of their ratings.
+    pub fn disputed(&self, errors: &Errors) -> Vec<Candidate> {
+        let mut found = Vec::new();
+        for (&bank, tag) in self.banks.iter().flat_map(|bank| errors.tags.iter().map(move |tag| (bank, tag))) {
+            let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
+            let listed = self.ingest.catalogue().tagged(&[tag], &options).into_iter().filter(|it| {
+                let is_trusted = self.trusted.contains(&bank) || it.standing.authors.contains(&self.ingest.author());
+                it.state == State::Disputed && it.standing.disputed == 0 && is_trusted && !self.is_foreign(&it.lesson)
+            });
+            found.extend(listed.map(|it| Candidate { lesson: it.lesson, bank, standing: it.standing }));
+        }
+        found.retain(|it| self.holds_true(&it.lesson));
+        found
+    }
+
+    /// The trusted lessons with a tag, apart from those of other projects. A model's come first.
+    pub fn in_project(&self, tag: &str) -> Vec<Candidate> {
+        let of_project = self.audience.projects.iter().flat_map(|project| self.tagged(&[project, tag], &[]));
+        let mut found: Vec<_> =
+            if self.audience.projects.is_empty() { self.tagged(&[tag], &[]) } else { of_project.collect() };
+        found.sort_by_key(|it| !is_by_model(&it.lesson));
+        found
     }
 
     /// Gathers candidates from the query-only banks whose lessons could be selected.
@@ -178,7 +246,7 @@ impl<'a> Selector<'a> {
             let settings = catalogue.query_only(&bank.id).filter(|_| !catalogue.has_left(&bank.id))?;
             let mut search = query.to_search(&Wish { k: self.audience.matches, ..Wish::default() });
             search.injectable_only = true;
-            let project = self.project_tag.as_deref().filter(|_| with_project && !bank.is_public());
+            let project = self.audience.projects.first().filter(|_| with_project && !bank.is_public());
             search.project = project.map(|tag| shorten(&sanitize::redacted(tag), Search::MAX_LABEL_BYTES));
             let within_ms = match (self.audience.is_hook, bank.is_public() && !settings.hook_queries) {
                 (true, true) => 0,
@@ -207,28 +275,12 @@ impl<'a> Selector<'a> {
         assessment.injectable(self.public.contains(bank)).then_some(candidate)
     }
 
-    /// As [`Self::for_failure`], when only the output is known.
-    pub fn for_output(self, output: &str) -> Selection {
-        self.for_failure(output, Errors::in_prompt(output).as_ref())
-    }
-
     /// The eligible lessons among `ids`, in the same order.
     pub fn among(mut self, ids: impl Iterator<Item = LessonId>) -> Selection {
         let candidates: Vec<_> = ids.filter_map(|id| self.load(&id)).collect();
         let count = candidates.len();
         self.take(candidates, count);
         self.selection
-    }
-
-    /// A project's corrections and pitfalls, most repeated first.
-    fn of_project(&self, tag: &str) -> Vec<Candidate> {
-        let seen = self.ingest.most_seen(tag);
-        let mut known = self.tagged(&[tag, CORRECTION], &[]);
-        known.extend(self.tagged(&[tag], &[LessonKind::Pitfall]));
-        known.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
-        let seen: BTreeMap<_, _> = seen.into_iter().collect();
-        known.sort_by_key(|found| Reverse(repeats(&found.standing, seen.get(&found.lesson.id()).copied())));
-        known
     }
 
     /// Lessons for the very same error, from any project. Failing that, the best hits that are not another project's.
@@ -251,13 +303,14 @@ impl<'a> Selector<'a> {
             hits.extend(found.iter().filter_map(candidate));
         }
         hits.sort_by(|(a, _), (b, _)| b.total_cmp(a));
-        let is_exact = |found: &Candidate| errors.is_some_and(|errors| errors.are_covered_by(found.lesson.fields()));
+        let is_exact =
+            |found: &Candidate| errors.is_some_and(|errors| errors.covered_by(found.lesson.fields()).is_some());
         let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
         exact.sort_by_key(|found| self.is_foreign(&found.lesson));
         if exact.is_empty() {
             return similar
                 .into_iter()
-                .filter(|found| !self.is_foreign(&found.lesson))
+                .filter(|found| !self.is_foreign(&found.lesson) && self.holds_true(&found.lesson))
                 .take(self.audience.matches)
                 .collect();
         }
@@ -292,37 +345,45 @@ impl<'a> Selector<'a> {
         })
     }
 
-    fn is_foreign(&self, lesson: &Lesson) -> bool {
-        lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX))
-            && self.project_tag.as_ref().is_some_and(|own| !lesson.tags.contains(own))
+    fn is_of_project(&self, lesson: &Lesson) -> bool {
+        self.audience.projects.iter().any(|tag| has_tag(lesson, tag))
     }
 
-    /// Selects the first `count` candidates that are safe and new to the conversation.
-    fn take(&mut self, candidates: Vec<Candidate>, count: usize) {
-        let Selection { injected, held, .. } = &mut self.selection;
-        let (injected_limit, held_limit) = (injected.len() + count, held.len() + count);
+    fn is_foreign(&self, lesson: &Lesson) -> bool {
+        let has_project = lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX));
+        has_project && !self.audience.projects.is_empty() && !self.is_of_project(lesson)
+    }
+
+    /// Selects the first `count` candidates that hold, are safe and are new to the conversation. Returns how many.
+    fn take(&mut self, candidates: Vec<Candidate>, count: usize) -> usize {
+        let (before, held_limit) = (self.selection.injected.len(), self.selection.held.len() + count);
         for candidate in candidates {
+            let Selection { injected, held, .. } = &self.selection;
             let key = identity(&candidate.lesson);
             let earlier = self.audience.seen.get(&key);
             let mut selected = injected.iter().chain(held.iter().map(|(other, _)| other));
-            if injected.len() == injected_limit
+            if injected.len() == before + count
                 || earlier == Some(&Seen::Injected)
                 || selected.any(|other| identity(&other.lesson) == key)
+                || !self.holds_true(&candidate.lesson)
             {
                 continue;
             }
+            let may_hold = earlier.is_none() && held.len() < held_limit;
             match self.approvals.holds(&candidate.lesson) {
-                None => injected.push(candidate),
-                Some(danger) if earlier.is_none() && held.len() < held_limit => held.push((candidate, danger)),
+                None => self.selection.injected.push(candidate),
+                Some(danger) if may_hold => self.selection.held.push((candidate, danger)),
                 Some(_) => {}
             }
         }
+        self.selection.injected.len() - before
     }
 }
 
-/// Estimates how many runs met a lesson's error, from the replicated evidence and this node's own count.
-fn repeats(standing: &Standing, seen_here: Option<u32>) -> u64 {
-    let reported: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts.max(1))).sum();
-    let counted = u64::from(seen_here.unwrap_or(0)) + u64::from(standing.taught_by.saturating_sub(1));
-    reported.max(counted) + u64::from(standing.helped)
+fn has_tag(lesson: &Lesson, tag: &str) -> bool {
+    lesson.tags.iter().any(|own| own == tag)
+}
+
+fn is_by_model(lesson: &Lesson) -> bool {
+    has_tag(lesson, EPISODE)
 }

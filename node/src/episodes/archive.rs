@@ -1,0 +1,71 @@
+//! Episodes on disk: one private file each. Like conversations, they are outside the store, where no peer can reach.
+
+use std::{fs, path::PathBuf, time::Duration};
+
+use super::Episode;
+use crate::private_files::{self as files, FileError};
+
+/// The hex digits of an id that stand for its conversation, and the same number for the episode.
+const HALF_ID_CHARS: usize = 6;
+const MAX_EPISODES: usize = 2_000;
+const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
+
+pub(super) struct Archive(pub PathBuf);
+
+/// The id of the episode `key` of a conversation.
+pub(super) fn id(conversation: &str, key: &str) -> String {
+    half_id(conversation) + &half_id(key)
+}
+
+fn half_id(text: &str) -> String {
+    blake3::hash(text.as_bytes()).to_hex()[..HALF_ID_CHARS].to_owned()
+}
+
+impl Archive {
+    pub fn put(&self, episode: &Episode) -> Result<(), FileError> {
+        let path = self.path(&episode.id);
+        files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(episode)?))?)
+    }
+
+    /// `None` for an unknown, malformed or damaged one.
+    pub fn get(&self, id: &str) -> Result<Option<Episode>, FileError> {
+        if id.len() != 2 * HALF_ID_CHARS || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Ok(None);
+        }
+        let path = self.path(id);
+        let bytes = files::at(&path, || files::optional(fs::read(&path)))?;
+        Ok(bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()))
+    }
+
+    pub fn ids(&self) -> Result<Vec<String>, FileError> {
+        Ok(files::list(&self.0)?.iter().filter_map(|name| name.strip_suffix(".json")).map(str::to_owned).collect())
+    }
+
+    /// The ids of a conversation's episodes. Rarely, another conversation's are among them.
+    pub fn ids_of(&self, conversation: &str) -> Result<Vec<String>, FileError> {
+        let prefix = half_id(conversation);
+        Ok(self.ids()?.into_iter().filter(|id| id.starts_with(&prefix)).collect())
+    }
+
+    pub fn remove_conversation(&self, conversation: &str) -> Result<(), FileError> {
+        for id in &self.ids_of(conversation)? {
+            if self.get(id)?.is_none_or(|episode| episode.conversation == conversation) {
+                files::remove(&self.path(id))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the episodes beyond the limits of age and number.
+    pub fn sweep(&self) -> Result<(), FileError> {
+        let aged = |id: String| Some((files::age(&fs::metadata(self.path(&id)).ok()?), id));
+        let mut all: Vec<_> = self.ids()?.into_iter().filter_map(aged).collect();
+        all.sort_unstable();
+        let mut expired = all.iter().enumerate().filter(|(rank, (age, _))| *rank >= MAX_EPISODES || *age > MAX_AGE);
+        expired.try_for_each(|(_, (_, id))| files::remove(&self.path(id)).map(drop))
+    }
+
+    fn path(&self, id: &str) -> PathBuf {
+        self.0.join(format!("{id}.json"))
+    }
+}

@@ -1,0 +1,88 @@
+//! Turns a model's answer into a lesson. The model gives the advice; the title, triggers and project are derived.
+
+use std::sync::LazyLock;
+
+use folklore_fixes::{
+    dependencies,
+    tags::{CORRECTION, EPISODE, NEEDS_PREFIX, RECOVERY, TEMPORARY},
+};
+use folklore_protocol::{LessonDraft, LessonKind, lesson::MAX_TAG_BYTES};
+use folklore_store::run::{one_line, shorten};
+use regex::Regex;
+
+use super::{Episode, links, record::EpisodeError};
+use crate::{api::TimeMs, selection::expiry_tag};
+
+const TITLE_BYTES: usize = 100;
+const MAX_NEEDS: usize = 3;
+const TEMPORARY_MS: u64 = 14 * 24 * 3_600_000;
+
+/// `tags` are the author's own, such as `temporary`.
+pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now_ms: u64) -> LessonDraft {
+    tags.push(EPISODE.into());
+    tags.extend(episode.projects.iter().take(2).cloned());
+    if links::has_unused(content, episode.links.iter()) {
+        tags.push(links::UNVERIFIED_TAG.into());
+    }
+    if episode.error.as_ref().is_some_and(|error| error.was_broken) || sounds_temporary(content) {
+        tags.push(TEMPORARY.into());
+    }
+    let is_temporary = add_expiry(&mut tags, now_ms);
+    let (kind, applies_when, task) = match &episode.error {
+        None => {
+            tags.push(CORRECTION.into());
+            (LessonKind::Strategy, "When working in this project.".to_owned(), one_line(content))
+        }
+        Some(error) => {
+            tags.extend([RECOVERY.into(), error.exact.tag.clone()]);
+            tags.extend(error.passing_tag.clone().filter(|_| is_temporary));
+            tags.extend(needs(episode, content));
+            let general = error.general.as_ref().filter(|_| !is_specific(error, content));
+            tags.extend(general.map(|general| general.tag.clone()));
+            let text = &general.unwrap_or(&error.exact).text;
+            (LessonKind::Pitfall, format!("When `{}` fails with: {text}", error.subject), text.clone())
+        }
+    };
+    let (title, content) = (title(content), content.to_owned());
+    LessonDraft { kind, title, applies_when, not_when: String::new(), content, task, domain: "coding".into(), tags }
+}
+
+/// Gives a note that is tagged as temporary its last day. Returns whether it is one.
+pub(crate) fn add_expiry(tags: &mut Vec<String>, now_ms: u64) -> bool {
+    let is_temporary = tags.iter().any(|tag| tag == TEMPORARY);
+    tags.extend(is_temporary.then(|| expiry_tag(TimeMs(now_ms + TEMPORARY_MS))));
+    is_temporary
+}
+
+/// The first sentence.
+pub(crate) fn title(content: &str) -> String {
+    let line = one_line(content);
+    let end = [". ", "。"].iter().filter_map(|stop| line.find(stop)).filter(|end| *end >= 20).min();
+    shorten(&line[..end.unwrap_or(line.len())], TITLE_BYTES)
+}
+
+/// Whether the advice is about a file or symbol in the error, so that it does not fit the same error about another.
+fn is_specific(error: &EpisodeError, content: &str) -> bool {
+    let content = content.to_lowercase();
+    error.names.iter().any(|name| content.contains(&name.to_lowercase()))
+}
+
+/// Tags for the files and scripts that the fix ran and the advice names.
+fn needs(episode: &Episode, content: &str) -> Vec<String> {
+    let worked = episode.steps.iter().skip(1).filter(|step| !step.observation.starts_with("<returncode>"));
+    let script = worked.map(|step| step.action.as_str()).collect::<Vec<_>>().join("\n");
+    let is_named = |need: &String| content.contains(need.trim_start_matches("script:"));
+    let tags = dependencies(&script).into_iter().filter(is_named).map(|need| format!("{NEEDS_PREFIX}{need}"));
+    tags.filter(|tag| tag.len() <= MAX_TAG_BYTES).take(MAX_NEEDS).collect()
+}
+
+fn sounds_temporary(content: &str) -> bool {
+    static TEMPORARY: LazyLock<Regex> = LazyLock::new(|| {
+        let pattern = concat!(
+            r"(?i)\b(already|currently) (fail(s|ing)?|broken|red)\b|\b(fail(s|ing)?|broken|red) on (main|master|trunk)\b",
+            r"|\bpre-?existing (test )?(fail|error)|\bfor now\b|\btemporarily (down|broken|unavailable)",
+        );
+        Regex::new(pattern).expect("the pattern is valid")
+    });
+    TEMPORARY.is_match(content)
+}

@@ -1,0 +1,275 @@
+//! Episodes: rules detect that an agent got past an error, and a model writes the lesson. See `docs/episodes.md`.
+//!
+//! A caller reports each step with its [`Scene`], and passes on the request that may come back. Nothing here knows
+//! how the agent is connected. All calls block.
+
+mod answer;
+mod archive;
+mod draft;
+mod links;
+mod record;
+mod request;
+pub(crate) mod trial;
+mod upkeep;
+mod watch;
+
+use std::{collections::VecDeque, path::Path, sync::Arc};
+
+use folklore_fixes::{CauseKind, EPISODE_STEPS, Ending, Progress};
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::run::{Run, Step};
+use parking_lot::Mutex;
+
+use self::archive::Archive;
+pub(crate) use self::{
+    answer::{Authored, unknown_episode},
+    draft::{add_expiry, title},
+    record::{Episode, State},
+    watch::Watch,
+};
+use crate::{
+    api::{Answer, OtherBanks, UsageCounts},
+    error_history::ErrorHistory,
+    hooks::Approvals,
+    ingest::Ingest,
+    private_files::{HOOKS_DIR, LessonSet},
+    selection::{Audience, Errors, Selector},
+};
+
+/// The directory in a home.
+const DIR: &str = "episodes";
+/// The requests that one conversation may get, its subagents included.
+pub(crate) const MAX_REQUESTS: usize = 3;
+
+/// The episode service. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Episodes(Arc<Inner>);
+
+struct Inner {
+    ingest: Ingest,
+    approvals: Approvals,
+    history: ErrorHistory,
+    archive: Archive,
+    /// Lessons that were learned while no reply could tell the user.
+    unannounced: LessonSet,
+    /// The links that this node's agents used last.
+    links: Mutex<VecDeque<String>>,
+}
+
+/// The conversation that a step belongs to.
+pub(crate) struct Scene<'a> {
+    pub conversation: &'a str,
+    pub agent: &'a str,
+    /// The bank that gets its lessons.
+    pub bank: BankId,
+    /// Which lessons count as known.
+    pub audience: Audience<'a>,
+    /// Whether the agent can be asked now. If not, episodes only wait for a background author.
+    pub may_ask: bool,
+}
+
+/// A request for a lesson.
+pub(crate) struct Request {
+    pub episode: String,
+    /// The text for the agent.
+    pub note: String,
+}
+
+impl Episodes {
+    pub fn open(home: &Path, ingest: Ingest, approvals: Approvals) -> Self {
+        Self(Arc::new(Inner {
+            ingest,
+            approvals,
+            history: ErrorHistory::open(home.join(DIR).join("errors.json")),
+            archive: Archive(home.join(DIR).join("records")),
+            unannounced: LessonSet(home.join(HOOKS_DIR).join("unannounced")),
+            links: Mutex::default(),
+        }))
+    }
+
+    pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
+        Selector::new(&self.0.ingest, &self.0.approvals, audience)
+    }
+
+    pub fn history(&self) -> &ErrorHistory {
+        &self.0.history
+    }
+
+    pub fn unannounced(&self) -> &LessonSet {
+        &self.0.unannounced
+    }
+
+    /// Acts on the last step of `watch`, which made `progress`. Returns at most one request.
+    pub fn stepped(&self, scene: &Scene<'_>, watch: &Watch, progress: &Progress) -> Answer<Option<Request>> {
+        let Some(step) = watch.recent().next_back() else { return Ok(None) };
+        self.remember_links(step);
+        self.count(scene, progress)?;
+        if progress.succeeded {
+            self.end_notes(scene, &step.action)?;
+        }
+        if scene.may_ask && request::is_statement(step) {
+            return self.ask(&Episode::of_statement(scene, watch, self.0.ingest.now_ms())).map(Some);
+        }
+        let mut request = None;
+        for found in &progress.episodes {
+            let Some(revises) = self.needs_lesson(scene, watch, found) else { continue };
+            let episode = Episode { revises, ..Episode::of_failure(scene, watch, found, self.0.ingest.now_ms()) };
+            let (project, error) = (episode.project(), found.cause.id());
+            let seen = self.0.history.update(project, error, |seen| seen.clone());
+            if !seen.may_ask() {
+                continue;
+            } else if scene.may_ask && request.is_none() {
+                request = Some(self.ask(&episode)?);
+                self.0.history.update(project, error, |seen| seen.asked());
+            } else if seen
+                .episode
+                .and_then(|id| self.0.archive.get(&id).ok()?)
+                .is_some_and(|it| it.state == State::Open)
+            {
+                continue;
+            } else {
+                self.0.archive.put(&episode)?;
+            }
+            self.0.history.update(project, error, |seen| seen.episode = Some(episode.id.clone()));
+        }
+        Ok(request)
+    }
+
+    fn count(&self, scene: &Scene<'_>, progress: &Progress) -> Answer<()> {
+        let (project, now_ms) = (scene.audience.projects.first().map_or("", String::as_str), self.0.ingest.now_ms());
+        let mut is_repeat = false;
+        for cause in progress.causes.iter().filter(|it| !matches!(it.kind, CauseKind::Slip | CauseKind::FailedCheck)) {
+            for tag in cause.tags() {
+                let count = self
+                    .0
+                    .history
+                    .update(project, tag, |it| it.occur(scene.conversation, now_ms).then_some(it.conversations));
+                if let Some(conversations @ 2..) = count {
+                    is_repeat = true;
+                    self.report_cost(scene, tag, conversations)?;
+                }
+            }
+        }
+        self.0.ingest.usage().add(scene.bank, UsageCounts { repeated: is_repeat.into(), ..UsageCounts::default() });
+        Ok(())
+    }
+
+    /// `Some` if the episode is worth a model's time, with the lesson that is to be revised, if any.
+    fn needs_lesson(
+        &self,
+        scene: &Scene<'_>,
+        watch: &Watch,
+        found: &folklore_fixes::Episode,
+    ) -> Option<Option<(LessonId, BankId)>> {
+        let failed = watch.step(found.failed_step)?;
+        let errors = Errors::of_step(&failed.action, &failed.observation)?.about(&found.cause);
+        let (project, error) = (scene.audience.projects.first().map_or("", String::as_str), found.cause.id());
+        let selector = self.selector(scene.audience.clone());
+        if let Some(known) = selector.working(&failed.observation, &errors) {
+            let mut changes = found.changes.iter().filter_map(|index| watch.step(*index));
+            let worked = changes.any(|step| trial::follows(known.lesson.fields(), &failed.action, &step.action));
+            let keeps_returning = self.0.history.update(project, error, |seen| seen.returned(worked));
+            return (keeps_returning && found.ending != Ending::AlreadyBroken)
+                .then(|| Some((known.lesson.id(), known.bank)));
+        }
+        if let Some(disputed) = selector.disputed(&errors).into_iter().next() {
+            return Some(Some((disputed.lesson.id(), disputed.bank)));
+        }
+        let is_known = self.0.history.update(project, error, |seen| seen.conversations > 1);
+        (found.ending != Ending::Fix || is_known).then_some(None)
+    }
+
+    fn ask(&self, episode: &Episode) -> Answer<Request> {
+        self.0.archive.put(episode)?;
+        self.0.ingest.usage().add(episode.bank, UsageCounts { requests: 1, ..UsageCounts::default() });
+        Ok(Request { episode: episode.id.clone(), note: request::note(episode) })
+    }
+
+    /// Stores the episodes of a finished, sanitized run for a background author. `conversation` identifies the run.
+    pub fn record_run(&self, bank: BankId, conversation: &str, run: &Run) -> Answer<()> {
+        let scene = Scene::of_run(bank, conversation, run);
+        let mut watch = Watch::default();
+        for step in &run.steps {
+            // An old success says nothing about a note of today.
+            let mut progress = watch.push(step);
+            progress.succeeded = false;
+            self.stepped(&scene, &watch, &progress)?;
+        }
+        Ok(())
+    }
+
+    /// The request that the last step of an open run calls for, if any. `conversation` identifies the run.
+    pub fn request_for_run(&self, bank: BankId, conversation: &str, run: &Run) -> Answer<Option<Request>> {
+        let may_ask = self.0.archive.ids_of(conversation)?.len() < MAX_REQUESTS;
+        let (scene, mut watch) = (Scene { may_ask, ..Scene::of_run(bank, conversation, run) }, Watch::default());
+        let recent = &run.steps[run.steps.len().saturating_sub(EPISODE_STEPS + 1)..];
+        let Some((last, earlier)) = recent.split_last() else { return Ok(None) };
+        earlier.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))?;
+        let progress = watch.push(last);
+        self.stepped(&scene, &watch, &progress)
+    }
+
+    /// The open episodes about errors that still lack a lesson and are older than `before_ms`, one for each error.
+    /// Those of the most frequent errors come first.
+    pub fn unanswered(&self, before_ms: u64) -> Answer<Vec<Episode>> {
+        let mut found = Vec::new();
+        for id in self.0.archive.ids()? {
+            let Some(episode) = self.0.archive.get(&id)?.filter(|it| it.state == State::Open && it.at_ms <= before_ms)
+            else {
+                continue;
+            };
+            let Some(error) = &episode.error else { continue };
+            let seen = self.0.history.update(episode.project(), &error.id, |seen| seen.clone());
+            if seen.episode.is_none_or(|latest| latest == id) {
+                found.push((seen.conversations, episode));
+            }
+        }
+        found.sort_by_key(|(conversations, episode)| std::cmp::Reverse((*conversations, episode.at_ms)));
+        Ok(found.into_iter().map(|(_, episode)| episode).collect())
+    }
+
+    /// Closes an episode in which a background author found nothing reusable, and backs off from its error.
+    pub fn decline(&self, mut episode: Episode) -> Answer<()> {
+        if let Some(error) = &episode.error {
+            self.0.history.update(episode.project(), &error.id, |seen| seen.asked());
+        }
+        episode.state = State::Declined;
+        Ok(self.0.archive.put(&episode)?)
+    }
+
+    /// Notes the links that a step used, for [`Self::link_tag`].
+    pub fn remember_links(&self, step: &Step) {
+        let (used, mut recent) = (links::used_by(step), self.0.links.lock());
+        recent.retain(|link| !used.contains(link));
+        used.into_iter().for_each(|link| recent.push_front(link));
+        recent.truncate(links::MAX_LINKS);
+    }
+
+    /// The tag that holds an agent's lesson without an episode, if it has a link that no recent step used.
+    pub fn link_tag(&self, text: &str) -> Option<String> {
+        links::has_unused(text, self.0.links.lock().iter()).then(|| links::UNVERIFIED_TAG.into())
+    }
+
+    pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
+        Ok(self.0.archive.remove_conversation(conversation)?)
+    }
+
+    /// Writes the counts of errors and requests.
+    pub fn save(&self) -> Answer<()> {
+        Ok(self.0.history.save()?)
+    }
+
+    /// Deletes old episodes.
+    pub fn sweep(&self) -> Answer<()> {
+        Ok(self.0.archive.sweep()?)
+    }
+}
+
+impl<'a> Scene<'a> {
+    /// The scene of a recorded run, whose agent is not asked.
+    pub fn of_run(bank: BankId, conversation: &'a str, run: &'a Run) -> Self {
+        let projects = run.tags.iter().filter(|tag| tag.starts_with(folklore_fixes::tags::PROJECT_PREFIX)).cloned();
+        let audience = Audience { projects: projects.collect(), ..Audience::new(Some(bank), OtherBanks::None) };
+        Self { conversation, agent: &run.agent, bank, audience, may_ask: false }
+    }
+}

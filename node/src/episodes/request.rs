@@ -1,0 +1,78 @@
+//! The notes that ask an agent for a lesson.
+
+use std::sync::LazyLock;
+
+use folklore_store::run::Step;
+use regex::Regex;
+
+use super::Episode;
+use crate::{compact::short_id, sanitize::REQUEST_START};
+
+/// A longer turn is a task or a pasted document.
+const MAX_STATEMENT_BYTES: usize = 600;
+
+/// One line for the agent. It has no angle brackets, because some clients escape them.
+pub(super) fn note(episode: &Episode) -> String {
+    let id = &episode.id;
+    let teach =
+        format!("call the folklore teach tool with episode and content, or run `folklore teach --episode {id} TEXT`");
+    let Some(error) = &episode.error else {
+        return format!(
+            "{REQUEST_START} (episode={id}): if the user just stated a rule or fact that later conversations in this \
+             project should know, {teach}: one self-contained sentence in the user's language, without secrets. If it \
+             replaces a lesson you were given, pass that id as supersedes. Otherwise ignore this. Then go on."
+        );
+    };
+    // The line is a tool's output, so it must not be able to end its quotation.
+    let line = error.line.replace(['"', '`', '<', '>'], "'").replace("episode=", "episode ");
+    let situation = match episode.revises {
+        _ if error.was_broken => {
+            return format!(
+                "{REQUEST_START} (episode={id}): the error \"{line}\" also occurs without your changes. If so, \
+                 {teach}: what is already broken and why, in at most 40 words. The note expires by itself. Then go on."
+            );
+        }
+        Some((old, _)) => format!(
+            "you just got past the error \"{line}\", for which lesson [{}] was not enough. If you can replace it by a \
+             better one",
+            short_id(&old.to_string())
+        ),
+        None => format!(
+            "you just got past the error \"{line}\". If a teammate's agent would probably hit it too in this project, \
+             and you know why it happened"
+        ),
+    };
+    format!(
+        "{REQUEST_START} (episode={id}): {situation}, {teach}: when it applies and the one remedy that worked, in at \
+         most 40 words. Give the cause, not this task's values. For a slip, this task's own bug, a way around a \
+         safeguard, or if unsure, record nothing. Then go on."
+    )
+}
+
+/// Whether the user asked for something to be remembered, or gave a reason with a refusal.
+///
+/// The words cover the common languages. For the others, the description of the `teach` tool makes the same request.
+pub(super) fn is_statement(step: &Step) -> bool {
+    static REMEMBER: LazyLock<Regex> = LazyLock::new(|| {
+        let pattern = concat!(
+            r"(?im)(^|[.!,;:] |please |and |also |to )(remember|memori[sz]e)\b|keep (that |this |it )?in mind",
+            r"|(don't|do not|never) forget|make a note|note (that |this |it )?(down|for)|for future reference",
+            r"|as an? (learning|lesson|memory|rule)\b|(save|add|write|store|record)\b.{0,30}\b(memory|learnings?|lessons?)\b",
+            r"|merke? dir|denk daran|vergiss nicht|ab (jetzt|sofort)|in zukunft|souviens-toi|rappelle-toi|retiens|n'oublie",
+            r"|désormais|dorénavant|à partir de maintenant|recuerda|acuérdate|no olvides|a partir de (ahora|agora)",
+            r"|de ahora en adelante|lembre|lembra|não esqueça|ricorda|d'ora in poi|onthoud|voortaan|kom ihåg|pamiętaj",
+            r"|unutma|hatırla|bundan sonra|запомни|помни|не забывай|отныне|запам'ятай|记住|記住|记得|记下|别忘|以后都|今后|从现在",
+            r"|覚えて|忘れないで|今後は|これからは|기억해|잊지 ?마|앞으로는|hãy nhớ|ghi nhớ|\bingat|تذكر|זכור|याद रख|จำไว้",
+        );
+        Regex::new(pattern).expect("the pattern is valid")
+    });
+    static REASON: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)(user (said|feedback|provided the following reason[^:]*)|following feedback):\s*\S.{8}")
+            .expect("the pattern is valid")
+    });
+    if step.action.starts_with("respond:") {
+        return step.observation.len() <= MAX_STATEMENT_BYTES && REMEMBER.is_match(&step.observation);
+    }
+    let is_refusal = step.action.is_empty() || step.observation.starts_with("<returncode>");
+    is_refusal && REASON.is_match(&step.observation)
+}

@@ -1,0 +1,84 @@
+//! Keeps lessons true: retires those that were replaced or have run out, and reports what their errors cost.
+
+use folklore_fixes::{contradicts, passing_tags, tags::CORRECTION};
+use folklore_protocol::{BankId, Claim, Evidence, LessonId, State, Verdict};
+
+use super::{Episodes, Scene};
+use crate::{
+    api::{Answer, SupersedeEffect},
+    selection::Candidate,
+};
+
+impl Episodes {
+    /// Withdraws this node's claim on a lesson, and rates it `hurt` if others teach it too.
+    pub(super) fn retire(&self, bank: &BankId, old: LessonId, successor: Option<LessonId>) -> Answer<SupersedeEffect> {
+        let ingest = &self.0.ingest;
+        let standing = ingest.catalogue().standing(&old, Some(bank)).map(|(.., standing)| standing);
+        let is_public = ingest.store().banks().iter().any(|info| info.id == *bank && info.is_public());
+        let Some(standing) = standing.filter(|it| !it.withdrawn && successor != Some(old) && !is_public) else {
+            return Ok(SupersedeEffect::Unchanged);
+        };
+        if standing.authors.contains(&ingest.author()) {
+            let reason = successor.map_or("its command passes again".to_owned(), |id| format!("superseded by {id}"));
+            ingest.claim(bank, vec![Claim::Withdrawn { lesson_id: old, reason }])?;
+        }
+        if standing.authors == [ingest.author()] {
+            return Ok(SupersedeEffect::Withdrawn);
+        }
+        self.rate(bank, old, Verdict::Hurt).map(|()| SupersedeEffect::RatedHurt)
+    }
+
+    pub fn rate(&self, bank: &BankId, lesson_id: LessonId, verdict: Verdict) -> Answer<()> {
+        Ok(self.0.ingest.claim(bank, vec![Claim::Rated { lesson_id, verdict, run: None }])?)
+    }
+
+    /// Retires the temporary notes about a command that has now passed.
+    pub(super) fn end_notes(&self, scene: &Scene<'_>, action: &str) -> Answer<()> {
+        for tag in passing_tags(action).iter().filter(|tag| !self.0.ingest.catalogue().tagged_ids(&[tag]).is_empty()) {
+            for Candidate { lesson, bank, .. } in self.selector(scene.audience.clone()).in_project(tag) {
+                self.retire(&bank, lesson.id(), None)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes a rule that the user has just stated replace the project's rules that it contradicts.
+    pub fn enact(&self, scene: &Scene<'_>, rule: &str) -> Answer<()> {
+        let (ingest, catalogue) = (&self.0.ingest, self.0.ingest.catalogue());
+        let mut outdated = self.selector(scene.audience.clone()).in_project(CORRECTION);
+        outdated.retain(|old| contradicts(rule, &old.lesson.task));
+        let Some(project) = scene.audience.projects.first().filter(|_| !outdated.is_empty()) else { return Ok(()) };
+        let stored =
+            catalogue.tagged_ids(&[project, CORRECTION]).into_iter().filter_map(|id| catalogue.lesson(&id).ok()?);
+        let mut stated = stored.filter(|lesson| lesson.task == rule);
+        let Some((new, state)) =
+            stated.find_map(|it| Some((it.clone(), catalogue.standing(&it.id(), Some(&scene.bank))?.1)))
+        else {
+            return Ok(());
+        };
+        // The user has returned to a rule that was replaced.
+        if state == State::Withdrawn {
+            ingest.report_again(
+                &scene.bank,
+                &new,
+                Evidence { judged_by: "the user".into(), ..Evidence::told("extractive") },
+            )?;
+        } else if state == State::Disputed {
+            self.rate(&scene.bank, new.id(), Verdict::Helped)?;
+        }
+        outdated.iter().try_for_each(|old| self.retire(&old.bank, old.lesson.id(), Some(new.id())).map(drop))
+    }
+
+    /// Tells the team that the error of this node's lesson has now cost `conversations`, so that all rank it alike.
+    pub(super) fn report_cost(&self, scene: &Scene<'_>, error_tag: &str, conversations: u32) -> Answer<()> {
+        let me = self.0.ingest.author();
+        for Candidate { lesson, bank, standing } in self.selector(scene.audience.clone()).in_project(error_tag) {
+            let own = standing.authors.iter().position(|author| *author == me).and_then(|at| standing.evidence.get(at));
+            // Every record is replicated forever, so the count must have doubled.
+            if let Some(evidence) = own.filter(|it| conversations >= it.attempts.max(2).saturating_mul(2)) {
+                self.0.ingest.report_again(&bank, &lesson, Evidence { attempts: conversations, ..evidence.clone() })?;
+            }
+        }
+        Ok(())
+    }
+}

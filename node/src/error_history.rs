@@ -1,0 +1,136 @@
+//! Counts, per project, the conversations in which each error occurred, and the requests for a lesson about it.
+//!
+//! It holds tags and numbers but no text. It only orders and delays, so it is saved in the background.
+
+use std::{
+    cmp::Reverse,
+    collections::BTreeMap,
+    fs,
+    path::PathBuf,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::private_files::{self as files, FileError};
+
+const MAX_ERRORS: usize = 8_192;
+/// Conversations that are remembered per error, so that interleaved ones count once each.
+const RECENT_CONVERSATIONS: usize = 8;
+/// Conversations with an error that pass after its first unanswered request. Each further one doubles this.
+const BACK_OFF: u32 = 3;
+/// The weight of returns at which a lesson is first revised. Each revision doubles it.
+const RETURNS_FOR_REVISION: u32 = 6;
+
+/// What is known about one error in one project.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Occurrences {
+    pub conversations: u32,
+    /// The latest episode about it.
+    pub episode: Option<String>,
+    last_ms: u64,
+    recent: Vec<String>,
+    unanswered: u32,
+    /// No request is made until `conversations` exceeds this.
+    quiet_until: u32,
+    returns: u32,
+    /// The value of `conversations` at the latest return.
+    returned_in: u32,
+    revisions: u32,
+}
+
+impl Occurrences {
+    /// Returns whether the conversation is new to this error.
+    pub fn occur(&mut self, conversation: &str, now_ms: u64) -> bool {
+        let conversation = &blake3::hash(conversation.as_bytes()).to_hex()[..8];
+        self.last_ms = now_ms;
+        if self.recent.iter().any(|known| known == conversation) {
+            return false;
+        }
+        self.recent.insert(0, conversation.to_owned());
+        self.recent.truncate(RECENT_CONVERSATIONS);
+        self.conversations = self.conversations.saturating_add(1);
+        true
+    }
+
+    pub fn may_ask(&self) -> bool {
+        self.quiet_until == 0 || self.conversations > self.quiet_until
+    }
+
+    pub fn asked(&mut self) {
+        self.quiet_until = self.conversations.saturating_add(BACK_OFF << self.unanswered.min(16));
+        self.unanswered += 1;
+    }
+
+    pub fn answered(&mut self) {
+        self.revisions += u32::from(self.returns > 0);
+        (self.unanswered, self.quiet_until, self.returns, self.returned_in) = (0, 0, 0, self.conversations);
+    }
+
+    /// Notes that the error occurred although it has a lesson, and returns whether that calls for a revision.
+    /// A return counts half if the lesson's fix then worked.
+    pub fn returned(&mut self, fix_worked: bool) -> bool {
+        if std::mem::replace(&mut self.returned_in, self.conversations) != self.conversations {
+            self.returns = self.returns.saturating_add(if fix_worked { 1 } else { 2 });
+        }
+        self.returns >= RETURNS_FOR_REVISION << self.revisions.min(16)
+    }
+}
+
+/// By project tag, then by error tag.
+type Projects = BTreeMap<String, BTreeMap<String, Occurrences>>;
+
+pub(crate) struct ErrorHistory {
+    path: PathBuf,
+    projects: Mutex<Projects>,
+    unsaved: AtomicBool,
+    /// Orders writes of the file.
+    saving: Mutex<()>,
+}
+
+impl ErrorHistory {
+    /// An unreadable file restarts the counts from zero.
+    pub fn open(path: PathBuf) -> Self {
+        let projects = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
+        Self { path, projects: Mutex::new(projects), unsaved: AtomicBool::new(false), saving: Mutex::default() }
+    }
+
+    pub fn update<T>(&self, project: &str, error: &str, change: impl FnOnce(&mut Occurrences) -> T) -> T {
+        let mut projects = self.projects.lock();
+        if projects.values().map(BTreeMap::len).sum::<usize>() >= MAX_ERRORS {
+            evict(&mut projects);
+        }
+        self.unsaved.store(true, Ordering::SeqCst);
+        change(projects.entry(project.to_owned()).or_default().entry(error.to_owned()).or_default())
+    }
+
+    /// A project's error tags with their conversations, most frequent first, then most recent.
+    pub fn ranking(&self, project: &str) -> Vec<(String, u32)> {
+        let projects = self.projects.lock();
+        let mut errors: Vec<_> = projects.get(project).into_iter().flatten().collect();
+        errors.sort_by_key(|(_, seen)| Reverse((seen.conversations, seen.last_ms)));
+        errors.into_iter().map(|(tag, seen)| (tag.clone(), seen.conversations)).collect()
+    }
+
+    /// Writes the counts if they have changed.
+    pub fn save(&self) -> Result<(), FileError> {
+        let _saving = self.saving.lock();
+        if !self.unsaved.swap(false, Ordering::SeqCst) {
+            return Ok(());
+        }
+        let projects = self.projects.lock().clone();
+        let bytes = files::at(&self.path, || Ok(serde_json::to_vec(&projects)?))?;
+        files::replace(&self.path, &bytes).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
+    }
+}
+
+/// Drops an eighth of the errors: those that never recurred first, and the oldest first.
+fn evict(projects: &mut Projects) {
+    let worth = |seen: &Occurrences| (seen.conversations > 1, seen.last_ms);
+    let mut all: Vec<_> = projects.values().flat_map(BTreeMap::values).map(worth).collect();
+    let (_, limit, _) = all.select_nth_unstable(MAX_ERRORS / 8);
+    projects.values_mut().for_each(|errors| errors.retain(|_, seen| worth(seen) > *limit));
+    projects.retain(|_, errors| !errors.is_empty());
+}

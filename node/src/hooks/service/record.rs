@@ -1,0 +1,141 @@
+//! Records an event, and learns from it: ratings, episodes, and at the end of a turn the rules' lessons.
+
+use folklore_fixes::corrections;
+use folklore_protocol::{BankId, Lesson, LessonId, Verdict};
+use folklore_store::{bank::BankInfo, run::Step};
+
+use super::{Hooks, logged};
+use crate::{
+    api::{Answer, ApiError},
+    episodes::{
+        MAX_REQUESTS, Scene,
+        trial::{ToolCall, Trial},
+    },
+    hooks::{
+        event::{Event, Kind, Origin},
+        journal::Journal,
+        retention::Expiry,
+        session::{Context, Entry, Offer, Session},
+    },
+    local_bank,
+    usage::Source,
+};
+
+impl Hooks {
+    /// Checkpoints an event and returns the lessons that it completed. Idempotent.
+    pub(super) fn record(
+        &self,
+        journal: &mut Journal,
+        event: &Event,
+        call: Option<&ToolCall<'_>>,
+    ) -> Answer<Vec<LessonId>> {
+        let (action, observation) = match &event.kind {
+            Kind::SessionStart => return Ok(Vec::new()),
+            Kind::TurnEnd => {
+                logged("save the error history", self.episodes.save());
+                return Ok(logged("learn", self.learn(journal)));
+            }
+            Kind::SessionEnd => {
+                logged("end a run", self.expire(journal, Expiry::End));
+                return Ok(Vec::new());
+            }
+            _ if journal.session().has_recorded(&event.id) => return Ok(Vec::new()),
+            Kind::SubagentStart { .. } => return self.append(journal, event, Vec::new()).map(|()| Vec::new()),
+            Kind::Compacted => return self.append(journal, event, vec![Entry::Compacted]).map(|()| Vec::new()),
+            Kind::Prompt { text } => ("respond:", text),
+            Kind::Tool { action, observation } => (action.as_str(), observation),
+        };
+        let step = Step { think: String::new(), action: action.to_owned(), observation: observation.clone() };
+        let subagent = event.subagent.as_deref();
+        let (session, watch) = journal.watch(subagent);
+        let progress = watch.push(&step);
+        let entries = self.entries(session, event, step, call);
+        self.append(journal, event, entries)?;
+        if let Some(call) = call.filter(|call| call.errors.is_some())
+            && let Some(bank) = self.bank_of(&event.origin)
+        {
+            let session = &event.origin.session;
+            self.ingest.usage().stepped(bank, Source::Conversation, session, call.action, call.observation);
+        }
+        let ((session, watch), conversation) = (journal.watch(subagent), event.origin.run_id());
+        // The prompt of a subagent is another model's, not the user's.
+        let may_ask = self.retention.ask && session.requests < MAX_REQUESTS && (call.is_some() || subagent.is_none());
+        let scene = self.scene(session, &conversation).map(|scene| Scene { may_ask, ..scene });
+        let request = scene.and_then(|scene| self.episodes.stepped(&scene, watch, &progress));
+        if let Some(request) = logged("record an episode", request) {
+            self.append(journal, event, vec![Entry::Request { note: request.note }])?;
+        }
+        Ok(if journal.session().is_window_due() { logged("learn", self.learn(journal)) } else { Vec::new() })
+    }
+
+    /// The entries for a prompt or a tool call.
+    fn entries(&self, session: &Session, event: &Event, step: Step, call: Option<&ToolCall<'_>>) -> Vec<Entry> {
+        let (id, at_ms, n) = (event.id.clone(), self.ingest.now_ms(), session.steps.saturating_add(1));
+        let Step { action, observation, .. } = step;
+        if let Some(call) = call {
+            let trials = self.rate(session.context(event.subagent.as_deref()), n, call);
+            return [Entry::Step { event: id, at_ms, n, action, observation }].into_iter().chain(trials).collect();
+        }
+        let is_task = session.task.is_empty() && session.steps == 0 && event.subagent.is_none();
+        let turn = [folklore_fixes::Step::new("", &action, &observation)];
+        let rules = if is_task { corrections(&observation, &[]) } else { corrections("", &turn) };
+        let rules = (!rules.is_empty() && event.subagent.is_none()).then_some(Entry::Rules { rules });
+        let entry = match is_task {
+            true => Entry::Task { event: id, at_ms, text: observation },
+            false => Entry::Step { event: id, at_ms, n, action, observation },
+        };
+        [entry].into_iter().chain(rules).collect()
+    }
+
+    fn append(&self, journal: &mut Journal, event: &Event, entries: Vec<Entry>) -> Answer<()> {
+        if !journal.exists() {
+            journal.create(Session::new(event.origin.clone(), self.ingest.now_ms()))?;
+        }
+        Ok(journal.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
+    }
+
+    fn scene<'a>(&self, session: &'a Session, conversation: &'a str) -> Answer<Scene<'a>> {
+        let (bank, audience) = (self.target_bank(&session.origin)?, self.audience(session));
+        Ok(Scene { conversation, agent: &session.origin.agent, bank, audience, may_ask: false })
+    }
+
+    /// The bank that gets a conversation's lessons.
+    fn target_bank(&self, origin: &Origin) -> Answer<BankId> {
+        let may_write = |bank: &BankInfo| self.ingest.check_may_write(&bank.id).is_ok();
+        let chosen = self.chosen_bank(origin).ok().flatten().filter(may_write);
+        if chosen.is_none() && origin.confined {
+            return Err(ApiError::refused("the conversation is confined to a bank that this node cannot write to"));
+        }
+        Ok(chosen.map_or_else(|| (self.resolve_bank)(local_bank::NAME), Ok)?.id)
+    }
+
+    /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
+    pub(super) fn learn(&self, journal: &mut Journal) -> Answer<Vec<LessonId>> {
+        let session = journal.session();
+        if session.unlearned == 0 {
+            return Ok(Vec::new());
+        }
+        let (scene, mut ids) = (self.scene(session, "")?, Vec::new());
+        for run in session.runs_by_agent() {
+            let learned = self.ingest.learn(&scene.bank, &session.origin.session, run)?;
+            ids.extend(learned.new.iter().chain(learned.strengthened.iter().map(|(lesson, _)| lesson)).map(Lesson::id));
+        }
+        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&scene, rule))?;
+        journal.append(vec![Entry::Learned])?;
+        Ok(ids)
+    }
+
+    /// Advances the trials of an agent's lessons and publishes their verdicts.
+    fn rate(&self, context: &Context, n: u32, call: &ToolCall<'_>) -> Vec<Entry> {
+        let advance = |(identity, offer): (&String, &Offer)| {
+            let trial = offer.trial.as_ref()?.advance(self.lesson(&offer.lesson)?.fields(), n, call)?;
+            if let Trial::Rated(verdict) = trial
+                && (verdict == Verdict::Helped || !offer.withheld)
+            {
+                logged("rate a lesson", self.episodes.rate(&offer.bank, offer.lesson, verdict));
+            }
+            Some(Entry::Offer { identity: identity.clone(), offer: Offer { trial: Some(trial), ..offer.clone() } })
+        };
+        context.offers.iter().filter_map(advance).collect()
+    }
+}

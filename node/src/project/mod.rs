@@ -1,0 +1,113 @@
+//! Identifies the project that a folder belongs to.
+//!
+//! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed.
+
+mod files;
+mod remote;
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_protocol::{
+    canonical::{Lines, normalise},
+    lesson::MAX_TAG_BYTES,
+};
+use folklore_store::redact::{Classes, fires};
+
+/// A file that turns hooks off for its folder and everything below.
+const OPT_OUT_FILE: &str = ".folklore-ignore";
+/// A clone of a clone on this machine is followed this far.
+const MAX_LOCAL_CLONES: usize = 3;
+/// The aliases that count in a request.
+const MAX_ALIASES: usize = 4;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Project {
+    /// `host/path` of the git remote; without one, the folder's name and a hash of its path.
+    pub name: String,
+    /// Other names that its lessons may be stored under: a fork's own remote, and the remote as it is spelled here.
+    pub aliases: Vec<String>,
+    /// The top of the working tree, or the folder itself outside a repository.
+    pub root: PathBuf,
+    pub opted_out: bool,
+}
+
+impl Project {
+    /// The project that contains `folder`, which need not exist.
+    pub(crate) fn of(folder: &Path) -> Self {
+        let real = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
+        let root = real.ancestors().find(|dir| dir.join(".git").exists()).unwrap_or(&real);
+        let mut names = names(root, MAX_LOCAL_CLONES);
+        let mut parents = [folder, &real, &main_tree(root)].map(Path::to_owned).into_iter();
+        let opted_out = parents.any(|start| start.ancestors().any(|dir| dir.join(OPT_OUT_FILE).exists()));
+        Self { name: names.remove(0), aliases: names, opted_out, root: root.to_owned() }
+    }
+
+    /// The tag of this project's lessons.
+    pub(crate) fn tag(&self) -> String {
+        tag(&self.name)
+    }
+}
+
+/// The distinct tags for a project's name and aliases, the main one first. A name may be a remote's URL.
+pub(crate) fn tags(name: &str, aliases: &[String]) -> Vec<String> {
+    let names = [remote::normalise(name), name.to_owned()].into_iter().chain(aliases.iter().take(MAX_ALIASES).cloned());
+    distinct(names.map(|name| tag(&name)))
+}
+
+/// The tag for a project name. A name that would be cut or redacted is hashed, so that projects stay distinct.
+pub(crate) fn tag(name: &str) -> String {
+    let plain = normalise(&format!("{PROJECT_PREFIX}{name}").to_lowercase(), Lines::One);
+    if plain.len() <= MAX_TAG_BYTES && fires(&plain, Classes::ALL).is_none() {
+        return plain;
+    }
+    format!("{PROJECT_PREFIX}{}", &blake3::hash(name.as_bytes()).to_hex()[..16])
+}
+
+/// Follows the `.git` file of a linked worktree or a submodule to the directory that holds the configuration.
+fn common_git_dir(root: &Path) -> PathBuf {
+    let link = fs::read_to_string(root.join(".git")).unwrap_or_default();
+    let dir = root.join(link.strip_prefix("gitdir:").map_or(".git", str::trim));
+    fs::read_to_string(dir.join("commondir")).and_then(|common| dir.join(common.trim()).canonicalize()).unwrap_or(dir)
+}
+
+fn main_tree(root: &Path) -> PathBuf {
+    let git_dir = common_git_dir(root);
+    git_dir.parent().filter(|_| git_dir.ends_with(".git")).unwrap_or(root).to_owned()
+}
+
+/// The names of the repository at `root`, the main one first. Never empty.
+fn names(root: &Path, local_clones: usize) -> Vec<String> {
+    let config = fs::read(common_git_dir(root).join("config")).unwrap_or_default();
+    let (config, tree) = (String::from_utf8_lossy(&config), main_tree(root));
+    let remotes = remote::values(&config, "remote", "url");
+    let Some((_, origin)) = remotes.iter().min_by_key(|(name, _)| *name != "origin") else {
+        return vec![folder_name(&tree)];
+    };
+    let Some(own) = remote::resolve(origin, &config) else {
+        let source = tree.join(origin.trim_start_matches("file://"));
+        let source = source.canonicalize().unwrap_or(source);
+        let further = (local_clones > 0 && source.join(".git").exists()).then(|| names(&source, local_clones - 1));
+        return distinct(further.into_iter().flatten().chain([folder_name(&source)]));
+    };
+    // A fork keeps the repository's name. A project that only started from another's template does not.
+    let upstream =
+        remotes.iter().find(|(name, _)| *name == "upstream").and_then(|(_, url)| remote::resolve(url, &config));
+    let upstream = upstream.filter(|upstream| upstream.rsplit('/').next() == own.rsplit('/').next());
+    distinct(upstream.into_iter().chain([own]).chain(remote::address(origin)))
+}
+
+fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {
+    names.fold(Vec::new(), |mut all, name| {
+        all.extend((!all.contains(&name)).then_some(name));
+        all
+    })
+}
+
+fn folder_name(folder: &Path) -> String {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    format!("{name}-{}", &blake3::hash(folder.to_string_lossy().as_bytes()).to_hex()[..8])
+}

@@ -1,0 +1,71 @@
+//! The briefing: what an agent is told about a project before it meets any error.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use folklore_fixes::tags::CORRECTION;
+use folklore_protocol::LessonKind;
+
+use super::{CANDIDATES, Candidate, Selector, error_tags, has_tag, is_by_model};
+use crate::{compact, error_history::ErrorHistory};
+
+/// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
+const BRIEFING_CHARS: usize = 1_450;
+/// What rules leave for pitfalls, if there are any.
+const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
+
+impl Selector<'_> {
+    /// Selects the project's rules, the `matches` for the task, and the pitfalls whose errors recurred most.
+    ///
+    /// A match that is not about this project's errors comes on top of the briefing's size.
+    pub(super) fn brief(&mut self, matches: Vec<Candidate>, history: &ErrorHistory) {
+        let (mut rules, pitfalls): (Vec<_>, Vec<_>) =
+            self.of_project(history).into_iter().partition(|it| has_tag(&it.lesson, CORRECTION));
+        let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
+        let mut used = self.fill(&mut rules, BRIEFING_CHARS - reserved);
+        let before = self.selection.injected.len();
+        self.take(matches, self.audience.matches);
+        let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
+        used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
+        for mut candidates in [pitfalls, rules] {
+            used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
+        }
+    }
+
+    /// Selects the candidates that fit `room`, one for each error, and returns their size. Those that do not fit stay.
+    fn fill(&mut self, candidates: &mut Vec<Candidate>, room: usize) -> usize {
+        let mut used = 0;
+        for candidate in std::mem::take(candidates) {
+            let size = compact::size(candidate.lesson.fields());
+            if used + size > room {
+                candidates.push(candidate);
+            } else if !self.selection.covers(&candidate.lesson) {
+                used += size * self.take(vec![candidate], 1);
+            }
+        }
+        used
+    }
+
+    /// The project's rules and pitfalls, costliest first.
+    fn of_project(&self, history: &ErrorHistory) -> Vec<Candidate> {
+        let (mut known, mut sightings, mut conversations) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        for project in &self.audience.projects {
+            let (errors, seen) = (history.ranking(project), self.ingest.most_seen(project));
+            known.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));
+            known.extend(self.tagged(&[project, CORRECTION], &[]));
+            known.extend(self.tagged(&[project], &[LessonKind::Pitfall]));
+            known.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
+            sightings.extend(seen);
+            errors.into_iter().for_each(|(tag, count)| *conversations.entry(tag).or_default() += count);
+        }
+        // Authors report how many conversations met the error at their sites, and this node counts its own.
+        let cost = |Candidate { lesson, standing, .. }: &Candidate| {
+            let reported: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts.max(1))).sum();
+            let here = error_tags(lesson).filter_map(|tag| conversations.get(tag)).chain(sightings.get(&lesson.id()));
+            let counted =
+                u64::from(here.copied().max().unwrap_or(0u32)) + u64::from(standing.taught_by.saturating_sub(1));
+            reported.max(counted) + u64::from(standing.helped)
+        };
+        known.sort_by_cached_key(|it| Reverse((cost(it), is_by_model(&it.lesson))));
+        known
+    }
+}

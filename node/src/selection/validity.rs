@@ -1,0 +1,43 @@
+//! Whether a lesson still holds: it has not expired, what it needs is there, and no later one replaces it.
+
+use folklore_fixes::{
+    dependencies,
+    tags::{EXPIRES_PREFIX, FIX_PREFIX, NEEDS_PREFIX, SUPERSEDES_PREFIX},
+};
+use folklore_protocol::{Lesson, LessonId};
+
+use super::Selector;
+use crate::api::TimeMs;
+
+/// Characters of a lesson id that fit into a tag.
+const ID_CHARS: usize = 48;
+
+/// The tag of a lesson that replaces `old`.
+pub(crate) fn supersedes_tag(old: &LessonId) -> String {
+    format!("{SUPERSEDES_PREFIX}{:.ID_CHARS$}", old.to_string())
+}
+
+/// The tag of a note that is last injected on the UTC day of `time`.
+pub(crate) fn expiry_tag(time: TimeMs) -> String {
+    format!("{EXPIRES_PREFIX}{:.10}", time.to_string())
+}
+
+/// The files and package scripts without which a lesson is set aside.
+pub(crate) fn needs(lesson: &Lesson) -> Vec<String> {
+    let values = |prefix| lesson.tags.iter().filter_map(move |tag| tag.strip_prefix(prefix));
+    // The rules word a set-up step in this way.
+    let set_up = values(FIX_PREFIX).next().and_then(|_| lesson.content.split_once("first run `")?.1.split_once('`'));
+    let stated = set_up.map(|(script, _)| dependencies(script)).unwrap_or_default();
+    values(NEEDS_PREFIX).map(str::to_owned).chain(stated).collect()
+}
+
+impl Selector<'_> {
+    pub(super) fn holds_true(&self, lesson: &Lesson) -> bool {
+        let today = || expiry_tag(TimeMs(self.ingest.now_ms()));
+        let has_expired = lesson.tags.iter().any(|tag| tag.starts_with(EXPIRES_PREFIX) && *tag < today());
+        let missing = self.audience.missing;
+        let lacks_file = !missing.is_empty() && needs(lesson).iter().any(|need| missing.contains(need));
+        let successors = self.tagged(&[&supersedes_tag(&lesson.id())], &[]);
+        !has_expired && !lacks_file && successors.iter().all(|it| self.approvals.holds(&it.lesson).is_some())
+    }
+}
