@@ -5,6 +5,7 @@
 
 mod address_book;
 mod clock;
+mod erasure;
 mod fetch_order;
 mod finished_runs;
 mod handle;
@@ -12,6 +13,7 @@ mod health;
 mod members;
 mod neighbours;
 mod queries;
+mod refusal;
 mod requests;
 mod run_access;
 mod snapshot;
@@ -20,7 +22,9 @@ mod transport;
 
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
-use folklore_protocol::{Admission, AuthorId, Capabilities, Config, Effect, Event, Node, QueryEvent};
+use folklore_protocol::{
+    Admission, AuthorId, BankId, Capabilities, Config, Effect, Event, Incoming, Node, QueryEvent, RecordId, Ticket,
+};
 use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
@@ -32,6 +36,7 @@ use crate::{
 };
 use address_book::AddressBook;
 pub use clock::Clock;
+use erasure::Sweeper;
 use fetch_order::FetchOrder;
 use finished_runs::RunTransfers;
 pub use finished_runs::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames};
@@ -83,9 +88,8 @@ pub fn start(parts: Parts) -> EngineHandle {
     let clock = Clock::start();
     let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
     let (done, results) = mpsc::unbounded_channel();
-    let (query_done, query_results) = mpsc::unbounded_channel();
     let mut node = Node::new(parts.me, parts.config, parts.seed);
-    node.set_capabilities(Capabilities::SUPPORTED | Capabilities::QUERIES);
+    node.set_capabilities(Capabilities::SUPPORTED | Capabilities::QUERIES | Capabilities::ERASURE);
     let task_names = Arc::new(TaskNames::default());
     let engine = Engine {
         node,
@@ -94,7 +98,6 @@ pub fn start(parts: Parts) -> EngineHandle {
         catalogue: parts.catalogue,
         network: parts.network.handle,
         done,
-        query_done,
         searching: Arc::new(Semaphore::new(2 * std::thread::available_parallelism().map_or(1, usize::from))),
         waiters: BTreeMap::new(),
         next_request: 0,
@@ -107,9 +110,10 @@ pub fn start(parts: Parts) -> EngineHandle {
         fetch_order: Arc::default(),
         task_names: Arc::clone(&task_names),
         transfers: Arc::default(),
+        sweeper: Sweeper::default(),
     };
     let recent_tasks = parts.shows_work.then(Arc::default);
-    tokio::spawn(engine.run(parts.network.events, receiver, results, query_results, parts.dial));
+    tokio::spawn(engine.run(parts.network.events, receiver, results, parts.dial));
     EngineHandle { commands, clock, recent_tasks, task_names }
 }
 
@@ -120,8 +124,7 @@ struct Engine {
     catalogue: Arc<Catalogue>,
     network: NetworkHandle,
     /// Results of blocking tasks. Bounded by the state machine's limit on requests in flight.
-    done: mpsc::UnboundedSender<Event>,
-    query_done: mpsc::UnboundedSender<QueryEvent>,
+    done: mpsc::UnboundedSender<TaskResult>,
     /// Bounds the threads that search for peers. Under overload, searches wait here and expire unstarted.
     searching: Arc<Semaphore>,
     waiters: BTreeMap<u64, Waiter>,
@@ -138,6 +141,20 @@ struct Engine {
     task_names: Arc<TaskNames>,
     /// Finished runs that peers are fetching.
     transfers: Arc<RunTransfers>,
+    sweeper: Sweeper,
+}
+
+/// What a blocking task reports to the engine.
+enum TaskResult {
+    Event(Event),
+    Query(QueryEvent),
+    /// The database failed during a read on behalf of a peer.
+    ReadFailed(Ticket),
+    /// These records of an admission must be relayed without their bodies.
+    Withheld(Ticket, Vec<RecordId>),
+    BodiesWanted(BankId, Vec<(RecordId, bool)>),
+    /// A sweep has ended, and the next must wait this long.
+    Swept(Duration),
 }
 
 impl Engine {
@@ -145,8 +162,7 @@ impl Engine {
         mut self,
         mut events: mpsc::Receiver<NetworkEvent>,
         mut commands: mpsc::Receiver<Command>,
-        mut results: mpsc::UnboundedReceiver<Event>,
-        mut query_results: mpsc::UnboundedReceiver<QueryEvent>,
+        mut results: mpsc::UnboundedReceiver<TaskResult>,
         dial: Vec<String>,
     ) {
         let mut banks = self.store.banks();
@@ -176,22 +192,35 @@ impl Engine {
                     Some(command) => self.command(command),
                     None => break,
                 },
-                Some(event) = results.recv() => {
-                    if let Event::Admitted { results, .. } = &event {
-                        self.metrics.admitted(results);
-                    }
-                    self.handle_local(event);
-                }
-                Some(event) = query_results.recv() => self.handle_query(event),
+                Some(result) = results.recv() => self.task_result(result),
                 () = tokio::time::sleep(wait) => self.handle(Event::Tick),
                 _ = maintenance.tick() => {
                     self.save_address_book(None);
                     self.prune_idle_peers();
                     self.transfers.evict_idle();
+                    self.sweep();
                 }
             }
         }
         tracing::debug!("the engine has stopped");
+    }
+
+    fn task_result(&mut self, result: TaskResult) {
+        match result {
+            TaskResult::Event(event) => {
+                if let Event::Admitted { results, .. } = &event {
+                    self.metrics.admitted(results);
+                    self.sweep();
+                }
+                self.handle_local(event);
+            }
+            TaskResult::Query(event) => self.handle_query(event),
+            TaskResult::ReadFailed(ticket) => self.node.read_failed(ticket),
+            TaskResult::Withheld(ticket, ids) => self.node.withhold_bodies(ticket, &ids),
+            TaskResult::BodiesWanted(bank, records) => self.node.set_bodies_wanted(bank, &records, self.clock.now()),
+            TaskResult::Swept(pause) => self.sweeper.ended(pause),
+        }
+        self.execute_effects();
     }
 
     fn command(&mut self, command: Command) {
@@ -216,6 +245,7 @@ impl Engine {
             // A reply fails only if the caller was cancelled.
             Command::Snapshot(reply) => _ = reply.send(self.snapshot()),
             Command::BankPeers(bank, reply) => _ = reply.send(self.bank_peers(&bank)),
+            Command::RefusedBy(bank, roster, reply) => _ = reply.send(self.refused_by(&bank, &roster)),
             Command::Observations(reply) => _ = reply.send(self.observed.clone()),
             Command::DropPeer(peer, reply) => _ = reply.send(self.drop_peer(peer)),
             Command::CloseBank(bank, reply) => {
@@ -261,30 +291,20 @@ impl Engine {
                 tracing::info!(%peer, reason, "disconnecting");
                 self.network.close(peer.0);
             }
-            Effect::Admit { ticket, bank, items } => {
-                let usage = self.metrics.usage.clone();
-                self.spawn_blocking(
-                    Some(Event::Admitted { ticket, results: vec![Admission::Failed; items.len()] }),
-                    move |store, catalogue| {
-                        let commit = Replica::new(store, catalogue).commit_remote(bank, items);
-                        usage.received(bank, &commit);
-                        // The new roster must be in force before the records are relayed.
-                        let changed = commit.policy_changed.then_some(Event::PolicyChanged { bank });
-                        changed.into_iter().chain([Event::Admitted { ticket, results: commit.outcome }]).collect()
-                    },
-                );
+            Effect::Admit { ticket, bank, items } => self.admit(ticket, bank, items),
+            Effect::Load { ticket, bank, ids, budget_bytes } => {
+                let failed = Event::Loaded { ticket, items: Vec::new(), absent: ids.clone() };
+                self.spawn_read(ticket, failed, move |store, catalogue| {
+                    let (items, absent) = load(store, catalogue, &bank, ids, budget_bytes);
+                    Event::Loaded { ticket, items, absent }
+                });
             }
-            Effect::Load { ticket, bank, ids, budget_bytes } => self.spawn_blocking(
-                Some(Event::Loaded { ticket, items: Vec::new(), absent: ids.clone() }),
-                move |store, _| {
-                    let (items, absent) = load(store, &bank, ids, budget_bytes);
-                    vec![Event::Loaded { ticket, items, absent }]
-                },
-            ),
-            Effect::Search { ticket, bank, query, hits } => self
-                .spawn_blocking(Some(Event::Found { ticket, items: Vec::new() }), move |_, catalogue| {
-                    vec![Event::Found { ticket, items: search(catalogue, &bank, &query, hits) }]
-                }),
+            Effect::Search { ticket, bank, query, hits } => {
+                self.spawn_read(ticket, Event::Found { ticket, items: Vec::new() }, move |_, catalogue| Event::Found {
+                    ticket,
+                    items: search(catalogue, &bank, &query, hits),
+                });
+            }
             Effect::Suggest { ticket, bank, near, from, count } => {
                 let fetch_order = Arc::clone(&self.fetch_order);
                 self.spawn_blocking(Some(Event::Suggested { ticket, ids: Vec::new() }), move |store, catalogue| {
@@ -315,14 +335,14 @@ impl Engine {
             }
             Effect::LoadSteps { ticket, peer, bank, run, from, offset, budget_bytes } => {
                 let failed = Event::StepsLoaded { ticket, pieces: Vec::new() };
-                self.spawn_blocking(Some(failed), move |store, catalogue| {
+                self.spawn_read(ticket, failed, move |store, catalogue| {
                     let allowed = run_access::may_read(catalogue, &bank, &peer);
                     let pieces = allowed.then(|| store.step_pieces(bank, &RunId(run.0), from, offset, budget_bytes));
                     let pieces = pieces.transpose().unwrap_or_else(|error| {
                         tracing::warn!(%error, "cannot load run steps for a peer");
                         None
                     });
-                    vec![Event::StepsLoaded { ticket, pieces: pieces.unwrap_or_default() }]
+                    Event::StepsLoaded { ticket, pieces: pieces.unwrap_or_default() }
                 });
             }
             Effect::FindAttempts { ticket, peer, bank, names } => self.serve_listing(ticket, peer, bank, names),
@@ -335,18 +355,59 @@ impl Engine {
         }
     }
 
-    /// Runs `work` on a blocking thread. If it panics, the state machine receives `failed` so that no request hangs.
+    fn admit(&self, ticket: Ticket, bank: BankId, items: Vec<Incoming>) {
+        let usage = self.metrics.usage.clone();
+        let failed = Event::Admitted { ticket, results: vec![Admission::Failed; items.len()] };
+        self.spawn_task(Some(TaskResult::Event(failed)), move |store, catalogue| {
+            let commit = Replica::new(store, catalogue).commit_remote(bank, items);
+            usage.received(bank, &commit);
+            let bodiless =
+                commit.records.iter().filter(|(record, body)| body.is_none() && record.claim().body().is_some());
+            let mut results = vec![TaskResult::Withheld(ticket, bodiless.map(|(record, _)| record.id()).collect())];
+            // The new roster must be in force before the records are relayed.
+            results.extend(commit.policy_changed.then_some(TaskResult::Event(Event::PolicyChanged { bank })));
+            results.push(TaskResult::Event(Event::Admitted { ticket, results: commit.outcome }));
+            results
+        });
+    }
+
+    /// Reads on behalf of a peer, which gets `Busy` in place of an answer that a failing database may have shortened.
+    fn spawn_read(
+        &self,
+        ticket: Ticket,
+        failed: Event,
+        read: impl FnOnce(&Store, &Catalogue) -> Event + Send + 'static,
+    ) {
+        self.spawn_task(Some(TaskResult::Event(failed)), move |store, catalogue| {
+            let reads = store.watch_reads();
+            let event = read(store, catalogue);
+            vec![if reads.check().is_ok() { TaskResult::Event(event) } else { TaskResult::ReadFailed(ticket) }]
+        });
+    }
+
+    /// [`Engine::spawn_task`] for work that results in events.
     fn spawn_blocking(
         &self,
         failed: Option<Event>,
         work: impl FnOnce(&Store, &Catalogue) -> Vec<Event> + Send + 'static,
     ) {
+        self.spawn_task(failed.map(TaskResult::Event), |store, catalogue| {
+            work(store, catalogue).into_iter().map(TaskResult::Event).collect()
+        });
+    }
+
+    /// Runs `work` on a blocking thread. If it panics, the engine receives `failed` so that no request hangs.
+    fn spawn_task(
+        &self,
+        failed: Option<TaskResult>,
+        work: impl FnOnce(&Store, &Catalogue) -> Vec<TaskResult> + Send + 'static,
+    ) {
         let (store, catalogue, done) = (self.store.clone(), self.catalogue.clone(), self.done.clone());
         tokio::task::spawn_blocking(move || {
-            let events = std::panic::catch_unwind(AssertUnwindSafe(|| work(&store, &catalogue)));
-            for event in events.unwrap_or_else(|_| failed.into_iter().collect()) {
+            let results = std::panic::catch_unwind(AssertUnwindSafe(|| work(&store, &catalogue)));
+            for result in results.unwrap_or_else(|_| failed.into_iter().collect()) {
                 // Fails only once the engine has stopped.
-                let _ = done.send(event);
+                let _ = done.send(result);
             }
         });
     }

@@ -238,7 +238,16 @@ impl MemoryApi for Memory {
             request.lesson.bank = Some(bank.id.to_string());
         }
         let response = api::supersede::teach(self, request).await?;
-        Ok(api::SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), ..response })
+        self.blocking(move |s| {
+            let warning = s.engine.sharing_warning(s.ingest.catalogue(), &bank);
+            Ok(api::SupersedeResponse {
+                bank: Some(bank.id.to_string()),
+                bank_name: Some(bank.name),
+                warning,
+                ..response
+            })
+        })
+        .await
     }
 
     async fn recall(&self, request: api::RecallRequest) -> Answer<api::RecallResponse> {

@@ -41,6 +41,9 @@
 //! 6. Drop a frame for which [`Message::is_unknown_kind`] holds, instead of reporting it as malformed.
 //! 7. For routed queries, announce [`Capabilities::QUERIES`], try [`QueryMessage::decode`] on each frame first, and
 //!    drain [`Node::next_query_effect`] after [`Node::next_effect`].
+//! 8. Pass on a lesson's body only if its [`Disclosure`] is `Shared`. Report the others with [`Node::withhold_bodies`]
+//!    and [`Node::set_bodies_wanted`]. A driver that also erases bodies announces [`Capabilities::ERASURE`].
+//! 9. If storage cannot read what a peer requested, call [`Node::read_failed`] in place of the answer.
 //!
 //! ```
 //! use folklore_protocol::{
@@ -121,7 +124,7 @@ pub use model::{
     extension::Extension,
     roster::{Change, Denial, InvitationState, Role, Roster, Status, Voice},
     statement::{Invitation, InvitationId, Statement},
-    trust::{Assessment, Basis, Credibility, Discount, Fingerprint, Viewer, Vote, VoteKind},
+    trust::{Assessment, Basis, Credibility, Disclosure, Discount, Fingerprint, Viewer, Vote, VoteKind},
 };
 pub use node::{Backlog, Node};
 pub use peers::{DialTarget, Peer, Peers, Reach};

@@ -4,6 +4,7 @@
 
 mod queries;
 mod sharing;
+mod storage;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::{
     config::Config,
     context::Context,
     event::{Admission, Effect, Event, Ticket},
-    fetch::{priority, serve},
+    fetch::{priority, serve, want_bodies},
     membership::{Membership, credentials, handshake, introductions},
     model::{bank::BankId, identity::AuthorId, known::Root, record::RecordId, time::Time},
     outbox::{Origin, StorageRequest, Timer},
@@ -362,6 +363,10 @@ impl Node {
         for (id, bank) in &mut self.banks {
             for peer in cx.peers.sharing(id).into_iter().filter(|peer| only.is_none_or(|only| only == *peer)) {
                 bank.reconciler.start_session(cx, &mut bank.replica, peer);
+                if !bank.replica.missing_bodies.is_empty() {
+                    want_bodies(cx, &mut bank.replica, peer);
+                    bank.fetch_missing(cx);
+                }
             }
         }
     }

@@ -149,6 +149,10 @@ impl Outbox {
         self.requests.remove(&ticket)
     }
 
+    pub(crate) fn request_mut(&mut self, ticket: Ticket) -> Option<&mut StorageRequest> {
+        self.requests.get_mut(&ticket)
+    }
+
     pub(crate) fn requests(&self) -> &BTreeMap<Ticket, StorageRequest> {
         &self.requests
     }

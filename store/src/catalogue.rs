@@ -7,6 +7,7 @@
 mod arrivals;
 mod claims;
 mod command_match;
+mod disclosure;
 mod duplicates;
 mod embedders;
 mod entries;
@@ -70,6 +71,7 @@ pub struct Catalogue {
     inner: RwLock<Inner>,
     /// Serialises opening and erasing vector spaces. Lock order: before `inner`.
     spaces: Mutex<()>,
+    erasure: disclosure::ErasureLocks,
     maintenance: Maintenance,
     opening: Opening,
 }
@@ -293,7 +295,13 @@ impl Catalogue {
         let lowest = lowest.parse().map_err(|_| FindError::None(prefix.into()))?;
         let inner = self.read();
         let ids = inner.entries.ascending(lowest, |_| true).filter_map(|slot| inner.entries.id(slot));
-        let matching: Vec<LessonId> = ids.take_while(|id| id.to_string().starts_with(prefix)).collect();
+        let has_prefix = |id: &LessonId| id.to_string().starts_with(prefix);
+        let mut matching: Vec<LessonId> = ids.take_while(has_prefix).collect();
+        if matching.is_empty() {
+            // Lessons whose body is withheld or erased.
+            let claimed = inner.banks().flat_map(|(_, bank)| bank.claims.lessons_from(lowest).take_while(has_prefix));
+            matching.extend(claimed.collect::<BTreeSet<_>>());
+        }
         match matching[..] {
             [] => Err(FindError::None(prefix.into())),
             [id] => Ok(id),
@@ -303,7 +311,7 @@ impl Catalogue {
 
     /// One page of lessons in id order, without withdrawn and quarantined ones, and the total count.
     pub fn list(&self, options: &Wish, offset: usize, limit: usize) -> Result<(Vec<Listed>, usize), ReadError> {
-        let inner = self.read();
+        let (inner, reads) = (self.read(), self.store.watch_reads());
         let only = options.bank.as_ref().map(|bank| inner.number(bank).unwrap_or(u16::MAX));
         let mut listed = SlotSet::default();
         inner
@@ -321,10 +329,11 @@ impl Catalogue {
                 page.push(Listed { lesson, state, standing });
             }
         }
-        Ok((page, matching.len()))
+        reads.check().map(|()| (page, matching.len()))
     }
 
-    /// Reads a lesson from disk. Damage is logged and costs one hit instead of failing the query.
+    /// Reads a lesson from disk. Damage is logged and costs one hit instead of failing the query. Callers detect other
+    /// failures with [`Store::watch_reads`].
     fn read_lesson(&self, id: &LessonId) -> Option<Lesson> {
         self.store.lesson(id).unwrap_or_else(|error| {
             tracing::error!(%error, lesson = %id, "cannot read a lesson");

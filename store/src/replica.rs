@@ -20,7 +20,7 @@ pub struct Replica<'a> {
 pub struct Commit<T> {
     /// The result for each submitted item.
     pub outcome: T,
-    /// The indexed records with their lesson bodies.
+    /// The indexed records, with the lesson bodies that [may be sent](Catalogue::may_share) to peers.
     pub records: Vec<(Record, Option<Lesson>)>,
     /// Whether the bank's roster may have changed.
     pub policy_changed: bool,
@@ -42,6 +42,7 @@ impl<'a> Replica<'a> {
         batch: Batch,
         write: impl FnOnce(&Store, Batch) -> Result<Written, E>,
     ) -> Result<Commit<Written>, E> {
+        let _paused = self.catalogue.pause_erasure();
         let bodies: Vec<Option<Lesson>> = batch.claims.iter().map(|(_, body)| body.clone()).collect();
         let written = write(self.store, batch)?;
         let (mut records, mut orphans) = (Vec::new(), Vec::new());
@@ -76,6 +77,7 @@ impl<'a> Replica<'a> {
                 }
             }
         }
+        let _paused = self.catalogue.pause_erasure();
         let records: Vec<&Record> = verified.iter().map(|(_, item)| &item.record).collect();
         let Some(screening) = self.catalogue.screen(&bank, &records) else { return unchanged(results) };
         if let Some(denial) = screening.results.iter().find_map(|decision| decision.err()) {
@@ -88,10 +90,16 @@ impl<'a> Replica<'a> {
                 Err(_) => *result = Admission::Declined,
             }
         }
+        let returning = self.catalogue.screen_bodies(&bank, admitted.iter_mut().map(|(_, item)| item));
         let stored = self.store.admit(bank, admitted.iter().map(|(_, item)| item.clone()).collect());
         let Ok(stored) = stored.inspect_err(|error| tracing::error!(%error, "cannot store records from a peer")) else {
             return unchanged(results);
         };
+        if !returning.is_empty()
+            && let Err(error) = self.store.restore_erased(&returning)
+        {
+            tracing::error!(%error, "cannot store lessons that were erased earlier");
+        }
         let mut records = Vec::new();
         for ((result, item), outcome) in admitted.into_iter().zip(stored) {
             *result = match outcome {
@@ -114,12 +122,15 @@ impl<'a> Replica<'a> {
         self,
         bank: &BankId,
         outcome: T,
-        records: Vec<(Record, Option<Lesson>)>,
+        mut records: Vec<(Record, Option<Lesson>)>,
         orphans: Vec<Lesson>,
     ) -> Commit<T> {
         let (claims, bodies): (Vec<Record>, Vec<Option<Lesson>>) = records.iter().cloned().unzip();
         let bodies: Vec<Lesson> = bodies.into_iter().flatten().chain(orphans).collect();
         let policy_changed = self.catalogue.learn(bank, &claims, &bodies);
+        for (_, body) in &mut records {
+            body.take_if(|body| !self.catalogue.may_share(bank, &body.id()));
+        }
         Commit { outcome, records, policy_changed }
     }
 }

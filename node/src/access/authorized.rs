@@ -7,6 +7,7 @@ pub(super) mod data;
 
 use std::{cmp::Reverse, sync::Arc};
 
+use folklore_store::bank::ReadWatch;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{io::AsyncBufRead, sync::mpsc};
 
@@ -84,7 +85,8 @@ impl<M: MemoryApi> Authorized<M> {
     }
 
     pub(crate) async fn held_lessons(&self) -> Answer<HeldLessons> {
-        self.blocking(Action::InspectNode, |daemon| daemon.hooks.approvals().list()).await
+        self.read(Action::InspectNode, self.blocking(Action::InspectNode, |daemon| daemon.hooks.approvals().list()))
+            .await
     }
 
     pub(crate) async fn approve(&self, request: ApproveRequest) -> Answer<HeldLesson> {
@@ -158,7 +160,7 @@ impl<M: MemoryApi> Authorized<M> {
     /// A recall that names no scope.
     pub(crate) async fn recall_unscoped(&self, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
         match &self.daemon {
-            Some(daemon) => self.call(self.recall_action(&request)?, daemon.memory.recall_with_holders(request)).await,
+            Some(daemon) => self.read(self.recall_action(&request)?, daemon.memory.recall_with_holders(request)).await,
             None => self.recall_detailed(request).await,
         }
     }
@@ -172,6 +174,30 @@ impl<M: MemoryApi> Authorized<M> {
 
     /// Runs `work` only if the caller may perform `action`.
     async fn call<T: Serialize + DeserializeOwned>(
+        &self,
+        action: Action,
+        work: impl Future<Output = Answer<T>>,
+    ) -> Answer<T> {
+        if action.only_reads() { self.read(action, work).await } else { self.run(action, work).await }
+    }
+
+    /// Like [`Self::call`], but fails if the database failed meanwhile, because queries skip what they cannot read.
+    async fn read<T: Serialize + DeserializeOwned>(
+        &self,
+        action: Action,
+        work: impl Future<Output = Answer<T>>,
+    ) -> Answer<T> {
+        let reads = self.daemon.as_ref().map(|daemon| daemon.memory.ingest().store().watch_reads());
+        let complete = async move {
+            let answer = work.await;
+            reads.as_ref().map_or(Ok(()), ReadWatch::check)?;
+            answer
+        };
+        self.run(action, complete).await
+    }
+
+    /// Like [`Self::call`], for work that must succeed while the database fails or that reports its own failures.
+    async fn run<T: Serialize + DeserializeOwned>(
         &self,
         action: Action,
         work: impl Future<Output = Answer<T>>,
@@ -221,11 +247,11 @@ impl<M: MemoryApi> MemoryApi for Authorized<M> {
     }
 
     async fn recall_detailed(&self, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
-        self.call(self.recall_action(&request)?, self.memory.recall_detailed(request)).await
+        self.read(self.recall_action(&request)?, self.memory.recall_detailed(request)).await
     }
 
     async fn context(&self, request: api::ContextRequest) -> Answer<api::ContextResponse> {
-        self.call(query_action(request.run.as_deref()), self.memory.context(request)).await
+        self.read(query_action(request.run.as_deref()), self.memory.context(request)).await
     }
 
     async fn induce(&self, request: api::InduceRequest) -> Answer<api::InduceResponse> {
@@ -247,7 +273,7 @@ impl<M: MemoryApi> MemoryApi for Authorized<M> {
     }
 
     async fn status(&self) -> Answer<api::Status> {
-        self.call(Action::ReadBank, self.memory.status()).await
+        self.run(Action::ReadBank, self.memory.status()).await
     }
 
     async fn show(&self, request: api::ShowRequest) -> Answer<api::ShowResponse> {
@@ -259,7 +285,7 @@ impl<M: MemoryApi> MemoryApi for Authorized<M> {
     }
 
     async fn bank_list(&self) -> Answer<api::BankListResponse> {
-        self.call(Action::ReadBank, self.memory.bank_list()).await
+        self.run(Action::ReadBank, self.memory.bank_list()).await
     }
 
     async fn jobs(&self) -> Answer<api::JobsResponse> {
@@ -311,7 +337,7 @@ impl<M: MemoryApi> MemoryApi for Authorized<M> {
     }
 
     async fn refine(&self, request: api::RefineRequest) -> Answer<api::RefineResponse> {
-        self.call(Action::RecordRuns, self.memory.refine(request)).await
+        self.read(Action::RecordRuns, self.memory.refine(request)).await
     }
 
     async fn drop_run(&self, request: api::DropRunRequest) -> Answer<api::DropRunResponse> {

@@ -81,6 +81,11 @@ impl Action {
         }
     }
 
+    /// Whether the action reads stored lessons or runs and changes nothing.
+    pub(super) fn only_reads(self) -> bool {
+        matches!(self, Self::ReadBank | Self::Explain | Self::ReadSteps | Self::ReadConversations)
+    }
+
     pub(crate) fn access(self) -> Access {
         self.rule().0
     }

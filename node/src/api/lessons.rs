@@ -345,6 +345,48 @@ pub struct ForgetResponse {
     pub left: Vec<String>,
 }
 
+/// Request body of `forget`, which may concern all members.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DetailedForgetRequest {
+    /// Lesson id or prefix.
+    pub id: String,
+    /// Also withdraw the lesson in each bank that has it, and ask the members to erase it. Only its author or a curator
+    /// may.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub everywhere: bool,
+}
+
+/// Response of `forget`, with the effect on other members.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct DetailedForget {
+    #[serde(flatten)]
+    pub forgotten: ForgetResponse,
+    /// With `everywhere`, one entry for each bank that has the lesson.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub banks: Vec<BankErasure>,
+}
+
+/// The effect of `forget` with `everywhere` in one bank.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct BankErasure {
+    #[serde(flatten)]
+    pub bank: super::BankLabel,
+    /// Whether members erase the lesson when they learn of the request.
+    pub in_force: bool,
+    /// Other authors that still teach the lesson. They keep the request from taking effect, unless it is a curator's.
+    pub taught_by: Vec<String>,
+    /// Members whose version, at their latest connection to this node, could not erase. They erase once upgraded.
+    pub cannot_erase: Vec<String>,
+    /// Members that have never connected to this node, so that their version is unknown.
+    pub unknown_version: Vec<String>,
+    /// Former members, which keep what they have read.
+    pub former_members: Vec<String>,
+    /// Why the request has no effect in this bank, or does not reach its members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+}
+
 /// Response of `rate` and `withdraw`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StandingResponse {

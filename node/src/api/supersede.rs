@@ -86,6 +86,9 @@ pub struct SupersedeResponse {
     /// Name of that bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank_name: Option<String>,
+    /// Present if the bank's members do not accept this node, so that they will not get the lesson.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// The lesson that a `teach` request replaced.
@@ -122,6 +125,7 @@ pub(crate) async fn teach(memory: &impl MemoryApi, request: SupersedeRequest) ->
             superseded: None,
             bank: None,
             bank_name: None,
+            warning: None,
         });
     };
     let old = memory.show(ShowRequest { limit: 0, ..ShowRequest::new(prefix) }).await?;
@@ -145,7 +149,13 @@ pub(crate) async fn teach(memory: &impl MemoryApi, request: SupersedeRequest) ->
             ApiError::new(error.code, format!("lesson {new_id} was stored, but {id} was not superseded: {error}"))
         })?
     };
-    Ok(SupersedeResponse { taught, superseded: Some(SupersededLesson { id, effect }), bank: None, bank_name: None })
+    Ok(SupersedeResponse {
+        taught,
+        superseded: Some(SupersededLesson { id, effect }),
+        bank: None,
+        bank_name: None,
+        warning: None,
+    })
 }
 
 async fn retire(memory: &impl MemoryApi, id: &str, successor: &str) -> Answer<SupersedeEffect> {

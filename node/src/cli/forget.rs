@@ -1,33 +1,55 @@
-//! `folklore forget`: erase the text of a lesson from this node.
+//! `folklore forget`: erase the text of a lesson from this node, or from all members.
 
 use clap::Args;
 
 use super::Context;
-use crate::api::{Answer, ForgetRequest, ForgetResponse};
+use crate::{
+    api::{Answer, BankErasure, DetailedForget, DetailedForgetRequest},
+    sanitize::brief,
+};
 
 #[derive(Debug, Args)]
 pub(super) struct ForgetArgs {
     /// Lesson id or prefix
     id: String,
+    /// Also withdraw it, and have every member erase it. Only for its author, the bank's owner or a curator
+    #[arg(long)]
+    everywhere: bool,
 }
 
 pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> Answer<u8> {
-    let answer = context.client()?.post("forget", &ForgetRequest { id: args.id }).await?;
+    let request = DetailedForgetRequest { id: args.id, everywhere: args.everywhere };
+    let answer = context.client()?.post("forget", &request).await?;
     context.show(&answer, text)?;
     Ok(0)
 }
 
-fn text(response: &ForgetResponse) -> String {
+fn text(DetailedForget { forgotten: response, banks }: &DetailedForget) -> String {
     let what = match (response.erased, response.again) {
         (true, _) => "its text was erased from this node",
         (false, true) if response.left.is_empty() => "it was already forgotten and no text remains",
         (false, true) => "it was already forgotten",
         (false, false) => "its text was not stored on this node",
     };
-    let mut out = format!("{} is forgotten: {what}; it will not be fetched from peers again", response.id);
-    for left in &response.left {
-        out.push_str("\nbut ");
-        out.push_str(left);
-    }
-    out
+    let mut lines = vec![format!("{} is forgotten: {what}; it will not be fetched from peers again", response.id)];
+    lines.extend(response.left.iter().map(|left| format!("but {left}")));
+    lines.extend(banks.iter().flat_map(bank_lines));
+    lines.join("\n")
+}
+
+fn bank_lines(erasure: &BankErasure) -> Vec<String> {
+    let outcome = match &erasure.problem {
+        Some(problem) => format!("the members will not erase it at this node's request: {problem}"),
+        None if erasure.in_force => "it is withdrawn, and each member erases it at its next sync".into(),
+        None => "this node's teaching is withdrawn, but the members keep the text for now".into(),
+    };
+    let lists = [
+        ("it is erased once these authors withdraw it, or a curator forgets it everywhere", &erasure.taught_by),
+        ("these older nodes cannot erase it until they are upgraded, and may pass it on", &erasure.cannot_erase),
+        ("these members have not connected to this node, and may be too old to erase it", &erasure.unknown_version),
+        ("these former members keep what they have read", &erasure.former_members),
+    ];
+    let lists = lists.into_iter().filter(|(_, nodes)| !nodes.is_empty());
+    let lists = lists.map(|(label, nodes)| format!("  {label}: {}", nodes.join(", ")));
+    std::iter::once(format!("bank '{}': {outcome}", brief(&erasure.bank.bank_name))).chain(lists).collect()
 }

@@ -80,7 +80,7 @@ fn unfenced(text: &str) -> &str {
     })
 }
 
-fn shown(SupersedeResponse { taught: response, superseded, bank, bank_name }: &SupersedeResponse) -> String {
+fn shown(SupersedeResponse { taught: response, superseded, bank, bank_name, warning }: &SupersedeResponse) -> String {
     let mut text = match (&response.merged_into, response.new) {
         (Some(other), _) => format!("{} says almost the same as {other}: added to that one", response.id),
         (None, true) => format!("learned {}", response.id),
@@ -100,6 +100,7 @@ fn shown(SupersedeResponse { taught: response, superseded, bank, bank_name }: &S
     if let Some(line) = hidden {
         text.push_str(&format!("\n  {line}"));
     }
+    text.extend(warning.iter().map(|warning| format!("\n  warning: {warning}")));
     if let Some(old) = superseded {
         let effect = match old.effect {
             SupersedeEffect::Withdrawn => "is withdrawn",

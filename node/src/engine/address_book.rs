@@ -62,7 +62,7 @@ impl Engine {
             let short = p.addresses.iter().filter(|a| a.len() <= MAX_BOOK_ADDRESS_BYTES);
             short.take(MAX_BOOK_ADDRESSES).cloned().collect()
         };
-        let seen = self.book.seen.updated(self.node.peers()).truncated();
+        let seen = self.book.seen.updated(&self.node).truncated();
         let mut book = AddressBook { seen, ..AddressBook::default() };
         for (id, peer) in kept {
             let list = if peer.is_named() { &mut book.peers } else { &mut book.met };

@@ -273,9 +273,9 @@ impl Engine {
     pub(super) fn serve_listing(&self, ticket: Ticket, peer: AuthorId, bank: BankId, names: Vec<TaskName>) {
         let known = Arc::clone(&self.task_names);
         let failed = Event::AttemptsFound { ticket, tasks: Vec::new() };
-        self.spawn_blocking(Some(failed), move |store, catalogue| {
+        self.spawn_read(ticket, failed, move |store, catalogue| {
             let tasks = list_tasks((store, catalogue), &known, &peer, &bank, names);
-            vec![Event::AttemptsFound { ticket, tasks }]
+            Event::AttemptsFound { ticket, tasks }
         });
     }
 
@@ -289,9 +289,9 @@ impl Engine {
     ) {
         let transfers = Arc::clone(&self.transfers);
         let failed = Event::AttemptLoaded { ticket, bytes: Vec::new(), left: 0 };
-        self.spawn_blocking(Some(failed), move |store, catalogue| {
+        self.spawn_read(ticket, failed, move |store, catalogue| {
             let (bytes, left) = transfers.piece((store, catalogue), &peer, run, offset, budget);
-            vec![Event::AttemptLoaded { ticket, bytes, left }]
+            Event::AttemptLoaded { ticket, bytes, left }
         });
     }
 }

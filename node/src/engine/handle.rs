@@ -3,7 +3,8 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use folklore_protocol::{
-    AuthorId, BankId, Event, Lesson, Record, RunDigest, Search, SearchOutcome, attempts::TaskName, message::MAX_NEAR,
+    AuthorId, BankId, Event, Lesson, Record, Roster, RunDigest, Search, SearchOutcome, attempts::TaskName,
+    message::MAX_NEAR,
 };
 use folklore_store::error::WriteError;
 use parking_lot::Mutex;
@@ -41,6 +42,7 @@ pub(super) enum Command {
         reply: oneshot::Sender<Option<Vec<u8>>>,
     },
     BankPeers(BankId, oneshot::Sender<BankPeers>),
+    RefusedBy(BankId, Arc<Roster>, oneshot::Sender<Option<String>>),
     CloseBank(BankId, oneshot::Sender<()>),
     DropPeer(AuthorId, oneshot::Sender<bool>),
     Observations(oneshot::Sender<Observations>),

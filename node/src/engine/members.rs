@@ -1,8 +1,8 @@
 //! Passes rosters to the state machine, and remembers which peers share each bank.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{Access, AuthorId, BankId, Capabilities, Event, Peers, QueryEvent};
+use folklore_protocol::{Access, AuthorId, BankId, Capabilities, Event, Node, QueryEvent};
 use serde::{Deserialize, Serialize};
 
 use super::{Command, Engine, EngineHandle, Stopped};
@@ -20,6 +20,8 @@ pub struct BankPeers {
     pub outdated: Vec<AuthorId>,
     /// Query-only members that have connected to this node. They are not among `sharing`.
     pub query_only: Vec<AuthorId>,
+    /// Those of `sharing` and `query_only` whose version does not erase lessons on request.
+    pub cannot_erase: Vec<AuthorId>,
     /// Connected peers that do not accept this node as a reader.
     pub locked_out_by: Vec<AuthorId>,
 }
@@ -32,27 +34,62 @@ pub(super) struct SeenPeers(Vec<(BankId, AuthorId, PeerKind)>);
 /// Variant order is part of the stored format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum PeerKind {
+    /// Enforces membership, but does not erase.
     Full,
     Outdated,
     QueryOnly,
+    FullErasing,
+    QueryOnlyErasing,
+    /// Demands credentials that this node lacks, or has stopped sharing the bank with it.
+    Refusing,
+}
+
+impl PeerKind {
+    fn is_query_only(self) -> bool {
+        matches!(self, Self::QueryOnly | Self::QueryOnlyErasing)
+    }
 }
 
 impl SeenPeers {
     /// Replaces the entries of the peers that have completed a handshake. At the limit, small banks take precedence,
     /// so that a public bank cannot displace a team.
-    pub(super) fn updated(&self, peers: &Peers) -> Self {
-        let mut seen = self.0.clone();
-        seen.retain(|(_, id, _)| peers.get(id).is_none_or(|peer| peer.capabilities().is_none()));
+    pub(super) fn updated(&self, node: &Node) -> Self {
+        let (peers, open) = (node.peers(), BTreeSet::from_iter(node.banks()));
+        let mut seen: BTreeMap<(BankId, AuthorId), PeerKind> = BTreeMap::new();
+        let greeted = peers.iter().filter(|(_, peer)| peer.greeted);
+        let shared: BTreeSet<&BankId> = greeted.flat_map(|(_, peer)| peer.held_banks()).collect();
+        for (bank, id, kind) in &self.0 {
+            let is_replaced = peers.get(id).is_some_and(|peer| peer.capabilities().is_some());
+            if !is_replaced && *kind != PeerKind::Refusing {
+                seen.insert((*bank, *id), *kind);
+            } else if open.contains(bank) && !shared.contains(bank) && !kind.is_query_only() {
+                // Overwritten below if the peer still has the bank. A refusal is dropped once any member accepts the node.
+                seen.insert((*bank, *id), PeerKind::Refusing);
+            }
+        }
+        for bank in open.iter().filter(|bank| !shared.contains(bank)) {
+            seen.extend(node.locked_out_by(bank).into_iter().map(|id| ((*bank, id), PeerKind::Refusing)));
+        }
         for (id, peer) in peers.iter() {
-            let outdated = peer.capabilities().is_some_and(|it| !it.contains(Capabilities::MEMBERSHIP));
-            let kind = if outdated { PeerKind::Outdated } else { PeerKind::Full };
-            seen.extend(peer.held_banks().map(|bank| (*bank, *id, kind)));
-            seen.extend(peer.queried_banks().iter().map(|bank| (*bank, *id, PeerKind::QueryOnly)));
+            let lacks = |capability| peer.capabilities().is_some_and(|it| !it.contains(capability));
+            let (holder, querying) = match (lacks(Capabilities::MEMBERSHIP), lacks(Capabilities::ERASURE)) {
+                (true, _) => (PeerKind::Outdated, PeerKind::QueryOnly),
+                (false, true) => (PeerKind::Full, PeerKind::QueryOnly),
+                (false, false) => (PeerKind::FullErasing, PeerKind::QueryOnlyErasing),
+            };
+            seen.extend(peer.held_banks().map(|bank| ((*bank, *id), holder)));
+            seen.extend(peer.queried_banks().iter().map(|bank| ((*bank, *id), querying)));
         }
         let mut sizes: BTreeMap<BankId, usize> = BTreeMap::new();
-        seen.iter().for_each(|(bank, ..)| *sizes.entry(*bank).or_default() += 1);
-        seen.sort_unstable_by_key(|entry| (sizes[&entry.0], entry.2, *entry));
+        seen.keys().for_each(|(bank, _)| *sizes.entry(*bank).or_default() += 1);
+        let mut seen: Vec<_> = seen.into_iter().map(|((bank, id), kind)| (bank, id, kind)).collect();
+        seen.sort_unstable_by_key(|entry| (sizes[&entry.0], entry.2.is_query_only(), entry.2, *entry));
         Self(seen)
+    }
+
+    /// The peers that did not accept this node in `bank` at their latest handshake.
+    pub(super) fn refusing(&self, bank: &BankId) -> impl Iterator<Item = AuthorId> {
+        self.0.iter().filter(move |(of, _, kind)| of == bank && *kind == PeerKind::Refusing).map(|(_, id, _)| *id)
     }
 
     pub(super) fn truncated(mut self) -> Self {
@@ -123,13 +160,14 @@ impl Engine {
     }
 
     pub(super) fn bank_peers(&self, bank: &BankId) -> BankPeers {
-        let SeenPeers(mut seen) = self.book.seen.updated(self.node.peers());
+        let SeenPeers(mut seen) = self.book.seen.updated(&self.node);
         seen.retain(|(of, ..)| of == bank);
         let of = |kinds: &[PeerKind]| seen.iter().filter(|it| kinds.contains(&it.2)).map(|it| it.1).collect();
         BankPeers {
-            sharing: of(&[PeerKind::Full, PeerKind::Outdated]),
+            sharing: of(&[PeerKind::FullErasing, PeerKind::Full, PeerKind::Outdated]),
             outdated: of(&[PeerKind::Outdated]),
-            query_only: of(&[PeerKind::QueryOnly]),
+            query_only: of(&[PeerKind::QueryOnlyErasing, PeerKind::QueryOnly]),
+            cannot_erase: of(&[PeerKind::Full, PeerKind::Outdated, PeerKind::QueryOnly]),
             locked_out_by: self.node.locked_out_by(bank),
         }
     }

@@ -2,10 +2,10 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome};
+use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
 use folklore_store::catalogue::Catalogue;
 
-use super::{Command, Engine, EngineHandle, Stopped, requests::Waiter};
+use super::{Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
 use crate::metrics::Direction;
 
 impl EngineHandle {
@@ -34,6 +34,7 @@ impl Engine {
             QueryEffect::Search { ticket, bank, search, deadline } => {
                 let (clock, searching) = (self.clock, self.searching.clone());
                 let task = self.catalogue_task(
+                    Some(ticket),
                     move |catalogue| (clock.now() <= deadline).then(|| catalogue.serve_search(&bank, &search)),
                     move |hits| Some(QueryEvent::Found { ticket, hits }),
                 );
@@ -44,6 +45,7 @@ impl Engine {
             }
             QueryEffect::LoadClaims { ticket, bank, lessons } => {
                 tokio::task::spawn_blocking(self.catalogue_task(
+                    Some(ticket),
                     move |catalogue| catalogue.changed_claims(&bank, &lessons),
                     move |changed| Some(QueryEvent::ClaimsLoaded { ticket, changed }),
                 ));
@@ -56,10 +58,11 @@ impl Engine {
                         .ok()
                 };
                 let event = move |lessons: Option<_>| Some(QueryEvent::Cached { ticket, lessons: lessons? });
-                tokio::task::spawn_blocking(self.catalogue_task(list, event));
+                tokio::task::spawn_blocking(self.catalogue_task(None, list, event));
             }
             QueryEffect::UpdateCached { ticket, bank, records } => {
                 tokio::task::spawn_blocking(self.catalogue_task(
+                    None,
                     move |catalogue| catalogue.update_cached(&bank, records),
                     move |stored| stored.then_some(QueryEvent::Updated { ticket }),
                 ));
@@ -75,16 +78,21 @@ impl Engine {
     }
 
     /// A blocking task that reports the result of `work` as an event. A panic gives the default result.
+    /// `for_peer` is the ticket of a peer's request, which is refused if the database fails meanwhile.
     fn catalogue_task<T: Default>(
         &self,
+        for_peer: Option<Ticket>,
         work: impl FnOnce(&Catalogue) -> T + Send + 'static,
         event: impl FnOnce(T) -> Option<QueryEvent> + Send + 'static,
     ) -> Box<dyn FnOnce() + Send> {
-        let (catalogue, done) = (self.catalogue.clone(), self.query_done.clone());
+        let (store, catalogue, done) = (self.store.clone(), self.catalogue.clone(), self.done.clone());
         Box::new(move || {
-            if let Some(event) = event(catch_unwind(AssertUnwindSafe(|| work(&catalogue))).unwrap_or_default()) {
+            let reads = store.watch_reads();
+            let event = event(catch_unwind(AssertUnwindSafe(|| work(&catalogue))).unwrap_or_default());
+            let refused = for_peer.filter(|_| reads.check().is_err()).map(TaskResult::ReadFailed);
+            if let Some(result) = refused.or(event.map(TaskResult::Query)) {
                 // Fails only once the engine has stopped.
-                let _ = done.send(event);
+                let _ = done.send(result);
             }
         })
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use folklore_protocol::{BankId, Item, Lesson, Record, RecordId, message::ITEMS_BUDGET_BYTES};
 use folklore_store::{bank::Store, catalogue::Catalogue};
 
-/// A bank's records, except those whose body is lost. Anti-entropy then fetches those again with their body.
+/// A bank's records, except those whose body is awaited. Anti-entropy then fetches those again with their body.
 pub(super) fn complete_records(store: &Store, catalogue: &Catalogue, bank: &BankId) -> Vec<RecordId> {
     let mut held = store.record_ids(bank);
-    let missing = store.missing_bodies(bank);
+    let missing = catalogue.awaited_bodies(bank);
     if missing.is_empty() {
         return held;
     }
@@ -28,9 +28,11 @@ fn to_item(record: &Record, lesson: Option<&Lesson>) -> Item {
     Item { record: record.bytes().to_vec(), body: lesson.map(|l| l.bytes().to_vec()) }
 }
 
-/// Loads records and bodies up to a byte budget, but at least one. Also returns missing and unreadable ids.
+/// Loads records and the bodies that may be shared, up to a byte budget but at least one. Also returns missing and
+/// unreadable ids.
 pub(super) fn load(
     store: &Store,
+    catalogue: &Catalogue,
     bank: &BankId,
     ids: Vec<RecordId>,
     budget_bytes: usize,
@@ -42,7 +44,7 @@ pub(super) fn load(
             absent.push(id);
             continue;
         };
-        let item = to_item(&record, lesson.as_ref());
+        let item = to_item(&record, lesson.as_ref().filter(|lesson| catalogue.may_share(bank, &lesson.id())));
         used += item.len();
         if used > budget_bytes && !items.is_empty() {
             break;

@@ -124,7 +124,7 @@ impl Engine {
             tracing::debug!(%error, "cannot start dial");
             self.neighbours.dial_failed(&target, &error);
             // Queued, because the state machine's effects are still being drained.
-            let _ = self.done.send(Event::DialFailed { target, own });
+            let _ = self.done.send(super::TaskResult::Event(Event::DialFailed { target, own }));
         }
     }
 }

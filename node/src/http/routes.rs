@@ -72,7 +72,12 @@ fn lessons<M: MemoryApi>() -> Vec<Route<M>> {
             "Retract a lesson",
             |m, q| async move { m.withdraw_in_bank(q).await },
         ),
-        Route::post("/v1/forget", ManageNode, "Erase a lesson's text", |m, q| async move { m.forget(q).await }),
+        Route::post(
+            "/v1/forget",
+            ManageNode,
+            "Erase a lesson's text",
+            |m, q| async move { m.forget_detailed(q).await },
+        ),
     ]
 }
 

@@ -112,7 +112,10 @@ impl<'a> Deduplicator<'a> {
         let Writer { store, catalogue, .. } = self.writer;
         let is_private = store.banks().iter().any(|bank| bank.id == self.bank && !bank.is_public());
         let tags = recovery_key(lesson).map_or_else(|| lesson.tags.iter().map(String::as_str).collect(), Vec::from);
-        let (mut withdrawn, mut of_peer) = (store.is_forgotten(&lesson.id()), None);
+        // A member that joined after the withdrawal has the claims, but no text to compare.
+        let is_withheld =
+            is_private && !catalogue.holds(&lesson.id()) && !catalogue.may_share(&self.bank, &lesson.id());
+        let (mut withdrawn, mut of_peer) = (is_withheld || store.is_forgotten(&lesson.id()), None);
         for id in catalogue.tagged_ids(&tags) {
             let Some((_, state, standing)) = catalogue.standing(&id, Some(&self.bank)) else { continue };
             let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| same_identity(lesson, it)) else {

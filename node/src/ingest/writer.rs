@@ -67,7 +67,7 @@ impl Writer {
         let records = commit.records.into_iter().filter_map(|(record, body)| match record.claim().body() {
             Some(id) if self.store.is_forgotten(&id) => Some((record, None)),
             // Left for anti-entropy, which fetches it again with its body.
-            Some(id) if !self.store.has_lesson(&id) => None,
+            Some(id) if !self.store.has_lesson(&id) && self.catalogue.teaches(&bank, &id) => None,
             _ => Some((record, body)),
         });
         self.engine.event_blocking(engine::published(bank, records))?;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{
-    AuthorId, Change, Claim, InvitationId, Policy, Statement,
+    AuthorId, Change, Claim, InvitationId, LessonId, Policy, Statement,
     bank::{Access, MAX_POLICY_KEYS},
 };
 use parking_lot::Mutex;
@@ -106,9 +106,13 @@ impl Governance {
     }
 
     fn commit(&self, before: &Members, change: Change) -> Answer<BankChange> {
-        self.ingest.claim(&before.bank.id, change.claims)?;
+        let (catalogue, bank) = (&self.banks.catalogue, &before.bank.id);
+        let awaited = catalogue.awaited_bodies(bank);
+        self.ingest.claim(bank, change.claims)?;
+        let mut revived = catalogue.awaited_bodies(bank);
+        revived.retain(|id| awaited.binary_search(id).is_err());
         let after = Members::of(&self.banks, before.bank.clone())?;
-        let warnings = after.outdated_warning().into_iter().collect();
+        let warnings = after.outdated_warning().into_iter().chain(revived_warning(&revived)).collect();
         Ok(BankChange { policy: after.policy(), tickets_closed: change.closes, kept: ids(&change.kept), warnings })
     }
 
@@ -140,6 +144,18 @@ impl Governance {
             }
         }
     }
+}
+
+/// A curator's withdrawals and erasures end with its role.
+fn revived_warning(lessons: &[LessonId]) -> Option<String> {
+    let lessons: Vec<String> = lessons.iter().map(ToString::to_string).collect();
+    (!lessons.is_empty()).then(|| {
+        format!(
+            "these lessons are no longer withdrawn or erased, and return if any member still has their text; \
+             'folklore forget --everywhere ID' prevents that: {}",
+            lessons.join(", ")
+        )
+    })
 }
 
 fn find(members: &Members, name: &str) -> Option<InvitationId> {

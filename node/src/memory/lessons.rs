@@ -1,9 +1,12 @@
 //! The lesson service: teach, rate, withdraw, forget, show and list.
 
+mod erasure;
+
 use std::sync::Arc;
 
 use folklore_protocol::{
-    AuthorId, BankId, Claim, Evidence, LessonId, Outcome, canonical::Lines, claim::MAX_REASON_BYTES,
+    AuthorId, BankId, Claim, Evidence, LessonDraft, LessonId, LessonKind, Outcome, canonical::Lines,
+    claim::MAX_REASON_BYTES,
 };
 use folklore_store::{
     bank::{BankInfo, Store},
@@ -172,7 +175,11 @@ impl Lessons {
                 reason.len()
             )));
         }
-        self.ingest.claim(&bank.id, vec![claim(reason)])?;
+        let claim = claim(reason);
+        if claim.is_erasure() {
+            return Err(ApiError::bad_request("that reason is reserved for 'folklore forget --everywhere'"));
+        }
+        self.ingest.claim(&bank.id, vec![claim])?;
         let mut standing = self.standing_of(id, bank)?;
         standing.response.redacted = redactions.report();
         Ok(standing)
@@ -219,22 +226,31 @@ impl Lessons {
                 "lesson {id} is quarantined: part of it looks like a secret ({rule}). Its author can withdraw it"
             )));
         }
-        if self.store.is_forgotten(&id) {
+        if self.store.is_erased(&id) && !self.catalogue.teaches(&bank.id, &id) {
+            return Err(ApiError::not_found(format!("lesson {id} was withdrawn, and its text is erased")));
+        }
+        if self.store.is_forgotten(&id) && !self.store.is_erased(&id) {
             return Err(ApiError::not_found(format!(
                 "lesson {id} was forgotten here; 'folklore teach' would bring it back"
             )));
         }
-        let lesson = self.catalogue.lesson(&id)?.ok_or_else(|| {
-            ApiError::not_found(format!("no peer has sent the text of lesson {id} yet; it is requested at every sync"))
-        })?;
         let (_, state, standing) = self
             .catalogue
             .standing(&id, Some(&bank.id))
             .ok_or_else(|| ApiError::not_found(format!("no bank has a record of lesson {id}")))?;
+        let lesson = match self.catalogue.lesson(&id)? {
+            Some(lesson) => to_view(&lesson),
+            None if standing.withdrawn => withheld_view(&id),
+            None => {
+                return Err(ApiError::not_found(format!(
+                    "no peer has sent the text of lesson {id} yet; it is requested at every sync"
+                )));
+            }
+        };
         let (claims, total) = self.catalogue.claims_page(&bank.id, &id, request.offset, request.limit)?;
         let end = request.offset.saturating_add(claims.len());
         Ok(api::ShowResponse {
-            lesson: to_view(&lesson),
+            lesson,
             standing: to_standing(state, &standing),
             authors: standing.authors.iter().map(ToString::to_string).collect(),
             claims: claims.iter().map(to_claim).collect(),
@@ -276,4 +292,19 @@ impl Lessons {
         let end = request.offset.saturating_add(request.limit);
         Ok(api::ListResponse { lessons: lessons.collect(), total: total as u64, next: (end < total).then_some(end) })
     }
+}
+
+/// Stands in for a withdrawn lesson whose text this node never received, so that its claims can still be shown.
+fn withheld_view(id: &LessonId) -> api::LessonView {
+    let fields = LessonDraft {
+        kind: LessonKind::Strategy,
+        title: "(text withheld)".into(),
+        applies_when: String::new(),
+        not_when: String::new(),
+        content: "The lesson was withdrawn before this node received its text.".into(),
+        task: String::new(),
+        domain: String::new(),
+        tags: Vec::new(),
+    };
+    api::LessonView { id: id.to_string(), fields }
 }

@@ -128,6 +128,7 @@ impl Peers {
             now.peers.retain(|peer| only.is_some() || !peer.banks.is_empty() || !query_only.contains(&peer.id));
             let answer = sync_progress(&before, &now, only, began);
             if answer.complete || Instant::now() >= deadline {
+                self.finish_erasures(deadline).await;
                 return Ok(answer);
             }
             if asked.elapsed() >= RETRY_INTERVAL {
@@ -137,6 +138,13 @@ impl Peers {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Waits for the erasures that the received records request. After a failure or the deadline, the engine continues.
+    async fn finish_erasures(&self, deadline: Instant) {
+        let catalogue = self.catalogue.clone();
+        let erasing = tokio::task::spawn_blocking(move || catalogue.erase_requested());
+        let _ = tokio::time::timeout_at(deadline.into(), erasing).await;
     }
 
     /// Whether a key has left, or was removed or rotated, and shares no other bank. A sync does not wait for it.

@@ -1,7 +1,7 @@
 //! Bundles: the signed records of one bank in a file, for sites without a link.
 //!
 //! The [container](super::container) holds the bank's id, then each record followed by its lesson body (empty if there
-//! is none), then an empty entry.
+//! is none, or the lesson is withdrawn), then an empty entry.
 
 use std::{
     fs::File,
@@ -27,20 +27,23 @@ const BATCH: usize = 512;
 const MAX_PASSES: usize = 8;
 const READ: &str = "read the bundle";
 
-pub(crate) fn write(store: &Store, bank: &BankInfo, out: &mut dyn Write) -> Answer<()> {
+pub(crate) fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> Answer<()> {
     local_bank::check_shareable(bank)?;
-    write_records(store, &bank.id, out).map_err(cannot("write the bundle"))
+    write_records(ingest, &bank.id, out).map_err(cannot("write the bundle"))
 }
 
-fn write_records(store: &Store, bank: &BankId, out: &mut dyn Write) -> io::Result<()> {
+fn write_records(ingest: &Ingest, bank: &BankId, out: &mut dyn Write) -> io::Result<()> {
+    let (store, reads) = (ingest.store(), ingest.store().watch_reads());
     let mut writer = Writer::new(Kind::Bundle, out)?;
     writer.push(&bank.0)?;
     for ids in store.record_ids(bank).chunks(BATCH) {
         for (record, lesson) in store.records(ids).map_err(io::Error::other)? {
+            let lesson = lesson.filter(|lesson| ingest.catalogue().may_share(bank, &lesson.id()));
             writer.push(record.bytes())?;
             writer.push(lesson.as_ref().map_or(&[], |lesson| lesson.bytes()))?;
         }
     }
+    reads.check().map_err(io::Error::other)?;
     writer.push(&[])?;
     writer.finish()
 }
@@ -111,7 +114,7 @@ fn admit_all(ingest: &Ingest, mut reader: Reader<'_>, report: &mut BundleReport)
 /// Whether the store lacks the record or its body. Skipping the others saves verifying their signatures.
 fn is_news(store: &Store, item: &Incoming) -> Answer<bool> {
     let Some(record) = store.record(&item.record.id())? else { return Ok(true) };
-    let is_missing = |id: LessonId| !store.has_lesson(&id) && !store.is_forgotten(&id);
+    let is_missing = |id: LessonId| !store.has_lesson(&id) && (!store.is_forgotten(&id) || store.is_erased(&id));
     Ok(item.body.is_some() && record.claim().body().is_some_and(is_missing))
 }
 

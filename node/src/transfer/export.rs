@@ -38,10 +38,18 @@ impl Export<'_> {
     /// `None` for a lesson that `list` would not show, or that the request excludes.
     fn line(&self, id: LessonId) -> Answer<Option<ExportLine>> {
         let catalogue = self.ingest.catalogue();
-        let visible = self.banks.iter().find_map(|bank| {
-            let (_, state, standing) = catalogue.standing(&id, Some(&bank.id))?;
-            (!matches!(state, State::Withdrawn | State::Quarantined)).then_some((bank, state, standing))
-        });
+        let mut visible = None;
+        for bank in &self.banks {
+            match catalogue.standing(&id, Some(&bank.id)) {
+                Some((_, State::Withdrawn | State::Quarantined, _)) => {}
+                Some((_, state, standing)) => {
+                    visible = Some((bank, state, standing));
+                    break;
+                }
+                // The bank has no record of the lesson, unless reading one fails.
+                None => drop(catalogue.claims(&bank.id, &id)?),
+            }
+        }
         let Some((bank, state, standing)) = visible.filter(|_| catalogue.kept_back_by(&id).is_none()) else {
             return Ok(None);
         };

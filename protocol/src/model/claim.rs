@@ -18,6 +18,9 @@ pub const MAX_NAME_BYTES: usize = 128;
 /// Maximum length of [`Evidence::injected`].
 pub const MAX_INJECTED: usize = 32;
 
+/// The reason of a withdrawal that also requests erasure. It is stored in signed records, so never edit it.
+const ERASURE_REASON: &str = "[erase everywhere]";
+
 /// The BLAKE3 hash of a run. Links a claim to its source run without revealing the run.
 pub type RunDigest = [u8; 32];
 
@@ -206,6 +209,16 @@ pub enum Claim {
 }
 
 impl Claim {
+    /// A withdrawal that also asks members to erase the lesson's body. See [`Disclosure`](crate::Disclosure).
+    pub fn erasure(lesson_id: LessonId) -> Self {
+        Self::Withdrawn { lesson_id, reason: ERASURE_REASON.into() }
+    }
+
+    /// Whether the claim is an [erasure](Claim::erasure).
+    pub fn is_erasure(&self) -> bool {
+        matches!(self, Self::Withdrawn { reason, .. } if reason == ERASURE_REASON)
+    }
+
     /// The lesson the claim is about, if it is about one.
     pub fn lesson_id(&self) -> Option<LessonId> {
         match self {

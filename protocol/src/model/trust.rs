@@ -9,7 +9,7 @@ mod fingerprint;
 mod judge;
 
 pub use self::{
-    assessment::{Assessment, Basis, Discount, Standing, State, Viewer, Vote, VoteKind},
+    assessment::{Assessment, Basis, Disclosure, Discount, Standing, State, Viewer, Vote, VoteKind},
     credibility::Credibility,
     fingerprint::Fingerprint,
 };

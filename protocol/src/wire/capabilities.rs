@@ -24,6 +24,9 @@ impl Capabilities {
     /// Answers routed queries and serves query-only members. A driver that handles
     /// [`QueryEffect`](crate::QueryEffect) adds this with [`Node::set_capabilities`](crate::Node::set_capabilities).
     pub const QUERIES: Self = Self(4);
+    /// Withholds and erases lesson bodies according to their [`Disclosure`](crate::Disclosure). It adds no message: peers
+    /// use it to tell which members will not erase.
+    pub const ERASURE: Self = Self(8);
     /// The features that work with every driver.
     pub const SUPPORTED: Self = Self(Self::EXTENSIONS.0 | Self::MEMBERSHIP.0);
 

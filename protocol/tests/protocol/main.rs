@@ -3,6 +3,7 @@
 mod access;
 mod attempts;
 mod contract;
+mod disclosure;
 mod fixture;
 mod introductions;
 mod node;

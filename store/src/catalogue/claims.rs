@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{
-    Assessment, AuthorId, Claim, Fingerprint, Lesson, LessonId, Record, RecordId, Standing, State, Tally, Viewer,
+    Assessment, AuthorId, Claim, Disclosure, Fingerprint, Lesson, LessonId, Record, RecordId, Standing, State, Tally,
+    Viewer,
 };
 use parking_lot::Mutex;
 
@@ -28,6 +29,8 @@ pub(super) struct ClaimSummary {
     pub state: Option<State>,
     /// A live `Taught` record.
     pub teaching: Option<RecordId>,
+    /// Present together with `standing`.
+    pub disclosure: Option<Disclosure>,
     /// Whether every record was readable.
     pub complete: bool,
 }
@@ -149,11 +152,13 @@ impl Inner {
         if let Some(cached) = self.summaries.get(number, id) {
             return cached;
         }
+        let reads = store.watch_reads();
         let (assessment, complete) = self.assess(store, number, id);
+        let disclosure = assessment.as_ref().map(|it| it.disclosure);
         let teaching = assessment.as_ref().and_then(Assessment::teaching);
         let (state, standing) = assessment.map(|it| (it.state, it.standing)).unzip();
-        let summary = ClaimSummary { standing, state, teaching, complete };
-        if self.claims_of(number, id).len() >= CACHE_MIN_RECORDS {
+        let summary = ClaimSummary { standing, state, teaching, disclosure, complete };
+        if self.claims_of(number, id).len() >= CACHE_MIN_RECORDS && reads.check().is_ok() {
             self.summaries.put(number, id, &summary);
         }
         summary
@@ -217,7 +222,7 @@ impl Inner {
 }
 
 /// Tallies one lesson's records, and reports whether all were readable.
-fn read_tally(store: &Store, owner: &AuthorId, claims: &[ClaimKey]) -> (Tally, bool) {
+pub(super) fn read_tally(store: &Store, owner: &AuthorId, claims: &[ClaimKey]) -> (Tally, bool) {
     let mut tally = Tally::new(*owner);
     let complete = store.each_readable(claims.iter().map(|(.., id)| *id), |record| tally.apply(record));
     (tally, complete)

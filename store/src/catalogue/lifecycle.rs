@@ -111,6 +111,7 @@ impl Catalogue {
             match inner.load_snapshot(snapshot, &store) {
                 Some(below) => {
                     (first, opening.from_file) = (below, true);
+                    inner.recheck_withdrawn();
                     for slot in without_vectors {
                         inner.embed(&store, slot);
                     }
@@ -133,6 +134,7 @@ impl Catalogue {
             vectors,
             inner: RwLock::new(inner),
             spaces: Mutex::default(),
+            erasure: Default::default(),
             maintenance,
             opening,
         };

@@ -32,7 +32,9 @@ const ERROR_CANDIDATES: usize = 16;
 impl Catalogue {
     /// The best lessons for a task or for error output, among the local banks and `offered`.
     pub fn recall(&self, query: &str, options: &Wish, offered: &[Offered]) -> Result<Recalled, ReadError> {
-        Ok(self.recall_each(query, std::slice::from_ref(options), offered).pop().unwrap_or_default())
+        let reads = self.store.watch_reads();
+        let recalled = self.recall_each(query, std::slice::from_ref(options), offered).pop().unwrap_or_default();
+        reads.check().map(|()| recalled)
     }
 
     /// Like [`Catalogue::recall`], with one result per set of options. An external embedder is called only once.

@@ -120,6 +120,7 @@ impl Inner {
             return None;
         }
         let (assessment, slot) = (assessment?, self.slot(id));
+        self.unsettled.note(number, *id, slot.is_some(), assessment.disclosure);
         let trust = &mut self.bank_states[usize::from(number)].trust;
         trust.credibility.update(*id, &assessment);
         let slot = slot?;

@@ -12,6 +12,7 @@ pub(super) use super::entries::{Entry, View};
 use super::{
     Wish,
     claims::SummaryCache,
+    disclosure::Unsettled,
     embedders::ExternalEmbedders,
     entries::{Entries, kind_index},
     is_hidden,
@@ -47,6 +48,8 @@ pub(super) struct Inner {
     pub embedders: ExternalEmbedders,
     /// Cached standings of lessons with many claims.
     pub summaries: SummaryCache,
+    /// Lessons whose body may have to be erased or fetched.
+    pub unsettled: Unsettled,
     /// The lessons used from query-only banks.
     pub cache: super::remote::Cache,
 }
@@ -108,6 +111,11 @@ impl Claims {
         self.of(lesson).next().is_some()
     }
 
+    /// The lesson of each record, ascending from `first`.
+    pub fn lessons_from(&self, first: LessonId) -> impl Iterator<Item = LessonId> {
+        self.0.range((first, (0, 0, RecordId([0; 32])))..).map(|(lesson, _)| *lesson)
+    }
+
     /// All claims, ordered by lesson.
     pub fn iter(&self) -> impl Iterator<Item = &(LessonId, ClaimKey)> {
         self.0.iter()
@@ -152,6 +160,7 @@ impl Inner {
             unjudged: 0..0,
             embedders: ExternalEmbedders::default(),
             summaries: SummaryCache::default(),
+            unsettled: Unsettled::default(),
             cache: Default::default(),
         }
     }

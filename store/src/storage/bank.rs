@@ -56,7 +56,7 @@ pub use self::{
     lost::Lost,
     maintenance::Upkeep,
     missing::Refilled,
-    read::MAX_UNREADABLE,
+    read::{MAX_UNREADABLE, ReadWatch},
     scan::Damaged,
     verify::{VerifyProgress, VerifyReport, verify_files},
 };
@@ -88,6 +88,8 @@ const SETTING_PREFIX: &str = "bank:";
 const SETTING_OWN: &str = "bank:own-authors";
 const SETTING_SEQ_FLOOR: &str = "bank:seq-floor";
 const SETTING_MARKER: &str = "bank:marker";
+/// Followed by a lesson id. Not empty if the lesson's tombstone is revocable.
+const SETTING_REVOCABLE: &str = "bank:revocable/";
 /// Set while text that was forgotten is still in the database file.
 const SETTING_REWRITE_OWED: &str = "bank:rewrite-owed";
 /// Set while data derived from forgotten text may remain in the catalogue's files.

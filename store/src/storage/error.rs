@@ -131,7 +131,9 @@ pub enum ReadError {
         detail: String,
     },
     /// The database returned an error.
-    #[error("the bank could not be read ({0}): check the disk, then restart to run recovery")]
+    #[error(
+        "the bank could not be read ({0}): free some space or check the disk; if this lasts, restart to run recovery"
+    )]
     Database(String),
 }
 

@@ -16,6 +16,7 @@ mod durability;
 mod fleet;
 mod forget;
 mod full_disk;
+mod full_disk_reads;
 mod generated;
 mod hooks;
 mod import_cases;

@@ -122,6 +122,17 @@ impl<M: MemoryApi> Authorized<M> {
         self.blocking(Action::WriteLessons, move |d| d.memory.lessons().withdraw(request)).await
     }
 
+    pub(crate) async fn forget_detailed(&self, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
+        let api::DetailedForgetRequest { id, everywhere } = request;
+        if !everywhere {
+            return Ok(api::DetailedForget {
+                forgotten: self.forget(api::ForgetRequest { id }).await?,
+                banks: Vec::new(),
+            });
+        }
+        self.blocking(Action::ManageNode, move |d| d.memory.lessons().forget_everywhere(&id)).await
+    }
+
     pub(crate) async fn end_in_bank(&self, request: api::EndRequest) -> Answer<InBank<api::EndResponse>> {
         let run = request.run.clone();
         let bank = self.blocking(Action::RecordRuns, move |d| Ok((&d.memory.banks().of_run(&run)?).into())).await;

@@ -34,7 +34,7 @@ impl Download {
                     (bank.id, if request.bank.is_some() { vec![bank] } else { memory.banks().all() });
                 Export { ingest, approvals: hooks.approvals(), request, banks, trusted }.write(out)
             }
-            Self::Bundle(request) => bundle::write(ingest.store(), &memory.bank(request.bank.as_deref())?, out),
+            Self::Bundle(request) => bundle::write(ingest, &memory.bank(request.bank.as_deref())?, out),
             Self::Backup => backup::write(memory.home(), ingest.store(), out),
         }
     }

@@ -75,7 +75,7 @@ impl Admin {
 
     fn check_banks(&self) -> Vec<Check> {
         let check = |bank: BankInfo| {
-            let missing = self.store.missing_bodies(&bank.id).len();
+            let missing = self.catalogue.awaited_bodies(&bank.id).len();
             let records = self.store.record_count(&bank.id);
             let detail = if missing == 0 {
                 format!("{records} records, no lesson bodies missing")

@@ -66,6 +66,19 @@ impl State {
     }
 }
 
+/// What a node does with a lesson's body. The records are replicated in any case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Disclosure {
+    /// The body is sent with the records that teach it.
+    Shared,
+    /// The lesson is withdrawn: a stored body is kept, but not sent.
+    Withheld,
+    /// The body is erased and refused. Either a curator requested [erasure](crate::Claim::erasure), or one of the
+    /// lesson's authors did and no author still teaches it.
+    Erased,
+}
+
 /// The inputs to an assessment that do not come from the lesson's own claims.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
@@ -106,6 +119,8 @@ pub struct Assessment {
     pub backed: bool,
     /// Whether it is held or contested, and no curator has endorsed or disputed it.
     pub needs_review: bool,
+    /// Whether the body may be sent and stored.
+    pub disclosure: Disclosure,
     pub(super) testimony: Testimony,
 }
 

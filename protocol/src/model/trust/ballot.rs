@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::assessment::{Discount, Viewer, Vote, VoteKind};
+use super::assessment::{Disclosure, Discount, Viewer, Vote, VoteKind};
 use crate::model::{
     claim::{Claim, Evidence, Verdict},
     identity::AuthorId,
@@ -16,6 +16,7 @@ struct Entry {
     seq: u64,
     record: RecordId,
     kind: VoteKind,
+    is_erasure: bool,
     evidence: Option<Box<Evidence>>,
 }
 
@@ -37,6 +38,16 @@ fn register(kind: VoteKind) -> Register {
         VoteKind::Helped | VoteKind::Hurt => Register::Rating,
         VoteKind::Endorsed | VoteKind::Disputed => Register::Review,
     }
+}
+
+/// The result of one member's valid teachings and withdrawals of a lesson.
+#[derive(Default)]
+struct TeachingHistory {
+    curator: bool,
+    has_taught: bool,
+    teaches: bool,
+    /// It requested erasure and has not taught the lesson since.
+    erases: bool,
 }
 
 /// A claim in force.
@@ -61,7 +72,8 @@ impl LessonClaims {
             Claim::Disputed { .. } => (VoteKind::Disputed, None),
             _ => return,
         };
-        self.insert(Entry { author: record.author(), seq: record.seq(), record: record.id(), kind, evidence });
+        let (author, seq, is_erasure) = (record.author(), record.seq(), record.claim().is_erasure());
+        self.insert(Entry { author, seq, record: record.id(), kind, is_erasure, evidence });
     }
 
     fn insert(&mut self, entry: Entry) {
@@ -80,6 +92,36 @@ impl LessonClaims {
     /// Whether `author` ever taught or withdrew the lesson.
     pub(crate) fn has_teaching_by(&self, author: &AuthorId) -> bool {
         self.0.iter().any(|entry| entry.author == *author && register(entry.kind) == Register::Teaching)
+    }
+
+    /// The disclosure of a withdrawn lesson on the node `me`. `overruled`: a curator withdrew it.
+    pub(super) fn disclosure(&self, roster: &Roster, me: &AuthorId, overruled: bool) -> Disclosure {
+        let entries = self.0.iter().filter(|entry| register(entry.kind) == Register::Teaching);
+        let mut entries: Vec<(&Entry, Role)> = entries.map(|entry| (entry, roster.role(&entry.author))).collect();
+        entries.sort_by_key(|(entry, role)| (role.generation, entry.seq, entry.record));
+        let mut members: BTreeMap<AuthorId, TeachingHistory> = BTreeMap::new();
+        let mut is_own = false;
+        for (entry, role) in entries {
+            let taught = entry.kind == VoteKind::Taught;
+            // Also by a claim that does not count, so that a node keeps its lessons while it may not write.
+            is_own = if role.current_key == *me { taught } else { is_own };
+            if entry.seq <= role.counts_through {
+                let member = members.entry(role.current_key).or_default();
+                member.curator = role.curator;
+                member.has_taught |= taught;
+                member.teaches = taught;
+                member.erases = !taught && (member.erases || entry.is_erasure);
+            }
+        }
+        let mut erasers = members.values().filter(|member| member.erases);
+        let authors_may_erase = !is_own && !members.values().any(|member| member.teaches);
+        if erasers.any(|member| member.curator || (member.has_taught && authors_may_erase)) {
+            Disclosure::Erased
+        } else if is_own && !overruled {
+            Disclosure::Shared
+        } else {
+            Disclosure::Withheld
+        }
     }
 
     /// Each member's latest valid claim per register, ascending by the member's current key.

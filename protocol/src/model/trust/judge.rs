@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    assessment::{Assessment, Basis, Discount, Standing, State, Testimony, Viewer, VoteKind},
+    assessment::{Assessment, Basis, Disclosure, Discount, Standing, State, Testimony, Viewer, VoteKind},
     ballot::{Ballot, LessonClaims},
 };
 use crate::model::roster::{Roster, Voice};
@@ -153,8 +153,10 @@ pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) ->
     let needs_review =
         !is_decided && (is_contested || matches!(basis, Basis::AwaitsReview | Basis::ResemblesWithdrawn));
     let testimony = testimony(&ballots, poll.experience, roster.role(&viewer.me).voice);
+    let disclosure =
+        if standing.withdrawn { claims.disclosure(roster, &viewer.me, overruled) } else { Disclosure::Shared };
     let votes = ballots.into_iter().map(|it| it.vote).collect();
-    Assessment { standing, state, weight, basis, votes, backed, needs_review, testimony }
+    Assessment { standing, state, weight, basis, votes, backed, needs_review, disclosure, testimony }
 }
 
 fn standing(ballots: &[Ballot], overruled: bool, endorsed_by_curator: bool) -> Standing {

@@ -134,7 +134,7 @@ impl Cache {
         self.banks.keys().copied().collect::<Vec<_>>().iter().for_each(|bank| self.evict(bank, id));
     }
 
-    fn evict(&mut self, bank: &BankId, id: &LessonId) {
+    pub(super) fn evict(&mut self, bank: &BankId, id: &LessonId) {
         let Some(cache) = self.banks.get_mut(bank) else { return };
         let Some(slot) = cache.slots.remove(id) else { return };
         cache.entries[slot] = None;

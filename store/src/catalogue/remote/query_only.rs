@@ -94,6 +94,12 @@ impl Catalogue {
         let mut records: Vec<Record> = old.chain(new).cloned().collect();
         records.sort_by_key(Record::id);
         records.dedup_by_key(|record| record.id());
+        // A holder sends only the claims in force, which do not show whether the requester was an author.
+        let is_withdrawn =
+            || inner.assess_with(&self.store, number, lesson, new).0.is_some_and(|it| it.standing.withdrawn);
+        if records.iter().any(|record| record.claim().is_erasure()) && is_withdrawn() {
+            return inner.cache.evict(bank, &id);
+        }
         if records.len() > Assessment::MAX_KEY_RECORDS {
             let assessed = inner.assess_with(&self.store, number, lesson, new).0.zip(inner.bank_state(bank));
             let kept = assessed.map(|(it, state)| it.key_records(state.tally.roster())).unwrap_or_default();

@@ -81,7 +81,9 @@ impl Store {
             return Err(invalid(&report.steps.join("; ")));
         }
         if let Some(successor) = successor {
-            store.forget(&Vec::from_iter(successor.forgotten())).map_err(io::Error::other)?;
+            let (erased, forgotten): (Vec<_>, Vec<_>) =
+                successor.forgotten().into_iter().partition(|id| successor.is_erased(id));
+            store.erase(&erased).and_then(|()| store.forget(&forgotten)).map_err(io::Error::other)?;
             let index = successor.index();
             let runs = index.erased_runs.values().filter(|digest| !index.runs.contains_key(*digest));
             let mut runs = BTreeSet::from_iter(runs.copied());

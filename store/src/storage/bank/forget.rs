@@ -4,15 +4,20 @@
 //! the value count is unchanged, and the store refuses the lesson from peers. The bytes disappear at the next
 //! [compaction](Store::rewrite), and derived data when the catalogue erases it. A setting written with the tombstone
 //! marks both as pending, so they survive a crash.
+//!
+//! The tombstone of an erasure that a bank requested is *revocable*: the body may return once the request has lapsed.
 
 use std::{
     collections::{BTreeMap, HashSet},
     fs,
 };
 
-use folklore_protocol::lesson::LessonId;
+use folklore_protocol::lesson::{Lesson, LessonId};
 
-use super::{RewriteError, SETTING_REWRITE_OWED, SETTING_TRACES_OWED, Store, facts::Fact, write::Plan};
+use super::{
+    RewriteError, SETTING_REVOCABLE, SETTING_REWRITE_OWED, SETTING_TRACES_OWED, Store, facts::Fact, index::Index,
+    write::Plan,
+};
 use crate::storage::{
     error::{ReadError, WriteError},
     frame::{self, Frame, Key, Kind, Tree},
@@ -49,14 +54,46 @@ impl Store {
         let erased = self.group(|store, plan| {
             // Queued writes are not readable yet.
             store.settle_queue()?;
+            plan.make_permanent(lessons)?;
             plan.forget(store, lessons)
         })?;
         let not_rewritten = self.rewrite_if_owed().err();
         Ok(Forgotten { erased, not_rewritten, copies: self.copies_aside() })
     }
 
+    /// Durably gives lessons a revocable tombstone, unless they have a tombstone already. Does not compact.
+    pub(crate) fn erase(&self, lessons: &[LessonId]) -> Result<(), WriteError> {
+        self.group(|store, plan| {
+            store.settle_queue()?;
+            let index = plan.index;
+            for id in lessons.iter().filter(|id| !index.forgotten.contains(*id)) {
+                plan.setting(&revocable_setting(id), &[1])?;
+            }
+            plan.forget(store, lessons).map(drop)
+        })
+    }
+
+    /// Stores those of `lessons` that have a revocable tombstone.
+    pub(crate) fn restore_erased(&self, lessons: &[Lesson]) -> Result<(), WriteError> {
+        self.group(|_, plan| {
+            let index = plan.index;
+            lessons.iter().filter(|it| index.is_erased(&it.id())).try_for_each(|it| plan.own_lesson(it).map(drop))
+        })
+    }
+
+    /// Whether a lesson is [forgotten](Store::is_forgotten) at the request of a bank, and not of this node's user.
+    pub fn is_erased(&self, id: &LessonId) -> bool {
+        self.index().is_erased(id)
+    }
+
+    /// All lessons with a revocable tombstone.
+    pub(crate) fn erased(&self) -> Vec<LessonId> {
+        let index = self.index();
+        index.forgotten.iter().copied().filter(|id| index.is_erased(id)).collect()
+    }
+
     /// Compacts the database if it still contains forgotten text.
-    pub(super) fn rewrite_if_owed(&self) -> Result<(), RewriteError> {
+    pub(crate) fn rewrite_if_owed(&self) -> Result<(), RewriteError> {
         let mut tries = 0;
         loop {
             tries += 1;
@@ -108,7 +145,7 @@ impl Store {
     }
 
     /// Names of copies of the bank's files.
-    pub(super) fn copies_aside(&self) -> Vec<String> {
+    pub(crate) fn copies_aside(&self) -> Vec<String> {
         let names = fs::read_dir(&self.0.disk.paths.dir).into_iter().flatten().flatten();
         let names = names.filter_map(|entry| entry.file_name().into_string().ok());
         let mut aside: Vec<String> = names.filter(|name| COPIES.iter().any(|copy| name.starts_with(copy))).collect();
@@ -122,6 +159,21 @@ fn owed(value: &[u8]) -> Option<u64> {
     value.first_chunk().map(|number| u64::from_le_bytes(*number))
 }
 
+fn revocable_setting(id: &LessonId) -> String {
+    format!("{SETTING_REVOCABLE}{id}")
+}
+
+impl Index {
+    fn is_erased(&self, id: &LessonId) -> bool {
+        self.forgotten.contains(id) && self.is_revocable(id)
+    }
+
+    /// The mark outlasts the tombstone, and is overwritten with the next one.
+    fn is_revocable(&self, id: &LessonId) -> bool {
+        self.settings.get(&revocable_setting(id)).is_some_and(|mark| !mark.value.is_empty())
+    }
+}
+
 impl Plan<'_> {
     /// Marks the cleanup that the setting `name` tracks as pending.
     pub(super) fn owe(&mut self, name: &str) -> Result<(), WriteError> {
@@ -129,11 +181,21 @@ impl Plan<'_> {
         self.setting(name, &(last + 1).to_le_bytes())
     }
 
-    fn forget(&mut self, store: &Store, lessons: &[LessonId]) -> Result<usize, WriteError> {
-        let new = lessons.iter().filter(|id| !self.index.forgotten.contains(*id)).count();
-        if self.index.forgotten.len() + new > MAX_FORGOTTEN {
+    /// Makes the lessons' tombstones permanent. Revocable ones do not count against the limit, so that peers cannot
+    /// exhaust it: the banks' quotas bound them.
+    fn make_permanent(&mut self, lessons: &[LessonId]) -> Result<(), WriteError> {
+        let index = self.index;
+        let is_permanent = |id: &&LessonId| index.forgotten.contains(*id) && !index.is_revocable(id);
+        let new = lessons.iter().filter(|id| !is_permanent(id)).count();
+        if index.forgotten.len() + new > MAX_FORGOTTEN
+            && index.forgotten.iter().filter(is_permanent).count() + new > MAX_FORGOTTEN
+        {
             return Err(WriteError::ForgottenFull(MAX_FORGOTTEN));
         }
+        lessons.iter().filter(|id| index.is_revocable(id)).try_for_each(|id| self.setting(&revocable_setting(id), &[]))
+    }
+
+    fn forget(&mut self, store: &Store, lessons: &[LessonId]) -> Result<usize, WriteError> {
         // The updated packs. One pack may contain several of the lessons.
         let mut packs: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
         let mut erased = 0;

@@ -12,7 +12,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_protocol::record::RecordId;
+use folklore_protocol::{lesson::LessonId, record::RecordId};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{
@@ -235,6 +235,11 @@ impl Store {
         Refilled { back: (wanted.of - wanted.missing.refillable()) as u64, of: wanted.of as u64 }
     }
 
+    /// The lessons whose lost body has not been restored.
+    pub(crate) fn lost_lessons(&self) -> Vec<LessonId> {
+        self.wanted().missing.named.lessons.clone()
+    }
+
     /// Whether peers may have data that this store lacked at open, due to current or earlier loss, corruption or a
     /// restore.
     pub fn may_lack(&self) -> bool {
@@ -252,8 +257,6 @@ impl Store {
 
 #[cfg(test)]
 mod tests {
-    use folklore_protocol::lesson::LessonId;
-
     use super::*;
 
     fn lost() -> Lost {

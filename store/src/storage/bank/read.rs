@@ -34,20 +34,47 @@ fn damaged(what: impl ToString, detail: impl ToString) -> ReadError {
 /// Most unreadable values reported. More than this indicates a failing disk.
 pub const MAX_UNREADABLE: usize = 100;
 
-/// Values that could not be read, by name.
+/// The reads that failed.
 #[derive(Debug, Default)]
-pub(super) struct Unreadable(Mutex<BTreeMap<String, String>>);
+pub(super) struct Unreadable {
+    /// Damaged values, by name.
+    values: Mutex<BTreeMap<String, String>>,
+    /// The number of reads that failed for a reason other than damage, and the latest error.
+    failures: Mutex<(u64, Option<ReadError>)>,
+}
+
+/// Detects that the database failed during an operation that skips what it cannot read.
+///
+/// A damaged value costs a query one hit, and `status` reports it. After a failed write, as on a full disk, sled can
+/// also fail to read intact values, and skipping those would give a short answer that looks complete. Failures on
+/// other threads count too, because reads run in parallel.
+#[derive(Debug)]
+#[must_use]
+pub struct ReadWatch<'a> {
+    store: &'a Store,
+    failures: u64,
+}
+
+impl ReadWatch<'_> {
+    /// Returns the latest such failure since [`Store::watch_reads`], if there was one.
+    pub fn check(&self) -> Result<(), ReadError> {
+        match &*self.store.0.unreadable.failures.lock() {
+            (failures, Some(error)) if *failures > self.failures => Err(error.clone()),
+            _ => Ok(()),
+        }
+    }
+}
 
 impl Unreadable {
     fn note(&self, what: &str, detail: &str) {
-        let mut noted = self.0.lock();
+        let mut noted = self.values.lock();
         if noted.len() < MAX_UNREADABLE && noted.insert(what.to_owned(), detail.to_owned()).is_none() {
             tracing::error!(what, detail, "cannot read a stored value");
         }
     }
 
     fn lines(&self) -> Vec<String> {
-        let noted = self.0.lock();
+        let noted = self.values.lock();
         noted.iter().map(|(what, detail)| format!("{what}: {detail}")).collect()
     }
 }
@@ -128,9 +155,14 @@ impl<'a> Reader<'a> {
     }
 
     fn noted<T>(&self, fetched: Result<T, ReadError>) -> Result<T, ReadError> {
-        if let Err(ReadError::Damaged { what, detail }) = &fetched {
+        let Err(error) = &fetched else { return fetched };
+        if let ReadError::Damaged { what, detail } = error {
             self.store.0.unreadable.note(what, detail);
             self.store.0.disk.doubtful.store(true, Ordering::Relaxed);
+        }
+        if matches!(error, ReadError::Database(_)) || self.store.writable().is_err() {
+            let mut failures = self.store.0.unreadable.failures.lock();
+            *failures = (failures.0 + 1, Some(error.clone()));
         }
         fetched
     }
@@ -193,6 +225,11 @@ impl Store {
     fn shown(&self, arrival: Option<u64>) -> Option<u64> {
         let durable = self.0.queue.durable();
         arrival.filter(|a| *a < durable)
+    }
+
+    /// Starts watching for failures of the database.
+    pub fn watch_reads(&self) -> ReadWatch<'_> {
+        ReadWatch { store: self, failures: self.0.unreadable.failures.lock().0 }
     }
 
     /// The banks known here, in the order in which they were added.

@@ -179,7 +179,7 @@ impl<'a> Plan<'a> {
         if self.index.forgotten.contains(&lesson.id()) { Ok(false) } else { self.own_lesson(lesson) }
     }
 
-    fn own_lesson(&mut self, lesson: &Lesson) -> Result<bool, WriteError> {
+    pub(super) fn own_lesson(&mut self, lesson: &Lesson) -> Result<bool, WriteError> {
         if self.has_lesson(&lesson.id()) {
             return Ok(false);
         }

@@ -1,7 +1,9 @@
 //! Banks with members: separation, access and trust, between real daemons.
 
+mod erasure;
 mod invitations;
 mod members;
+mod refusal;
 mod rotation;
 mod separation;
 mod trust;
@@ -49,6 +51,11 @@ fn member(name: &str, host: &Node, ticket: &str) -> Node {
 #[track_caller]
 fn wait_for_lesson(node: &Node, id: &str) {
     until("a lesson to be listed", PATIENCE, || node.lesson_ids().into_iter().find(|listed| listed == id));
+}
+
+#[track_caller]
+fn sync(node: &Node) {
+    cli(node, "sync --wait --timeout 120");
 }
 
 /// `bank members` of the default bank.
