@@ -97,6 +97,24 @@ query_first_release() {
     for node in old new; do expect "$records == 2" "$node" bank list; done
 }
 
+# A released node is named as unable to erase, and converges on a lesson whose text it is not given.
+erase_beside_release() {
+    local id root
+    id=$(teach new of-new "Log in to staging" "Use the shared account.")
+    expect .lesson old show "$id"
+    expect ".banks[0].cannot_erase == [$(old status | jq .node)]" new forget "$id" --everywhere
+    expect '.standing.state == "withdrawn"' old show "$id"
+
+    new bank create withheld
+    new withdraw "$(teach new withheld "Log in to production" "Use the shared account.")"
+    old bank join "$(new bank invite withheld | jq -r .ticket)"
+    root=$(new bank list | jq '.banks[] | select(.name == "withheld") | .held_root')
+    expect "any(.banks[]; .name == \"withheld\" and .held_root == $root)" old bank list
+    for node in old new; do "$node" sync --wait; done
+    expect '.peers[0] | .connected and .barred_until == null' old peers
+    ! grep -rqa "Log in to production" "$scratch/old" || { echo "FAILED: a withdrawn text was sent" >&2; exit 1; }
+}
+
 prepare() {
     [[ -z ${scratch:-} ]] || return 0
     [[ -n ${FOLKLORE_RELEASED_PROGRAM:-} ]] || build_release
@@ -119,6 +137,7 @@ check_sync() {
             expect '.peers[0] | .connected and .barred_until == null' "$node" peers
             expect .ok "$node" doctor --verify
         done
+        erase_beside_release
     } >/dev/null
     echo "ok: this build and $release sync both ways"
 }
