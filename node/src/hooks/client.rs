@@ -18,6 +18,7 @@ use super::{
     failures::FailureLog,
     files::FileError,
     forward::Forwarder,
+    older_daemon,
     spool::{Spool, Spooled},
 };
 use crate::{api::ErrorBody, detach, home::Home, json::strip_bom, remote::Remote};
@@ -27,7 +28,7 @@ const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
 const START_POLL: Duration = Duration::from_millis(20);
 /// The folder that an agent was started in. Its opt-out still holds after a `cd`.
-const PROJECT_VARIABLES: [&str; 3] = ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR"];
+pub(crate) const PROJECT_VARIABLES: [&str; 3] = ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR"];
 
 /// Handles the event in `input` and returns the object to print, if any.
 pub(crate) fn run(
@@ -62,7 +63,10 @@ pub(crate) fn run(
         }
         // Plain HTTP on loopback: loading the system's certificates would take longer than the call.
         let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).tls_certs_only([]);
-        runtime.block_on(Delivery { http: http.build()?, home, event, time: SystemTime::now(), deadline }.run())
+        let delivery = Delivery { http: http.build()?, home, event, time: SystemTime::now(), deadline };
+        let mut reply = runtime.block_on(delivery.run());
+        older_daemon::handle_outdated(home, &delivery.event.kind, reply.as_mut().ok());
+        reply
     };
     // The daemon may be on another machine, so only the hook can see that a lesson's file is gone.
     let reply = loop {
@@ -145,11 +149,8 @@ impl Delivery<'_> {
         if !detach::is_active(self.home)? {
             return Ok(None);
         }
-        let request = self.http.post(format!("http://{}/v1/hook", daemon.http)).bearer_auth(&daemon.token);
-        let call = async {
-            let response = request.json(&self.event).send().await?;
-            Ok::<_, reqwest::Error>((response.status(), response.bytes().await?))
-        };
+        let request = || self.http.post(format!("http://{}/v1/hook", daemon.http)).bearer_auth(&daemon.token);
+        let call = older_daemon::post(request, &self.event);
         let reason = match timeout_at(self.deadline, call).await {
             Ok(Ok((StatusCode::OK, body))) => return Ok(Some(serde_json::from_slice(&body)?)),
             Ok(Ok((status, body))) => {
@@ -167,6 +168,6 @@ impl Delivery<'_> {
             // Without the allow list, redaction only removes more.
             let _ = allow.install();
         }
-        Spool::new(self.home).push(Spooled { event: self.event.clone(), reply_lost }, self.time)
+        Spool::for_event(self.home, &self.event).push(Spooled { event: self.event.clone(), reply_lost }, self.time)
     }
 }

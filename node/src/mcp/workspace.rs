@@ -16,11 +16,10 @@ use rmcp::{
     service::RequestContext,
 };
 
-use crate::hooks::Project;
+use crate::hooks::{Project, client::PROJECT_VARIABLES};
 
 const ROOTS_TIMEOUT: Duration = Duration::from_secs(3);
 const ROOTS_INPUT: &str = "roots";
-const FOLDER_VARIABLES: [&str; 3] = ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR"];
 /// Cursor's open folders, separated by commas.
 const FOLDER_LIST_VARIABLE: &str = "WORKSPACE_FOLDER_PATHS";
 
@@ -84,7 +83,7 @@ fn locate(named: impl Iterator<Item = PathBuf>) -> Location {
 
 fn variable_folders() -> Vec<PathBuf> {
     let list = env::var(FOLDER_LIST_VARIABLE).unwrap_or_default();
-    let folders = FOLDER_VARIABLES.iter().filter_map(env::var_os).map(PathBuf::from);
+    let folders = PROJECT_VARIABLES.iter().filter_map(env::var_os).map(PathBuf::from);
     folders.chain(list.split(',').map(PathBuf::from)).filter(|folder| folder.is_absolute()).collect()
 }
 

@@ -41,3 +41,4 @@ mod secrets;
 mod sets;
 mod stats;
 mod takeover;
+mod upgrade;
