@@ -74,8 +74,10 @@ impl Episodes {
         if taught.new {
             self.0.unannounced.insert(&id)?;
         }
-        let bank_name = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank).map(|bank| bank.name);
-        Ok(SupersedeResponse { taught, superseded, bank: Some(episode.bank.to_string()), bank_name })
+        let bank = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank);
+        let warning = bank.as_ref().and_then(|bank| ingest.engine().sharing_warning(ingest.catalogue(), bank));
+        let (bank, bank_name) = (Some(episode.bank.to_string()), bank.map(|bank| bank.name));
+        Ok(SupersedeResponse { taught, superseded, bank, bank_name, warning })
     }
 
     /// Whether agents can be given the lesson. One that waits for a person must not displace another.
