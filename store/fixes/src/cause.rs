@@ -147,6 +147,8 @@ fn is_guard(text: &str) -> bool {
 
 /// The errors of a failed command: its clear diagnostics, else those in another language, else its last sentence.
 fn errors_in(output: &str) -> Vec<ErrorSignature> {
+    // A hook or task runner reports every failure of its script in the same words.
+    let output = &*regex!(r"(?im)^.*\b(hook|script|task) (failed|exited)\b.{0,20}$").replace_all(output, "");
     let clear = ErrorSignature::best(output, Confidence::Diagnostic);
     if !clear.is_empty() {
         return clear;

@@ -33,7 +33,7 @@ fn inputs(command: &Command) -> Vec<&str> {
     let (words, program): (Vec<&str>, _) = (command.argv().collect(), command.program());
     let mut inputs: Vec<&str> = words.first().copied().filter(|word| word.contains('/')).into_iter().collect();
     if (is_interpreter(program) || among(program, "source . zsh tsx cp")) && command.inline_script().is_none() {
-        inputs.extend(words.get(1).filter(|word| has_extension(word) || word.contains('/')));
+        inputs.extend(words.get(1).filter(|word| word.contains(['.', '/'])));
     }
     let is_input = |option: &str| among(option, "-r -c -f --config --file --env-file --requirement");
     let takes_files = !among(program, "rm cp tar zip");

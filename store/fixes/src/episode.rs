@@ -198,12 +198,15 @@ fn compare(failed: &Action, later: &Action, error: &str) -> Option<Retry> {
     };
     let drops =
         |command: &Command| runs_program(command) && !later.commands().iter().any(|new| resembles(command, new));
+    let is_reporter = |stage: &str| stage.split_whitespace().next() == error.split([':', '：']).next();
     Some(match differing[..] {
         [(old, new)] if goal.words.len() == retry.words.len() && !old.starts_with('-') && is_typo(old, new) => {
             Retry::Respelled
         }
         _ if goal.inline_script().zip(retry.inline_script()).is_some_and(|(old, new)| old != new) => Retry::Rewritten,
         _ if selects_other_tests(goal, retry) => Retry::OtherTests,
+        // A filter at the end of a pipeline counts only if the error is its own.
+        _ if goal.text != retry.text && goal.text.split('|').skip(1).any(is_reporter) => Retry::Changed,
         _ if later.commands().iter().any(is_new) || failed.commands().iter().any(drops) => Retry::Changed,
         _ => Retry::Same,
     })
