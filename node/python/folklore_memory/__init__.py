@@ -6,7 +6,7 @@ from ._memory import Memory
 from ._recorder import Recorder
 from ._run import Run
 from ._text import tool_action
-from ._types import Context, Hit, Kind, Lesson, Outcome, RunResult, Standing, Step, Verdict
+from ._types import Context, Hit, Kind, Lesson, LessonRequest, Outcome, RunResult, Standing, Step, Verdict
 
 __all__ = [
     "AsyncMemory",
@@ -18,6 +18,7 @@ __all__ = [
     "Hit",
     "Kind",
     "Lesson",
+    "LessonRequest",
     "Memory",
     "NotFoundError",
     "Outcome",

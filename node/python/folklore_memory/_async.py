@@ -60,6 +60,7 @@ class AsyncRun:
     step = _threaded(Run.step)
     user_turn = _threaded(Run.user_turn)
     rate = _threaded(Run.rate)
+    lesson_request = _threaded(Run.lesson_request)
     review_prompt = _threaded(Run.review_prompt)
     end = _threaded(Run.end)
 
@@ -120,6 +121,7 @@ class AsyncMemory:
     retrieve = _threaded(Memory.retrieve)
     recall = _threaded(Memory.recall)
     teach = _threaded(Memory.teach)
+    answer = _threaded(Memory.answer)
     show = _threaded(Memory.show)
     rate = _threaded(Memory.rate)
     withdraw = _threaded(Memory.withdraw)

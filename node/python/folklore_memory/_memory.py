@@ -160,6 +160,11 @@ class Memory:
         taught = self.request("teach", {**lesson, **conditions, "bank": self.bank, "supersedes": supersedes})
         return str(taught["merged_into"] or taught["id"])
 
+    def answer(self, episode: str, content: str, *, tags: Sequence[str] = ()) -> str:
+        """Store a model's answer to `Run.lesson_request` as a lesson, and return its id."""
+        taught = self.request("teach", {"episode": episode, "content": content, "tags": list(tags)})
+        return str(taught["merged_into"] or taught["id"])
+
     def show(self, lesson: str) -> Lesson:
         """The lesson with this id or id prefix."""
         return decode(Lesson, self.request("show", {"id": lesson, "limit": 0})["lesson"])

@@ -10,7 +10,7 @@ from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundErro
 from ._run_lock import RunLock
 from ._text import MAX_TASK_BYTES, clip, describe, reports_failure, with_returncode
 from ._transport import Transport
-from ._types import Context, Json, Outcome, RunResult, Step, Verdict, decode
+from ._types import Context, Json, LessonRequest, Outcome, RunResult, Step, Verdict, decode
 
 logger = logging.getLogger("folklore_memory")
 
@@ -78,6 +78,13 @@ class Run:
     def user_turn(self, text: str, *, after: str = "") -> None:
         """Record the user's own reply to the agent's message `after`. A standing correction in it becomes a lesson."""
         self._record(Step(f"respond: {clip(after)}".rstrip(), clip(text)))
+
+    def lesson_request(self) -> LessonRequest | None:
+        """The request for a lesson that the last step calls for, if any. Call it after a step that succeeded."""
+        with self._mutex:
+            self._flush()
+            found = self._post("episodes/request", project=self._scope["project"])
+            return decode(LessonRequest, found) if found["episode"] else None
 
     def rate(self, verdict: Verdict, *lessons: str) -> None:
         """Rate the named lessons, or all that the run was given. Also works after the run has ended."""

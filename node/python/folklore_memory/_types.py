@@ -35,6 +35,16 @@ class Lesson:
 
 
 @dataclass(frozen=True)
+class LessonRequest:
+    """A request for a lesson about an error that a run has just got past."""
+
+    episode: str
+    """Pass this to `Memory.answer`."""
+    text: str
+    """The request, for the agent's model."""
+
+
+@dataclass(frozen=True)
 class Standing:
     """A lesson's reputation. Each count is of distinct voters."""
 
