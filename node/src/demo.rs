@@ -1,4 +1,4 @@
-//! `folklore demo`: an agent fixes errors at one site, and a site that was offline gets the fixes from its hook.
+//! `folklore demo`: an agent writes a lesson at one site, and a site that was offline has it before the error.
 //!
 //! The daemons, sockets, commands and hook calls are real; only the agent's choices are scripted. The demo waits for
 //! observed conditions, and fails if a step does not hold.
@@ -14,7 +14,7 @@ use std::{
 
 use serde::Serialize;
 
-use agent::{Session, TASKS};
+use agent::{LESSON, Session, TASKS, UNUSUAL_TASK};
 use site::Site;
 
 /// The demo fails if it takes longer than this.
@@ -78,14 +78,16 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
     let team = Team::start(dir.path()).await?;
     let Team { north, south, west, bank, .. } = &team;
     let all = [north, south, west];
-    let errors = TASKS.len() as u64;
+    let errors = TASKS.len() as u64 + 1;
     say("Real daemons, commands and hook calls, with a scripted agent. No model, key or label is involved.");
 
     team.cut_west(true).await?;
     until("west is cut off", || async { Ok(west.connected().await? == 0) }).await?;
     say("\n1. Three sites share a private bank: north, south and west. The link to west goes down.");
 
-    say(&format!("\n2. An agent at north hits {errors} errors and fixes them:"));
+    say("\n2. An agent at north gets past an error that no rule explains. It is asked why, and answers:");
+    team.teach_at_north(say).await?;
+    say("\n   It ignores the request for four more errors, which the rules learn instead:");
     team.fix_errors_at_north(say).await?;
     let fixed = Instant::now();
     until("north has learned each fix", || async { Ok(north.lessons(bank).await? >= errors) }).await?;
@@ -93,13 +95,13 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
     let to_connected_site_ms = millis(fixed);
     let lessons = north.lessons(bank).await?;
     let lessons_missed = lessons.saturating_sub(west.lessons(bank).await?);
-    say(&format!("\n   The hook learned {lessons} lessons. South had them {to_connected_site_ms} ms later."));
+    say(&format!("\n   North has {lessons} lessons. South had them {to_connected_site_ms} ms later."));
 
-    let right_while_cut = team.hit_errors_at_west(say).await?;
+    let right_while_cut = team.start_at_west(say).await? + team.hit_errors_at_west(say).await?;
     if right_while_cut > 0 {
         return Err(DemoError::new("west received a fix while its link was cut"));
     }
-    say("\n3. An agent at west hits the same errors in other folders. Its hook has no fix to offer.");
+    say("\n3. An agent at west starts the same work. Its hook has nothing to offer.");
 
     let (bytes_before, healed) = (west.bytes_in().await?, Instant::now());
     team.cut_west(false).await?;
@@ -109,8 +111,10 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
     let catch_up_bytes = west.bytes_in().await? - bytes_before;
     say(&format!("\n4. The link heals. West catches up in {to_healed_site_ms} ms, receiving {catch_up_bytes} bytes."));
 
-    say("\n5. The agent at west tries again. Now its hook answers each error:");
-    let right_after = team.hit_errors_at_west(say).await?;
+    say("\n5. A new agent at west has the lesson before the error, as do its subagent and its compacted context:");
+    let briefed = team.start_at_west(say).await?;
+    say("\n   In other projects, the hook answers each known error when it occurs:");
+    let right_after = briefed + team.hit_errors_at_west(say).await?;
     if right_after < errors {
         return Err(DemoError::new(format!("west received the fix for only {right_after} of {errors} errors")));
     }
@@ -122,7 +126,7 @@ async fn story(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
     }
     let seconds = began.elapsed().as_secs_f64();
     say(&format!("\n{right_after} of {errors} fixes reached west and worked there ({seconds:.1} s in all)."));
-    say("Connect your own agent: folklore install claude-code (or codex, gemini, cursor)");
+    say("Connect your own agent: folklore install claude-code (or codex, gemini, opencode, copilot, cursor)");
     Ok(Outcome {
         runs: errors,
         lessons,
@@ -167,6 +171,31 @@ impl<'a> Team<'a> {
             self.west.block(other, cut).await?;
         }
         Ok(())
+    }
+
+    async fn teach_at_north(&self, say: &mut dyn FnMut(&str)) -> Step<()> {
+        let mut session = Session::start(&self.north, &self.bank, &UNUSUAL_TASK, self.dir).await?;
+        say(&format!("\n   $ {}\n   {}", UNUSUAL_TASK.command, session.attempt().await?.error));
+        let episode = session.solve_until_asked().await?;
+        UNUSUAL_TASK.solution.iter().for_each(|command| say(&format!("   $ {command}")));
+        say(&format!("   folklore asks for a lesson (episode={episode})\n   agent: {LESSON}"));
+        self.north.teach(&episode, LESSON).await
+    }
+
+    /// Starts the unusual task in another clone. Returns 1 if the agent is briefed, and then never meets the error.
+    async fn start_at_west(&self, say: &mut dyn FnMut(&str)) -> Step<u64> {
+        let (session, advice) = loop {
+            let mut session = Session::start(&self.west, &self.bank, &UNUSUAL_TASK, self.dir).await?;
+            let advice = session.given.lines().find(|line| line.contains(UNUSUAL_TASK.fix)).map(str::to_owned);
+            let stays_briefed = session.stays_briefed().await?;
+            if !session.missed_reply {
+                break (session, advice.filter(|_| stays_briefed));
+            }
+        };
+        let Some(advice) = advice else { return Ok(0) };
+        say(&format!("\n   folklore {advice}"));
+        UNUSUAL_TASK.solution.iter().for_each(|command| say(&format!("   $ {command}")));
+        session.solve().await.map(|()| 1)
     }
 
     async fn fix_errors_at_north(&self, say: &mut dyn FnMut(&str)) -> Step<()> {

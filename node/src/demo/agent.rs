@@ -21,7 +21,18 @@ pub(super) struct Task {
     pub fix: &'static str,
 }
 
-/// These need only a POSIX shell and the standard tools.
+/// No rule explains this error, so the agent is asked for the lesson.
+pub(super) const UNUSUAL_TASK: Task = Task {
+    prompt: "Publish the shop",
+    command: "sh publish.sh",
+    solution: &["sh tools/pull.sh", "sh publish.sh"],
+    fix: "tools/pull.sh",
+};
+/// What the scripted agent answers.
+pub(super) const LESSON: &str =
+    "Before publishing, run `sh tools/pull.sh`: the catalogue is generated, and a fresh clone has none.";
+
+/// The rules learn these, even if the agent ignores the request. They need only a POSIX shell and the standard tools.
 pub(super) const TASKS: [Task; 4] = [
     Task {
         prompt: "Migrate the database",
@@ -44,7 +55,9 @@ pub(super) const TASKS: [Task; 4] = [
     Task { prompt: "Stage the assets", command: "cp assets public", solution: &["cp -R assets public"], fix: "-R" },
 ];
 
-const PROJECT_FILES: [(&str, &str); 3] = [
+const PROJECT_FILES: [(&str, &str); 5] = [
+    ("publish.sh", "test -f catalogue.txt || { echo 'The shop would open with empty shelves.' >&2; exit 1; }\n"),
+    ("tools/pull.sh", "echo 'tea 3.50' > catalogue.txt\n"),
     ("migrate.sh", "set -u\necho \"migrated $DATABASE_URL\"\n"),
     ("build.sh", "#!/bin/sh\necho built\n"),
     ("assets/index.html", "<h1>Shop</h1>\n"),
@@ -64,6 +77,8 @@ pub(super) struct Session<'a> {
     id: String,
     project: PathBuf,
     calls: u32,
+    /// All the context that the hook has added.
+    pub given: String,
     /// Whether a hook call gave up waiting for the daemon, as it does on a busy machine.
     pub missed_reply: bool,
 }
@@ -71,10 +86,10 @@ pub(super) struct Session<'a> {
 impl<'a> Session<'a> {
     /// Creates the project in a new folder below `base`, and submits the task's prompt.
     pub(super) async fn start(site: &'a Site, bank: &'a str, task: &'a Task, base: &Path) -> Step<Self> {
-        let project =
-            create_project(base).map_err(|error| DemoError::new(format!("cannot create a project: {error}")))?;
+        let project = create_project(base, task.command == UNUSUAL_TASK.command)
+            .map_err(|error| DemoError::new(format!("cannot create a project: {error}")))?;
         let id = project.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let mut session = Self { site, bank, task, id, project, calls: 0, missed_reply: false };
+        let mut session = Self { site, bank, task, id, project, calls: 0, given: String::new(), missed_reply: false };
         session.hook("UserPromptSubmit", json!({"prompt": task.prompt})).await?;
         Ok(session)
     }
@@ -87,12 +102,38 @@ impl<'a> Session<'a> {
 
     /// Runs the task's solution, which must succeed, and ends the turn.
     pub(super) async fn solve(mut self) -> Step<()> {
-        for command in self.task.solution {
+        self.run_all(self.task.solution).await?;
+        self.hook("Stop", json!({"last_assistant_message": "Done."})).await.map(drop)
+    }
+
+    /// Runs the task's solution, and returns the episode that the hook then asks about.
+    pub(super) async fn solve_until_asked(&mut self) -> Step<String> {
+        self.run_all(self.task.solution).await?;
+        // A request whose reply came too late comes with one of the next.
+        for _ in 0..3 {
+            if self.given.contains("episode=") {
+                break;
+            }
+            self.run_all(&["true"]).await?;
+        }
+        let (_, rest) = self.given.split_once("episode=").ok_or_else(|| DemoError::new("the agent was not asked"))?;
+        Ok(rest.chars().take_while(char::is_ascii_alphanumeric).collect())
+    }
+
+    /// Whether a new subagent, and then the compacted conversation, are told the task's fix.
+    pub(super) async fn stays_briefed(&mut self) -> Step<bool> {
+        let subagent = self.hook("SubagentStart", json!({"agent_id": "helper"})).await?;
+        let compacted = self.hook("SessionStart", json!({"source": "compact"})).await?;
+        Ok(subagent.contains(self.task.fix) && compacted.contains(self.task.fix))
+    }
+
+    async fn run_all(&mut self, commands: &[&str]) -> Step<()> {
+        for command in commands {
             if let Some(failure) = self.execute(command).await? {
                 return Err(DemoError::new(format!("`{command}` failed: {}", failure.error)));
             }
         }
-        self.hook("Stop", json!({"last_assistant_message": "Done."})).await.map(drop)
+        Ok(())
     }
 
     async fn execute(&mut self, command: &str) -> Step<Option<Failure>> {
@@ -123,7 +164,9 @@ impl<'a> Session<'a> {
             self.run_hook(&event).await.map_err(|error| DemoError::new(format!("cannot run the hook: {error}")))?;
         self.missed_reply |= !output.stderr.is_empty();
         let reply: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        Ok(reply["hookSpecificOutput"]["additionalContext"].as_str().unwrap_or_default().to_owned())
+        let context = reply["hookSpecificOutput"]["additionalContext"].as_str().unwrap_or_default();
+        self.given.extend([context, "\n"]);
+        Ok(context.to_owned())
     }
 
     async fn run_hook(&self, event: &Value) -> io::Result<Output> {
@@ -142,9 +185,13 @@ impl<'a> Session<'a> {
     }
 }
 
-fn create_project(base: &Path) -> io::Result<PathBuf> {
+/// A clone has the shop's git remote, which makes it one project with the other clones.
+fn create_project(base: &Path, is_clone: bool) -> io::Result<PathBuf> {
     let project = tempfile::Builder::new().prefix("shop-").tempdir_in(base)?.keep();
-    fs::create_dir(project.join("assets"))?;
+    ["assets", "tools", ".git"].iter().try_for_each(|name| fs::create_dir(project.join(name)))?;
+    if is_clone {
+        fs::write(project.join(".git/config"), "[remote \"origin\"]\nurl = https://example.com/acme/shop\n")?;
+    }
     for (name, text) in PROJECT_FILES {
         fs::write(project.join(name), text)?;
     }

@@ -110,6 +110,12 @@ impl Site {
         Ok(())
     }
 
+    /// Answers a request for a lesson, as the MCP tool `teach` does.
+    pub(super) async fn teach(&self, episode: &str, content: &str) -> Step<()> {
+        let lesson = serde_json::json!({"episode": episode, "content": content});
+        self.call::<serde_json::Value>("teach", &lesson).await.map(drop)
+    }
+
     pub(super) async fn connected(&self) -> Step<usize> {
         Ok(self.status().await?.peers.iter().filter(|p| p.connected).count())
     }

@@ -12,7 +12,7 @@ fn the_demo_tells_its_story_with_numbers_within_a_minute() {
     assert!(took < Duration::from_secs(60), "{took:?}");
     let story = ran.stdout;
     println!("{story}");
-    for word in ["lessons", "bytes", "Permission denied", "chmod +x"] {
+    for word in ["lessons", "bytes", "Permission denied", "chmod +x", "episode=", "folklore | Before publishing"] {
         assert!(story.contains(word), "the story does not tell of {word}");
     }
     assert!(story.bytes().any(|byte| byte.is_ascii_digit()));
