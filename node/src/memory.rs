@@ -239,6 +239,9 @@ impl MemoryApi for Memory {
         }
         let response = api::supersede::teach(self, request).await?;
         self.blocking(move |s| {
+            if let Ok(id) = response.taught.id.parse() {
+                s.episodes.enact_taught(&bank.id, &id)?;
+            }
             let warning = s.engine.sharing_warning(s.ingest.catalogue(), &bank);
             Ok(api::SupersedeResponse {
                 bank: Some(bank.id.to_string()),

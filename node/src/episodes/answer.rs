@@ -63,6 +63,7 @@ impl Episodes {
         for (old, bank) in earlier.into_iter().chain(replaced).filter(|_| self.is_usable(&id, &episode.bank)) {
             superseded = Some(SupersededLesson { id: old.to_string(), effect: self.retire(&bank, old, Some(id))? });
         }
+        self.enact_taught(&episode.bank, &id)?;
         if earlier.is_none() {
             ingest.usage().add(episode.bank, UsageCounts { answers: 1, ..UsageCounts::default() });
         }
@@ -81,7 +82,7 @@ impl Episodes {
     }
 
     /// Whether agents can be given the lesson. One that waits for a person must not displace another.
-    fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
+    pub(super) fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
         let catalogue = self.0.ingest.catalogue();
         let state = catalogue.standing(id, Some(bank)).map(|(_, state, _)| state);
         !matches!(state, None | Some(LessonState::Withdrawn | LessonState::Quarantined))

@@ -1,12 +1,15 @@
 //! Keeps lessons true: retires those that were replaced or have run out, and reports what their errors cost.
 
-use folklore_fixes::{contradicts, passing_tags, tags::CORRECTION};
+use folklore_fixes::{
+    contradicts, passing_tags,
+    tags::{CORRECTION, PROJECT_PREFIX},
+};
 use folklore_protocol::{BankId, Claim, Evidence, LessonId, State, Verdict};
 
 use super::{Episodes, Scene};
 use crate::{
-    api::{Answer, SupersedeEffect},
-    selection::Candidate,
+    api::{Answer, OtherBanks, SupersedeEffect},
+    selection::{Audience, Candidate},
 };
 
 impl Episodes {
@@ -43,30 +46,40 @@ impl Episodes {
     }
 
     /// Makes a rule that the user has just stated replace the project's rules that it contradicts.
-    pub fn enact(&self, scene: &Scene<'_>, rule: &str) -> Answer<()> {
+    pub fn enact(&self, bank: &BankId, audience: &Audience<'_>, rule: &str) -> Answer<()> {
         let (ingest, catalogue) = (&self.0.ingest, self.0.ingest.catalogue());
-        let mut outdated = self.selector(scene.audience.clone()).in_project(CORRECTION);
+        let mut outdated = self.selector(audience.clone()).in_project(CORRECTION);
         outdated.retain(|old| contradicts(rule, &old.lesson.task));
-        let Some(project) = scene.audience.projects.first().filter(|_| !outdated.is_empty()) else { return Ok(()) };
+        let Some(project) = audience.projects.first().filter(|_| !outdated.is_empty()) else { return Ok(()) };
         let stored =
             catalogue.tagged_ids(&[project, CORRECTION]).into_iter().filter_map(|id| catalogue.lesson(&id).ok()?);
         let mut stated = stored.filter(|lesson| lesson.task == rule);
-        let Some((new, state)) =
-            stated.find_map(|it| Some((it.clone(), catalogue.standing(&it.id(), Some(&scene.bank))?.1)))
+        let Some((new, state)) = stated.find_map(|it| Some((it.clone(), catalogue.standing(&it.id(), Some(bank))?.1)))
         else {
             return Ok(());
         };
         // The user has returned to a rule that was replaced.
         if state == State::Withdrawn {
             ingest.report_again(
-                &scene.bank,
+                bank,
                 &new,
                 Evidence { judged_by: "the user".into(), ..Evidence::told("extractive") },
             )?;
         } else if state == State::Disputed {
-            self.rate(&scene.bank, new.id(), Verdict::Helped)?;
+            self.rate(bank, new.id(), Verdict::Helped)?;
         }
         outdated.iter().try_for_each(|old| self.retire(&old.bank, old.lesson.id(), Some(new.id())).map(drop))
+    }
+
+    /// Applies [`Self::enact`] to a lesson that a model has taught, if it is a project's rule.
+    pub fn enact_taught(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
+        let lesson = self.0.ingest.catalogue().lesson(id)?;
+        let Some(rule) = lesson.filter(|it| it.tags.iter().any(|tag| tag == CORRECTION) && self.is_usable(id, bank))
+        else {
+            return Ok(());
+        };
+        let projects = rule.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+        self.enact(bank, &Audience { projects, ..Audience::new(Some(*bank), OtherBanks::None) }, &rule.task)
     }
 
     /// Tells the team that the error of this node's lesson has now cost `conversations`, so that all rank it alike.

@@ -5,6 +5,7 @@ use folklore_fixes::{
     tags::{CORRECTION, TEMPORARY},
 };
 use folklore_protocol::{LessonKind, Verdict};
+use folklore_store::run::one_line;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -133,13 +134,14 @@ impl Tool for Teach {
             [(self.temporary, TEMPORARY), (self.risky, "risky"), (self.rule && self.episode.is_none(), CORRECTION)];
         let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();
         tags.extend(target.project.iter().filter(|_| self.rule && self.episode.is_none()).map(|project| project.tag()));
+        let task = if self.rule { one_line(&self.content) } else { String::new() };
         let lesson = TeachRequest {
             kind: self.kind.unwrap_or(LessonKind::Strategy),
             title: if self.title.is_empty() { title(&self.content) } else { self.title },
             applies_when: self.applies_when,
             not_when: self.not_when,
             content: self.content,
-            task: String::new(),
+            task,
             domain: String::new(),
             tags,
             bank: target.bank.clone(),

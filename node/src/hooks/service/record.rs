@@ -120,7 +120,7 @@ impl Hooks {
             let learned = self.ingest.learn(&scene.bank, &session.origin.session, run)?;
             ids.extend(learned.new.iter().chain(learned.strengthened.iter().map(|(lesson, _)| lesson)).map(Lesson::id));
         }
-        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&scene, rule))?;
+        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&scene.bank, &scene.audience, rule))?;
         journal.append(vec![Entry::Learned])?;
         Ok(ids)
     }

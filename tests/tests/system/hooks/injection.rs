@@ -23,11 +23,13 @@ fn the_first_prompt_brings_a_match_the_corrections_and_the_most_repeated_pitfall
     let agent = new();
     let reply = agent.prompt(task);
     reply.gives("pnpm").gives("build number").gives("-lzip").gives("-lpng").gives("-lgmp");
-    assert_eq!(reply.notices().lines().count(), 5, "{reply:?}");
+    assert_eq!(reply.notices().lines().count(), 7, "{reply:?}");
+    assert!(reply.context().find("-lzip") < reply.context().find("-lyaml"), "the most repeated come first");
     assert_eq!(agent.prompt(task).context(), "");
     assert_eq!(agent.fail("zip").context(), "", "each lesson is given once");
-    agent.fail("yaml").gives("-lyaml");
-    assert_eq!(agent.fail("yaml").context(), "");
+    Conversation::new(&node, "other").learn("curl");
+    agent.fail("curl").gives("-lcurl");
+    assert_eq!(agent.fail("curl").context(), "");
 }
 
 #[test]
