@@ -51,7 +51,7 @@ fn purpose(output: &str, fix: &[Instruction]) -> Option<String> {
     }
 }
 
-/// A warning for a set-up that takes something away, an edit that is widened, and any way past a tool's refusal.
+/// A warning for a set-up that takes something away, and any way past a tool's refusal.
 fn side_effect(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
     let commands = fix.iter().flat_map(|part| &part.commands).flat_map(|command| command.argv().take(3));
     let switches = fix.iter().filter_map(Instruction::code).filter(|code| regex!("^--[a-z-]+$").is_match(code));
@@ -64,10 +64,6 @@ fn side_effect(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
     if has_verb("close disable kill stop") {
         return Some(", but only if nothing depends on what it ends".to_owned());
     }
-    let is_ambiguous = regex!(r"(?i)\b[0-9]+ (matches|occurrences)\b").is_match(episode.error.line());
-    if is_ambiguous && episode.failed.command.is_none() && fix.iter().all(|part| part.kind == Kind::Invocation) {
-        return Some(", but only if every match should change".to_owned());
-    }
     let is_guard = regex!(r"(?i)\brefus(ing|es) to\b|for security|(dangerous|unsafe|insecure|dubious) |not trusted")
         .is_match(episode.error.line());
     is_guard.then(|| ", but only if you mean to override that check".to_owned())
@@ -76,9 +72,6 @@ fn side_effect(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
 /// The case that a fix is for, where its error often has another cause.
 fn other_cause(episode: &Episode<'_>, fix: &[Instruction]) -> Option<&'static str> {
     let (error, part) = (episode.error, fix.first()?);
-    if part.kind == Kind::Edit && error.line().ends_with("cannot find symbol") {
-        return Some(", if this is the symbol that it misses");
-    }
     let [command] = &part.commands[..] else { return None };
     let packages = install::packages(command);
     let adds_to_manifest = among(command.program(), "npm pnpm yarn bun")
@@ -139,12 +132,10 @@ fn known_risk(fix: &str) -> Option<&'static str> {
         (regex!(r"git stash( -\S+)?`"), ", and restore the stash afterwards"),
         (regex!(r"first run `\S*/bin/(pip|python)"), ", or the same in the environment that the command uses"),
         (regex!(r"^first run `cd \S+`$"), ", or change to whichever project you work on"),
-        (regex!(r"^leave out `[\w-]+`$"), ", and look up the right argument if you need its effect"),
         (regex!(r"git init\b"), ", but only if the folder is meant to be a new repository"),
         (regex!(r"\b(npm|pnpm|uv|cargo|go mod) init\b"), ", but only if the folder is meant to be a new project"),
         (regex!(r"\| *(sudo )?(ba)?sh\b"), ", but only if you trust that source"),
-        (regex!(r"` without `-"), ", and look up the right option if you need its effect"),
-        (regex!(r"(use|run) `sudo "), ", but only if the user allows root for it and no unprivileged way exists"),
+        (regex!(r"run `sudo "), ", but only if the user allows root for it and no unprivileged way exists"),
         (regex!(r"add `--\S*(key|token|secret|password)[ =]"), ", but only if no other user can read the process list"),
         (regex!(r"--break-system-packages"), ", but only in a disposable system; elsewhere use a virtual environment"),
         (regex!(r"[` ](p?kill|killall) "), ", but only if that process is yours and no longer needed"),

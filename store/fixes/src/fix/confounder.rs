@@ -25,7 +25,7 @@ pub(super) fn exists(episode: &Episode<'_>, fix: &[Instruction], stated: &[&Comm
     let edits_matter = match (is_requested, is_launch_error(error)) {
         _ if is_about_command_line && !is_indirect => false,
         (true, true) => false,
-        (true, false) => files.touches_source || files.touches_config,
+        (true, false) => files.touches_project,
         (false, _) => files.any,
     };
     let omits_edit =

@@ -5,7 +5,6 @@ mod command;
 mod confounder;
 mod diff;
 mod file;
-mod intent;
 mod remedy;
 mod setup;
 mod transfer;
@@ -202,19 +201,8 @@ fn shell_fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
         }
         fix.extend(changed_command);
     }
-    match &files.fix {
-        Some(edit) if edit.is_config && commands.iter().any(|command| follows_edits(episode, command)) => {
-            fix[0].text = fix[0].text.replacen("first", "then", 1);
-            fix.insert(0, edit.instruction.clone());
-        }
-        Some(edit) if edit.is_config || fix.is_empty() => fix.push(edit.instruction.clone()),
-        _ => {}
+    if fix.is_empty() {
+        fix.extend(files.fix.clone());
     }
     (!confounder::exists(episode, &fix, &commands, &files)).then_some(fix)
-}
-
-/// Whether a command ran after the last edit, as an install does that applies a changed manifest.
-fn follows_edits(episode: &Episode<'_>, command: &Command) -> bool {
-    let mut later = episode.steps().iter().rev().take_while(|step| step.edits.is_empty());
-    later.any(|step| step.action.commands().contains(command))
 }

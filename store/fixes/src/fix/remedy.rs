@@ -16,9 +16,7 @@ pub(super) fn is_setup(error: &ErrorSignature, command: &str) -> bool {
             regex!(r"\[rejected\]"),
             regex!(r"^git (pull|fetch|rebase)( --(no-)?(rebase|edit|autostash))*( origin\S*( \S+)?)?$"),
         ),
-        (regex!(r"(?i)would be overwritten|unstaged changes"), regex!(r"^git stash( push| -u| --include-untracked)*$")),
         (regex!(r"(?i)identity|ident name|auto-detect email"), regex!(r"^git config( --\w+)? user\.")),
-        (regex!(r"(?i)not a git repository"), regex!(r"^git init\b")),
         (regex!(r"go\.sum|no required module"), regex!(r"^go mod (tidy|download)$")),
         (
             regex!(r"(?i)no makefile|no rule to make .*needed by|config\.h"),
@@ -29,12 +27,10 @@ pub(super) fn is_setup(error: &ErrorSignature, command: &str) -> bool {
             regex!(r"migrat|upgrade head|db push|init.?db|schema"),
         ),
         (regex!(r"(?i)(session|token|credentials?) (has )?expired|not logged in"), regex!(r"^\S+( auth)? login$")),
-        (regex!(r"(?i)cache.*(corrupt|stale)|(corrupt|stale).*cache"), regex!(r"^rm( -\w+)? \S*cache\S*$")),
         (regex!(r"(?i)permissions .* too open|NOT accessible by others"), regex!(r"^chmod 0?[46]00 ")),
         (regex!(r"(?i)virtual ?env|externally.managed"), regex!(r"^(source|\.) \S*activate$")),
         (regex!(r"No module named '?pip\b"), regex!(r" ensurepip\b")),
         (regex!(r"(?i)formatt|prettier|not sorted"), regex!(r"--fix\b|--write|:fix\b|\b(fmt|format)\b")),
-        (regex!(r"(?i)address already in use|EADDRINUSE"), regex!(r"^(p?kill|fuser -k) ")),
         (regex!(r"(?i)\.env\b|config"), regex!(r"^cp \S*(example|sample|templ|tmpl|dist|default)")),
         (regex!(r"(?i)(cannot find|could not resolve) (module|package|.@?\w)"), regex!(r"\bbuild\b")),
     ];
@@ -105,9 +101,6 @@ pub(super) fn is_code(error: &ErrorSignature, added: &str) -> bool {
     let rows = [
         (regex!(r"(?i)no such table"), regex!(r"(?i)migrat|create_?(tables?|model|all)")),
         (regex!(r"(?i)not ?ready|n't loaded|not (loaded|initiali)"), regex!(r"\.(setup|init\w*|configure)\(")),
-        (regex!(r"import statement outside a module"), regex!(r#""module""#)),
-        (regex!(r"undefined (reference|symbol)"), regex!(r"(LIBS|LDFLAGS) *[+:]?=.* -l\w")),
-        (regex!(r"(?i)bad substitution|illegal option -o|\[\[: not found"), regex!(r"^(SHELL *:?= *|#!)\S*.*bash")),
     ];
     is_encoding_error(error) && regex!(r#"(?i)encoding *[=:] *['"]utf-?8"#).is_match(added)
         || is_missing_module(error) && regex!(r"path\.(insert|append)\(").is_match(added)

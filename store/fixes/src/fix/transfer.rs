@@ -1,8 +1,8 @@
-//! Decides whether a hunk could be a fix that holds beyond its task.
+//! Decides whether a hunk of the agent's own script could be a fix that holds beyond its task.
 
+use super::Episode;
 use super::diff::{Hunk, is_import};
-use super::{Episode, intent};
-use crate::outcome::{is_missing_module, is_syntax_error, is_unresolved, is_usage_error};
+use crate::outcome::{is_missing_module, is_syntax_error, is_unresolved};
 use crate::text::{among, identifiers, is_id, is_typo, mentions, stems};
 
 /// Steps between a failure and its retry beyond which a script has been reworked for other reasons.
@@ -10,24 +10,9 @@ const MAX_SCRIPT_DISTANCE: usize = 6;
 /// A longer line is a program of its own.
 const MAX_LINE_BYTES: usize = 160;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Place {
-    /// A file that the agent wrote itself.
-    Script,
-    /// A configuration file, with its name.
-    Config(String),
-    Source,
-}
-
-/// `touches_source` says that the project's source changed too.
-pub(super) fn can_teach(episode: &Episode<'_>, place: &Place, hunk: &Hunk, touches_source: bool) -> bool {
-    !is_slip_or_cover(episode, hunk)
-        && !is_task_work(episode, place, hunk)
-        && match place {
-            Place::Config(name) => config_teaches(episode, name, hunk, touches_source),
-            Place::Script => script_teaches(episode, hunk, touches_source),
-            Place::Source => source_teaches(episode, hunk),
-        }
+/// `touches_project` says that the project's files changed too.
+pub(super) fn can_teach(episode: &Episode<'_>, hunk: &Hunk, touches_project: bool) -> bool {
+    !is_slip_or_cover(episode, hunk) && !is_task_work(episode, hunk) && sets_up(episode, hunk, touches_project)
 }
 
 /// Whether a hunk repairs spelling or syntax, hides the error, or cannot be shown.
@@ -53,59 +38,45 @@ fn is_slip_or_cover(episode: &Episode<'_>, hunk: &Hunk) -> bool {
 }
 
 /// Whether a hunk brings in this task's data, or makes the code do something else.
-fn is_task_work(episode: &Episode<'_>, place: &Place, hunk: &Hunk) -> bool {
+fn is_task_work(episode: &Episode<'_>, hunk: &Hunk) -> bool {
     let error = episode.error;
     let (old, new) = hunk.texts();
     let has_task_data = identifiers(&new).any(|word| word.len() > 11 && is_id(word))
         || regex!(r"[/\\](Users|home|tmp)[/\\]").is_match(&new);
     let numbers = regex!("[0-9][0-9, ]*");
     let changes_numbers = !new.is_empty()
-        && !matches!(place, Place::Config(_))
         && numbers.split(&old).eq(numbers.split(&new))
         && !error.names().any(|name| mentions(&old, name));
-    // Deleting from the project what does not work is no fix.
-    let only_deletes =
-        *place != Place::Script && hunk.introduced().is_empty() && (*place == Place::Source || hunk.removed.len() > 1);
     // Where the error says what to set, an edit without that only steers around it.
     let demanded = regex!(r"\bmust (?:set|pass|specify|provide) \W?(\w+_\w+)").captures(error.line());
     has_task_data
-        || !matches!(place, Place::Config(_)) && !intent::is_kept(episode, hunk)
-        || only_deletes
+        || !keeps_purpose(episode, hunk)
         || changes_numbers
         || hunk.lines().all(is_import) && is_unresolved(error) && !resolves_name(episode, hunk)
         || demanded.is_some_and(|demand| !mentions(&new, &demand[1]))
 }
 
-fn config_teaches(episode: &Episode<'_>, name: &str, hunk: &Hunk, touches_source: bool) -> bool {
-    let error = episode.error;
-    let (old, new) = hunk.texts();
-    // A check that is relaxed is not fixed, and a type error in a configuration file is a bug like any other.
-    if !episode.is_controlled(6)
-        || regex!(r"(?i)threshold|coverage|error TS2[3-9]").is_match(error.line()) && !is_unresolved(error)
-    {
+/// Whether the edited code still does what the failed code tried. Code that does something else runs too.
+fn keeps_purpose(episode: &Episode<'_>, hunk: &Hunk) -> bool {
+    let (error, (old, new)) = (episode.error, hunk.texts());
+    // After a wrong guess about an API, the next probe asks another question.
+    let inspects = regex!(
+        r"\b(dir|help|vars)\(|\binspect\.|__(version|file|doc|dict|annotations)__|print\(sys\.",
+        r"|Object\.(keys|getOwn)|\btypeof "
+    );
+    // A circular import is a bug of the project, and what evades it is no way to use the module.
+    if inspects.is_match(&old) || inspects.is_match(&new) || error.line().contains("circular import") {
         return false;
     }
-    let mut keys = hunk.added.iter().chain(&hunk.context).filter_map(|line| identifiers(line).next());
-    let relaxes = |key: &str| regex!("(?i)^(exclude|strict|noUnused)|ignore|disable").is_match(key);
-    if name.ends_with("ignore") || keys.any(|key| relaxes(key) && !episode.suggests(key)) {
-        return false;
+    // An entry of a list of modules can be left out. Whatever replaces a module or member may do another job.
+    if is_missing_module(error) {
+        return new.is_empty() || regex!(r"path\.(insert|append)").is_match(&new);
     }
-    // Another version of one package is no advice for a message that fits any package.
-    let versions = regex!(r"[\^~]?[0-9]+\.[0-9.]+");
-    let is_unnamed = stems(&new).is_disjoint(&stems(&error.display(|_| false)));
-    if is_unnamed && versions.split(&old).eq(versions.split(&new)) {
-        return false;
-    }
-    let is_named = |word: &&str| !stems(word).is_empty() && mentions(error.line(), word);
-    let is_only_change = episode.steps().len() <= 3 && hunk.added.len() == 1 && !touches_source;
-    let is_tied = !stems(&(old + &new)).is_disjoint(&stems(error.line()))
-        || episode.output().contains(name)
-        || is_unresolved(error)
-        || is_usage_error(error);
-    hunk.introduced().iter().any(is_named) && hunk.added.len() <= 3 || is_only_change && is_tied
+    !regex!(r"(?i)no attribute|import name|exported member|export named|keyword argument").is_match(error.line())
 }
 
-fn script_teaches(episode: &Episode<'_>, hunk: &Hunk, touches_source: bool) -> bool {
+/// Whether a hunk supplies an import, a setting or a call that a library needs before it can be used.
+fn sets_up(episode: &Episode<'_>, hunk: &Hunk, touches_project: bool) -> bool {
     let error = episode.error;
     let (old, new) = hunk.texts();
     let is_task = error.occurs_in(episode.trace.task);
@@ -147,45 +118,17 @@ fn script_teaches(episode: &Episode<'_>, hunk: &Hunk, touches_source: bool) -> b
             && hunk.added.len() <= 2
             && hunk.removed.len() <= 1;
     }
-    // A library that rejects a call names the argument or method that has to change.
-    let is_api_misuse = regex!(r"argument|has no attribute|is not a function|serializable").is_match(error.line())
-        && !regex!("NoneType|<lambda>").is_match(error.line())
-        && !regex!(r"^\s*(def|function|fn|func) ").is_match(&old)
-        && hunk.removed.len() == 1
-        && hunk.added.len() == 1
-        && strsim::sorensen_dice(&old, &new) > 0.6
-        && (!error.line().contains("attribute") || !hunk.introduced().is_empty())
-        && error.names().last().is_none_or(|name| mentions(&old, name) != mentions(&new, name));
-    !(is_task || paraphrases_task || touches_source || is_distant)
-        && (is_unresolved(error)
-            || is_api_misuse
-            || is_setup_error.is_match(error.line()) && !is_logic_error.is_match(error.line()))
-}
-
-fn source_teaches(episode: &Episode<'_>, hunk: &Hunk) -> bool {
-    let error = episode.error;
-    let (old, new) = hunk.texts();
-    let is_task = error.occurs_in(episode.trace.task);
-    let replaces_name = error.names().any(|name| mentions(&old, name))
-        && regex!(r"(?i)has no|(no|find) module|deprecated|removed|renamed|no longer").is_match(error.line());
-    let is_small = hunk.removed.len() <= 2 && (1..=2).contains(&hunk.added.len());
-    // Where one of the project's own files lies is a detail of this task.
-    let is_local = regex!(r#"['"]\.\.?/|from \."#).is_match(&new);
-    let imports = !hunk.introduced().is_empty() && hunk.lines().all(is_import);
-    is_unresolved(error) && is_small && !is_local && (imports || replaces_name && !is_task)
+    !(is_task || paraphrases_task || touches_project || is_distant)
+        && (is_unresolved(error) || is_setup_error.is_match(error.line()) && !is_logic_error.is_match(error.line()))
 }
 
 /// Whether changed imports concern the name that the error misses.
-fn resolves_name(episode: &Episode<'_>, hunk: &Hunk) -> bool {
+pub(super) fn resolves_name(episode: &Episode<'_>, hunk: &Hunk) -> bool {
     let error = episode.error;
     let is_named = |word: &&str| !among(word, "import from use type") && mentions(error.line(), word);
     // A header or trait is not named after what it declares, but compilers suggest it.
     let is_suggested = |line: &String| line.contains("#include") || episode.output().contains(line.trim());
-    // An import does not give a module the attribute that it lacks.
-    let lacks_attribute = error.line().contains("has no attribute") && hunk.added.iter().all(|l| l.contains("from "));
-    !is_missing_module(error)
-        && !lacks_attribute
-        && (hunk.introduced().iter().any(is_named) || hunk.added.iter().any(is_suggested))
+    !is_missing_module(error) && (hunk.introduced().iter().any(is_named) || hunk.added.iter().any(is_suggested))
         || error.names().any(|name| hunk.removed.iter().any(|line| mentions(line, name)))
 }
 

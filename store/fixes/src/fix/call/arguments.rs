@@ -7,9 +7,8 @@ use crate::text::{is_typo, mentions, stems};
 
 pub(super) struct ArgumentChange {
     pub name: String,
-    /// `None` if the change is only another value, which says nothing about other tasks.
+    /// `None` for another value, which says nothing about other tasks, and for advice that would only name an argument.
     pub advice: Option<String>,
-    pub is_removal: bool,
     pub basis: Basis,
 }
 
@@ -38,28 +37,15 @@ pub(super) fn compare(old: &Map<String, Value>, new: &Map<String, Value>, error:
                     let advice = (!is_typo(before, key)).then(|| format!("pass `{key}` instead of `{before}`"));
                     (advice, if_named(&[key, before]))
                 }
-                // With neither a value nor a hint from the error, the name alone is no advice.
-                None if !is_option(key, value) && stems(key).is_disjoint(&stems(error)) && !mentions(error, key) => {
-                    (None, Basis::Doubtful)
-                }
-                None => {
-                    let advice = added_argument(key, value, error);
-                    // Saying no more than the error helps only before it, as a pitfall that tasks repeat.
-                    let is_echo = advice == format!("pass `{key}`") && regex!("(?i)requir|missing").is_match(error);
-                    (Some(advice), if is_echo { Basis::Doubtful } else { if_named(&[key]) })
-                }
+                None => (added_argument(key, value, error), if_named(&[key])),
             },
         };
-        changes.push(ArgumentChange { name: key.clone(), advice, is_removal: false, basis });
+        changes.push(ArgumentChange { name: key.clone(), advice, basis });
     }
-    // An argument that the tool knows is to be corrected, not given up.
-    let is_unknown =
-        regex!(r"(?i)unexpected|unknown|unrecogni|unsupported|additional|not (allowed|supported|permitted)");
     changes.extend(removed.into_iter().map(|(key, _)| ArgumentChange {
         name: key.clone(),
-        advice: Some(format!("leave out `{key}`")),
-        is_removal: true,
-        basis: if is_unknown.is_match(error) && mentions(error, key) { Basis::Requested } else { Basis::Doubtful },
+        advice: None,
+        basis: Basis::Doubtful,
     }));
     changes
 }
@@ -67,11 +53,6 @@ pub(super) fn compare(old: &Map<String, Value>, new: &Map<String, Value>, error:
 /// Any valid value gets past validation. It is the fix only if it means the same, or if the error proposes it.
 fn value_basis(key: &str, old: &Value, new: &Value, error: &str) -> Basis {
     match (old, new) {
-        (Value::String(before), Value::String(after))
-            if after.ends_with(before.trim_start_matches('.')) && after.starts_with('/') =>
-        {
-            if error.contains("absolute") { Basis::Requested } else { Basis::Doubtful }
-        }
         (Value::String(before), Value::String(after)) if is_option(key, new) && !before.eq_ignore_ascii_case(after) => {
             let is_proposed =
                 mentions(&error.replace(before, ""), after) && !regex!("(?i)not found|not exist").is_match(error);
@@ -84,20 +65,12 @@ fn value_basis(key: &str, old: &Value, new: &Value, error: &str) -> Basis {
 }
 
 /// Advice for an argument that only the retry has.
-fn added_argument(key: &str, value: &Value, error: &str) -> String {
-    // One of two arguments that the tool asks for may have sufficed by chance.
-    let pair = regex!(r"(\w+)\W? and \W?(\w+)\W? (?:parameters|arguments|fields)").captures(error);
-    if let Some(pair) = pair.filter(|pair| [&pair[1], &pair[2]].contains(&key) && !is_option(key, value)) {
-        return format!("pass `{}` and `{}`", &pair[1], &pair[2]);
-    }
+fn added_argument(key: &str, value: &Value, error: &str) -> Option<String> {
+    // The value of a required argument, and any proper name, was this task's choice.
+    let is_choice = regex!(r#"^"[A-Z][a-z]"#).is_match(&value.to_string())
+        || mentions(error, key) && regex!("(?i)required|missing").is_match(error);
     let is_dictated = value.as_str().is_none_or(|text| mentions(error, text));
-    if !is_option(key, value) || !is_dictated && regex!(r#"^"[A-Z][a-z]"#).is_match(&value.to_string()) {
-        format!("pass `{key}`")
-    } else if !is_dictated && mentions(error, key) && regex!("(?i)required|missing").is_match(error) {
-        format!("pass `{key}` (for example {value})")
-    } else {
-        format!("pass `\"{key}\": {value}`")
-    }
+    (is_option(key, value) && (is_dictated || !is_choice)).then(|| format!("pass `\"{key}\": {value}`"))
 }
 
 fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<String> {
@@ -123,12 +96,7 @@ fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<Str
             setting.or_else(|| is_rounded.then(|| format!("pass `{key}` as an integer")))
         }
         (Value::String(before), Value::String(after)) => {
-            if regex!(r"^/\S+$").is_match(after)
-                && !before.starts_with('/')
-                && after.ends_with(before.trim_start_matches('.'))
-            {
-                Some(format!("pass `{key}` as an absolute path"))
-            } else if is_option(key, new) && (before.len() <= 24 || mentions(&error.replace(before, ""), after)) {
+            if is_option(key, new) && (before.len() <= 24 || mentions(&error.replace(before, ""), after)) {
                 let is_other_subject = regex!("(?i)not found|not exist").is_match(error) && !mentions(error, after);
                 let is_slip = is_typo(before, after) && !before.eq_ignore_ascii_case(after);
                 (!is_other_subject && !is_slip).then(|| format!("pass `\"{key}\": {new}` instead of {old}"))

@@ -1,4 +1,6 @@
 //! Fixes of structured tool calls: other arguments, another tool, or another call first.
+//!
+//! A coding client's own tools teach nothing: their messages state the remedy, and every agent gets them anyway.
 
 mod arguments;
 mod prerequisite;
@@ -7,7 +9,7 @@ use self::arguments::ArgumentChange;
 use super::{Basis, Episode, Instruction, confounder, setup};
 use crate::action::{Call, ToolKind};
 use crate::outcome::is_transient;
-use crate::text::{is_typo, mentions, stems};
+use crate::text::{among, is_typo, mentions, stems, subwords};
 
 /// More changes than this make a different request.
 const MAX_CHANGES: usize = 3;
@@ -26,6 +28,7 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
     let is_malformed =
         regex!(r"(?i)(not be parsed as|invalid|malformed) JSON|expected object, received").is_match(episode.output());
     if crashed
+        || is_client_tool(episode, failed)
         || is_malformed
         || is_garbled(failed)
         || needs_consent
@@ -39,6 +42,19 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
         return (!is_slip).then(|| Instruction::new(text)).into_iter().collect();
     }
     same_tool_fix(episode, failed, retry)
+}
+
+/// Whether the call is to one of the file, planning or web tools that coding clients bring along.
+fn is_client_tool(episode: &Episode<'_>, call: &Call) -> bool {
+    const FILE_ARGUMENTS: &str = "file file_path filePath path paths absolute_path dir_path target_file \
+        target_directory notebook_path pattern glob_pattern";
+    const OTHER_TOOLS: &str = "task agent spawnagent skill askuserquestion enterplanmode exitplanmode updateplan \
+        todowrite writetodos webfetch websearch applypatch killshell taskstop";
+    let handles_files = matches!(ToolKind::of_tool(&call.name), ToolKind::Read | ToolKind::Search | ToolKind::Edit)
+        && call.arguments.keys().any(|key| among(key, FILE_ARGUMENTS));
+    let is_rejected_by_client = regex!("<tool_use_error>|InputValidationError").is_match(episode.output());
+    !call.name.starts_with("mcp")
+        && (handles_files || is_rejected_by_client || among(&subwords(&call.name).collect::<String>(), OTHER_TOOLS))
 }
 
 /// Whether the model's own markup leaked into an argument's name or a one-word value.
@@ -59,13 +75,6 @@ fn same_tool_fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Inst
     // A name of one word, such as `file`, may be mere prose in the error.
     let is_blamed = |change: &ArgumentChange| change.name.contains('_') && mentions(episode.error.line(), &change.name);
     if changes.is_empty() || asks_for_order(episode) && changes.iter().all(|c| is_incidental(c) && !is_blamed(c)) {
-        // A file that was read too early is made by the task's own work.
-        if is_missing
-            && matches!(ToolKind::of_tool(&failed.name), ToolKind::Read | ToolKind::Search)
-            && regex!("(?i)file|path|director").is_match(episode.error.line())
-        {
-            return Vec::new();
-        }
         return prerequisite::find(episode, failed).or_else(|| shell_setup(episode)).into_iter().collect();
     }
     // A call that lacks all of its arguments was cut off.
@@ -83,37 +92,25 @@ fn same_tool_fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Inst
     {
         return Vec::new();
     }
-    // What is left out may have moved into a new argument, which the advice would not say.
-    let is_restructured = changes.iter().any(|c| c.is_removal) && !changes.iter().all(|c| c.is_removal);
     // Where the error names some of the changed arguments, the others are incidental.
     if changes.iter().any(|change| is_named(change) && change.advice.is_some()) {
         // Dropping several arguments that the error does not mention makes it another request.
         let dropped = changes.iter().filter(|change| !is_named(change) && !retry.arguments.contains_key(&change.name));
-        // An argument that took the place of the rejected one is not incidental.
-        let only_drops = changes.iter().filter(|c| is_named(c)).all(|change| change.is_removal);
-        let adds = retry.arguments.keys().any(|key| !failed.arguments.contains_key(key));
         // Other data cannot satisfy a schema, but it may be what cured any other error.
         let changes_data =
             changes.iter().any(|change| is_incidental(change) && failed.arguments.contains_key(&change.name));
-        if dropped.count() > 1 || only_drops && adds || changes_data && !rejects_argument(episode) {
+        if dropped.count() > 1 || changes_data && !rejects_argument(episode) {
             return Vec::new();
         }
         changes.retain(is_named);
-        if changes.len() > 1 && !rejects_argument(episode) {
-            changes.retain(|change| !change.is_removal);
-        }
     }
     // Beside another name for the missing thing, the request itself changed.
     let is_other_request = is_missing && changed > 1;
-    let basis = changes.iter().map(|change| change.basis).min().filter(|_| !is_other_request && !is_restructured);
+    let basis = changes.iter().map(|change| change.basis).min().filter(|_| !is_other_request);
     let basis = basis.unwrap_or(Basis::Doubtful);
     let advice: Option<Vec<String>> = changes.into_iter().map(|change| change.advice).collect();
     let mut advice = advice.unwrap_or_default();
     advice.dedup();
-    // Arguments that the tool asks for together are the whole fix.
-    if let Some(pair) = advice.iter().find(|text| text.contains("` and `")) {
-        advice = vec![pair.clone()];
-    }
     if advice.len() > MAX_CHANGES {
         Vec::new()
     } else {

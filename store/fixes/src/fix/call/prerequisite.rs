@@ -1,16 +1,13 @@
 //! Fixes of a tool call that call another tool first.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::arguments::is_option;
 use super::{MAX_DISTANCE, asks_for_order};
 use crate::action::{Action, Call, ToolKind};
 use crate::fix::{Basis, Episode, Instruction, Kind, confounder};
 use crate::outcome::{Outcome, is_transient};
-use crate::text::{among, stems};
-
-/// Objects with more fields describe a document, not an operation.
-const MAX_OPERATION_FIELDS: usize = 6;
+use crate::text::stems;
 
 /// The calls that made the unchanged retry work.
 pub(super) fn find(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
@@ -71,31 +68,16 @@ pub(super) fn find(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> 
     (1..=2).contains(&calls.len()).then(|| Instruction { kind: Kind::Setup, basis, calls, ..Instruction::new(text) })
 }
 
-/// The fields of the objects among the arguments.
-fn nested_fields(arguments: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value)> {
-    let items =
-        arguments.values().flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
-    items.filter_map(Value::as_object).flatten()
-}
-
-fn names_operation((key, value): &(&String, &Value)) -> bool {
-    among(key, "type op operation action") && is_option(key, value)
-}
-
 /// Whether a call's effect lies in a document that it is given, which advice cannot repeat.
 fn carries_document(call: &Call) -> bool {
-    let fields: Vec<_> = nested_fields(&call.arguments).collect();
-    fields.len() > MAX_OPERATION_FIELDS || !fields.is_empty() && !fields.iter().any(names_operation)
+    let holds_object = |value: &Value| value.as_array().is_some_and(|items| items.iter().any(Value::is_object));
+    call.arguments.values().any(|value| value.is_object() || holds_object(value))
 }
 
 fn describe(call: &Call, failed: &Call) -> String {
     let is_own = |value: &Value| !failed.arguments.values().any(|subject| subject == value);
     let only_looks = matches!(ToolKind::of_tool(&call.name), ToolKind::Read | ToolKind::Search);
-    let options = call
-        .arguments
-        .iter()
-        .chain(nested_fields(&call.arguments).filter(names_operation))
-        .filter(|(key, value)| !only_looks && is_option(key, value) && is_own(value));
+    let options = call.arguments.iter().filter(|(key, value)| !only_looks && is_option(key, value) && is_own(value));
     let mut options: Vec<String> = options.take(2).map(|(key, value)| format!("`\"{key}\": {value}`")).collect();
     options.dedup();
     format!("`{}`{}{}", call.name, if options.is_empty() { "" } else { " with " }, options.join(", "))

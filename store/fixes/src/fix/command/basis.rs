@@ -3,14 +3,14 @@
 use super::{WordChange, changed_part};
 use crate::action::ToolKind;
 use crate::fix::{Basis, install, remedy};
-use crate::goal::{installs, is_respelling, runs_tests};
+use crate::goal::{is_respelling, runs_tests};
 use crate::outcome::{is_missing_module, is_missing_program};
 use crate::shell::{is_interpreter, unquote};
 use crate::text::{among, basename, mentions, share_stem, stems};
 
 /// `None` if words that the advice leaves out changed or moved too. They may be a necessary part of the fix.
 pub(super) fn of(change: &WordChange<'_>) -> Option<Basis> {
-    let WordChange { episode, failed, old, new, added, .. } = change;
+    let WordChange { episode, old, new, added, .. } = change;
     let error = episode.error;
     let (before, after) = (changed_part(old, new), changed_part(new, old));
     if let Some(option) = change.blamed_option().filter(|_| change.keeps_program()) {
@@ -25,7 +25,6 @@ pub(super) fn of(change: &WordChange<'_>) -> Option<Basis> {
     let is_usual = remedy::is_rewording(error, before, after)
         || change.quotes_pattern()
         || is_missing_module(error) && (selects_environment(after) || replaces_runner(change))
-        || added[..] == ["sudo"] && installs(failed) && regex!("(?i)permission|EACCES").is_match(error.line())
         || matches!((before, after), ([old], [new]) if renames(change, old, new) || swaps_mode(change, old, new));
     // The caveat of a forced operation warns of lost work. Any other risk would go unmentioned.
     let forces_blindly = added.iter().any(|word| among(word, "--force -f"))
@@ -43,16 +42,9 @@ pub(super) fn of(change: &WordChange<'_>) -> Option<Basis> {
 }
 
 fn of_rejected_option(change: &WordChange<'_>, option: &str, before: &[&str], after: &[&str]) -> Option<Basis> {
-    Some(match (before, after) {
-        // The command runs, but no longer does what the option was for.
-        ([first] | [first, _], []) if *first == option => Basis::Doubtful,
-        ([_], [word]) if strsim::jaro(option, word) > 0.75 => Basis::Requested,
-        ([_], [word]) if mentions(change.episode.error.line(), word) => Basis::Requested,
-        // Only an option of the same meaning takes the same value.
-        ([_], [word]) if word.starts_with('-') && change.has_value(option) => Basis::Usual,
-        ([_], [_]) => Basis::Doubtful,
-        _ => return None,
-    })
+    let ([_], [word]) = (before, after) else { return None };
+    let is_named = strsim::jaro(option, word) > 0.75 || mentions(change.episode.error.line(), word);
+    Some(if is_named { Basis::Requested } else { Basis::Doubtful })
 }
 
 /// Whether the error offers the change only after another way on, as in "log in, or use --local".

@@ -127,11 +127,6 @@ impl WordChange<'_> {
         self.removed.iter().any(|word| word.contains(['*', '?', '[']) && was_quoted(word))
     }
 
-    /// Whether a value follows `option` in the failed command.
-    fn has_value(&self, option: &str) -> bool {
-        self.old.windows(2).any(|pair| pair[0] == option && !pair[1].starts_with('-'))
-    }
-
     fn is_blamed(&self, word: &str) -> bool {
         mentions(self.episode.error.line(), basename(unquote(word)))
     }
@@ -185,9 +180,6 @@ impl WordChange<'_> {
         let overrides = |word: &&str| regex!("^--(force|no-cache)|^-f$").is_match(word) && !self.episode.suggests(word);
         // Without its privileges a command does less, or gets them in a way that the step does not show.
         let drops_privileges = self.removed.contains(&"sudo") && self.episode.error.line().contains("password");
-        // Permissions on a file are mostly there for a reason.
-        let forces_access = self.added.contains(&"sudo")
-            && (setup::is_file_operation(self.failed) || ToolKind::of_command(self.failed) != ToolKind::Execute);
         // Another interpreter's installer puts the package where this one does not look.
         let installs_elsewhere =
             installs(self.failed) && !self.keeps_program() && is_missing_module(self.episode.error);
@@ -206,7 +198,7 @@ impl WordChange<'_> {
             || drops_safeguard
             || rechecks
             || installs_elsewhere
-            || forces_access
+            || self.added.contains(&"sudo")
             || drops_privileges
             || self.added.iter().any(overrides)
             || self
@@ -220,30 +212,12 @@ impl WordChange<'_> {
         let Self { old, new, removed, added, .. } = self;
         let options = |words: &[&str]| words.iter().filter(|word| word.starts_with('-')).count();
         if let Some(option) = self.blamed_option() {
-            // An option belongs to the last subcommand.
-            let is_verb = |(at, word): &(usize, &str)| {
-                *at < 2 || regex!("^[a-z][a-z-]*$").is_match(word) && mentions(self.episode.output(), word)
-            };
-            let start = old.iter().copied().take_while(|word| !word.starts_with('-')).enumerate().take(4);
-            let start: Vec<&str> = start.take_while(is_verb).map(|(_, word)| basename(word)).collect();
-            let position = old.iter().position(|word| *word == option)?;
-            let is_alike = |word: &&str| self.episode.suggests(word) || strsim::jaro(word, option) > 0.75;
-            let value = old.get(position + 1).filter(|word| !word.starts_with('-'));
-            let keeps_value = value.is_some() && value == new.get(position + 1) && self.episode.is_within(2);
-            let is_swap = options(removed) == 1 && options(added) == 1 && (added.iter().any(is_alike) || keeps_value);
-            let successor = new.get(position).filter(|word| added.contains(word));
-            let is_subcommand = |word: &str| added.len() == 1 && regex!("^[a-z][a-z-]*$").is_match(word);
-            return match successor {
-                Some(other) if is_swap && other.starts_with('-') || is_subcommand(other) => {
-                    // That an unrelated option accepts the same value does not make it mean the same.
-                    let is_guess = other.starts_with('-') && !is_alike(other) && option.len() > 2 && other.len() > 2;
-                    let check = if is_guess { ", if its help says that it does what you need" } else { "" };
-                    Some(format!("use `{other}` instead of `{option}`{check}"))
-                }
-                // Whatever was added may do the dropped option's job.
-                _ if options(added) > 0 => None,
-                _ => Some(format!("use `{}` without `{option}`", without_targets(&start, new))),
-            };
+            // Without the option, or with an unrelated one, the command runs but may do something else.
+            let successor = new.get(old.iter().position(|word| *word == option)?)?;
+            let is_alike = self.episode.suggests(successor) || strsim::jaro(successor, option) > 0.75;
+            let is_swap = options(removed) == 1 && options(added) == 1 && added.contains(successor);
+            return (is_swap && is_alike && successor.starts_with('-'))
+                .then(|| format!("use `{successor}` instead of `{option}`"));
         }
         if removed.is_empty() {
             let part = changed_part(new, old);

@@ -31,15 +31,6 @@ fn instruction(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction
         let assignments: Vec<&str> = assignments.map(String::as_str).collect();
         return assignments.iter().all(|word| is_assignment(word)).then(|| set_variables(&assignments));
     }
-    if let [command] = chosen[..]
-        && let Some(directory) =
-            command.operands().next().filter(|to| command.program() == "cd" && regex!("^([/~]|[A-Za-z]:)").is_match(to))
-    {
-        return Some(Instruction::new(format!(
-            "run it in the directory of the project that you work on (here `{}`)",
-            basename(directory)
-        )));
-    }
     let script = texts.join(" && ").replace("& &&", "&");
     let place = other_directory(episode, chosen.first()?).filter(|_| chosen.iter().all(|c| c.program() != "cd"));
     let place = place.map(|directory| format!(" in the directory {directory}")).unwrap_or_default();
@@ -72,8 +63,11 @@ pub(in crate::fix) fn set_variables(assignments: &[&str]) -> Instruction {
     Instruction::new(format!("set `{assignments}` in its environment"))
 }
 
-/// A command without one task's files and one checkout's location. `None` if it needs one task's ids or scratch files.
+/// A command without one task's files. `None` if it needs one task's ids or scratch files, or one checkout's location.
 fn portable(command: &Command) -> Option<String> {
+    if command.program() == "cd" && command.operands().any(|to| regex!("^([/~]|[A-Za-z]:)").is_match(to)) {
+        return None;
+    }
     if let Some(start) = regex!(
         r"^(git (add|commit -a?m|checkout -b|switch -c|pu(sh|ll)( -\S+)? origin|config( --\w+)? user\.\w+)",
         r"|kill( -\w+)?) [^-$]"

@@ -162,6 +162,6 @@ fn is_regenerated(path: &str) -> bool {
     !is_database && (mentions(path, "node_modules") || subwords(path).any(|word| among(&word, words)))
 }
 
-pub(super) fn is_file_operation(command: &Command) -> bool {
+fn is_file_operation(command: &Command) -> bool {
     among(command.program(), "mkdir touch rm rmdir cp mv ln chmod chown")
 }
