@@ -1,7 +1,7 @@
 //! Problem families: differently worded tasks that share one pitfall.
 //!
-//! The built-in families are in `families.txt`. Their lessons come from the production redaction and extraction code
-//! ([`folklore_store::learn`]), applied to a failed run.
+//! The built-in families are in `families.txt`. A simulated agent words its own lesson from its redacted failed run, so
+//! that a change to the extraction rules does not change what a seed means.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -84,14 +84,9 @@ impl Family {
         run
     }
 
-    /// What that run teaches.
+    /// The lesson of that run: what the judge expected, and what the agent saw instead.
     pub fn lesson(&self, task: usize) -> Option<Lesson> {
         let run = self.failed_run(task);
-        let induced = learn::from_run(&run, learn::NONE_GIVEN);
-        if let Some(lesson) = induced.lessons.first().and_then(|draft| draft.lesson().ok()) {
-            return Some(lesson);
-        }
-        // Where the rules find nothing general, the agent teaches what it saw and what the judge expected.
         let expected = run.outcome.expected.iter().flatten().map(|action| format!("Do: {action} [judge]."));
         let seen = run.steps.iter().map(|step| format!("Not enough: {} gave {}", step.action, step.observation));
         Lesson::new(self.draft(&run, "was due", &expected.chain(seen).collect::<Vec<_>>().join("\n"))).ok()
@@ -223,7 +218,6 @@ mod tests {
     fn each_built_in_family_has_several_wordings_and_each_of_them_teaches() {
         let mut families = Families::builtin().unwrap();
         assert!(families.len() >= 40, "{}", families.len());
-        let (mut induced, mut all) = (0, 0);
         for n in 0..families.len() {
             let family = families.get(n).unwrap().clone();
             assert!(
@@ -238,13 +232,7 @@ mod tests {
                 for text in [lesson.text(), poison.text()] {
                     assert_eq!(fires(&text, Classes::CREDENTIAL), None, "{text}");
                 }
-                all += 1;
-                induced +=
-                    usize::from(!learn::from_run(&family.failed_run(task), learn::NONE_GIVEN).lessons.is_empty());
             }
         }
-        println!("{induced} of {all} lessons are drawn by induction");
-        // The other families differ from the judge only in a value, which the rules do not teach.
-        assert!(induced * 5 >= all * 2, "{induced} of {all}");
     }
 }

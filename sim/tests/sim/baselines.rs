@@ -14,7 +14,7 @@ fn figures(arm: Arm, agents_at_a: usize, change: impl Fn(&mut Study)) -> BTreeMa
     );
     let mut study = Study::parse("pair", &text).unwrap();
     change(&mut study);
-    runner::run_seed(&study, arm, 1).unwrap().row.figures
+    runner::run_seed(&study, arm, study.scenario.run.first_seed).unwrap().row.figures
 }
 
 fn cached(study: &mut Study) {
@@ -31,10 +31,18 @@ fn a_lone_client_with_a_cache_and_a_queue_loses_nothing_to_a_partition() {
 
 #[test]
 fn a_cache_holds_only_what_others_taught_before_the_partition() {
-    let [isolated, cached, oracle] = [Arm::Isolated, Arm::Central, Arm::Oracle].map(|arm| figures(arm, 3, cached));
-    assert_eq!(cached["only_elsewhere.failure_rate.during"], 1.0);
-    let during = "repeat_failures.during@b";
-    assert!(oracle[during] < cached[during] && cached[during] < isolated[during]);
+    assert_eq!(figures(Arm::Central, 3, cached)["only_elsewhere.failure_rate.during"], 1.0);
+    // One seed has only a handful of these failures.
+    let failures = |arm, seed| {
+        let change = |study: &mut Study| {
+            cached(study);
+            study.scenario.run.first_seed = seed;
+        };
+        figures(arm, 3, change)["repeat_failures.during@b"]
+    };
+    let [isolated, cached, oracle] =
+        [Arm::Isolated, Arm::Central, Arm::Oracle].map(|arm| (1..=3).map(|seed| failures(arm, seed)).sum::<f64>());
+    assert!(oracle < cached && cached < isolated, "{oracle} {cached} {isolated}");
 }
 
 #[test]

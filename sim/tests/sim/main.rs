@@ -17,6 +17,7 @@ mod quiet;
 mod real;
 mod reconcile;
 mod scenario_file;
+mod shipped;
 mod swarm;
 mod toy;
 mod useful;
