@@ -1,4 +1,15 @@
 //! Prepares text for storage and display: normalisation, redaction, and removal of blocks that Folklore injected.
+//!
+//! Redaction by pattern applies to all text. Automatically made lessons ([`Supplied`]) and conversations on disk
+//! ([`mask_step`]) also lose every supplied value that is not plainly harmless.
+
+mod conversation;
+mod marker;
+mod names;
+mod scan;
+mod shape;
+mod supplied;
+pub(crate) mod words;
 
 use std::{borrow::Cow, collections::BTreeMap, ops::Range};
 
@@ -7,12 +18,20 @@ use folklore_protocol::{
     canonical::{Lines, normalise, shorten},
 };
 use folklore_store::{
+    learn::Draft,
     redact::{Classes, redact},
     run::Run,
 };
 
+pub(crate) use self::{
+    conversation::{mask_prompt, mask_step, restore_proposed},
+    scan::Reason,
+    supplied::{Supplied, is_automatic, private_values},
+};
 use crate::api;
 
+/// The name under which withheld values are counted and reported.
+pub(crate) const SUPPLIED_VALUE: &str = "supplied-value";
 const BLOCK_START: &str = "BEGIN FOLKLORE";
 /// The start of a one-line request for a lesson.
 pub(crate) const REQUEST_START: &str = "Folklore asks";
@@ -47,14 +66,28 @@ impl Redactions {
 
     /// Sanitizes and validates a lesson. Placeholders can push a field over its size limit.
     pub fn lesson(&mut self, mut draft: LessonDraft) -> Result<Lesson, LessonError> {
-        let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags } = &mut draft;
+        self.fields(&mut draft);
+        Lesson::new(draft)
+    }
+
+    fn fields(&mut self, draft: &mut LessonDraft) {
+        let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags } = draft;
         for text in [title, domain].into_iter().chain(tags) {
             self.sanitize(text, Lines::One);
         }
         for text in [applies_when, not_when, content, task] {
             self.sanitize(text, Lines::Many);
         }
-        Lesson::new(draft)
+    }
+
+    /// Removes the `supplied` values from an automatically made lesson, then sanitizes and validates it.
+    pub fn automatic(&mut self, draft: Draft, supplied: &Supplied) -> Result<(Lesson, Evidence), LessonError> {
+        let Draft { mut fields, mut evidence } = draft;
+        // Patterns go first, because they name the kind of a secret.
+        self.fields(&mut fields);
+        let count = supplied.withhold(&mut fields, &mut evidence);
+        self.0.extend((count > 0).then_some((SUPPLIED_VALUE, count)));
+        Ok((Lesson::new(fields)?, self.evidence(evidence)))
     }
 
     /// Sanitizes the fields of evidence that a user supplies.

@@ -31,7 +31,7 @@ use crate::{
     api,
     archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
     induction::check,
-    sanitize::Redactions,
+    sanitize::{Redactions, Supplied},
 };
 
 /// A batch is full at this many items, or at [`BATCH_BYTES`] of runs.
@@ -298,11 +298,12 @@ impl<'a> Bulk<'a> {
             archive::retain_within(&mut digests, MAX_COMPARED_BYTES, |run| store.run_bytes(run).unwrap_or_default());
             for run in self.pipeline.load_runs(&digests)? {
                 let mut drafts = learn::from_run(&run, &|id| writer.injected_lesson(id)).lessons;
+                let supplied = Supplied::of(&run.task, &run.steps);
                 drafts.retain(|draft| {
-                    let lesson = Redactions::default().lesson(draft.fields.clone());
-                    lesson.is_ok_and(|lesson| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))
+                    let lesson = Redactions::default().automatic(draft.clone(), &supplied);
+                    lesson.is_ok_and(|(lesson, _)| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))
                 });
-                self.pipeline.add_drafts(drafts);
+                self.pipeline.add_drafts(drafts, [&run]);
             }
             self.pipeline.commit(Settings::new(), None)?;
         }

@@ -23,7 +23,8 @@ pub(super) fn complete(writer: &Writer, id: &JobId, output: JobOutput) -> Result
         return Ok(Completion::Requeue);
     }
     let mut pipeline = Pipeline::new(writer, work.bank);
-    pipeline.add_drafts(drafts);
+    let runs = pipeline.load_runs(&work.runs)?;
+    pipeline.add_drafts(drafts, &runs);
     for api::Replaced { title, by, .. } in &pipeline.report.replaced {
         tracing::info!(job = %id, title, by, "model lesson merged into an existing one");
     }

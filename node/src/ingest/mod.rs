@@ -25,6 +25,7 @@ use folklore_store::{
     bank::{Batch, Store},
     catalogue::Catalogue,
     jobs::{JobId, Settings},
+    learn::Draft,
     run::{MAX_STEP_TEXT_BYTES, Run, one_line},
     runs::log::Ending,
 };
@@ -46,7 +47,7 @@ use crate::{
         worker::{Completion, JobOutput},
     },
     metrics::Metrics,
-    sanitize::{Redactions, redacted},
+    sanitize::{Redactions, Supplied, is_automatic, redacted, restore_proposed},
     usage::Usage,
 };
 
@@ -134,14 +135,33 @@ impl Ingest {
         Bulk::new(&self.0, bank, backend, dry_run)
     }
 
-    /// Commits a lesson as given, apart from redaction.
+    /// Commits a lesson as given, apart from redaction. If an agent wrote it, the values in it are withheld too.
     pub fn teach(&self, bank: &BankId, draft: LessonDraft, evidence: Evidence) -> Result<api::TeachResponse> {
-        let (catalogue, mut redactions) = (self.catalogue(), Redactions::default());
-        let lesson = redactions.lesson(draft)?;
-        let id = lesson.id();
+        if is_automatic(&evidence) {
+            return self.teach_from(bank, Draft { fields: draft, evidence }, &Supplied::default());
+        }
+        let mut redactions = Redactions::default();
+        self.commit_taught(bank, redactions.lesson(draft)?, redactions.evidence(evidence), redactions)
+    }
+
+    /// Commits a lesson that an agent or a model wrote about some work, without the values `supplied` there.
+    pub fn teach_from(&self, bank: &BankId, draft: Draft, supplied: &Supplied) -> Result<api::TeachResponse> {
+        let mut redactions = Redactions::default();
+        let (lesson, evidence) = redactions.automatic(draft, supplied)?;
+        self.commit_taught(bank, lesson, evidence, redactions)
+    }
+
+    fn commit_taught(
+        &self,
+        bank: &BankId,
+        lesson: Lesson,
+        evidence: Evidence,
+        redactions: Redactions,
+    ) -> Result<api::TeachResponse> {
+        let (catalogue, id) = (self.catalogue(), lesson.id());
         let existed = catalogue.teaches(bank, &id) && catalogue.holds(&id);
         let mut pipeline = self.pipeline(*bank);
-        let kept = pipeline.add_taught(lesson, redactions.evidence(evidence));
+        let kept = pipeline.add_taught(lesson, evidence);
         let report = pipeline.finish()?;
         Ok(api::TeachResponse {
             id: id.to_string(),
@@ -161,6 +181,7 @@ impl Ingest {
 
     /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.
     pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Learned> {
+        restore_proposed(&mut run.steps);
         run.tidy();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let mut pipeline = self.pipeline(*bank);

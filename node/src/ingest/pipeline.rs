@@ -1,6 +1,6 @@
 //! Stages lessons, runs and jobs for one bank, and commits them atomically.
 
-use std::{collections::BTreeSet, mem::take};
+use std::{cell::LazyCell, collections::BTreeSet, mem::take};
 
 use folklore_fixes::tags::{PROJECT_PREFIX, UNCONFIRMED};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
@@ -24,7 +24,7 @@ use super::{
 use crate::{
     api, archive,
     induction::{Ask, Plan, Work, prompt},
-    sanitize::Redactions,
+    sanitize::{Redactions, Supplied},
 };
 
 /// Runs of one task that the rules contrast.
@@ -140,10 +140,14 @@ impl<'a> Pipeline<'a> {
             if is_label_free(&draft.fields) {
                 self.add_label_free(draft, &sources, None);
             } else {
-                lessons.push(draft);
+                lessons.push((draft, sources));
             }
         }
-        self.add_induced(Induced { lessons, no_lesson }, runs);
+        self.add_induced(Induced { lessons: Vec::new(), no_lesson }, runs);
+        // A draft that several runs yield quotes only the first.
+        for (draft, sources) in lessons {
+            self.add_drafts(vec![draft], sources.first().copied());
+        }
     }
 
     /// Stages only a run's recoveries and corrections. `session` identifies a run that is still growing.
@@ -161,7 +165,7 @@ impl<'a> Pipeline<'a> {
         }
         let needs_confirmation = is_unconfirmed(&draft.fields);
         draft.fields.tags.retain(|tag| tag != UNCONFIRMED);
-        let Some((lesson, evidence)) = self.validate(draft) else { return };
+        let Some((lesson, evidence)) = self.validate(draft, &Supplied::of_runs(runs.first().copied())) else { return };
         let mut uncommitted = || self.dry.as_mut().map(|dry| take(&mut dry.sightings)).unwrap_or_default();
         let sightings = self.sightings.get_or_insert_with(|| self.writer.sightings.update(uncommitted()));
         let identity = |run: &Run| session.map_or_else(|| transcripts::sighting_id(run), Vec::from);
@@ -255,13 +259,14 @@ impl<'a> Pipeline<'a> {
             let run = runs.iter().rfind(|run| run.source == source);
             self.report.explain(run.map_or(source, describe), reason);
         }
-        self.add_drafts(induced.lessons);
+        self.add_drafts(induced.lessons, runs);
     }
 
-    /// Stages outcome-based lessons from rules or a model, merging near-duplicates.
-    pub fn add_drafts(&mut self, drafts: Vec<Draft>) {
+    /// Stages outcome-based lessons that rules or a model made of `runs`, merging near-duplicates.
+    pub fn add_drafts<'r>(&mut self, drafts: Vec<Draft>, runs: impl IntoIterator<Item = &'r Run>) {
+        let supplied = LazyCell::new(|| Supplied::of_runs(runs));
         for draft in drafts {
-            if let Some((lesson, evidence)) = self.validate(draft)
+            if let Some((lesson, evidence)) = self.validate(draft, &supplied)
                 && !self.dedup.is_claimed(&lesson.id())
             {
                 let similar = self.dedup.similar(&lesson);
@@ -300,10 +305,9 @@ impl<'a> Pipeline<'a> {
         self.jobs.push(work);
     }
 
-    /// Redacts again, because extraction can join two harmless fragments of a run into a secret.
-    fn validate(&mut self, draft: Draft) -> Option<(Lesson, Evidence)> {
-        let lesson = Redactions::default().lesson(draft.fields).map_err(|error| self.report.explain("", error));
-        Some((lesson.ok()?, draft.evidence))
+    /// Withholds supplied values. Redacts again, because extraction can join two harmless fragments into a secret.
+    fn validate(&mut self, draft: Draft, supplied: &Supplied) -> Option<(Lesson, Evidence)> {
+        Redactions::default().automatic(draft, supplied).map_err(|error| self.report.explain("", error)).ok()
     }
 
     /// Returns the lesson to keep, and reports the dropped text if there is one.

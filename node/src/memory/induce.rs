@@ -145,7 +145,7 @@ impl Inducer {
         let checked = read_lessons(&request.answer, request.ask, &runs, &by, &|id| self.ingest.injected_lesson(id));
         let mut problems = checked.problems;
         let mut pipeline = self.ingest.pipeline(first.bank.id);
-        pipeline.add_drafts(checked.drafts);
+        pipeline.add_drafts(checked.drafts, runs);
         let api::InduceResponse { lessons, replaced, no_lesson, .. } = to_response(pipeline.finish()?);
         problems.extend(no_lesson.into_iter().map(|invalid| invalid.reason));
         let objection = (!problems.is_empty()).then(|| prompt::objection(&problems));

@@ -97,7 +97,8 @@ impl Allow {
     }
 
     /// Whether what a rule claims is one of the values, quotes around it aside.
-    pub(super) fn has(&self, claimed: &str) -> bool {
+    #[must_use]
+    pub fn has(&self, claimed: &str) -> bool {
         !self.0.is_empty()
             && (self.0.contains(claimed) || self.0.contains(claimed.trim_matches(|c| matches!(c, '"' | '\'' | '`'))))
     }

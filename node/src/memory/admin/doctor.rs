@@ -18,7 +18,7 @@ impl Admin {
     pub fn doctor(&self, request: api::DoctorRequest, snapshot: &Snapshot) -> Answer<api::DoctorResponse> {
         let mut checks = Vec::new();
         if request.secrets {
-            checks.extend(secrets::scan(&self.store)?);
+            checks.extend(secrets::scan(&self.store, self.home.dir())?);
         }
         checks.push(self.check_identity()?);
         checks.extend(self.check_storage(snapshot));

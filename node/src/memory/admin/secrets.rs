@@ -1,6 +1,10 @@
 //! Scans stored text for secrets that earlier redaction rules missed. Reports locations and kinds, never values.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
 
 use folklore_protocol::{Claim, Lesson};
 use folklore_store::{
@@ -9,14 +13,18 @@ use folklore_store::{
     run::{Run, Step, digest_hex},
     runs::log::RunError,
 };
+use serde_json::Value;
 
 use crate::{
     api::{Answer, Check},
     archive,
+    sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values},
 };
 
 /// Locations listed in the report; the rest are only counted.
 const MAX_NAMED: usize = 20;
+/// The directories of a home whose files, each of JSON lines, hold conversations or parts of them.
+const CONVERSATION_DIRS: [&str; 2] = ["hooks", "episodes"];
 
 /// The matches of one redaction class.
 #[derive(Default)]
@@ -35,7 +43,7 @@ struct Scanner {
 
 impl Scanner {
     fn scan<'t>(&mut self, location: &dyn Fn() -> String, texts: impl IntoIterator<Item = &'t str>) {
-        self.scan_for(Classes::ALL, location, texts);
+        self.scan_for(Classes::ALL, location, texts, []);
     }
 
     fn scan_for<'t>(
@@ -43,8 +51,17 @@ impl Scanner {
         classes: Classes,
         location: &dyn Fn() -> String,
         texts: impl IntoIterator<Item = &'t str>,
+        supplied: impl IntoIterator<Item = Reason>,
     ) {
         let mut kinds: [BTreeMap<&'static str, usize>; 2] = Default::default();
+        for reason in supplied {
+            match reason {
+                Reason::Credential | Reason::Opaque => *kinds[0].entry(SUPPLIED_VALUE).or_default() += 1,
+                Reason::LongNumber => *kinds[1].entry("long-number").or_default() += 1,
+                // Only the conversation could tell, and it may be gone.
+                Reason::Unfamiliar => {}
+            }
+        }
         for text in texts {
             self.texts += 1;
             for fired in redact(text, classes).fired {
@@ -64,12 +81,28 @@ impl Scanner {
         }
     }
 
-    fn lesson(&mut self, lesson: &Lesson) {
+    fn lesson(&mut self, lesson: &Lesson, is_automatic: bool) {
         let fields = lesson.fields();
         let texts =
             [&fields.title, &fields.applies_when, &fields.not_when, &fields.content, &fields.task, &fields.domain];
+        let supplied = texts.into_iter().filter(|_| is_automatic).flat_map(|text| private_values(text));
         let texts = texts.into_iter().chain(&fields.tags).map(String::as_str);
-        self.scan(&|| format!("lesson {}", lesson.id()), texts);
+        self.scan_for(Classes::ALL, &|| format!("lesson {}", lesson.id()), texts, supplied);
+    }
+
+    /// Scans journals, queued events and episodes. A file may be renamed or deleted meanwhile.
+    fn conversations(&mut self, home: &Path) {
+        let entries =
+            CONVERSATION_DIRS.iter().flat_map(|dir| walkdir::WalkDir::new(home.join(dir)).sort_by_file_name());
+        for entry in entries.flatten().filter(|entry| entry.file_type().is_file()) {
+            let Ok(bytes) = fs::read(entry.path()) else { continue };
+            let (mut texts, mut supplied) = (Vec::new(), Vec::new());
+            let lines = bytes.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice::<Value>);
+            lines.for_each(|line| read_turns(&line, &mut texts, &mut supplied));
+            let file = entry.path().strip_prefix(home).unwrap_or(entry.path());
+            let location = || format!("conversation {}", file.display());
+            self.scan_for(Classes::ALL, &location, texts.iter().map(String::as_str), supplied);
+        }
     }
 
     fn steps<'s>(&mut self, location: &dyn Fn() -> String, steps: impl Iterator<Item = &'s Step>) {
@@ -86,6 +119,25 @@ impl Scanner {
     }
 }
 
+/// Collects the prompts and steps at any depth of a record, and the values that would be masked in them today.
+fn read_turns(record: &Value, texts: &mut Vec<String>, supplied: &mut Vec<Reason>) {
+    let field = |name: &str| record.get(name).and_then(Value::as_str).map(str::to_owned);
+    let mut prompts = Vec::from_iter(["text", "task"].into_iter().filter_map(field));
+    match (field("action"), field("observation").unwrap_or_default()) {
+        (Some(action), prompt) if action.starts_with("respond:") => prompts.push(prompt),
+        (Some(mut action), mut observation) => {
+            texts.extend([action.clone(), observation.clone()]);
+            supplied.extend(mask_step(&mut action, &mut observation));
+        }
+        (None, _) => {}
+    }
+    texts.extend(prompts.clone());
+    supplied.extend(prompts.iter_mut().flat_map(mask_prompt));
+    let nested =
+        record.as_object().into_iter().flat_map(|it| it.values()).chain(record.as_array().into_iter().flatten());
+    nested.for_each(|value| read_turns(value, texts, supplied));
+}
+
 impl Findings {
     fn line(&self, texts: u64, advice: &str) -> String {
         if self.places == 0 {
@@ -99,13 +151,15 @@ impl Findings {
 }
 
 /// Reads all stored text, which takes seconds per hundred megabytes.
-pub(super) fn scan(store: &Store) -> Answer<Vec<Check>> {
-    let mut scanner = Scanner::default();
-    store.for_each_lesson(|lesson| scanner.lesson(lesson))?;
+pub(super) fn scan(store: &Store, home: &Path) -> Answer<Vec<Check>> {
+    let (mut scanner, mut automatic) = (Scanner::default(), BTreeSet::new());
     for bank in store.banks() {
         let scan = |record: &folklore_protocol::Record| {
             let texts: Vec<&str> = match record.claim() {
-                Claim::Taught { evidence, .. } => vec![&evidence.judged_by, &evidence.induced_by, &evidence.agent],
+                Claim::Taught { lesson_id, evidence } => {
+                    automatic.extend(is_automatic(evidence).then_some(*lesson_id));
+                    vec![&evidence.judged_by, &evidence.induced_by, &evidence.agent]
+                }
                 claim if folklore_protocol::Extension::of(claim).is_some() => Vec::new(),
                 Claim::Disputed { reason, .. } | Claim::Withdrawn { reason, .. } | Claim::Revoked { reason, .. } => {
                     vec![reason]
@@ -116,6 +170,8 @@ pub(super) fn scan(store: &Store) -> Answer<Vec<Check>> {
         };
         store.for_each_record(&bank.id, scan)?;
     }
+    store.for_each_lesson(|lesson| scanner.lesson(lesson, automatic.contains(&lesson.id())))?;
+    scanner.conversations(home);
     for digest in store.run_digests() {
         let Some(row) = store.run(&digest)? else { continue };
         // `doctor --verify` reports undecodable runs.
@@ -144,13 +200,14 @@ pub(super) fn scan(store: &Store) -> Answer<Vec<Check>> {
         let marks = checkpoint.uncertain.iter().map(|mark| &mark.what);
         let steps = checkpoint.steps.iter().map(|recorded| &recorded.step).chain(marks);
         let texts = steps.flat_map(|step| [&*step.think, &*step.action, &*step.observation]);
-        scanner.scan_for(classes, &location, texts.chain([info.task.as_str()]));
+        scanner.scan_for(classes, &location, texts.chain([info.task.as_str()]), []);
     }
     let allowed = match Allow::in_force().len() {
         0 => String::new(),
         n => format!(" ({n} values are allowed)"),
     };
-    let advice = "Rotate any real secret, then withdraw the lesson and teach it again without the secret";
+    let advice =
+        "Rotate any real secret, then withdraw the lesson and teach it again without the secret, or delete the file";
     let (texts, credentials, personal) = (scanner.texts, &scanner.credentials, &scanner.personal);
     Ok(vec![
         Check::new("secrets", credentials.places == 0, format!("{}{allowed}", credentials.line(texts, advice))),

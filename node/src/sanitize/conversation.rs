@@ -1,0 +1,115 @@
+//! Replaces the private values of a conversation by [markers](super::marker) before it is written to disk.
+//!
+//! Each event is masked by itself, because a hook that finds no daemon knows no other. A merely
+//! [unfamiliar](Reason::Unfamiliar) value stays: an earlier error may have proposed it, which only the lesson's
+//! [`Supplied`](super::Supplied) can tell. Masking is idempotent.
+
+use std::collections::BTreeMap;
+
+use folklore_fixes::{failure, lookup_tags};
+use folklore_store::run::Step;
+
+use super::{
+    marker::{self, Fingerprint},
+    scan::{self, Reason, Syntax, Value},
+    shape::Shape,
+    supplied::proposals,
+};
+
+/// Bounds the time that one output takes. It suffices to single out two words among fifty.
+const MAX_SIGNATURE_CHECKS: usize = 24;
+
+/// Masks a user's prompt, and returns why each value was masked.
+pub(crate) fn mask_prompt(text: &mut String) -> Vec<Reason> {
+    let values = private(text, Syntax::Prose);
+    mask(text, &values)
+}
+
+/// Masks a tool call and its output, and returns why each value was masked.
+///
+/// The output keeps its error tags, so a word that is part of an error's identity stays. The exception is a word that
+/// is certainly a secret: a tag that depends on one matches nobody else's error, and is a hash of the secret.
+pub(crate) fn mask_step(action: &mut String, observation: &mut String) -> Vec<Reason> {
+    let given = private(action, Syntax::Command);
+    let is_secret = |value: &Value| {
+        let is_assigned = observation[..value.range.start].trim_end_matches(['"', '\'']).ends_with('=');
+        (value.reason == Reason::Credential || is_assigned)
+            && Shape::of(&observation[value.range.clone()]) == Shape::Opaque
+    };
+    let (mut certain, mut doubtful): (Vec<_>, Vec<_>) =
+        private(observation, Syntax::Prose).into_iter().partition(is_secret);
+    for value in given.iter().filter(|value| !value.name.is_empty()) {
+        let literal = &action[value.range.clone()];
+        let echoes =
+            observation.match_indices(literal).map(|(at, _)| Value { range: at..at + literal.len(), ..value.clone() });
+        match Shape::of(literal) {
+            Shape::Common => {}
+            Shape::Opaque => certain.extend(echoes),
+            _ if value.reason == Reason::Credential => certain.extend(echoes),
+            _ => doubtful.extend(echoes),
+        }
+    }
+    if !certain.is_empty() || !doubtful.is_empty() {
+        let proposed: Vec<&str> = proposals(observation).filter(|word| !action.contains(word)).collect();
+        let is_kept =
+            |value: &Value| value.reason != Reason::Credential && proposed.contains(&&observation[value.range.clone()]);
+        certain.retain(|value| !is_kept(value));
+        doubtful.retain(|value| !is_kept(value));
+    }
+    let echoed = with_same_tags(observation, scan::disjoint(certain), &doubtful);
+    [mask(action, &given), mask(observation, &echoed)].concat()
+}
+
+/// `accepted`, and those of `doubtful` whose masking leaves the error tags as they are.
+fn with_same_tags(output: &str, mut accepted: Vec<Value>, doubtful: &[Value]) -> Vec<Value> {
+    if doubtful.is_empty() {
+        return accepted;
+    }
+    let tags = |values: &[Value]| lookup_tags(&masked(output, values));
+    let (expected, mut pending) = (tags(&accepted), vec![doubtful]);
+    for _ in 0..MAX_SIGNATURE_CHECKS {
+        let Some(group) = pending.pop() else { break };
+        let tried = scan::disjoint([&accepted[..], group].concat());
+        if tags(&tried) == expected {
+            accepted = tried;
+        } else if group.len() > 1 {
+            pending.extend(<[_; 2]>::from(group.split_at(group.len() / 2)));
+        }
+    }
+    accepted
+}
+
+/// Puts back the values that an earlier error proposed, which masking a later step could not know to be harmless.
+pub(crate) fn restore_proposed(steps: &mut [Step]) {
+    let mut proposed = BTreeMap::<String, String>::new();
+    for step in steps {
+        for (marker, value) in &proposed {
+            step.action = step.action.replace(marker, value);
+        }
+        if marker::find(&step.action).next().is_none() && failure(&step.action, &step.observation).is_some() {
+            let values =
+                proposals(&step.observation).map(|value| (Fingerprint::of(value).marker(true), value.to_owned()));
+            proposed = values.collect();
+        }
+    }
+}
+
+fn private(text: &str, syntax: Syntax) -> Vec<Value> {
+    let mut values = scan::values(text, syntax, false);
+    values.retain(|value| value.reason != Reason::Unfamiliar && !marker::is_marker(&text[value.range.clone()]));
+    values
+}
+
+fn masked(text: &str, values: &[Value]) -> String {
+    scan::replace(text, values, |value| {
+        let literal = scan::unescape(&text[value.range.clone()]).0;
+        Fingerprint::of(&literal).marker(value.reason != Reason::Credential)
+    })
+}
+
+fn mask(text: &mut String, values: &[Value]) -> Vec<Reason> {
+    if !values.is_empty() {
+        *text = masked(text, values);
+    }
+    values.iter().map(|value| value.reason).collect()
+}

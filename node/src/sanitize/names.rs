@@ -1,0 +1,71 @@
+//! What the name of a variable, an option or a field says about its value.
+//!
+//! No list of names is complete, so a name that is in none of these gets the benefit of no doubt.
+
+use super::words::{among, pieces};
+
+/// Parts of names of credentials.
+const CREDENTIAL_STEMS: &str = "pass pwd secret token cred apikey accesskey privkey licensekey mnemonic";
+const CREDENTIALS: &str = "pw pword psw pswd psk pin pat otp totp mfa auth authorization bearer cookie jwt salt pepper \
+    hmac sas phrase unlock kennwort contrasena senha clave mdp";
+/// Words that contain one of the stems by chance.
+const LOOK_ALIKES: &str = "bypass compass passed passes passing passive passthrough passenger passport tokens \
+    tokenize tokenizer credit credits";
+/// Names that are a credential's as often as not.
+const AMBIGUOUS: &str = "key code seed sig signature license licence session sid login serial word answer";
+/// Words after which `key` is a key of a table or cache.
+const TABLE_KEYS: &str = "cache sort primary foreign partition group order lookup routing object row config";
+/// A name that ends in one of these is about a credential, but does not hold it.
+const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
+    endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm scheme scope header \
+    env enabled disabled required policy strategy plugin source stdin mechanism region version issuer audience";
+/// First words of options that take no value.
+const SWITCHES: &str = "no skip ask with without use enable disable allow ignore require show";
+/// Last words of settings whose values are a project's own names for things, and of switches that precede such names.
+const SETTINGS: &str = "all app arch bin branch browser cache cask cc channel chart class cluster color command \
+    compiler component config configuration container context crate cwd cxx database db define deps dev dialect \
+    display driver edition editor encoding engine entry environment example exclude extra extras feature features \
+    filter flags flavor force framework from generator global goal grep group home ignore image import include index \
+    input install kind label lang language level lib loader locale log manifest marker model module modules \
+    namespace network only options opts os out output package packages pager parser pattern pkg platform pool prefix \
+    preset profile project property queue quiet recommends recursive registry release remote repo reporter require \
+    rm root rule run runner runtime save schema scheme sdk select selector service settings shell skip stack stage \
+    suite table tag tags target task template term test tests theme timezone to tool toolchain topic tz update \
+    upgrade upstream variant verbose workdir workspace yes zone";
+/// Endings of names that are written as one word, such as `PYTHONPATH`.
+const SETTING_ENDINGS: [&str; 8] = ["path", "flags", "home", "dir", "file", "opts", "arch", "root"];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Credential,
+    Ambiguous,
+    Setting,
+    Unknown,
+}
+
+impl Role {
+    pub fn of(name: &str) -> Self {
+        let words: Vec<String> =
+            pieces(name).filter(|piece| piece.starts_with(char::is_alphabetic)).map(str::to_lowercase).collect();
+        let (Some(first), Some(last)) = (words.first(), words.last()) else { return Self::Unknown };
+        let is_key = |pair: &[String]| pair[1] == "key" && !among(&pair[0], TABLE_KEYS);
+        if among(last, ATTRIBUTES) || name.starts_with('-') && among(first, SWITCHES) {
+            Self::Setting
+        } else if words.iter().any(|word| is_credential_word(word)) || words.windows(2).any(is_key) {
+            Self::Credential
+        } else if among(last, AMBIGUOUS) || last.ends_with("key") {
+            Self::Ambiguous
+        } else if among(last, SETTINGS) || SETTING_ENDINGS.iter().any(|ending| last.ends_with(ending)) {
+            Self::Setting
+        } else {
+            Self::Unknown
+        }
+    }
+}
+
+/// Whether a word in lower case names a credential.
+pub(super) fn is_credential_word(word: &str) -> bool {
+    among(word, CREDENTIALS)
+        || word.ends_with("pw")
+        || CREDENTIAL_STEMS.split(' ').any(|stem| word.contains(stem)) && !among(word, LOOK_ALIKES)
+}

@@ -1,0 +1,240 @@
+//! Credentials that a sentence states: "the password for staging is …", "log in as admin / …".
+//!
+//! A cue word marks the sentence, and the value is found by its place and by not being an ordinary word. That needs
+//! no grammar, so it works for any language whose word for "password" is listed.
+
+use std::sync::LazyLock;
+
+use super::{MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head, is_variable_name, quotation, trim_punctuation};
+use crate::sanitize::{
+    names::Role,
+    shape::{Shape, is_digits, segments},
+    words::{among, is_function_word, is_listed},
+};
+
+/// Words for what a person chooses and types, in lower case. They also match at the end of a compound.
+const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort contraseña contrasena senha wachtwoord \
+    lösenord adgangskode passord salasana hasło hasła hasłem heslo jelszó şifre parola парол κωδικ 密码 密碼 口令 \
+    パスワード 暗証番号 비밀번호 암호 รหัสผ่าน पासवर्ड סיסמ المرور khẩu sandi";
+const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic identified";
+/// Words that often mean something else, and words for logging in.
+const OTHER_CUES: &str = "pass key token secret credential credentials creds code otp login log sign auth authenticate \
+    bearer license licence combination unlock schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
+const COPULAS: &str = "is was be to = : ist lautet es est é è är er to это равен jest je 是 为 為 は 는 은";
+/// Words after a cue in which its value is looked for.
+const REACH: usize = 10;
+
+#[derive(Clone, Copy)]
+struct Word<'t> {
+    text: &'t str,
+    is_quoted: bool,
+    ends_clause: bool,
+}
+
+impl<'t> Scan<'t> {
+    pub(super) fn statements(&mut self) {
+        self.text.lines().for_each(|line| self.sentences(line, 0));
+    }
+
+    fn sentences(&mut self, line: &'t str, depth: usize) {
+        let words = split(line);
+        for (at, word) in words.iter().enumerate() {
+            let (before, after) = (&words[at.saturating_sub(REACH)..at], &words[at + 1..]);
+            let after = if word.ends_clause { &[] } else { &after[..after.len().min(REACH)] };
+            if word.is_quoted && word.text.contains(' ') {
+                if depth < MAX_DEPTH {
+                    self.sentences(word.text, depth + 1);
+                }
+            } else if is_variable_name(word.text) && word.text.len() > 3 && !among(word.text, "password identified") {
+                self.setting(word.text, after);
+            } else if is_password_word(word.text) || takes_password(word.text) {
+                self.statement(word.text, true, before, after);
+            } else if is_other_cue(word.text) {
+                self.statement(word.text, false, before, after);
+            }
+        }
+    }
+
+    /// "Set NAME to VALUE".
+    fn setting(&mut self, name: &str, after: &[Word<'t>]) {
+        let role = Role::of(name);
+        let verb = after.iter().take(3).position(|word| among(word.text, COPULAS) && word.text != ":");
+        let value = verb.and_then(|at| after[at + 1..].iter().find(|word| !among(word.text, COPULAS)));
+        if let Some(value) =
+            value.filter(|value| could_be_chosen(value) && (role == Role::Credential || name.contains('_')))
+        {
+            self.judge(value.text, name, role);
+        }
+    }
+
+    fn statement(&mut self, cue: &str, is_password: bool, before: &[Word<'t>], after: &[Word<'t>]) {
+        let name = if is_password { "password" } else { "credential" };
+        // A parser's "unexpected token" and a table's "missing key" are no credentials.
+        let is_syntax =
+            |word: &Word<'_>| among(word.text, "unexpected invalid missing unknown duplicate exit status error");
+        if !is_password && before.last().is_some_and(is_syntax) {
+            return;
+        }
+        let is_noun = is_password || among(cue, "token secret key credentials creds otp");
+        let is_other_script = !cue.starts_with(|c: char| c < '\u{250}');
+        let mut previous = cue;
+        for (at, word) in after.iter().enumerate() {
+            let follows_copula = among(previous, COPULAS) && (previous != "to" || at <= 1);
+            let is_value = if at == 0 && !word.is_quoted {
+                is_password
+            } else if is_password {
+                follows_copula || word.is_quoted && !word.text.contains(' ') || at == 0 || is_other_script
+            } else {
+                is_noun && (follows_copula && at <= 4 && previous != ":" || at == 0 && !among(cue, "key"))
+            };
+            // "admin / VALUE" and "admin:VALUE".
+            let pair = word.text.split_once(['/', ':']).filter(|(_, second)| !second.contains(['/', '.', ':']));
+            let second = pair.map(|(_, text)| text).or((previous == "/").then_some(word.text));
+            let is_login = is_password
+                || !among(cue, "key token code log sign")
+                || after.first().is_some_and(|it| among(it.text, "in into on"));
+            if let Some(text) = second.filter(|text| is_login && could_be_chosen(&Word { text, ..*word })) {
+                self.add(text, name, Reason::Credential);
+            } else if is_value && (could_be_chosen(word) || is_password && starts_passphrase(&after[at..])) {
+                let phrase =
+                    after[at..].split_inclusive(|it| it.ends_clause || it.is_quoted).next().unwrap_or_default();
+                let is_part = |it: &&Word<'_>| is_password && is_lower_case(it.text) && !is_function_word(it.text);
+                let last =
+                    phrase.iter().take_while(is_part).last().filter(|_| starts_passphrase(phrase)).unwrap_or(word);
+                let range = self.range_of(word.text).start..self.range_of(last.text).end;
+                self.add(&self.text[range], name, Reason::Credential);
+            } else if looks_chosen(word.text)
+                || at <= 3 && is_digits(word.text) && word.text.len() >= 4 && among(cue, "pin code otp")
+            {
+                self.add(word.text, name, Reason::Credential);
+            }
+            if word.ends_clause && !word.is_quoted {
+                break;
+            }
+            previous = word.text;
+        }
+        // "Use VALUE as the password", and languages that put the value first.
+        for (at, word) in before.iter().enumerate() {
+            let next = before.get(at + 1).map_or("", |next| next.text);
+            let is_value = is_noun && among(next, "as is als comme como come ist est es") && before.len() - at <= 5;
+            if (is_value || is_password && is_other_script) && could_be_chosen(word)
+                || is_password && looks_chosen(word.text)
+            {
+                self.add(word.text, name, Reason::Credential);
+            }
+        }
+    }
+}
+
+fn is_password_word(word: &str) -> bool {
+    static CUES: LazyLock<Vec<&str>> = LazyLock::new(|| PASSWORDS.split(' ').collect());
+    let has_cue = || {
+        let lower = word.to_lowercase();
+        CUES.iter().any(|cue| {
+            if cue.is_ascii() {
+                lower.trim_end_matches('s').ends_with(cue)
+            } else {
+                !word.is_ascii() && lower.contains(cue)
+            }
+        })
+    };
+    let is_word = !word.contains(|c: char| c.is_ascii_punctuation() && c != '-') && !word.starts_with('-');
+    is_word && (among(word, SHORT_PASSWORDS) || word.len() >= 5 && has_cue())
+}
+
+/// Whether a word opens a call such as `client.login(`.
+fn takes_password(word: &str) -> bool {
+    let callee = word.strip_suffix('(').map(|it| it.trim_end_matches('=').rsplit(['.', '_', ' ']).next().unwrap_or(it));
+    callee.is_some_and(|name| among(name, "login auth authenticate httpbasicauth password setpassword"))
+}
+
+fn is_other_cue(word: &str) -> bool {
+    let is_inside = |cue: &str| !cue.is_ascii() && word.to_lowercase().contains(cue);
+    among(word, OTHER_CUES) || !word.is_ascii() && OTHER_CUES.split(' ').any(is_inside)
+}
+
+/// Whether a sentence is about a credential.
+pub(in crate::sanitize) fn mentions_credential(text: &str) -> bool {
+    const WORDS: &str = "token secret credential credentials login auth authenticate authentication unauthorized \
+        unauthenticated license licence unlock decrypt 401";
+    segments(text).any(|word| among(word, WORDS) || is_password_word(word))
+}
+
+fn is_lower_case(word: &str) -> bool {
+    word.bytes().all(|b| b.is_ascii_lowercase())
+}
+
+/// Whether a word in the place of a value can be one, rather than the sentence's next word.
+fn could_be_chosen(word: &Word<'_>) -> bool {
+    let text = word.text;
+    let is_inflected = is_lower_case(text) && ["ed", "ly", "able", "tion"].iter().any(|it| text.ends_with(it));
+    let is_reference =
+        is_variable_name(text) && text.contains('_') || text.starts_with('-') || text.contains(['(', '=']);
+    match Shape::of(text) {
+        Shape::Opaque => !is_reference,
+        Shape::Number(_) => text.len() >= 4,
+        Shape::Uncommon => {
+            let is_latin = text.starts_with(|c: char| c < '\u{250}');
+            !is_reference
+                && !text.contains("[REDACTED")
+                && (word.is_quoted || is_latin && !is_inflected)
+                && !is_password_word(text)
+        }
+        Shape::Common => {
+            !is_reference
+                && !text.contains([' ', '.', '/'])
+                && text.len() > 4
+                && !is_listed(&text.to_lowercase())
+                && !text.contains(['-', '_'])
+        }
+        Shape::Inert | Shape::Location => false,
+    }
+}
+
+/// Whether a word anywhere near a cue looks like a password: uncommon words with a number, or several of them joined.
+fn looks_chosen(word: &str) -> bool {
+    let is_joined = word.matches('-').count() >= 2;
+    let has_number = word.contains(|c: char| c.is_ascii_digit());
+    !word.contains([' ', '/', '.', '=', ':', '(', '_', '['])
+        && word.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && match Shape::of(word) {
+            Shape::Opaque => true,
+            Shape::Uncommon => has_number || is_joined,
+            _ => false,
+        }
+}
+
+/// Whether the words start with three or more that form no sentence.
+fn starts_passphrase(words: &[Word<'_>]) -> bool {
+    let clause = words.split_inclusive(|word| word.ends_clause).next().unwrap_or_default();
+    let run =
+        clause.iter().take_while(|word| !word.is_quoted && is_lower_case(word.text) && !is_function_word(word.text));
+    run.clone().count() >= 3 && run.filter(|word| could_be_chosen(word)).count() >= 2
+}
+
+/// The words of a line. Scripts without spaces are split from the Latin words in them.
+fn split(line: &str) -> Vec<Word<'_>> {
+    let is_wide = |c: char| c >= '\u{e00}' && c != '…';
+    let (mut words, mut rest) = (Vec::new(), line);
+    loop {
+        rest = rest.trim_start_matches(|c: char| c.is_whitespace() || "(,，、（）".contains(c));
+        let Some(first) = rest.chars().next() else { return words };
+        let (word, after, is_quoted) = match quotation(rest) {
+            Some((word, after)) => (word, after, true),
+            None => {
+                let ends = |c: char| c.is_whitespace() || is_wide(c) != is_wide(first) || "`「“，。\"".contains(c);
+                let start = first.len_utf8();
+                let end = head(&rest[start..], MAX_VALUE_BYTES).find(ends);
+                let end = start + end.unwrap_or(head(&rest[start..], MAX_VALUE_BYTES).len());
+                let (word, after) = rest.split_at(rest[..end].find("('").map_or(end, |at| at + 1));
+                (word, after, false)
+            }
+        };
+        let text = if is_quoted || word == ":" { word } else { trim_punctuation(word) };
+        words.push(Word { text, is_quoted, ends_clause: !is_quoted && word.ends_with(['.', ';', '?', '。']) });
+        if !is_quoted && word.len() > 1 && word.ends_with(':') {
+            words.push(Word { text: &word[word.len() - 1..], is_quoted, ends_clause: false });
+        }
+        rest = after;
+    }
+}

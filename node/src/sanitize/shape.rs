@@ -1,0 +1,151 @@
+//! What a value looks like, whatever it is for.
+
+use super::{
+    marker,
+    words::{among, is_common, is_listed, odd_pairs, pieces},
+};
+
+/// Numbers that are part of technical names, as in `Uint8Array`, `aes256` and `Http404`.
+const SIZES: &str = "8 16 32 64 86 128 192 224 256 384 401 403 404 500 512 1024 2048 4096 8601 25519";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shape {
+    /// Not a value of its own: a switch, a reference to a variable, or a placeholder.
+    Inert,
+    /// A number with this many significant digits, perhaps with a unit.
+    Number(usize),
+    /// A path or URL. Its parts are judged separately.
+    Location,
+    /// Common words, small numbers and versions.
+    Common,
+    /// Pronounceable, but not in the vocabulary: a project's name for something, or a password.
+    Uncommon,
+    /// Generated, or made hard to guess.
+    Opaque,
+}
+
+impl Shape {
+    pub fn of(value: &str) -> Self {
+        let digits = value.trim_start_matches(['-', '+']).trim_end_matches(|c: char| c.is_ascii_alphabetic());
+        if is_inert(value) {
+            Self::Inert
+        } else if marker::is_marker(value) {
+            Self::Opaque
+        } else if is_digits(digits) && value.len() <= digits.len() + 3 {
+            let is_size = digits.parse::<u64>().is_ok_and(|n| n.trailing_zeros() >= 10 || (n + 1).is_power_of_two());
+            Self::Number(if is_size { 1 } else { digits.trim_end_matches('0').len() })
+        } else if is_location(value) {
+            Self::Location
+        } else if has_password_symbols(value) || segments(value).any(|it| is_opaque(it) || is_random_letters(it, 8)) {
+            Self::Opaque
+        } else if segments(value).all(is_plain) && value.split(' ').filter(|it| is_letters(it)).count() < 3 {
+            Self::Common
+        } else {
+            Self::Uncommon
+        }
+    }
+}
+
+fn is_inert(value: &str) -> bool {
+    let is_variable = |name: &str| {
+        name.starts_with(['{', '('])
+            || name.starts_with("env:")
+            || pieces(name).next().is_some_and(is_common) && !is_opaque(name) && !has_password_symbols(name)
+            || name.bytes().all(|b| b.is_ascii_uppercase() || b == b'_')
+    };
+    let is_enclosed = |(open, close): (&str, &str)| value.starts_with(open) && value.ends_with(close);
+    !value.contains(char::is_alphanumeric)
+        || among(value, "true false yes no on off none null nil auto x xxx xxxx")
+        || value.starts_with("[REDACTED") && value.find(']').is_none_or(|end| end + 1 == value.len())
+        || value.strip_prefix('$').is_some_and(is_variable)
+        || [("<", ">"), ("{{", "}}"), ("%", "%")].into_iter().any(is_enclosed)
+        || pieces(value).next().is_some_and(|first| among(first, "your")) && segments(value).all(is_plain)
+}
+
+fn is_location(value: &str) -> bool {
+    const EXTENSIONS: &str = "json toml yaml yml ini cfg conf env txt pem crt key pub jks p12 pfx gpg asc xml sh py \
+        js mjs cjs ts rs go rb sql db sock log csv md lock properties";
+    let has_extension = value.rsplit_once('.').is_some_and(|(_, extension)| among(extension, EXTENSIONS));
+    let is_rooted = ["/", "./", "../", "~/", ".\\", "C:\\"].iter().any(|root| value.starts_with(root));
+    let is_path = (has_extension || is_rooted) && !value.contains([' ', '+', '=', '!', '#']);
+    value.contains("://") || is_path && (has_extension || segments(value).next().is_none_or(is_plain))
+}
+
+pub(super) fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
+}
+
+fn is_letters(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(char::is_alphabetic)
+}
+
+/// The runs of letters and digits.
+pub(super) fn segments(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric()).filter(|segment| !segment.is_empty())
+}
+
+/// Whether a segment is made of common words and of the numbers that versions and technical names have.
+pub(super) fn is_plain(segment: &str) -> bool {
+    let is_small = |number: &str| number.len() <= 2 || among(number, SIZES);
+    let has_word = pieces(segment).any(|piece| piece.len() > 3 && !is_digits(piece));
+    let is_date = segment.len() == 8 && segment.starts_with("20");
+    pieces(segment).all(|piece| match is_digits(piece) {
+        true => is_small(piece) || !has_word && (piece.len() <= 5 || is_date),
+        false => is_common(piece),
+    })
+}
+
+/// Whether a segment looks generated or made hard to guess, and not like an identifier or an error code.
+pub(super) fn is_opaque(segment: &str) -> bool {
+    if segment.len() < 6 || !segment.is_ascii() || is_digits(segment) {
+        return false;
+    }
+    if segment.bytes().all(|b| b.is_ascii_lowercase()) {
+        return is_random_letters(segment, 14);
+    }
+    let (numbers, words): (Vec<&str>, Vec<&str>) = pieces(segment).partition(|piece| is_digits(piece));
+    let is_word =
+        |word: &&&str| word.len() > 2 && (is_listed(&word.to_lowercase()) || word.len() > 3 && odd_pairs(word) == 0);
+    let in_words: usize = words.iter().filter(is_word).map(|word| word.len()).sum();
+    if numbers.is_empty() {
+        return words.len() >= 4 && in_words * 2 < segment.len() || words.iter().any(|it| is_random_letters(it, 14));
+    }
+    let odd_numbers = numbers.iter().filter(|number| !among(number, SIZES));
+    let longest = odd_numbers.clone().map(|number| number.len()).max().unwrap_or(0);
+    let is_hex = segment.len() >= 7 && segment.bytes().all(|b| b.is_ascii_hexdigit());
+    let is_capitalised = segment.starts_with(char::is_uppercase) && segment.contains(char::is_lowercase);
+    let is_familiar = words.iter().all(|word| is_common(word));
+    match (&words[..], &numbers[..]) {
+        // An error code, a standard or a release: `TS2345`, `ed25519`, `ubuntu2204`.
+        ([word], [number]) if segment.starts_with(word) && !is_capitalised => {
+            let is_code = word.len() <= 6 && word.starts_with(char::is_uppercase);
+            longest > 5 || longest > 2 && !is_code && (!is_familiar || number.starts_with("123"))
+        }
+        ([unit], [_]) if unit.len() <= 3 && !segment.starts_with(unit) => false,
+        // A timestamp.
+        (["T"] | ["T", "Z"], _) => false,
+        _ if is_hex => true,
+        _ if is_capitalised && words.len() == 1 && words[0].len() <= 3 => false,
+        _ if longest > 2 => {
+            segment.len() >= 8 && (words.len() > 2 || words.iter().any(|word| word.len() > 2) || numbers.len() > 1)
+        }
+        _ if is_capitalised && longest > 0 && !is_familiar && words.len() <= 2 => true,
+        _ => segment.len() >= 8 && words.len() + numbers.len() >= 4 && in_words * 2 < segment.len(),
+    }
+}
+
+fn is_random_letters(word: &str, min_len: usize) -> bool {
+    word.len() >= min_len && word.bytes().all(|b| b.is_ascii_alphabetic()) && odd_pairs(word) * 4 >= word.len()
+}
+
+/// Whether a word mixes letters, digits and symbols as password rules demand.
+pub(super) fn has_password_symbols(word: &str) -> bool {
+    let has = |class: fn(&u8) -> bool| word.as_bytes().iter().any(class);
+    word.len() >= 8
+        && has(u8::is_ascii_lowercase)
+        && has(u8::is_ascii_digit)
+        && (has(u8::is_ascii_uppercase)
+            && word[word.chars().next().map_or(0, char::len_utf8)..].contains(['#', '$', '%', '&', '*', '@', '^'])
+            || word.contains('!'))
+        && !word.contains(['/', '.', '(', '[', '{', '=', ':', ' ', '\\', '<'])
+}

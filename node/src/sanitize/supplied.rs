@@ -1,0 +1,255 @@
+//! Keeps the values that an agent or a user supplied out of automatically made lessons.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_fixes::{
+    failure,
+    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, RECOVERY},
+};
+use folklore_protocol::{
+    Evidence, LessonDraft,
+    canonical::{Lines, normalise, shorten},
+    claim,
+    lesson::{
+        MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TASK_BYTES, MAX_TITLE_BYTES,
+    },
+};
+use folklore_store::run::{Run, Step};
+
+use super::{
+    marker::{self, Fingerprint},
+    scan::{self, Reason, Syntax, Value, mentions_credential},
+    shape::{Shape, is_plain, segments},
+    words::{among, pieces},
+};
+
+/// The most words, or parts between punctuation, of a value that is recognised when a lesson repeats it.
+const MAX_PARTS: usize = 24;
+/// A shorter value is replaced only where it is assigned: elsewhere the same letters mean something else.
+const MIN_REPEATED_BYTES: usize = 4;
+const MAX_NAME_BYTES: usize = 32;
+
+/// The private values of the work that a lesson came from.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Supplied {
+    /// The name that each value was given for.
+    names: BTreeMap<Fingerprint, String>,
+    /// The values themselves, where the work has them and not their markers.
+    texts: BTreeSet<String>,
+    /// Words of earlier errors and of paths: the project's own names for things.
+    familiar: BTreeSet<String>,
+    /// Values that an error told the agent to use.
+    proposed: BTreeSet<Fingerprint>,
+}
+
+impl Supplied {
+    /// Reads a first prompt and the steps after it, in order. A later prompt is a step whose action is `respond:`.
+    pub fn of<'s>(task: &str, steps: impl IntoIterator<Item = &'s Step>) -> Self {
+        let mut supplied = Self::default();
+        supplied.read(task, steps);
+        supplied
+    }
+
+    pub fn of_runs<'r>(runs: impl IntoIterator<Item = &'r Run>) -> Self {
+        let mut supplied = Self::default();
+        runs.into_iter().for_each(|run| supplied.read(&run.task, &run.steps));
+        supplied
+    }
+
+    fn read<'s>(&mut self, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
+        self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
+        let mut is_wary = false;
+        for Step { action, observation, .. } in steps {
+            if action.starts_with("respond:") {
+                self.note(observation, Syntax::Prose, false, Reason::Unfamiliar);
+                continue;
+            }
+            self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
+            let paths = action.split_whitespace().filter(|word| word.contains('/') && !word.contains([':', '@', '=']));
+            self.familiar.extend(paths.flat_map(pieces).map(str::to_lowercase));
+            if let Some(error) = failure(action, observation) {
+                is_wary = mentions_credential(error.line());
+                self.proposed.extend(proposals(observation).map(Fingerprint::of));
+                self.familiar.extend(pieces(observation).map(str::to_lowercase));
+            }
+            self.note(observation, Syntax::Prose, false, Reason::Credential);
+        }
+    }
+
+    /// Remembers the private values of `text` whose reason is at least as grave as `floor`.
+    fn note(&mut self, text: &str, syntax: Syntax, is_wary: bool, floor: Reason) {
+        for value in scan::values(text, syntax, is_wary) {
+            let literal = scan::unescape(&text[value.range.clone()]).0;
+            let is_distinct = literal.len() >= MIN_REPEATED_BYTES && !is_vocabulary(&literal);
+            if value.reason <= floor && is_distinct && !self.is_harmless(&value, &literal) {
+                self.names.entry(Fingerprint::of(&literal)).or_insert(value.name);
+                self.texts.extend((!marker::is_marker(&literal)).then(|| literal.into_owned()));
+            }
+        }
+    }
+
+    /// Whether the work shows a value to be harmless although its name and shape do not.
+    fn is_harmless(&self, value: &Value, literal: &str) -> bool {
+        let is_familiar = |segment: &str| {
+            is_plain(segment) || pieces(segment).all(|it| is_plain(it) || self.familiar.contains(&it.to_lowercase()))
+        };
+        let is_proposed = self.proposed.contains(&Fingerprint::of(literal)) && !marker::is_marker(literal);
+        match value.reason {
+            Reason::Credential => false,
+            Reason::Opaque | Reason::LongNumber => is_proposed,
+            Reason::Unfamiliar => {
+                let is_named = segments(literal).any(|it| !is_plain(it)) && segments(literal).all(is_familiar);
+                is_proposed || is_named
+            }
+        }
+    }
+
+    /// Replaces these values, and those that the draft itself supplies, by placeholders such as `[REDACTED:db-pw]`.
+    /// Returns the number of replacements.
+    pub(super) fn withhold(&self, draft: &mut LessonDraft, evidence: &mut Evidence) -> u64 {
+        quote_normalised_error(draft);
+        let fix_before = fix_clause(&draft.content).to_owned();
+        let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags } = draft;
+        let mut texts = [
+            (content, MAX_CONTENT_BYTES),
+            (title, MAX_TITLE_BYTES),
+            (applies_when, MAX_CONDITION_BYTES),
+            (not_when, MAX_CONDITION_BYTES),
+            (task, MAX_TASK_BYTES),
+        ];
+        let is_wary = texts.iter().any(|(text, _)| mentions_credential(text));
+        let mut all = self.clone();
+        for (text, _) in &mut texts {
+            // An invisible character could hide a value.
+            **text = normalise(text, Lines::Many);
+            all.note(text, Syntax::Prose, is_wary, Reason::Unfamiliar);
+        }
+        let mut count = 0;
+        for (text, limit) in texts {
+            let mut own = scan::values(text, Syntax::Prose, is_wary);
+            own.retain(|value| !self.is_harmless(value, &text[value.range.clone()]));
+            count += all.replace(text, own, limit);
+        }
+        // Names of models and hashes look opaque, so a label loses only what is known or stated to be private.
+        let withhold_label = |text: &mut String, limit| {
+            let mut own = scan::values(text, Syntax::Prose, false);
+            own.retain(|value| {
+                value.reason == Reason::Credential || marker::find(&text[value.range.clone()]).next().is_some()
+            });
+            all.replace(text, own, limit)
+        };
+        count += withhold_label(domain, MAX_DOMAIN_BYTES);
+        count += withhold_label(&mut evidence.judged_by, claim::MAX_NAME_BYTES);
+        count += withhold_label(&mut evidence.agent, claim::MAX_NAME_BYTES);
+        // A tag is compared whole, so one with a placeholder would be useless.
+        let is_structural = |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX].iter().any(|it| tag.starts_with(it));
+        tags.retain(|tag| is_structural(tag) || withhold_label(&mut tag.clone(), MAX_TAG_BYTES) == 0);
+        // The hash of a fix would let a reader test guesses, and would differ with each user's value.
+        let fix = fix_clause(&draft.content);
+        for tag in draft.tags.iter_mut().filter(|tag| tag.starts_with(FIX_PREFIX) && fix != fix_before) {
+            *tag = format!("{FIX_PREFIX}{}", &blake3::hash(fix.as_bytes()).to_hex()[..16]);
+        }
+        count
+    }
+
+    /// Replaces the values in `found` and every repetition of a known value. A text that fitted `limit` still does.
+    fn replace(&self, text: &mut String, mut found: Vec<Value>, limit: usize) -> u64 {
+        found.extend(self.repetitions(text));
+        let found = scan::disjoint(found);
+        let replaced = scan::replace(text, &found, |value| placeholder(&value.name));
+        *text = if text.len() <= limit { shorten(&replaced, limit) } else { replaced };
+        found.len() as u64
+    }
+
+    fn repetitions(&self, text: &str) -> Vec<Value> {
+        if self.names.is_empty() {
+            return Vec::new();
+        }
+        // A value starts and ends where a run of letters and digits does, or at a symbol.
+        let is_inside = |at: usize| {
+            [text.as_bytes().get(at.wrapping_sub(1)), text.as_bytes().get(at)]
+                .iter()
+                .all(|b| b.is_some_and(u8::is_ascii_alphanumeric))
+        };
+        let edges: Vec<usize> = (0..=text.len()).filter(|at| text.is_char_boundary(*at) && !is_inside(*at)).collect();
+        let value = |range, name: &String| Value { range, name: name.clone(), reason: Reason::Credential };
+        let mut found = Vec::new();
+        for (n, &start) in edges.iter().enumerate().filter(|(_, at)| !text[**at..].starts_with(' ')) {
+            for &end in edges[n + 1..].iter().take(MAX_PARTS).filter(|end| **end >= start + MIN_REPEATED_BYTES) {
+                let part = &text[start..end];
+                let is_cut = text[end..].trim_start().starts_with('…');
+                let whole = self.texts.iter().find(|it| is_cut && it.starts_with(part) && !is_vocabulary(part));
+                found.extend(
+                    self.names
+                        .get(&Fingerprint::of(whole.map_or(part, String::as_str)))
+                        .map(|name| value(start..end, name)),
+                );
+            }
+        }
+        // Also inside a longer word, as in `-pVALUE`.
+        for known in self.texts.iter().filter(|known| known.len() >= 2 * MIN_REPEATED_BYTES) {
+            let name = self.names.get(&Fingerprint::of(known)).cloned().unwrap_or_default();
+            found.extend(text.match_indices(known.as_str()).map(|(at, _)| value(at..at + known.len(), &name)));
+        }
+        found
+    }
+}
+
+/// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
+pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
+    evidence.agent == "mcp" || !["person", "imported", "exported"].contains(&evidence.induced_by.as_str())
+}
+
+/// Whether a value is one ordinary word, which a lesson may also use in its ordinary sense.
+fn is_vocabulary(value: &str) -> bool {
+    super::words::is_listed(&value.to_lowercase())
+}
+
+/// The values that a failed step's output tells the reader to use, as in "try --revision 3f9a1c2e".
+pub(super) fn proposals(output: &str) -> impl Iterator<Item = &str> {
+    const VERBS: &str = "use try set pass add run rerun re-run retry export specify mean expected available";
+    /// Words between the verb and the value.
+    const REACH: usize = 4;
+    output.lines().filter(|line| !mentions_credential(line)).flat_map(|line| {
+        let words: Vec<&str> = line.split([' ', '=', '`', '\'', '"', ',']).filter(|word| !word.is_empty()).collect();
+        let is_verb = |at: usize| {
+            among(words[at].trim_matches([':', '(']), VERBS) && (at == 0 || !among(words[at - 1], "not cannot to"))
+        };
+        let offered = (0..words.len()).filter(|at| (at.saturating_sub(REACH)..*at).any(is_verb));
+        let offered = offered.map(|at| words[at].trim_end_matches(['.', ')', '?', ';']));
+        offered.filter(|word| Shape::of(word) != Shape::Common).collect::<Vec<_>>()
+    })
+}
+
+/// A recovery's condition quotes the raw error line, with the ids and data of one run. Its task is the normal form.
+fn quote_normalised_error(draft: &mut LessonDraft) {
+    const LEAD: &str = " fails with: ";
+    if let Some(at) = draft.applies_when.find(LEAD).filter(|_| draft.tags.iter().any(|tag| tag == RECOVERY))
+        && !draft.task.is_empty()
+    {
+        let condition = format!("{}{LEAD}{}", &draft.applies_when[..at], draft.task);
+        draft.applies_when = shorten(&condition, MAX_CONDITION_BYTES);
+    }
+}
+
+/// The advice of a recovery without the error that it quotes.
+fn fix_clause(content: &str) -> &str {
+    content.split_once(" fails with `").and_then(|(_, rest)| rest.split_once("`, ")).map_or(content, |(_, fix)| fix)
+}
+
+fn placeholder(name: &str) -> String {
+    let words = pieces(name).filter(|word| word.is_ascii() && Shape::of(name) != Shape::Opaque);
+    let mut kind = words.collect::<Vec<_>>().join("-").to_lowercase();
+    kind.truncate(MAX_NAME_BYTES);
+    format!("[REDACTED:{}]", if kind.len() < 2 { "value" } else { kind.trim_end_matches('-') })
+}
+
+/// The reasons why the values in a stored lesson's text should not have been shared.
+pub(crate) fn private_values(text: &str) -> impl Iterator<Item = Reason> {
+    // An id in a quoted error is opaque too, but nobody supplied it.
+    let is_supplied = |value: &Value| {
+        let is_id = text[value.range.clone()].bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
+        value.reason != Reason::Opaque || !value.name.is_empty() || !is_id
+    };
+    scan::values(text, Syntax::Prose, false).into_iter().filter(is_supplied).map(|value| value.reason)
+}

@@ -1,0 +1,111 @@
+//! The vocabulary that tells an ordinary word from one that could be a password.
+
+use std::{collections::HashSet, sync::LazyLock};
+
+/// Words of grammar in English, German, French, Spanish, Portuguese, Italian and Dutch. None is a value.
+const FUNCTION_WORDS: &str = "a about above after again against all already also an and another are as at be because \
+    been before being below between both but by can cannot comes could did do does during each either else even every \
+    for from given goes had has have here how if in inside instead into is it its itself just lives may might more \
+    most must no none nor not now of off on one only or other our out over own per please rather shall should since \
+    so some still such than that the their them then there these they this those through to too under unless until up \
+    us used via was we were what when whenever where whether which while who whose why will with within without would \
+    yes yet you your argument flag option parameter value variable \
+    aber aus bei bitte das dem den der des die ein eine einen für immer ist kann mit muss nicht niemals oder sich und \
+    von werden wird wir zum avec dans de doit du est et jamais la le les par pas pour sur toujours un une con cuando \
+    debe del desde el en es los nunca para por que siempre una com deve do não sempre che della deve il altijd het \
+    moet niet van voor";
+
+const PREFIXES: [&str; 8] = ["", "no", "non", "un", "re", "pre", "lib", "py"];
+/// Endings, each with what it replaces.
+const ENDINGS: [(&str, &str); 12] = [
+    ("", ""),
+    ("s", ""),
+    ("es", ""),
+    ("ies", "y"),
+    ("ed", ""),
+    ("ed", "e"),
+    ("ied", "y"),
+    ("ing", ""),
+    ("ing", "e"),
+    ("er", ""),
+    ("er", "e"),
+    ("ly", ""),
+];
+/// A word of at most this many letters is an abbreviation, and too short to be a secret.
+const MAX_ABBREVIATION: usize = 4;
+
+static COMMON: LazyLock<HashSet<&str>> = LazyLock::new(|| {
+    [include_str!("common_words.txt"), FUNCTION_WORDS].iter().flat_map(|it| it.split_whitespace()).collect()
+});
+
+/// For each letter, the letters that follow it in some common word, as bits.
+static PAIRS: LazyLock<[u32; 26]> = LazyLock::new(|| {
+    let mut pairs = [0; 26];
+    for (first, second) in COMMON.iter().flat_map(|word| letter_pairs(word)) {
+        pairs[first] |= 1 << second;
+    }
+    pairs
+});
+
+fn letter_pairs(word: &str) -> impl Iterator<Item = (usize, usize)> {
+    let index = |letter: u8| usize::from(letter.to_ascii_lowercase() - b'a');
+    let pairs = word.as_bytes().windows(2).filter(|pair| pair.iter().all(u8::is_ascii_alphabetic));
+    pairs.map(move |pair| (index(pair[0]), index(pair[1])))
+}
+
+/// Whether `word` is in a list that is separated by spaces, in any case.
+pub(crate) fn among(word: &str, list: &str) -> bool {
+    list.as_bytes().split(|byte| *byte == b' ').any(|entry| entry.eq_ignore_ascii_case(word.as_bytes()))
+}
+
+pub(super) fn is_function_word(word: &str) -> bool {
+    static WORDS: LazyLock<HashSet<&str>> = LazyLock::new(|| FUNCTION_WORDS.split(' ').collect());
+    word.len() <= 10 && WORDS.contains(word.to_lowercase().as_str())
+}
+
+/// Whether a run of letters is an abbreviation, a common word, a regular form of one, or two of them joined.
+pub(super) fn is_common(word: &str) -> bool {
+    let word = word.to_lowercase();
+    let is_compound = || {
+        let mut halves = (3..word.len().min(16)).filter_map(|at| word.split_at_checked(at));
+        halves.any(|(head, tail)| tail.len() > 2 && COMMON.contains(head) && is_listed(tail))
+    };
+    word.len() <= MAX_ABBREVIATION || is_listed(&word) || is_compound()
+}
+
+/// Whether a word in lower case, or its stem, is in the vocabulary.
+pub(super) fn is_listed(word: &str) -> bool {
+    PREFIXES.iter().filter_map(|prefix| word.strip_prefix(prefix)).any(|word| {
+        ENDINGS.iter().any(|(ending, replaced)| {
+            word.strip_suffix(ending).is_some_and(|stem| COMMON.contains(format!("{stem}{replaced}").as_str()))
+        })
+    })
+}
+
+/// The number of adjacent letters that no common word has. About two in five pairs of random letters are such.
+pub(super) fn odd_pairs(word: &str) -> usize {
+    letter_pairs(word).filter(|(first, second)| PAIRS[*first] & (1 << second) == 0).count()
+}
+
+/// The runs of letters and of digits in `text`, with camelCase split.
+pub(crate) fn pieces(text: &str) -> impl Iterator<Item = &str> {
+    let mut rest = text;
+    std::iter::from_fn(move || {
+        rest = rest.trim_start_matches(|c: char| !c.is_alphanumeric());
+        let mut chars = rest.char_indices().peekable();
+        let (_, mut previous) = chars.next()?;
+        let mut end = rest.len();
+        while let Some((at, c)) = chars.next() {
+            let starts_word = c.is_uppercase()
+                && (previous.is_lowercase() || chars.peek().is_some_and(|(_, next)| next.is_lowercase()));
+            if !c.is_alphanumeric() || c.is_numeric() != previous.is_numeric() || starts_word {
+                end = at;
+                break;
+            }
+            previous = c;
+        }
+        let (piece, tail) = rest.split_at(end);
+        rest = tail;
+        Some(piece)
+    })
+}
