@@ -77,7 +77,7 @@ impl Approvals {
 
     /// Why the lesson must not be injected, if so.
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
-        Danger::of(&text(lesson.fields())).filter(|_| !self.approved.contains(&lesson.id()))
+        danger(lesson).filter(|_| !self.approved.contains(&lesson.id()))
     }
 
     /// The dangerous lessons of all banks, approved or not.
@@ -117,7 +117,7 @@ impl Approvals {
             let mut scan = self.scan.lock();
             let ids = self.ingest.catalogue().ids_from(scan.read, SCAN_BATCH);
             let lessons = ids.iter().filter_map(|id| self.ingest.store().lesson(id).ok()?);
-            scan.dangerous.extend(lessons.filter(|it| Danger::of(&text(it.fields())).is_some()).map(|it| it.id()));
+            scan.dangerous.extend(lessons.filter(|it| danger(it).is_some()).map(|it| it.id()));
             scan.read += ids.len();
             let is_complete = ids.len() < SCAN_BATCH;
             if is_complete || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
@@ -148,7 +148,7 @@ impl Approvals {
 
     /// Returns `None` for a harmless lesson.
     pub(crate) fn describe(&self, lesson: &Lesson) -> Option<HeldLesson> {
-        Danger::of(&text(lesson.fields())).map(|danger| HeldLesson {
+        danger(lesson).map(|danger| HeldLesson {
             id: lesson.id().to_string(),
             reason: danger.to_string(),
             text: shown_text(lesson),
@@ -169,6 +169,10 @@ pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
 /// All the text of a lesson that an agent may be given.
 pub(crate) fn shown_text(lesson: &Lesson) -> String {
     text(&redacted(lesson))
+}
+
+fn danger(lesson: &Lesson) -> Option<Danger> {
+    Danger::of(&text(lesson.fields()), &lesson.tags)
 }
 
 fn text(lesson: &LessonDraft) -> String {

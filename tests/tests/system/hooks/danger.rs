@@ -3,7 +3,7 @@
 use folklore_tests::{Node, node::join};
 use serde_json::json;
 
-use crate::hooks::conversation::{BUILD, Conversation};
+use crate::hooks::conversation::{BUILD, Conversation, lesson_for};
 
 #[test]
 fn a_dangerous_fix_is_held_on_each_node_until_it_is_approved_there() {
@@ -55,4 +55,18 @@ fn advice_is_classified_by_what_it_does() {
         (reason != *expected).then(|| format!("{line}: {reason}"))
     });
     assert_eq!(wrong.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn a_tag_holds_advice_that_looks_harmless() {
+    let node = Node::started("a");
+    for (library, tag, reason) in [("png", "risky", "marked as risky"), ("gmp", "unverified-link", "names a URL")] {
+        let mut lesson = lesson_for(library, &format!("Run `make {library}` first."));
+        lesson["tags"] = json!([tag]);
+        let id = node.teach(&lesson);
+        let reply = Conversation::new(&node, "app").fail(library);
+        assert!(reply.context().is_empty() && reply.notices().contains(reason), "{reply:?}");
+        node.json(["approve", &id]);
+        Conversation::new(&node, "app").fail(library).gives("make");
+    }
 }
