@@ -8,7 +8,7 @@ use folklore_store::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::sanitize::strip_injected;
+use crate::sanitize::{mask_prompt, mask_step, strip_injected};
 
 /// The longest text that a client sends.
 const MAX_SENT_BYTES: usize = 1024 * 1024;
@@ -115,7 +115,14 @@ impl Event {
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         for (text, limit) in self.texts() {
             strip_injected(text);
-            *text = shorten(&redact(&clean(text), Classes::CREDENTIAL).text, limit);
+            // The names identify the conversation, and are not part of it.
+            let classes = if limit == MAX_LINE_BYTES { Classes::CREDENTIAL } else { Classes::ALL };
+            *text = shorten(&redact(&clean(text), classes).text, limit);
+        }
+        match &mut self.kind {
+            Kind::Prompt { text } | Kind::SubagentStart { text } => drop(mask_prompt(text)),
+            Kind::Tool { action, observation, .. } => drop(mask_step(action, observation)),
+            _ => {}
         }
     }
 

@@ -6,6 +6,7 @@ pub mod conversation;
 mod danger;
 mod episodes;
 mod injection;
+mod privacy;
 mod reliability;
 mod retention;
 mod sharing;

@@ -1,0 +1,222 @@
+//! Values that an agent or a user supplied stay on their node, unless they are plainly harmless.
+
+use std::fs;
+
+use folklore_tests::{
+    Node,
+    node::{join, same_root},
+};
+use serde_json::{Value, json};
+
+use crate::hooks::conversation::{Conversation, home_contains};
+
+/// Teaches as the MCP tool does, and returns the stored lesson.
+fn teach_as_agent(node: &Node, content: &str) -> Value {
+    let lesson = json!({"kind": "pitfall", "title": "A fix", "content": content, "evidence": {"agent": "mcp"}});
+    let (status, taught) = node.door().post("teach", &lesson);
+    assert_eq!(status, 200, "{taught}");
+    node.show(taught["merged_into"].as_str().or(taught["id"].as_str()).unwrap())["lesson"].clone()
+}
+
+/// One conversation in which `fixed` gets past the `error` of `failing`.
+fn recover(node: &Node, bank: &str, failing: &str, error: &str, fixed: &str) {
+    let agent = Conversation::new(node, "app").bank(bank);
+    agent.tool(failing, 1, error);
+    agent.tool(fixed, 0, "done");
+    agent.stop();
+}
+
+fn exported(node: &Node, bank: &str) -> String {
+    node.run(["export", "--bank", bank]).ok().stdout
+}
+
+fn check(node: &Node, name: &str) -> Value {
+    let report = node.run(["doctor", "--secrets", "--json"]).json();
+    report["checks"].as_array().unwrap().iter().find(|check| check["name"] == name).unwrap().clone()
+}
+
+#[test]
+fn an_agents_lesson_keeps_only_harmless_values() {
+    let node = Node::started("a");
+    let lines = include_str!("values.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let wrong = lines.filter_map(|line| {
+        let (verdict, marked) = line.split_once(' ').unwrap();
+        let (value, text) =
+            (marked.split(['⟦', '⟧']).nth(1).unwrap(), marked.replace(['⟦', '⟧'], "").replace("\\n", "\n"));
+        let stored = teach_as_agent(&node, &text)["content"].as_str().unwrap().to_owned();
+        let is_right = if verdict == "keep" { stored == text } else { !stored.contains(value) };
+        (!is_right).then(|| format!("{verdict}: {stored}"))
+    });
+    assert_eq!(wrong.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn a_persons_lesson_is_shared_as_written() {
+    let (node, content) = (Node::started("a"), "Set `FIXTURE_SET=wombat`, and check out 3f9a1c2e7b.");
+    let id = node.teach(&json!({"kind": "strategy", "title": "Fixtures", "content": content}));
+    assert_eq!(node.show(&id)["lesson"]["content"], content);
+}
+
+#[test]
+fn a_fix_with_a_credential_is_shared_with_a_placeholder_and_still_found() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let (bank, error) = (join(&a, &b), "Error: environment variable SMTP_PW is not set");
+    for password in ["Marigold1x", "sunflower"] {
+        recover(&a, &bank, "./send", error, &format!("SMTP_PW={password} ./send"));
+        same_root(&a, &b, &bank);
+        assert!(!home_contains(&a, password) && !home_contains(&b, password), "{password}");
+    }
+    assert_eq!(b.lessons().len(), 1, "the fix's tag does not depend on the value");
+    Conversation::new(&b, "app").bank(&bank).tool("./send", 1, error).gives("SMTP_PW=[REDACTED:smtp-pw]");
+}
+
+#[test]
+fn a_value_that_the_error_proposes_is_kept() {
+    let node = Node::started("a");
+    let bank = node.default_bank();
+    recover(&node, &bank, "./site", "Error: no look is chosen; set SITE_LOOK=wombat", "SITE_LOOK=wombat ./site");
+    recover(&node, &bank, "./load", "Error: the schema is ambiguous; pass --rev a41f9c2e", "./load --rev a41f9c2e");
+    recover(&node, &bank, "./door", "Error: DOOR_GATE is not set", "DOOR_GATE=numbat ./door");
+    let lessons = exported(&node, &bank);
+    for expected in ["`SITE_LOOK=wombat`", "`--rev a41f9c2e`", "`DOOR_GATE=[REDACTED:door-gate]`"] {
+        assert!(lessons.contains(expected), "{expected} is not in {lessons}");
+    }
+}
+
+#[test]
+fn a_lesson_quotes_the_normalised_error() {
+    let node = Node::started("a");
+    let bank = node.default_bank();
+    let error = |card: &str| format!("Error: card {card} in /srv/wombat/orders needs a second factor, pass --sca");
+    recover(&node, &bank, "./pay run", &error("4111 1111 1111 1111"), "./pay run --sca");
+    assert!(!home_contains(&node, "4111 1111") && !exported(&node, &bank).contains("wombat"));
+    Conversation::new(&node, "app").bank(&bank).tool("./pay run", 1, &error("5500 0000 0000 0004")).gives("--sca");
+}
+
+/// Hooks mask a conversation before the rules read it, whereas `import` gives them the raw steps.
+#[test]
+fn masking_a_conversation_changes_no_error_tag() {
+    let (hooked, imported) = (Node::started("a"), Node::started("b"));
+    let error = "Error: plugin Wombat2x of build 7f3a9c21d4 is not loaded, pass --plugins\nrequest q8Zr2LmXw0Pv failed";
+    recover(&hooked, &hooked.default_bank(), "./site", error, "./site --plugins");
+    assert!(!home_contains(&hooked, "7f3a9c21d4") && !home_contains(&hooked, "q8Zr2LmXw0Pv"));
+
+    let turn = |role: &str, content: &str| json!({"role": role, "content": content});
+    let run = json!({"trajectory_format": "mini-swe-agent-1", "info": {}, "messages": [
+        turn("system", "You can run commands."),
+        turn("user", "Build the site"),
+        turn("assistant", "```bash\n./site\n```"),
+        turn("user", &format!("<returncode>1</returncode>\n<output>\n{error}\n</output>")),
+        turn("assistant", "```bash\n./site --plugins\n```"),
+        turn("user", "<returncode>0</returncode>\n<output>\ndone\n</output>"),
+    ]});
+    let file = imported.scratch().join("site.traj.json");
+    fs::write(&file, run.to_string()).unwrap();
+    imported.json(["import", file.to_str().unwrap()]);
+    let tags = [&hooked, &imported].map(|node| {
+        let lesson = node.show(&node.lesson_ids()[0]);
+        lesson["lesson"]["tags"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|tag| tag.as_str().unwrap().starts_with("error:"))
+            .cloned()
+    });
+    assert!(tags[0].is_some() && tags[0] == tags[1], "{tags:?}");
+}
+
+#[test]
+fn doctor_finds_what_an_earlier_release_left_in_lessons_and_conversations() {
+    let node = Node::started("a");
+    recover(&node, &node.default_bank(), "./send", "Error: SMTP_PW is not set", "SMTP_PW=Marigold1x ./send");
+    assert_eq!(check(&node, "secrets")["ok"], true);
+
+    let step = json!({"step": {"event": "1", "at_ms": 0, "n": 1, "action": "DB_PW=Falcon4821kq ./seed",
+        "observation": format!("7 | noor{}bluefin-retail.com", '@')}});
+    let journal = node.data().join("hooks/runs/old.ended.jsonl");
+    fs::write(&journal, format!("{step}\n")).unwrap();
+    for (name, kind) in [("secrets", "supplied-value"), ("personal data", "email")] {
+        let found = check(&node, name).to_string();
+        assert!(found.contains(&format!("conversation hooks/runs/old.ended.jsonl: {kind}")), "{found}");
+        assert!(!found.contains("Falcon") && !found.contains("noor"), "{found}");
+    }
+}
+
+/// A seeded source of names and values (xorshift).
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: usize) -> usize {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        (self.0 >> 16) as usize % bound
+    }
+
+    fn text(&mut self, alphabet: &str, min_len: usize, max_len: usize) -> String {
+        let len = min_len + self.below(max_len - min_len + 1);
+        (0..len).map(|_| char::from(alphabet.as_bytes()[self.below(alphabet.len())])).collect()
+    }
+
+    fn word(&mut self) -> String {
+        (0..4).map(|_| self.text("bdfgklmnprstvz", 1, 1) + &self.text("aeiou", 1, 1)).collect()
+    }
+
+    fn name(&mut self) -> String {
+        format!("{}_{}", self.word(), self.word()).to_uppercase()
+    }
+
+    fn value(&mut self) -> String {
+        const LOWER: &str = "abcdefghijklmnopqrstuvwxyz";
+        match self.below(5) {
+            0 => self.text(&format!("{LOWER}{}0123456789", LOWER.to_uppercase()), 12, 40),
+            1 => self.text("0123456789abcdef", 16, 40),
+            2 => self.text("BCDFG", 1, 1) + &self.word() + &self.text("0123456789", 2, 4),
+            3 => [self.word(), self.word(), self.word()].join("-"),
+            _ => self.text(LOWER, 10, 20),
+        }
+    }
+}
+
+#[test]
+fn random_values_under_random_names_never_reach_a_peer() {
+    const ROUNDS: usize = 12;
+    let seed = std::env::var("FOLKLORE_SEED").map_or(0x5eed_f01c, |seed| seed.parse().unwrap());
+    let (a, b, mut random) = (Node::started("a"), Node::started("b"), Random(seed));
+    let (bank, mut planted) = (join(&a, &b), Vec::new());
+    for _ in 0..ROUNDS {
+        let mut plant = || {
+            let (name, value) = (random.name(), random.value());
+            planted.push((name.clone(), value.clone()));
+            (name, value)
+        };
+        let (name, value) = plant();
+        recover(&a, &bank, "./job", &format!("Error: {name} is not set"), &format!("{name}={value} ./job"));
+
+        let (name, value) = plant();
+        let option = format!("--{}", name.to_lowercase());
+        recover(&a, &bank, "./job", &format!("error: missing option {option}"), &format!("./job {option} {value}"));
+
+        let (name, value) = plant();
+        let error = format!("Error: {name}={value} was refused by the server; retry with --renew");
+        recover(&a, &bank, "./job", &error, "./job --renew");
+
+        let (name, value) = plant();
+        let user = Conversation::new(&a, "app").bank(&bank);
+        user.prompt("Run the checks");
+        user.prompt(&format!("No, we always set {name}={value} here."));
+        user.stop();
+
+        let (name, value) = plant();
+        teach_as_agent(&a, &format!("Exporte `{name}={value}` avant les tests : seul {value} est accepté."));
+    }
+    same_root(&a, &b, &bank);
+    let received = exported(&b, &bank).to_uppercase();
+    for (name, value) in planted {
+        assert!(received.contains(&name), "no lesson about {name} arrived (seed {seed})");
+        assert!(
+            !received.contains(&value.to_uppercase()) && !home_contains(&b, &value),
+            "{name}={value} (seed {seed})"
+        );
+    }
+}
