@@ -17,13 +17,13 @@ const AMBIGUOUS: &str = "key code seed sig signature license licence session sid
 const TABLE_KEYS: &str = "cache sort primary foreign partition group order lookup routing object row config";
 /// A name that ends in one of these is about a credential, but does not hold it.
 const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
-    endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm scheme scope header \
+    endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm algorithms scheme scope header \
     env enabled disabled required policy strategy plugin source stdin mechanism region version issuer audience";
 /// First words of options that take no value.
 const SWITCHES: &str = "no skip ask with without use enable disable allow ignore require show";
 /// Last words of settings whose values are a project's own names for things, and of switches that precede such names.
 const SETTINGS: &str = "all app arch bin branch browser cache cask cc channel chart class cluster color command \
-    compiler component config configuration container context crate cwd cxx database db define deps dev dialect \
+    compiler component conf config configuration container context crate cwd cxx database db define deps dev dialect \
     display driver edition editor encoding engine entry environment example exclude extra extras feature features \
     filter flags flavor force framework from generator global goal grep group home ignore image import include index \
     input install kind label lang language level lib loader locale log manifest marker model module modules \

@@ -149,7 +149,7 @@ impl<'t> Scan<'t> {
             (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
             (Role::Ambiguous, Shape::Number(4..)) | (Role::Unknown, Shape::Number(6..)) => Reason::Unfamiliar,
             (Role::Ambiguous | Role::Unknown, Shape::Opaque) if value.matches(' ').count() < 4 => Reason::Unfamiliar,
-            (Role::Ambiguous | Role::Unknown, Shape::Uncommon) if !is_qualified_name(value) => Reason::Unfamiliar,
+            (Role::Ambiguous | Role::Unknown, Shape::Uncommon) if !is_qualified_name(value, role) => Reason::Unfamiliar,
             _ => return,
         };
         self.add(value, name, reason);
@@ -157,11 +157,10 @@ impl<'t> Scan<'t> {
 }
 
 /// Whether a value is a relative path or a name with several levels, such as a module or a host.
-fn is_qualified_name(value: &str) -> bool {
+fn is_qualified_name(value: &str, role: Role) -> bool {
     let has_common_part = value.split(['.', '/', ':']).any(|part| Shape::of(part) == Shape::Common);
-    !value.contains([' ', '@'])
-        && (value.contains('/') || value.contains("::") || value.contains('.'))
-        && has_common_part
+    let has_levels = value.contains('/') || role == Role::Unknown && (value.contains('.') || value.contains("::"));
+    has_levels && has_common_part && !value.contains([' ', '@'])
 }
 
 /// The contents of the quotation that `text` starts with, and the rest. An unclosed one ends with its line or code span.

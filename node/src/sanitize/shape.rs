@@ -36,14 +36,21 @@ impl Shape {
             Self::Number(if is_size { 1 } else { digits.trim_end_matches('0').len() })
         } else if is_location(value) {
             Self::Location
-        } else if has_password_symbols(value) || segments(value).any(|it| is_opaque(it) || is_random_letters(it, 8)) {
+        } else if is_decorated(value) || segments(value).any(|it| is_opaque(it) || is_random_letters(it, 8)) {
             Self::Opaque
-        } else if segments(value).all(is_plain) && value.split(' ').filter(|it| is_letters(it)).count() < 3 {
+        } else if segments(value).all(is_plain) && !is_phrase(value) {
             Self::Common
         } else {
             Self::Uncommon
         }
     }
+}
+
+/// Whether short or common words are strung together as in a passphrase.
+fn is_phrase(value: &str) -> bool {
+    let is_unlisted = |word: &&str| word.len() > 2 && is_letters(word) && !is_listed(&word.to_lowercase());
+    value.split(' ').filter(|word| is_letters(word)).count() >= 3
+        || segments(value).count() >= 3 && segments(value).filter(is_unlisted).count() >= 2
 }
 
 fn is_inert(value: &str) -> bool {
@@ -138,8 +145,19 @@ fn is_random_letters(word: &str, min_len: usize) -> bool {
     word.len() >= min_len && word.bytes().all(|b| b.is_ascii_alphabetic()) && odd_pairs(word) * 4 >= word.len()
 }
 
-/// Whether a word mixes letters, digits and symbols as password rules demand.
-pub(super) fn has_password_symbols(word: &str) -> bool {
+/// Whether a word has the capitals, digits and symbols that password rules demand, as `Blue-Heron-42` has.
+pub(super) fn is_decorated(word: &str) -> bool {
+    let is_capitalised = |it: &str| {
+        it.len() > 2 && it.starts_with(char::is_uppercase) && it.bytes().skip(1).all(|b| b.is_ascii_lowercase())
+    };
+    let is_joined = !word.contains([' ', '/', ':', '='])
+        && segments(word).all(|it| is_capitalised(it) || is_digits(it))
+        && segments(word).filter(|it| is_capitalised(it)).count() >= 2
+        && segments(word).any(is_digits);
+    is_joined || has_password_symbols(word)
+}
+
+fn has_password_symbols(word: &str) -> bool {
     let has = |class: fn(&u8) -> bool| word.as_bytes().iter().any(class);
     word.len() >= 8
         && has(u8::is_ascii_lowercase)

@@ -93,7 +93,13 @@ impl<'t> Scan<'t> {
             || ["sha256", "latest", "next", "main", "master"].iter().any(|it| host.starts_with(it))
             || host.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()) && !has_scheme;
         let split = info.split_once(':').or_else(|| info.split_once('/').filter(|_| !has_scheme));
-        let Some((user, password)) = split else { return };
+        let Some((user, password)) = split else {
+            // A token may stand in the place of the user.
+            if has_scheme {
+                self.judge(info, "user", Role::Unknown);
+            }
+            return;
+        };
         let is_path =
             user.contains(['/', '[']) || password.split_once('/').is_some_and(|it| is_digits(it.0) || !has_scheme);
         let is_package = !has_scheme && (user.contains(['.', '@']) || among(user, "npm mailto workspace jsr actions"));

@@ -41,16 +41,23 @@ impl<'t> Scan<'t> {
             return;
         }
         let words = split(line);
-        let reads_secret = || words.iter().any(|word| word.text == "-S" || is_about_login(word.text));
+        let is_store = |word: &Word<'_>| word.text.rsplit(['/', '.']).take(2).any(is_about_login);
+        let reads_secret = || words.iter().any(|word| word.text == "-S" || !word.is_quoted && is_store(word));
         for command in words.split_inclusive(|word| !word.is_quoted && among(word.text, "| || && ;")) {
-            // `echo VALUE | program` supplies a value, as `program <<< VALUE` does.
-            let piped = match command {
-                [program, .., value, pipe] if among(program.text, "echo printf") && pipe.text == "|" => Some(value),
-                _ => command.windows(2).find(|pair| pair[0].text == "<<<").map(|pair| &pair[1]),
-            };
-            if let Some(value) = piped.filter(|value| !value.text.contains(['{', '='])) {
-                let input = value.text.trim_end_matches("\\n");
-                self.judge(input, "input", if reads_secret() { Role::Credential } else { Role::Unknown });
+            // `echo VALUE | program` and `echo VALUE > file` supply a value, as `program <<< VALUE` does.
+            let echoes = command.first().is_some_and(|program| among(program.text, "echo printf"));
+            let supplied = command.windows(2).find_map(|pair| match [pair[0].text, pair[1].text] {
+                ["<<<", value] => Some((value, true)),
+                [value, sign @ ("|" | ">" | ">>")] if echoes => Some((value, sign == "|")),
+                _ => None,
+            });
+            if let Some((value, is_input)) = supplied.filter(|(value, _)| !value.contains(['{', '='])) {
+                let role = if is_input || self.is_wary { Role::Unknown } else { Role::Setting };
+                self.judge(
+                    value.trim_end_matches("\\n"),
+                    "input",
+                    if reads_secret() { Role::Credential } else { role },
+                );
             }
             self.command(command, is_code);
         }
@@ -74,28 +81,42 @@ impl<'t> Scan<'t> {
             |word: &Word<'_>| is_client(word) || is_about_login(word.text) || among(word.text, "-u --user --username");
         let takes_password = !is_tool && (self.is_wary || words.iter().any(logs_in));
         let is_sentence = words.iter().filter(|word| is_function_word(word.text)).count() > 1;
+        let installs = words.iter().any(|word| among(word.text, "install add"));
         let mut follows_login = false;
         for (at, word) in words.iter().enumerate() {
-            let before =
-                |n: usize| at.checked_sub(n).map(|at| &words[at]).filter(|it| !it.is_quoted).map_or("", |it| it.text);
+            let before = |n: usize| at.checked_sub(n).map_or("", |at| words[at].text);
             let (previous, value) = (before(1), if word.is_quoted { word.text } else { trim_punctuation(word.text) });
             if !word.is_quoted && is_option(value) {
                 self.attached(value, takes_password);
             } else if !word.is_quoted && (is_function_word(value) || value.trim_end_matches('=').contains('=')) {
                 continue;
-            } else if is_option(previous) && !previous.contains('=') {
+            } else if is_option(previous) && !previous.contains(['=', ' ']) {
                 self.argument(previous, value, is_tool, takes_password, is_code);
             } else if is_code && among(before(2), SETTERS) && !previous.contains('=') {
                 let role = Role::of(previous);
-                let is_plain = role == Role::Unknown && (is_tool || !is_variable_name(previous));
+                let is_plain =
+                    role == Role::Unknown && !is_variable_name(previous) && !self.is_wary && !value.contains(':');
                 self.judge(value, previous, if is_plain { Role::Setting } else { role });
-            } else if follows_login && matches!(Shape::of(value), Shape::Uncommon | Shape::Opaque | Shape::Number(4..))
-            {
-                if !value.contains(['(', '/', '.']) {
-                    self.add(value, "credential", Reason::Credential);
-                }
+            } else if is_code && at > 0 && !is_sentence && !is_tool && !installs && value != program {
+                self.operand(value, follows_login);
             }
-            follows_login |= is_code && !is_sentence && !is_tool && !word.is_quoted && is_about_login(value);
+            follows_login |= !word.is_quoted
+                && is_about_login(value.strip_prefix("./").map_or(value, |it| it.split('.').next().unwrap_or(it)));
+        }
+    }
+
+    /// An operand has no name, so only its command or its look can make it suspect.
+    fn operand(&mut self, value: &'t str, follows_login: bool) {
+        if value.contains(['(', '/', '.'])
+            || !matches!(Shape::of(value), Shape::Uncommon | Shape::Opaque | Shape::Number(4..))
+        {
+            return;
+        }
+        let has_number = pieces(value).any(|piece| is_digits(piece) && piece.len() > 1) && !is_digits(value);
+        if follows_login {
+            self.add(value, "credential", Reason::Credential);
+        } else if (self.is_wary || has_number) && !value.contains([' ', ':']) {
+            self.add(value, "argument", Reason::Unfamiliar);
         }
     }
 
@@ -117,8 +138,8 @@ impl<'t> Scan<'t> {
     }
 
     fn argument(&mut self, option: &str, value: &'t str, is_tool: bool, takes_password: bool, is_code: bool) {
-        let letter = option.strip_prefix('-').filter(|letter| letter.len() == 1);
-        if let Some((user, password)) = value.split_once(':')
+        let letter = Some(&option[1..]).filter(|letter| letter.len() == 1);
+        if let Some((user, password)) = value.split_once([':', ','])
             && (letter.is_some_and(|it| "uUa".contains(it)) || option.ends_with("user"))
         {
             if user != password && !(is_digits(user) && is_digits(password)) {
@@ -130,7 +151,8 @@ impl<'t> Scan<'t> {
         let (name, role) = match (letter, Role::of(option)) {
             (Some(letter), _) if PASSWORD_OPTIONS.contains(letter) && !is_tool && !is_port => {
                 let is_password = takes_password && (among(letter, "p") || Shape::of(value) != Shape::Common);
-                if is_password { ("password", Role::Credential) } else { (option, Role::Unknown) }
+                let role = if among(letter, "p") { Role::Unknown } else { Role::Setting };
+                if is_password { ("password", Role::Credential) } else { (option, role) }
             }
             (Some(_), _) if self.is_wary && !is_tool && !is_port && !value.contains(' ') => (option, Role::Unknown),
             (Some(_), _) => (option, Role::Setting),
@@ -150,13 +172,15 @@ impl<'t> Scan<'t> {
 }
 
 fn is_option(word: &str) -> bool {
-    word.starts_with('-') && word.trim_start_matches('-').starts_with(|c: char| c.is_ascii_alphabetic())
+    among(word, "/p")
+        || word.starts_with('-') && word.trim_start_matches('-').starts_with(|c: char| c.is_ascii_alphabetic())
 }
 
 /// Whether a program, a subcommand or an option is named after logging in or after a credential.
 fn is_about_login(word: &str) -> bool {
     let is_cue = |piece: &str| {
-        among(piece, "login signin authenticate unseal decrypt activate") || is_credential_word(&piece.to_lowercase())
+        among(piece, "login signin authenticate unseal decrypt activate secure cryptsetup")
+            || is_credential_word(&piece.to_lowercase())
     };
     word.len() <= 40 && !word.contains(['.', '/', '(', '=', ' ', ':']) && pieces(word).any(is_cue)
 }

@@ -3,7 +3,7 @@
 use super::{Reason, Scan, trim_punctuation};
 use crate::sanitize::{
     marker,
-    shape::{Shape, has_password_symbols, is_digits, is_opaque, segments},
+    shape::{Shape, is_decorated, is_digits, is_opaque, segments},
 };
 
 /// The digits of a social security number. Phone, card and account numbers have more.
@@ -34,7 +34,7 @@ impl<'t> Scan<'t> {
         let word = word.strip_prefix('-').filter(|it| !it.starts_with('-')).map_or(word, |it| &it[1..]);
         let opaque: usize = segments(word).filter(|segment| is_opaque(segment)).map(str::len).sum();
         let is_encoded = opaque * 2 > word.len() && !word.contains('.') && !word.starts_with(['/', '-']);
-        if is_encoded || has_password_symbols(word) && !word.starts_with(['$', '%']) {
+        if is_encoded || is_decorated(word) && !word.starts_with(['$', '%']) {
             return self.add(word, "", Reason::Opaque);
         }
         // A key with a prefix or in groups is one value, but the rest of a path or a host name is not.

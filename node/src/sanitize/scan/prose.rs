@@ -16,7 +16,7 @@ use crate::sanitize::{
 const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort contraseña contrasena senha wachtwoord \
     lösenord adgangskode passord salasana hasło hasła hasłem heslo jelszó şifre parola парол κωδικ 密码 密碼 口令 \
     パスワード 暗証番号 비밀번호 암호 รหัสผ่าน पासवर्ड סיסמ المرور khẩu sandi";
-const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic identified";
+const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic";
 /// Words that often mean something else, and words for logging in.
 const OTHER_CUES: &str = "pass key token secret credential credentials creds code otp login log sign auth authenticate \
     bearer license licence combination unlock schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
@@ -47,7 +47,10 @@ impl<'t> Scan<'t> {
                 }
             } else if is_variable_name(word.text) && word.text.len() > 3 && !among(word.text, "password identified") {
                 self.setting(word.text, after);
-            } else if is_password_word(word.text) || takes_password(word.text) {
+            } else if among(word.text, "identified") && after.first().is_some_and(|next| among(next.text, "by with"))
+                || is_password_word(word.text)
+                || takes_password(word.text)
+            {
                 self.statement(word.text, true, before, after);
             } else if is_other_cue(word.text) {
                 self.statement(word.text, false, before, after);
@@ -77,22 +80,33 @@ impl<'t> Scan<'t> {
         }
         let is_noun = is_password || among(cue, "token secret key credentials creds otp");
         let is_other_script = !cue.starts_with(|c: char| c < '\u{250}');
+        let is_login = is_password
+            || !among(cue, "key token code log sign")
+            || after.first().is_some_and(|it| among(it.text, "in into on"));
+        let is_named =
+            !among(cue, "key") || before.last().is_some_and(|it| among(it.text, "api access license licence"));
         let mut previous = cue;
-        for (at, word) in after.iter().enumerate() {
-            let follows_copula = among(previous, COPULAS) && (previous != "to" || at <= 1);
-            let is_value = if at == 0 && !word.is_quoted {
-                is_password
-            } else if is_password {
-                follows_copula || word.is_quoted && !word.text.contains(' ') || at == 0 || is_other_script
-            } else {
-                is_noun && (follows_copula && at <= 4 && previous != ":" || at == 0 && !among(cue, "key"))
+        for (at, word) in after.iter().enumerate().filter(|(_, word)| !among(word.text, "now just still always simply"))
+        {
+            let follows_copula = among(previous, COPULAS) && (previous != "to" || at <= 2) && !is_participle(word);
+            // Many nouns follow "token" that are in no vocabulary, and most are short.
+            let is_long = word.text.len() >= 9 || word.is_quoted;
+            let is_value = match (is_password, is_noun) {
+                (true, _) => at == 0 || follows_copula || word.is_quoted && !word.text.contains(' ') || is_other_script,
+                (_, true) => at == 0 && is_named && is_long || follows_copula && at <= 5 && previous != ":",
+                _ => {
+                    is_login
+                        && at <= 4
+                        && among(previous, "and with")
+                        && !among(cue, "pass auth")
+                        && is_long
+                        && !word.is_quoted
+                        && is_lower_case(word.text)
+                }
             };
             // "admin / VALUE" and "admin:VALUE".
             let pair = word.text.split_once(['/', ':']).filter(|(_, second)| !second.contains(['/', '.', ':']));
             let second = pair.map(|(_, text)| text).or((previous == "/").then_some(word.text));
-            let is_login = is_password
-                || !among(cue, "key token code log sign")
-                || after.first().is_some_and(|it| among(it.text, "in into on"));
             if let Some(text) = second.filter(|text| is_login && could_be_chosen(&Word { text, ..*word })) {
                 self.add(text, name, Reason::Credential);
             } else if is_value && (could_be_chosen(word) || is_password && starts_passphrase(&after[at..])) {
@@ -116,7 +130,8 @@ impl<'t> Scan<'t> {
         // "Use VALUE as the password", and languages that put the value first.
         for (at, word) in before.iter().enumerate() {
             let next = before.get(at + 1).map_or("", |next| next.text);
-            let is_value = is_noun && among(next, "as is als comme como come ist est es") && before.len() - at <= 5;
+            let is_value = is_noun && among(next, "as is als comme como come ist est es") && before.len() - at <= 5
+                || next == "to" && at + 2 == before.len() && is_login && !word.is_quoted && is_lower_case(word.text);
             if (is_value || is_password && is_other_script) && could_be_chosen(word)
                 || is_password && looks_chosen(word.text)
             {
@@ -164,10 +179,14 @@ fn is_lower_case(word: &str) -> bool {
     word.bytes().all(|b| b.is_ascii_lowercase())
 }
 
+/// Whether a word after "is" continues the sentence, as in "the token is minted by the server".
+fn is_participle(word: &Word<'_>) -> bool {
+    !word.is_quoted && is_lower_case(word.text) && ["ed", "ly", "able"].iter().any(|it| word.text.ends_with(it))
+}
+
 /// Whether a word in the place of a value can be one, rather than the sentence's next word.
 fn could_be_chosen(word: &Word<'_>) -> bool {
     let text = word.text;
-    let is_inflected = is_lower_case(text) && ["ed", "ly", "able", "tion"].iter().any(|it| text.ends_with(it));
     let is_reference =
         is_variable_name(text) && text.contains('_') || text.starts_with('-') || text.contains(['(', '=']);
     match Shape::of(text) {
@@ -175,17 +194,11 @@ fn could_be_chosen(word: &Word<'_>) -> bool {
         Shape::Number(_) => text.len() >= 4,
         Shape::Uncommon => {
             let is_latin = text.starts_with(|c: char| c < '\u{250}');
-            !is_reference
-                && !text.contains("[REDACTED")
-                && (word.is_quoted || is_latin && !is_inflected)
-                && !is_password_word(text)
+            !is_reference && !text.contains("[REDACTED") && (word.is_quoted || is_latin) && !is_password_word(text)
         }
         Shape::Common => {
-            !is_reference
-                && !text.contains([' ', '.', '/'])
-                && text.len() > 4
-                && !is_listed(&text.to_lowercase())
-                && !text.contains(['-', '_'])
+            let has_other_part = segments(text).any(|part| !is_listed(&part.to_lowercase()));
+            !is_reference && !text.contains([' ', '.', '/', '_']) && text.len() > 4 && has_other_part
         }
         Shape::Inert | Shape::Location => false,
     }
