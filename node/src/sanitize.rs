@@ -26,7 +26,7 @@ use folklore_store::{
 pub(crate) use self::{
     conversation::{mask_prompt, mask_step, restore_proposed},
     scan::Reason,
-    supplied::{Supplied, is_automatic, private_values},
+    supplied::{RecentValues, Supplied, is_automatic, private_values},
 };
 use crate::api;
 

@@ -2,11 +2,12 @@
 
 use folklore_fixes::tags::SUPERSEDES_PREFIX;
 use folklore_protocol::{BankId, Evidence, Lesson, LessonId, State as LessonState, Verdict};
+use folklore_store::learn::Draft;
 
 use super::{Episode, Episodes, State, draft::draft};
 use crate::{
     api::{Answer, ApiError, SupersedeResponse, SupersededLesson, UsageCounts},
-    sanitize::brief,
+    sanitize::{Supplied, brief},
     selection::supersedes_tag,
 };
 
@@ -56,7 +57,8 @@ impl Episodes {
         }
         fields.tags.sort();
         fields.tags.dedup();
-        let taught = ingest.teach(&episode.bank, fields, self.evidence(&episode, authored.author))?;
+        let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
+        let taught = ingest.teach_from(&episode.bank, lesson, Supplied::of("", &episode.steps))?;
         let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse().map_err(|_| unknown_episode(&episode.id))?;
         let earlier = if let State::Answered(first) = episode.state { Some((first, episode.bank)) } else { None };
         let mut superseded = None;

@@ -14,6 +14,8 @@ use super::{Episode, links, record::EpisodeError};
 use crate::{api::TimeMs, selection::expiry_tag};
 
 const TITLE_BYTES: usize = 100;
+/// A shorter error line may occur in advice by chance.
+const MIN_QUOTE_BYTES: usize = 20;
 const MAX_NEEDS: usize = 3;
 const TEMPORARY_MS: u64 = 14 * 24 * 3_600_000;
 
@@ -43,7 +45,10 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
             (LessonKind::Pitfall, format!("When `{}` fails with: {text}", error.subject), text.clone())
         }
     };
-    let (title, content) = (title(content), content.to_owned());
+    // The raw line has the paths and data of one run.
+    let error = episode.error.as_ref().filter(|error| error.line.len() >= MIN_QUOTE_BYTES);
+    let content = error.map_or_else(|| content.to_owned(), |error| content.replace(&error.line, &error.exact.text));
+    let title = title(&content);
     LessonDraft { kind, title, applies_when, not_when: String::new(), content, task, domain: "coding".into(), tags }
 }
 

@@ -103,6 +103,7 @@ impl Episodes {
     pub fn stepped(&self, scene: &Scene<'_>, watch: &Watch, progress: &Progress) -> Answer<Option<Request>> {
         let Some(step) = watch.recent().next_back() else { return Ok(None) };
         self.remember_links(step);
+        self.0.ingest.note_values(step);
         self.count(scene, progress)?;
         if progress.succeeded {
             self.end_notes(scene, &step.action)?;

@@ -26,7 +26,7 @@ use folklore_store::{
     catalogue::Catalogue,
     jobs::{JobId, Settings},
     learn::Draft,
-    run::{MAX_STEP_TEXT_BYTES, Run, one_line},
+    run::{MAX_STEP_TEXT_BYTES, Run, Step, one_line},
     runs::log::Ending,
 };
 
@@ -73,7 +73,16 @@ impl Ingest {
         induction: Arc<Induction>,
     ) -> Self {
         let sightings = Sightings::new(store.clone());
-        Self(Arc::new(Writer { key, store, catalogue, engine, metrics, induction, sightings }))
+        Self(Arc::new(Writer {
+            key,
+            store,
+            catalogue,
+            engine,
+            metrics,
+            induction,
+            sightings,
+            recent_values: Default::default(),
+        }))
     }
 
     pub fn store(&self) -> &Store {
@@ -138,17 +147,23 @@ impl Ingest {
     /// Commits a lesson as given, apart from redaction. If an agent wrote it, the values in it are withheld too.
     pub fn teach(&self, bank: &BankId, draft: LessonDraft, evidence: Evidence) -> Result<api::TeachResponse> {
         if is_automatic(&evidence) {
-            return self.teach_from(bank, Draft { fields: draft, evidence }, &Supplied::default());
+            return self.teach_from(bank, Draft { fields: draft, evidence }, Supplied::default());
         }
         let mut redactions = Redactions::default();
         self.commit_taught(bank, redactions.lesson(draft)?, redactions.evidence(evidence), redactions)
     }
 
     /// Commits a lesson that an agent or a model wrote about some work, without the values `supplied` there.
-    pub fn teach_from(&self, bank: &BankId, draft: Draft, supplied: &Supplied) -> Result<api::TeachResponse> {
+    pub fn teach_from(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> Result<api::TeachResponse> {
+        self.0.recent_values.lock().add_to(&mut supplied);
         let mut redactions = Redactions::default();
-        let (lesson, evidence) = redactions.automatic(draft, supplied)?;
+        let (lesson, evidence) = redactions.automatic(draft, &supplied)?;
         self.commit_taught(bank, lesson, evidence, redactions)
+    }
+
+    /// Remembers the secrets that a step supplies, so that no agent's lesson repeats them.
+    pub fn note_values(&self, step: &Step) {
+        self.0.recent_values.lock().note(step);
     }
 
     fn commit_taught(

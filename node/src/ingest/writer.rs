@@ -10,6 +10,7 @@ use folklore_store::{
     replica::Replica,
     runs::log::Ending,
 };
+use parking_lot::Mutex;
 
 use super::{
     error::{IngestError, Result},
@@ -19,6 +20,7 @@ use crate::{
     engine::{self, EngineHandle},
     induction::Induction,
     metrics::Metrics,
+    sanitize::RecentValues,
 };
 
 /// The handles that a local write needs. The only holder of the signing key.
@@ -30,6 +32,7 @@ pub(super) struct Writer {
     pub metrics: Arc<Metrics>,
     pub induction: Arc<Induction>,
     pub sightings: Sightings,
+    pub recent_values: Mutex<RecentValues>,
 }
 
 impl Writer {

@@ -1,17 +1,17 @@
-//! The stand-in for a private value in a conversation on disk, such as `redacted_04829137`.
+//! The stand-in for a private value in a conversation on disk, such as `redacted_048291375566`.
 //!
-//! Its digits are 26 bits of the value's hash. Equal values therefore stay equal and changed ones look changed, and a
+//! Its digits are 39 bits of the value's hash. Equal values therefore stay equal and changed ones look changed, and a
 //! value is recognised if a lesson repeats it. Error signatures skip a marker as they skip any id. Markers never
 //! leave the node: in a lesson they become placeholders.
 
 use std::ops::Range;
 
 const WORD: &str = "redacted";
-const DIGITS: usize = 8;
+const DIGITS: usize = 12;
 
 /// A short hash of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Fingerprint(u32);
+pub(super) struct Fingerprint(u64);
 
 impl Fingerprint {
     /// Equal for a value and its marker.
@@ -19,8 +19,8 @@ impl Fingerprint {
         if let Some(number) = is_marker(value).then(|| value[WORD.len() + 1..].parse().ok()).flatten() {
             return Self(number);
         }
-        let [a, b, c, d, ..] = *blake3::hash(value.as_bytes()).as_bytes();
-        Self(u32::from_le_bytes([a, b, c, d]) >> 6)
+        let [a, b, c, d, e, ..] = *blake3::hash(value.as_bytes()).as_bytes();
+        Self(u64::from_le_bytes([a, b, c, d, e, 0, 0, 0]) >> 1)
     }
 
     /// The rules take the form with a hyphen for one task's id, which no lesson should repeat.

@@ -1,6 +1,6 @@
 //! Keeps the values that an agent or a user supplied out of automatically made lessons.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use folklore_fixes::{
     failure,
@@ -28,6 +28,7 @@ const MAX_PARTS: usize = 24;
 /// A shorter value is replaced only where it is assigned: elsewhere the same letters mean something else.
 const MIN_REPEATED_BYTES: usize = 4;
 const MAX_NAME_BYTES: usize = 32;
+const MAX_RECENT: usize = 256;
 
 /// The private values of the work that a lesson came from.
 #[derive(Debug, Default, Clone)]
@@ -40,6 +41,34 @@ pub(crate) struct Supplied {
     familiar: BTreeSet<String>,
     /// Values that an error told the agent to use.
     proposed: BTreeSet<Fingerprint>,
+}
+
+/// The latest secrets in the calls and prompts of all conversations. An agent may repeat one in a lesson that has no
+/// episode, or whose episode starts later.
+#[derive(Debug, Default)]
+pub(crate) struct RecentValues(VecDeque<(Fingerprint, String)>);
+
+impl RecentValues {
+    pub fn note(&mut self, step: &Step) {
+        let mut supplied = Supplied::default();
+        match is_prompt(step) {
+            true => supplied.note(&step.observation, Syntax::Prose, false, Reason::LongNumber),
+            false => supplied.note(&step.action, Syntax::Command, false, Reason::LongNumber),
+        }
+        self.0.retain(|(known, _)| !supplied.names.contains_key(known));
+        supplied.names.into_iter().for_each(|value| self.0.push_front(value));
+        self.0.truncate(MAX_RECENT);
+    }
+
+    pub fn add_to(&self, supplied: &mut Supplied) {
+        for (value, name) in self.0.iter().filter(|(value, _)| !supplied.proposed.contains(value)) {
+            supplied.names.entry(*value).or_insert_with(|| name.clone());
+        }
+    }
+}
+
+fn is_prompt(step: &Step) -> bool {
+    step.action.is_empty() || step.action.starts_with("respond:")
 }
 
 impl Supplied {
@@ -59,8 +88,8 @@ impl Supplied {
     fn read<'s>(&mut self, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
         self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
         let mut is_wary = false;
-        for Step { action, observation, .. } in steps {
-            if action.starts_with("respond:") {
+        for step @ Step { action, observation, .. } in steps {
+            if is_prompt(step) {
                 self.note(observation, Syntax::Prose, false, Reason::Unfamiliar);
                 continue;
             }
@@ -93,7 +122,7 @@ impl Supplied {
         let is_familiar = |segment: &str| {
             is_plain(segment) || pieces(segment).all(|it| is_plain(it) || self.familiar.contains(&it.to_lowercase()))
         };
-        let is_proposed = self.proposed.contains(&Fingerprint::of(literal)) && !marker::is_marker(literal);
+        let is_proposed = self.proposed.contains(&Fingerprint::of(literal));
         match value.reason {
             Reason::Credential => false,
             Reason::Opaque | Reason::LongNumber => is_proposed,
@@ -123,11 +152,16 @@ impl Supplied {
             // An invisible character could hide a value.
             **text = normalise(text, Lines::Many);
             all.note(text, Syntax::Prose, is_wary, Reason::Unfamiliar);
+            // A title may end in the first half of a value that only its marker made known.
+            all.texts.extend(all.repetitions(text).into_iter().map(|value| text[value.range].to_owned()));
         }
         let mut count = 0;
         for (text, limit) in texts {
             let mut own = scan::values(text, Syntax::Prose, is_wary);
-            own.retain(|value| !self.is_harmless(value, &text[value.range.clone()]));
+            own.retain(|value| {
+                let literal = &text[value.range.clone()];
+                marker::is_marker(literal) || !self.is_harmless(value, literal)
+            });
             count += all.replace(text, own, limit);
         }
         // Names of models and hashes look opaque, so a label loses only what is known or stated to be private.
@@ -171,7 +205,12 @@ impl Supplied {
                 .iter()
                 .all(|b| b.is_some_and(u8::is_ascii_alphanumeric))
         };
-        let edges: Vec<usize> = (0..=text.len()).filter(|at| text.is_char_boundary(*at) && !is_inside(*at)).collect();
+        let mut edges: Vec<usize> =
+            (0..=text.len()).filter(|at| text.is_char_boundary(*at) && !is_inside(*at)).collect();
+        // In `-pVALUE`, it starts after the option's letter.
+        let attached = text.match_indices(" -").chain(text.match_indices("`-")).map(|(at, _)| at + 3);
+        edges.extend(attached.filter(|at| *at < text.len() && is_inside(*at)));
+        edges.sort_unstable();
         let value = |range, name: &String| Value { range, name: name.clone(), reason: Reason::Credential };
         let mut found = Vec::new();
         for (n, &start) in edges.iter().enumerate().filter(|(_, at)| !text[**at..].starts_with(' ')) {
@@ -186,7 +225,7 @@ impl Supplied {
                 );
             }
         }
-        // Also inside a longer word, as in `-pVALUE`.
+        // Also inside a longer word.
         for known in self.texts.iter().filter(|known| known.len() >= 2 * MIN_REPEATED_BYTES) {
             let name = self.names.get(&Fingerprint::of(known)).cloned().unwrap_or_default();
             found.extend(text.match_indices(known.as_str()).map(|(at, _)| value(at..at + known.len(), &name)));
@@ -197,7 +236,8 @@ impl Supplied {
 
 /// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
 pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
-    evidence.agent == "mcp" || !["person", "imported", "exported"].contains(&evidence.induced_by.as_str())
+    evidence.agent == crate::api::MCP_AGENT
+        || !["person", "imported", "exported"].contains(&evidence.induced_by.as_str())
 }
 
 /// Whether a value is one ordinary word, which a lesson may also use in its ordinary sense.

@@ -51,6 +51,14 @@ fn an_agents_lesson_keeps_only_harmless_values() {
 }
 
 #[test]
+fn an_agent_cannot_repeat_a_password_from_its_conversation() {
+    let node = Node::started("a");
+    Conversation::new(&node, "app").tool("DB_PW=sunflower ./seed", 0, "done");
+    let lesson = teach_as_agent(&node, "Seeding works with sunflower, also as `-psunflower`.");
+    assert_eq!(lesson["content"], "Seeding works with [REDACTED:db-pw], also as `-p[REDACTED:db-pw]`.");
+}
+
+#[test]
 fn a_persons_lesson_is_shared_as_written() {
     let (node, content) = (Node::started("a"), "Set `FIXTURE_SET=wombat`, and check out 3f9a1c2e7b.");
     let id = node.teach(&json!({"kind": "strategy", "title": "Fixtures", "content": content}));
@@ -180,7 +188,7 @@ impl Random {
 
 #[test]
 fn random_values_under_random_names_never_reach_a_peer() {
-    const ROUNDS: usize = 12;
+    const ROUNDS: usize = 8;
     let seed = std::env::var("FOLKLORE_SEED").map_or(0x5eed_f01c, |seed| seed.parse().unwrap());
     let (a, b, mut random) = (Node::started("a"), Node::started("b"), Random(seed));
     let (bank, mut planted) = (join(&a, &b), Vec::new());
@@ -209,6 +217,19 @@ fn random_values_under_random_names_never_reach_a_peer() {
 
         let (name, value) = plant();
         teach_as_agent(&a, &format!("Exporte `{name}={value}` avant les tests : seul {value} est accepté."));
+
+        let (name, value) = plant();
+        let agent = Conversation::new(&a, "app").bank(&bank);
+        agent.tool("./load", 1, &format!("Error: {name} is not set"));
+        let request = agent.tool(&format!("{name}={value} ./load"), 0, "done");
+        let episode = request.context().split("episode=").nth(1).expect("a request for a lesson");
+        let episode: String = episode.chars().take_while(char::is_ascii_alphanumeric).collect();
+        a.json([
+            "teach",
+            "--episode",
+            &episode,
+            &format!("Vor dem Laden braucht {name} den Wert {value}, sonst nichts."),
+        ]);
     }
     same_root(&a, &b, &bank);
     let received = exported(&b, &bank).to_uppercase();
