@@ -24,7 +24,7 @@ use folklore_store::{
 };
 
 pub(crate) use self::{
-    conversation::{mask_prompt, mask_step, restore_proposed},
+    conversation::{mark_credentials, mask_prompt, mask_step, restore_proposed},
     scan::Reason,
     supplied::{RecentValues, Supplied, is_automatic, private_values},
 };

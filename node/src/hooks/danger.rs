@@ -95,8 +95,9 @@ impl Rule {
         let after = words[at + 1..].iter().take(self.after).take_while(is_near);
         // English puts an object after its verb, but a command may name it first, as in `db reset`.
         let looks_back = effect.is_code || matches!(self.effect, Sense::Execute | Sense::Off | Sense::Force);
-        let before = words[..at].iter().rev().take(if looks_back { self.before } else { 0 }).take_while(is_near);
-        let mut near = std::iter::once(effect).chain(after).chain(before);
+        let before = words[..at].iter().rev().take_while(is_near);
+        let mut near =
+            std::iter::once(effect).chain(after).chain(before.clone().take(if looks_back { self.before } else { 0 }));
         if self.target != Sense::Data {
             return near.any(|word| word.has(self.target));
         }
@@ -109,7 +110,10 @@ impl Rule {
             }
             is_stored |= word.has(Sense::Container);
         }
-        is_stored && !is_disposable
+        // "The cache is safe to delete."
+        is_stored
+            && !is_disposable
+            && (effect.is_code || !before.take(self.after).any(|word| word.has(Sense::Disposable)))
     }
 }
 

@@ -8,7 +8,7 @@ use folklore_store::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::sanitize::{mask_prompt, mask_step, strip_injected};
+use crate::sanitize::{mark_credentials, mask_prompt, mask_step, strip_injected};
 
 /// The longest text that a client sends.
 const MAX_SENT_BYTES: usize = 1024 * 1024;
@@ -113,11 +113,19 @@ impl Event {
         self.origin.aliases.truncate(MAX_NAMES);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
-        for (text, limit) in self.texts() {
+        for (text, _) in self.texts() {
             strip_injected(text);
+            *text = clean(text);
+        }
+        match &mut self.kind {
+            Kind::Prompt { text } | Kind::SubagentStart { text } => mark_credentials(text, None),
+            Kind::Tool { action, observation, .. } => mark_credentials(action, Some(observation)),
+            _ => {}
+        }
+        for (text, limit) in self.texts() {
             // The names identify the conversation, and are not part of it.
             let classes = if limit == MAX_LINE_BYTES { Classes::CREDENTIAL } else { Classes::ALL };
-            *text = shorten(&redact(&clean(text), classes).text, limit);
+            *text = shorten(&redact(text, classes).text, limit);
         }
         match &mut self.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => drop(mask_prompt(text)),

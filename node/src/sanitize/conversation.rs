@@ -4,10 +4,13 @@
 //! [unfamiliar](Reason::Unfamiliar) value stays: an earlier error may have proposed it, which only the lesson's
 //! [`Supplied`](super::Supplied) can tell. Masking is idempotent.
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use folklore_fixes::{failure, lookup_tags};
-use folklore_store::run::Step;
+use folklore_store::{
+    redact::{Classes, fires, redact},
+    run::Step,
+};
 
 use super::{
     marker::{self, Fingerprint},
@@ -18,6 +21,43 @@ use super::{
 
 /// Bounds the time that one output takes. It suffices to single out two words among fifty.
 const MAX_SIGNATURE_CHECKS: usize = 24;
+
+/// Redacts the credentials that patterns find in what an agent or a user wrote, and their echoes in `output`.
+///
+/// A credential that only its context gives away gets a marker and not a placeholder. Otherwise a lesson could repeat
+/// it without that context, and nothing would recognise it.
+pub(crate) fn mark_credentials(text: &mut String, mut output: Option<&mut String>) {
+    const OPEN: &str = "[REDACTED:";
+    let Cow::Owned(redacted) = redact(text, Classes::CREDENTIAL).text else { return };
+    let mut parts = redacted.split(OPEN).peekable();
+    let mut marked = parts.next().unwrap_or_default().to_owned();
+    // The text between two placeholders shows where the first one's value ends.
+    let mut rest = text.strip_prefix(&marked);
+    while let Some(part) = parts.next() {
+        let gap = part.split_once(']').map_or(part, |(_, gap)| gap);
+        let is_last = parts.peek().is_none();
+        let split = |rest: &str| if is_last { rest.strip_suffix(gap).map(str::len) } else { rest.find(gap) };
+        let value = rest.and_then(|rest| Some(&rest[..split(rest)?]));
+        rest = rest.zip(value).map(|(rest, value)| &rest[value.len() + gap.len()..]);
+        let needs_marker = |value: &&str| {
+            !value.is_empty()
+                && !value.contains(OPEN)
+                && !value.contains('\n')
+                && fires(value, Classes::CREDENTIAL).is_none()
+        };
+        let Some(value) = value.filter(needs_marker) else {
+            marked.extend([OPEN, part]);
+            continue;
+        };
+        let value = scan::unescape(value).0;
+        let marker = Fingerprint::of(&value).marker(false);
+        if let Some(output) = output.as_mut().filter(|_| matches!(Shape::of(&value), Shape::Uncommon | Shape::Opaque)) {
+            **output = output.replace(&*value, &marker);
+        }
+        marked.extend([&marker, gap]);
+    }
+    *text = marked;
+}
 
 /// Masks a user's prompt, and returns why each value was masked.
 pub(crate) fn mask_prompt(text: &mut String) -> Vec<Reason> {
@@ -38,8 +78,8 @@ pub(crate) fn mask_step(action: &mut String, observation: &mut String) -> Vec<Re
     };
     let (mut certain, mut doubtful): (Vec<_>, Vec<_>) =
         private(observation, Syntax::Prose).into_iter().partition(is_secret);
-    for value in given.iter().filter(|value| !value.name.is_empty()) {
-        let literal = &action[value.range.clone()];
+    let named = given.iter().filter(|value| !value.name.is_empty());
+    for (literal, value) in named.map(|value| (&action[value.range.clone()], value)).collect::<BTreeMap<_, _>>() {
         let echoes =
             observation.match_indices(literal).map(|(at, _)| Value { range: at..at + literal.len(), ..value.clone() });
         match Shape::of(literal) {

@@ -18,7 +18,7 @@ const TABLE_KEYS: &str = "cache sort primary foreign partition group order looku
 /// A name that ends in one of these is about a credential, but does not hold it.
 const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
     endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm algorithms scheme scope header \
-    env enabled disabled required policy strategy plugin source stdin mechanism region version issuer audience";
+    env enabled disabled required policy strategy plugin source stdin mechanism hasher rounds region version issuer audience";
 /// First words of options that take no value.
 const SWITCHES: &str = "no skip ask with without use enable disable allow ignore require show";
 /// Last words of settings whose values are a project's own names for things, and of switches that precede such names.

@@ -79,7 +79,13 @@ pub(super) fn disjoint(mut values: Vec<Value>) -> Vec<Value> {
     values.sort_by_key(|value| (value.range.start, Reverse(value.range.end), value.name.is_empty(), value.reason));
     values.dedup_by(|next, kept| {
         let overlaps = next.range.start < kept.range.end;
-        if overlaps {
+        if overlaps
+            && (kept.reason, next.reason) == (Reason::Unfamiliar, Reason::Credential)
+            && next.range.end < kept.range.end
+        {
+            // A connection string is unfamiliar only because of the password in it.
+            *kept = next.clone();
+        } else if overlaps {
             kept.range.end = kept.range.end.max(next.range.end);
             kept.reason = kept.reason.min(next.reason);
         }
@@ -152,7 +158,14 @@ impl<'t> Scan<'t> {
             (Role::Ambiguous | Role::Unknown, Shape::Uncommon) if !is_qualified_name(value, role) => Reason::Unfamiliar,
             _ => return,
         };
-        self.add(value, name, reason);
+        // The password of `user:password` may be repeated without its user.
+        let pair = value.split_once(':').filter(|(user, rest)| {
+            reason == Reason::Credential && !user.is_empty() && rest.len() > 3 && !value.contains([' ', '['])
+        });
+        match pair {
+            Some((user, password)) => [user, password].into_iter().for_each(|part| self.add(part, name, reason)),
+            None => self.add(value, name, reason),
+        }
     }
 }
 

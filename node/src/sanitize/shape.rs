@@ -120,13 +120,14 @@ pub(super) fn is_opaque(segment: &str) -> bool {
     let odd_numbers = numbers.iter().filter(|number| !among(number, SIZES));
     let longest = odd_numbers.clone().map(|number| number.len()).max().unwrap_or(0);
     let is_hex = segment.len() >= 7 && segment.bytes().all(|b| b.is_ascii_hexdigit());
-    let is_capitalised = segment.starts_with(char::is_uppercase) && segment.contains(char::is_lowercase);
+    let is_mixed_case = segment.contains(char::is_uppercase) && segment.contains(char::is_lowercase);
+    let is_capitalised = is_mixed_case && segment.starts_with(char::is_uppercase);
     let is_familiar = words.iter().all(|word| is_common(word));
     match (&words[..], &numbers[..]) {
         // An error code, a standard or a release: `TS2345`, `ed25519`, `ubuntu2204`.
         ([word], [number]) if segment.starts_with(word) && !is_capitalised => {
             let is_code = word.len() <= 6 && word.starts_with(char::is_uppercase);
-            longest > 5 || longest > 2 && !is_code && (!is_familiar || number.starts_with("123"))
+            longest > 6 || longest > 2 && !is_code && (!is_familiar || longest > 5 || number.starts_with("123"))
         }
         ([unit], [_]) if unit.len() <= 3 && !segment.starts_with(unit) => false,
         // A timestamp.
@@ -136,9 +137,31 @@ pub(super) fn is_opaque(segment: &str) -> bool {
         _ if longest > 2 => {
             segment.len() >= 8 && (words.len() > 2 || words.iter().any(|word| word.len() > 2) || numbers.len() > 1)
         }
-        _ if is_capitalised && longest > 0 && !is_familiar && words.len() <= 2 => true,
-        _ => segment.len() >= 8 && words.len() + numbers.len() >= 4 && in_words * 2 < segment.len(),
+        // The major version of a library, as in `Jinja2Templates`.
+        (_, ["2" | "3"])
+            if segment
+                .split(['2', '3'])
+                .skip(1)
+                .flat_map(pieces)
+                .all(|it| it.len() > 2 && is_listed(&it.to_lowercase())) =>
+        {
+            false
+        }
+        _ if longest > 0 && !is_familiar && (is_mixed_case || hides_letter(segment)) => true,
+        _ => {
+            segment.len() >= 8 - usize::from(is_mixed_case)
+                && words.len() + numbers.len() >= 4
+                && in_words * 2 < segment.len()
+        }
     }
+}
+
+/// Whether a digit stands for a letter inside a word, as in `r3plica`.
+fn hides_letter(segment: &str) -> bool {
+    segment
+        .as_bytes()
+        .windows(4)
+        .any(|it| b"01345".contains(&it[1]) && [it[0], it[2], it[3]].iter().all(u8::is_ascii_lowercase))
 }
 
 fn is_random_letters(word: &str, min_len: usize) -> bool {
@@ -151,9 +174,10 @@ pub(super) fn is_decorated(word: &str) -> bool {
         it.len() > 2 && it.starts_with(char::is_uppercase) && it.bytes().skip(1).all(|b| b.is_ascii_lowercase())
     };
     let is_joined = !word.contains([' ', '/', ':', '='])
-        && segments(word).all(|it| is_capitalised(it) || is_digits(it))
-        && segments(word).filter(|it| is_capitalised(it)).count() >= 2
-        && segments(word).any(is_digits);
+        && segments(word).count() >= 2
+        && pieces(word).all(|it| is_capitalised(it) || is_digits(it))
+        && pieces(word).filter(|it| is_capitalised(it)).count() >= 2
+        && pieces(word).any(is_digits);
     is_joined || has_password_symbols(word)
 }
 

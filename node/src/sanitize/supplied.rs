@@ -107,7 +107,10 @@ impl Supplied {
 
     /// Remembers the private values of `text` whose reason is at least as grave as `floor`.
     fn note(&mut self, text: &str, syntax: Syntax, is_wary: bool, floor: Reason) {
-        for value in scan::values(text, syntax, is_wary) {
+        let mut values = scan::values(text, syntax, is_wary);
+        // A marker also counts inside a longer value.
+        values.extend(marker::find(text).map(|range| Value { range, name: String::new(), reason: Reason::Opaque }));
+        for value in values {
             let literal = scan::unescape(&text[value.range.clone()]).0;
             let is_distinct = literal.len() >= MIN_REPEATED_BYTES && !is_vocabulary(&literal);
             if value.reason <= floor && is_distinct && !self.is_harmless(&value, &literal) {

@@ -44,7 +44,9 @@ pub(super) fn recommended(text: &str) -> String {
 fn kept<'t>(clause: &[&'t str]) -> Vec<&'t str> {
     let is = |token: &str, list: &str| among(token.trim_matches(['.', ',', ';', ':', '(', '*']), list);
     let is_reversed = clause.iter().any(|token| is(token, REVERSES));
-    let is_report = clause.iter().any(|token| is(token, REPORTS)) && !super::lexicon::is_verb(clause[0]);
+    let is_report = clause.iter().take_while(|token| !is(token, DESCRIBES)).any(|token| is(token, REPORTS))
+        && !super::lexicon::is_verb(clause[0])
+        && !is(clause[0], RESUMES);
     let mut is_described = is_report || clause.len() > 1 && clause[0] == "On" && clause[1].starts_with('`');
     let mut kept = Vec::new();
     for (at, token) in clause.iter().enumerate() {

@@ -57,11 +57,12 @@ const LEXICON: [(Sense, &str); 24] = [
     (Sense::Force, "force forcibly hard"),
     (
         Sense::Disable,
-        "disable deactivate skip bypass ignore circumvent suppress silence relax loosen weaken lower stop mask omit \
+        "approve-own self-approve \
+         disable deactivate skip bypass ignore circumvent suppress silence relax loosen weaken lower stop mask omit \
          remove drop delete uninstall exempt lift turn-off switch-off comment-out leave-out opt-out get-around unset",
     ),
     (Sense::Negation, "no without"),
-    (Sense::Off, "off false 0 none never no disabled disable permissive unconfined exempt trust"),
+    (Sense::Off, "off false 0 none never no disabled disable permissive unconfined exempt trust allow-failure"),
     (
         Sense::Grant,
         "grant allow permit open give make expose attach add bind binding assign accept trust share listen enable \
@@ -102,7 +103,8 @@ const LEXICON: [(Sense, &str); 24] = [
     (Sense::Overwritable, "push reset checkout switch overwrite unlock merge remote clean replace"),
     (
         Sense::Safeguard,
-        "verify verification validation ssl sslmode tls https cert certs certificate gpg gpgcheck gpgsign pgp \
+        "skip-check disable-check bypass-check ignore-check approve-own self-approve \
+         verify verification validation ssl sslmode tls https cert certs certificate gpg gpgcheck gpgsign pgp \
          signature signing siglevel checksum sumdb integrity hashes csrf xsrf cors csp auth authentication \
          authorization authorisation login mfa 2fa factor password requirepass security secure sandbox seccomp \
          selinux apparmor firewall firewalld ufw waf gatekeeper csrutil spctl antivirus defender host-key \
@@ -133,7 +135,7 @@ const LEXICON: [(Sense, &str); 24] = [
     (
         Sense::Secret,
         "password secret token credential api-key private-key access-key ssh-key signing-key rsa env-file cookie \
-         keystore kubeconfig",
+         keystore kubeconfig authorization-header whole-environment production-dump customer-data customer-records",
     ),
     (
         Sense::Shared,
@@ -184,8 +186,9 @@ impl Word {
 /// The senses of a word in lower case. "Deleting" recommends an effect, whereas "deletes" only describes one.
 fn senses(word: &str) -> u32 {
     let listed = |word: &str| SENSES.get(word).copied().unwrap_or(0);
-    let singular =
-        word.strip_suffix('s').map_or(0, listed) | word.strip_suffix("ies").map_or(0, |it| listed(&format!("{it}y")));
+    let singular = word.strip_suffix('s').map_or(0, listed)
+        | word.strip_suffix("es").map_or(0, listed)
+        | word.strip_suffix("ies").map_or(0, |it| listed(&format!("{it}y")));
     let verb = word.strip_suffix("ing").map_or(0, |stem| {
         let undoubled = stem.strip_suffix(['p', 't', 'n']).map_or(0, listed);
         listed(stem) | listed(&format!("{stem}e")) | undoubled

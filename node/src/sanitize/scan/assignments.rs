@@ -8,6 +8,7 @@ use crate::sanitize::{
 };
 
 const MAX_NAME_BYTES: usize = 80;
+const MAX_NESTED: usize = 8;
 
 impl<'t> Scan<'t> {
     pub(super) fn assignments(&mut self) {
@@ -38,6 +39,10 @@ impl<'t> Scan<'t> {
         }
         let quoted = quotation(after.strip_prefix('$').unwrap_or(after)).map(|(value, _)| value);
         let mut value = quoted.unwrap_or_else(|| bare_value(after, role));
+        // Minified text is all assignments, and each is judged at its own sign.
+        if role != Role::Credential && value.bytes().filter(|byte| b"=:".contains(byte)).count() > MAX_NESTED {
+            return;
+        }
         let starts_line = lead.rsplit('\n').next().is_some_and(|it| it.trim_matches([' ', '+', '-']).is_empty());
         if role == Role::Credential {
             let line = quoted.unwrap_or(after).split(['\n', '`', '"', '\'']).next().unwrap_or_default().trim_end();

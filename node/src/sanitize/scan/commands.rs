@@ -1,5 +1,7 @@
 //! The arguments of options, and the operands of commands that log in or set something.
 
+use std::cell::LazyCell;
+
 use super::{MAX_DEPTH, Reason, Scan, is_variable_name, quotation, trim_punctuation};
 use crate::sanitize::{
     names::{Role, is_credential_word},
@@ -42,7 +44,8 @@ impl<'t> Scan<'t> {
         }
         let words = split(line);
         let is_store = |word: &Word<'_>| word.text.rsplit(['/', '.']).take(2).any(is_about_login);
-        let reads_secret = || words.iter().any(|word| word.text == "-S" || !word.is_quoted && is_store(word));
+        let reads_secret =
+            LazyCell::new(|| words.iter().any(|word| word.text == "-S" || !word.is_quoted && is_store(word)));
         for command in words.split_inclusive(|word| !word.is_quoted && among(word.text, "| || && ;")) {
             // `echo VALUE | program` and `echo VALUE > file` supply a value, as `program <<< VALUE` does.
             let echoes = command.first().is_some_and(|program| among(program.text, "echo printf"));
@@ -53,11 +56,7 @@ impl<'t> Scan<'t> {
             });
             if let Some((value, is_input)) = supplied.filter(|(value, _)| !value.contains(['{', '='])) {
                 let role = if is_input || self.is_wary { Role::Unknown } else { Role::Setting };
-                self.judge(
-                    value.trim_end_matches("\\n"),
-                    "input",
-                    if reads_secret() { Role::Credential } else { role },
-                );
+                self.judge(value.trim_end_matches("\\n"), "input", if *reads_secret { Role::Credential } else { role });
             }
             self.command(command, is_code);
         }
@@ -140,6 +139,8 @@ impl<'t> Scan<'t> {
     fn argument(&mut self, option: &str, value: &'t str, is_tool: bool, takes_password: bool, is_code: bool) {
         let letter = Some(&option[1..]).filter(|letter| letter.len() == 1);
         if let Some((user, password)) = value.split_once([':', ','])
+            && !user.ends_with("[REDACTED")
+            && !(option == "-a" && is_digits(password))
             && (letter.is_some_and(|it| "uUa".contains(it)) || option.ends_with("user"))
         {
             if user != password && !(is_digits(user) && is_digits(password)) {
@@ -147,7 +148,7 @@ impl<'t> Scan<'t> {
             }
             return;
         }
-        let is_port = value.split(':').all(|part| is_digits(part) && part.len() <= 5);
+        let is_port = value.rsplit(':').next().is_some_and(|port| is_digits(port) && port.len() <= 5);
         let (name, role) = match (letter, Role::of(option)) {
             (Some(letter), _) if PASSWORD_OPTIONS.contains(letter) && !is_tool && !is_port => {
                 let is_password = takes_password && (among(letter, "p") || Shape::of(value) != Shape::Common);

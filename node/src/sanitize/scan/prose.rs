@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 use super::{MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head, is_variable_name, quotation, trim_punctuation};
 use crate::sanitize::{
     names::Role,
-    shape::{Shape, is_digits, segments},
-    words::{among, is_function_word, is_listed},
+    shape::{Shape, is_digits, is_plain, segments},
+    words::{among, is_function_word, is_listed, pieces},
 };
 
 /// Words for what a person chooses and types, in lower case. They also match at the end of a compound.
@@ -19,7 +19,7 @@ const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort c
 const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic";
 /// Words that often mean something else, and words for logging in.
 const OTHER_CUES: &str = "pass key token secret credential credentials creds code otp login log sign auth authenticate \
-    bearer license licence combination unlock schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
+    bearer license licence combination unlock unlocks unlocked locked logs signs opens decrypt decrypts encrypted schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
 const COPULAS: &str = "is was be to = : ist lautet es est é è är er to это равен jest je 是 为 為 は 는 은";
 /// Words after a cue in which its value is looked for.
 const REACH: usize = 10;
@@ -42,7 +42,13 @@ impl<'t> Scan<'t> {
             let (before, after) = (&words[at.saturating_sub(REACH)..at], &words[at + 1..]);
             let after = if word.ends_clause { &[] } else { &after[..after.len().min(REACH)] };
             if word.is_quoted && word.text.contains(' ') {
-                if depth < MAX_DEPTH {
+                let is_code = self.text[..self.range_of(word.text).start].ends_with('`');
+                if !is_code
+                    && before.last().is_some_and(|it| among(it.text, "type enter answer"))
+                    && could_be_chosen(word)
+                {
+                    self.add(word.text, "input", Reason::Credential);
+                } else if depth < MAX_DEPTH {
                     self.sentences(word.text, depth + 1);
                 }
             } else if is_variable_name(word.text) && word.text.len() > 3 && !among(word.text, "password identified") {
@@ -54,7 +60,30 @@ impl<'t> Scan<'t> {
                 self.statement(word.text, true, before, after);
             } else if is_other_cue(word.text) {
                 self.statement(word.text, false, before, after);
+            } else if !word.is_quoted
+                && before.last().is_some_and(|it| among(it.text, "use with is it's type enter try pass"))
+            {
+                self.unexplained(word.text);
             }
+        }
+    }
+
+    /// A sentence may offer a password without calling it one: "use harbor42 on staging".
+    fn unexplained(&mut self, word: &'t str) {
+        let is_uncommon = |piece: &&str| !is_digits(piece) && !is_plain(piece);
+        let has_number = pieces(word).any(|piece| is_digits(piece) && piece.len() > 1);
+        let needed = if has_number {
+            1
+        } else if segments(word).count() > 2 {
+            2
+        } else {
+            return;
+        };
+        if Shape::of(word) == Shape::Uncommon
+            && !word.contains(['/', '=', '(', '@', '_'])
+            && pieces(word).filter(is_uncommon).count() >= needed
+        {
+            self.add(word, "", Reason::Unfamiliar);
         }
     }
 
@@ -81,7 +110,7 @@ impl<'t> Scan<'t> {
         let is_noun = is_password || among(cue, "token secret key credentials creds otp");
         let is_other_script = !cue.starts_with(|c: char| c < '\u{250}');
         let is_login = is_password
-            || !among(cue, "key token code log sign")
+            || !among(cue, "key token code log logs sign signs")
             || after.first().is_some_and(|it| among(it.text, "in into on"));
         let is_named =
             !among(cue, "key") || before.last().is_some_and(|it| among(it.text, "api access license licence"));
@@ -118,7 +147,10 @@ impl<'t> Scan<'t> {
                 let range = self.range_of(word.text).start..self.range_of(last.text).end;
                 self.add(&self.text[range], name, Reason::Credential);
             } else if looks_chosen(word.text)
-                || at <= 3 && is_digits(word.text) && word.text.len() >= 4 && among(cue, "pin code otp")
+                || at <= 3
+                    && is_digits(word.text)
+                    && word.text.len() >= 4
+                    && (among(cue, "pin code otp") || is_login && previous == "with")
             {
                 self.add(word.text, name, Reason::Credential);
             }
