@@ -96,10 +96,14 @@ pub(super) fn is_plain(segment: &str) -> bool {
     let is_small = |number: &str| number.len() <= 2 || among(number, SIZES);
     let has_word = pieces(segment).any(|piece| piece.len() > 3 && !is_digits(piece));
     let is_date = segment.len() == 8 && segment.starts_with("20");
-    pieces(segment).all(|piece| match is_digits(piece) {
-        true => is_small(piece) || !has_word && (piece.len() <= 5 || is_date),
-        false => is_common(piece),
-    })
+    // Random text falls apart into what look like abbreviations.
+    let unlisted = pieces(segment)
+        .filter(|it| it.len() <= 4 && !is_digits(it) && (it.len() < 3 || !is_listed(&it.to_lowercase())));
+    (segment.len() < 8 || unlisted.map(str::len).sum::<usize>() <= 4)
+        && pieces(segment).all(|piece| match is_digits(piece) {
+            true => is_small(piece) || !has_word && (piece.len() <= 5 || is_date),
+            false => is_common(piece),
+        })
 }
 
 /// Whether a segment looks generated or made hard to guess, and not like an identifier or an error code.

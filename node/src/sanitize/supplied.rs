@@ -99,7 +99,10 @@ impl Supplied {
             if let Some(error) = failure(action, observation) {
                 is_wary = mentions_credential(error.line());
                 self.proposed.extend(proposals(observation).map(Fingerprint::of));
-                self.familiar.extend(pieces(observation).map(str::to_lowercase));
+                // An error that quotes a setting's value does not vouch for it.
+                let quoted = scan::values(observation, Syntax::Prose, false);
+                self.familiar
+                    .extend(pieces(&scan::replace(observation, &quoted, |_| String::new())).map(str::to_lowercase));
             }
             self.note(observation, Syntax::Prose, false, Reason::Credential);
         }
@@ -123,7 +126,10 @@ impl Supplied {
     /// Whether the work shows a value to be harmless although its name and shape do not.
     fn is_harmless(&self, value: &Value, literal: &str) -> bool {
         let is_familiar = |segment: &str| {
-            is_plain(segment) || pieces(segment).all(|it| is_plain(it) || self.familiar.contains(&it.to_lowercase()))
+            let is_known = |piece: &&str| self.familiar.contains(&piece.to_lowercase());
+            is_plain(segment)
+                || pieces(segment).any(|it| it.len() > 3 && is_known(&it))
+                    && pieces(segment).all(|it| is_plain(it) || is_known(&it))
         };
         let is_proposed = self.proposed.contains(&Fingerprint::of(literal));
         match value.reason {

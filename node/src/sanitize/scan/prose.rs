@@ -104,7 +104,9 @@ impl<'t> Scan<'t> {
         // A parser's "unexpected token" and a table's "missing key" are no credentials.
         let is_syntax =
             |word: &Word<'_>| among(word.text, "unexpected invalid missing unknown duplicate exit status error");
-        if !is_password && before.last().is_some_and(is_syntax) {
+        let is_verb =
+            among(cue, "pass") && after.first().is_some_and(|it| it.text.starts_with('-') || it.text.contains('='));
+        if is_verb || !is_password && before.last().is_some_and(is_syntax) {
             return;
         }
         let is_noun = is_password || among(cue, "token secret key credentials creds otp");
