@@ -6,6 +6,7 @@ use std::{
     path::Path,
 };
 
+use folklore_fixes::tags::{CORRECTION, RECOVERY};
 use folklore_protocol::{Claim, Lesson};
 use folklore_store::{
     bank::Store,
@@ -85,6 +86,8 @@ impl Scanner {
         let fields = lesson.fields();
         let texts =
             [&fields.title, &fields.applies_when, &fields.not_when, &fields.content, &fields.task, &fields.domain];
+        // An import from an export keeps these tags, but not the evidence.
+        let is_automatic = is_automatic || fields.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION);
         let supplied = texts.into_iter().filter(|_| is_automatic).flat_map(|text| private_values(text));
         let texts = texts.into_iter().chain(&fields.tags).map(String::as_str);
         self.scan_for(Classes::ALL, &|| format!("lesson {}", lesson.id()), texts, supplied);

@@ -139,6 +139,11 @@ fn doctor_finds_what_an_earlier_release_left_in_lessons_and_conversations() {
     recover(&node, &node.default_bank(), "./send", "Error: SMTP_PW is not set", "SMTP_PW=Marigold1x ./send");
     assert_eq!(check(&node, "secrets")["ok"], true);
 
+    let content = "If `seed` fails with `DB_PW is not set`, first run `export DB_PW='Falcon4821kq'`.";
+    let id = node.teach(&json!({"kind": "pitfall", "title": "Seeding", "content": content, "tags": ["recovery"]}));
+    let found = check(&node, "secrets");
+    assert!(found["ok"] == false && found.to_string().contains(&format!("lesson {id}: supplied-value")), "{found}");
+
     let step = json!({"step": {"event": "1", "at_ms": 0, "n": 1, "action": "DB_PW=Falcon4821kq ./seed",
         "observation": format!("7 | noor{}bluefin-retail.com", '@')}});
     let journal = node.data().join("hooks/runs/old.ended.jsonl");
