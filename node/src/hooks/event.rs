@@ -123,9 +123,11 @@ impl Event {
             _ => {}
         }
         for (text, limit) in self.texts() {
+            *text = shorten(&redact(text, Classes::CREDENTIAL).text, limit);
             // The names identify the conversation, and are not part of it.
-            let classes = if limit == MAX_LINE_BYTES { Classes::CREDENTIAL } else { Classes::ALL };
-            *text = shorten(&redact(text, classes).text, limit);
+            if limit != MAX_LINE_BYTES {
+                *text = redact(text, Classes::ALL).text.into_owned();
+            }
         }
         match &mut self.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => drop(mask_prompt(text)),

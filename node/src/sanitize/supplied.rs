@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use folklore_fixes::{
-    failure,
-    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, RECOVERY},
+    causes_in, failure,
+    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
 };
 use folklore_protocol::{
     Evidence, LessonDraft,
@@ -270,13 +270,14 @@ pub(super) fn proposals(output: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// A recovery's condition quotes the raw error line, with the ids and data of one run. Its task is the normal form.
+/// The rules quote the raw error line in a recovery's condition, with the paths, ids and data of one run.
 fn quote_normalised_error(draft: &mut LessonDraft) {
     const LEAD: &str = " fails with: ";
-    if let Some(at) = draft.applies_when.find(LEAD).filter(|_| draft.tags.iter().any(|tag| tag == RECOVERY))
-        && !draft.task.is_empty()
-    {
-        let condition = format!("{}{LEAD}{}", &draft.applies_when[..at], draft.task);
+    let is_by_rules = draft.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX));
+    if let Some((subject, line)) = draft.applies_when.split_once(LEAD).filter(|_| is_by_rules) {
+        // The task is normalised too, but may leave out names that help to find the lesson.
+        let error = causes_in(line).into_iter().find(|cause| cause.line == line).map(|cause| cause.text);
+        let condition = format!("{subject}{LEAD}{}", error.as_ref().unwrap_or(&draft.task));
         draft.applies_when = shorten(&condition, MAX_CONDITION_BYTES);
     }
 }
