@@ -2,22 +2,24 @@
 //! items; older versions write these items without the wrapper.
 //!
 //! `session_meta` starts a session, `turn_context` names the model, and `event_msg` lines duplicate items for display.
-//! Runs are unlabelled. Implemented from the format's documentation, without real sample files.
+//! The exception is a script (`exec`): only `item_completed` events say which commands and patches it ran.
+//! Runs are unlabelled.
 
+use super::chat::Chat;
 use super::parts::{Gather, Parts};
 use super::session::{SIDECHAIN, Sessions, coding_run};
 use super::steps::user_text;
-use super::words::words;
+use super::words::{list, string, words};
 use super::{Detect, Format, Gives, Read, decode};
 use folklore_store::run::{Run, Step};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 pub(super) const FORMAT: Format = Format {
     name: "codex",
     shape: "JSON lines of {timestamp, type: session_meta | response_item | turn_context, payload}, one run a session; no label",
     gives: Gives::Runs,
-    from_description: true,
+    from_description: false,
     detect: Detect::Fields(detect),
     read: Read::Together(|_| Box::new(Rollout::default())),
 };
@@ -35,15 +37,69 @@ const FAILURES: [&str; 6] = [
     "unsupported call",
 ];
 
+/// Calls that are remembered until their item or output arrives.
+const MAX_RECENT_CALLS: usize = 256;
+
+/// A command that has ended, from an `item_completed` event.
+pub(crate) struct CommandItem {
+    pub id: String,
+    /// `{command, workdir}`.
+    pub arguments: Value,
+    /// `None` if the command was declined.
+    pub exit_code: Option<i64>,
+    output: String,
+}
+
+impl CommandItem {
+    /// Returns `None` for any other payload, and for a command that the user ran.
+    pub(crate) fn of(payload: &Value) -> Option<Self> {
+        let item = &payload["item"];
+        let is_command = item["type"] == "CommandExecution" || item.get("exit_code").is_some();
+        if payload["type"] != "item_completed" || !is_command || item["source"] == "user_shell" {
+            return None;
+        }
+        let url = reqwest::Url::parse(string(item, &["cwd"])).ok().and_then(|url| url.to_file_path().ok());
+        let workdir = url.map_or_else(|| item["cwd"].clone(), |path| path.to_string_lossy().into());
+        let unstated = i64::from(item["status"] != "completed");
+        Some(Self {
+            id: item["id"].as_str()?.to_owned(),
+            arguments: json!({"command": item["command"], "workdir": workdir}),
+            exit_code: (item["status"] != "declined").then(|| item["exit_code"].as_i64().unwrap_or(unstated)),
+            output: string(item, &["aggregated_output"]).to_owned(),
+        })
+    }
+
+    pub(crate) fn result(&self) -> Value {
+        json!({"output": self.output, "exit_code": self.exit_code})
+    }
+}
+
+/// A script whose output has not come.
+struct Script {
+    id: String,
+    source: Value,
+    has_items: bool,
+}
+
 struct Rollout {
     sessions: Sessions,
     /// The session of the lines that follow.
     key: String,
+    cwd: String,
+    scripts: VecDeque<Script>,
+    /// Ids of calls outside scripts, whose items would repeat them.
+    direct_calls: VecDeque<String>,
 }
 
 impl Default for Rollout {
     fn default() -> Self {
-        Self { sessions: Sessions::new(finish), key: "session".to_owned() }
+        Self {
+            sessions: Sessions::new(finish),
+            key: "session".to_owned(),
+            cwd: String::new(),
+            scripts: VecDeque::new(),
+            direct_calls: VecDeque::new(),
+        }
     }
 }
 
@@ -66,6 +122,8 @@ impl Gather for Rollout {
         if kind == "session_meta" || (kind.is_empty() && payload.get("instructions").is_some()) {
             let suffix = if payload.pointer("/source/subagent").is_some() { SIDECHAIN } else { "" };
             self.key = format!("session {}{suffix}", text("id"));
+            self.cwd = format!("{}/", text("cwd"));
+            self.scripts.clear();
             return Ok(());
         }
         let session = self.sessions.of(&self.key, bytes.len(), parts);
@@ -74,14 +132,34 @@ impl Gather for Rollout {
             return Ok(());
         }
         if line.get("payload").is_some() && kind != "response_item" {
+            let is_direct = self.direct_calls.iter().any(|id| payload["item"]["id"] == **id);
+            if !is_direct && read_item(payload, &self.cwd, &mut session.chat) {
+                self.scripts.iter_mut().for_each(|script| script.has_items = true);
+            }
             return Ok(());
         }
+        if text("type").ends_with("_call") {
+            remember(&mut self.direct_calls, text("call_id").to_owned());
+        }
         match text("type") {
+            "agent_message" if self.key.ends_with(SIDECHAIN) && session.chat.task().is_empty() => {
+                // The task itself may be encrypted, which leaves its name.
+                let parts = list(&payload["content"]).iter().map(|part| string(part, &["text"]));
+                let message = parts.collect::<String>();
+                let task = message.split_once("Payload:").map_or(message.as_str(), |(_, task)| task).trim();
+                session.chat.delegated(if task.is_empty() { text("recipient") } else { task });
+            }
             "message" if text("role") == "user" => {
                 let typed = user_text(&words(&payload["content"]));
                 if self.key.ends_with(SIDECHAIN) { session.chat.delegated(&typed) } else { session.chat.user(&typed) }
             }
             "function_call_output" | "custom_tool_call_output" | "local_shell_call_output" => {
+                let at = self.scripts.iter().position(|script| script.id == text("call_id"));
+                match at.and_then(|at| self.scripts.remove(at)) {
+                    Some(script) if script.has_items => return Ok(()),
+                    Some(script) => script.record(&mut session.chat),
+                    None => {}
+                }
                 let starts_with = |openings: &[&str]| openings.iter().any(|start| text("output").starts_with(start));
                 if starts_with(&REFUSALS) {
                     session.chat.refused(text("call_id"));
@@ -94,10 +172,12 @@ impl Gather for Rollout {
                 let command = payload.pointer("/action/command").cloned().unwrap_or_default();
                 session.chat.call(text("call_id"), "shell", &json!({ "command": command }));
             }
-            "custom_tool_call" => match scripted_command(text("input")).filter(|_| text("name") == "exec") {
-                Some(command) => session.chat.call(text("call_id"), "shell", &json!({ "command": command })),
-                None => session.chat.call(text("call_id"), text("name"), &payload["input"]),
-            },
+            "custom_tool_call" if text("name") == "exec" => {
+                let script =
+                    Script { id: text("call_id").to_owned(), source: payload["input"].clone(), has_items: false };
+                remember(&mut self.scripts, script);
+            }
+            "custom_tool_call" => session.chat.call(text("call_id"), text("name"), &payload["input"]),
             _ => {
                 session.chat.message(payload);
             }
@@ -106,11 +186,73 @@ impl Gather for Rollout {
     }
 
     fn end(&mut self, parts: &mut Parts) {
+        for script in self.scripts.drain(..).filter(|script| !script.has_items) {
+            script.record(&mut self.sessions.of(&self.key, 0, parts).chat);
+        }
         self.sessions.end(parts);
         if parts.0.is_empty() {
             parts.refuse("", "it holds no message and no call");
         }
     }
+}
+
+impl Script {
+    /// Records the script itself as a call, for want of items.
+    fn record(&self, chat: &mut Chat) {
+        match self.source.as_str().and_then(scripted_command) {
+            Some(command) => chat.call(&self.id, "shell", &json!({ "command": command })),
+            None => chat.call(&self.id, "exec", &self.source),
+        }
+    }
+}
+
+fn remember<T>(recent: &mut VecDeque<T>, call: T) {
+    if recent.len() == MAX_RECENT_CALLS {
+        recent.pop_front();
+    }
+    recent.push_back(call);
+}
+
+/// Records a command or a patch, and returns whether the payload was one.
+fn read_item(payload: &Value, cwd: &str, chat: &mut Chat) -> bool {
+    let item = &payload["item"];
+    let id = string(item, &["id"]);
+    let (result, failed) = if let Some(command) = CommandItem::of(payload) {
+        chat.call(id, "shell", &command.arguments);
+        (command.result(), false)
+    } else if payload["type"] == "item_completed" && item["type"] == "FileChange" {
+        chat.call(id, "apply_patch", &patch(&item["changes"], cwd).into());
+        (json!({"stdout": item["stdout"], "stderr": item["stderr"]}), item["status"] == "failed")
+    } else {
+        return false;
+    };
+    if item["status"] == "declined" {
+        chat.refused(id);
+    } else {
+        chat.result(id, "", &result, failed);
+    }
+    true
+}
+
+/// Writes a `FileChange` as the patch that the model would have passed to `apply_patch`.
+fn patch(changes: &Value, cwd: &str) -> String {
+    let mut lines = vec!["*** Begin Patch".to_owned()];
+    for (path, change) in changes.as_object().into_iter().flatten() {
+        let path = path.strip_prefix(cwd).filter(|_| cwd != "/").unwrap_or(path);
+        match string(change, &["type"]) {
+            "add" => {
+                lines.push(format!("*** Add File: {path}"));
+                lines.extend(string(change, &["content"]).lines().map(|line| format!("+{line}")));
+            }
+            "delete" => lines.push(format!("*** Delete File: {path}")),
+            _ => {
+                lines.push(format!("*** Update File: {path}"));
+                let diff = string(change, &["unified_diff"]).lines();
+                lines.extend(diff.map(|line| if line.starts_with("@@") { "@@" } else { line }.to_owned()));
+            }
+        }
+    }
+    lines.join("\n") + "\n*** End Patch"
 }
 
 /// The command of a script whose only tool call is `tools.exec_command({cmd: "literal"})`.

@@ -6,7 +6,7 @@
 use super::chat::Chat;
 use super::parts::{Gather, Parts};
 use super::session::{SIDECHAIN, Sessions, coding_run};
-use super::steps::{element, user_text};
+use super::steps::{user_text, without_untrusted_mark};
 use super::words::{field, list, string, words};
 use super::{Detect, Format, Gives, Read, decode};
 use serde_json::Value;
@@ -77,9 +77,7 @@ impl Recording {
             let chat = &mut session.chat;
             match string(&message, &["type"]) {
                 "user" => {
-                    // `content` also has the files that the user referred to.
-                    let typed = user_text(&text(field(&message, &["displayContent", "content"])));
-                    let typed = typed.split("--- Content from referenced files ---").next().unwrap_or_default();
+                    let typed = &typed_text(&text(field(&message, &["displayContent", "content"])));
                     if self.key.ends_with(SIDECHAIN) { chat.delegated(typed) } else { chat.user(typed) }
                 }
                 "gemini" => {
@@ -92,6 +90,13 @@ impl Recording {
             }
         }
     }
+}
+
+/// A user message without the files that it refers to and the context that hooks added.
+pub(crate) fn typed_text(message: &str) -> String {
+    let typed = user_text(message);
+    let ends = ["--- Content from referenced files ---", "<hook_context>"].map(|addition| typed.find(addition));
+    typed[..ends.into_iter().flatten().min().unwrap_or(typed.len())].trim_end().to_owned()
 }
 
 fn text(content: &Value) -> String {
@@ -107,8 +112,7 @@ fn read_call(call: &Value, chat: &mut Chat) {
     }
     let response = list(&call["result"]).iter().find_map(|part| part.pointer("/functionResponse/response"));
     let output = words(response.map_or(&call["result"], |response| field(response, &["error", "output", "content"])));
-    let mut output =
-        element(&output, "untrusted_context").filter(|_| output.starts_with('<')).unwrap_or(&output).to_owned();
+    let mut output = without_untrusted_mark(&output).to_owned();
     let has_header = output.starts_with("Output: ") || output.starts_with("Command: ");
     if name == "run_shell_command" && !has_header && output.contains("\nExit Code: ") {
         // The exit code is only recognised after this header.

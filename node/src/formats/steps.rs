@@ -77,8 +77,17 @@ fn is_shell_program(path: &str) -> bool {
 
 /// Formats a tool result as an observation: client wrappers are removed and a failure is marked.
 pub(crate) fn observation(result: &Value, is_error: bool) -> String {
-    let output = ToolOutput::parse(result, is_error);
-    output.status.mark(&output.text)
+    observation_and_process(result, is_error).0
+}
+
+/// The observation, and the id of the call's process if it is still running.
+pub(crate) fn observation_and_process(result: &Value, is_error: bool) -> (String, Option<String>) {
+    let ToolOutput { text, status } = ToolOutput::parse(result, is_error);
+    let observation = status.mark(&text);
+    match status {
+        Status::Running(process) if !process.is_empty() => (observation, Some(process)),
+        _ => (observation, None),
+    }
 }
 
 /// How a tool call ended.
@@ -110,7 +119,7 @@ pub(super) struct ToolOutput {
 impl ToolOutput {
     pub(super) fn parse(result: &Value, is_error: bool) -> Self {
         let mut output = Self::from_fields(result).unwrap_or_else(|| {
-            let text = without_reminders(&words(result));
+            let text = without_reminders(without_untrusted_mark(&words(result)));
             // Most JSON results are plain records, which need not be parsed.
             let marks = ["\"output", "\"std", "exception_info", "llmContent", "isError"];
             let may_be_wrapper = text.starts_with('{') && marks.iter().any(|mark| text.contains(mark));
@@ -179,6 +188,11 @@ impl ToolOutput {
     /// Gemini CLI: `Output: ...`, then trailer lines.
     fn from_trailer(text: &str) -> Option<Self> {
         const IGNORED: [&str; 4] = ["Error: (none)", "Signal: ", "Background PIDs: ", "Process Group PGID: "];
+        if let Some((process, _)) =
+            text.strip_prefix("Command moved to background (PID: ").and_then(|rest| rest.split_once(')'))
+        {
+            return Some(Self { text: String::new(), status: Status::Running(process.to_owned()) });
+        }
         let after_command = || Some(text.strip_prefix("Command: ")?.split_once("\nOutput: ")?.1);
         let whole = text.strip_prefix("Output: ").or_else(after_command)?.trim_end();
         let (mut body, mut code) = (whole, 0);
@@ -259,9 +273,15 @@ fn leading_element(text: &str) -> Option<&str> {
 }
 
 /// The trimmed text of the first element with this name.
-pub(super) fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+pub(crate) fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(&format!("<{name}>"))?;
     Some(rest.split_once(&format!("</{name}>"))?.0.trim())
+}
+
+/// Gemini CLI wraps a tool's output in this element, and puts hook context after it.
+pub(super) fn without_untrusted_mark(text: &str) -> &str {
+    let inside = text.strip_prefix("<untrusted_context>").and_then(|rest| rest.rsplit_once("</untrusted_context>"));
+    inside.map_or(text, |(inside, _)| inside.trim())
 }
 
 /// Removes `<system-reminder>` elements, which carry project instructions and hook context.
@@ -291,6 +311,7 @@ mod tests {
             (json!(r#"{"output":"no rule","metadata":{"exit_code":2}}"#), false),
             (json!(r#"{"exitCode":2,"stdout":"","stderr":"no rule"}"#), false),
             (json!({"llmContent": "Output: no rule\nExit Code: 2\nProcess Group PGID: 7"}), false),
+            (json!({"llmContent": "<untrusted_context>\nOutput: no rule\nExit Code: 2\n</untrusted_context>"}), false),
             (json!("<status>failed</status>\n<exit_code>2</exit_code>\n<stderr>\nno rule\n</stderr>"), false),
         ] {
             assert_eq!(observation(&result, is_error), "<returncode>2</returncode>\nno rule", "{result}");
