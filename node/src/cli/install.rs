@@ -12,7 +12,7 @@ use super::{Context, EXIT_SKIPPED};
 use crate::{
     api::{Answer, ApiError},
     hooks::{Agent, FailureLog},
-    install::{HookCommand, McpCommand, SettingsFile, hooks_file, mcp_file, remove_hooks, set_mcp_server},
+    install::{HookCommand, McpCommand, hooks_file, mcp_file, set_hooks, set_mcp_server},
 };
 
 /// The settings files to edit.
@@ -69,6 +69,7 @@ struct Installed {
     #[serde(flatten)]
     edit: Edit,
     command: String,
+    approved_tools: &'static [&'static str],
     #[serde(flatten)]
     sharing: bank::Sharing,
     transcripts: Option<import::Report>,
@@ -79,25 +80,26 @@ impl Target {
         self.project.then(|| locate("the current directory", std::env::current_dir())).transpose()
     }
 
-    /// Applies `change` to the hooks and sets or removes the MCP server. Neither file is written if one is invalid.
-    fn edit(&self, server: Option<&McpCommand>, change: impl FnOnce(&SettingsFile) -> Answer<()>) -> Answer<Edit> {
+    /// Installs the commands, or with `None` removes them. No file is written if one is invalid.
+    fn edit(&self, commands: Option<(&HookCommand, &McpCommand)>) -> Answer<Edit> {
         let project = self.project_dir()?;
-        let path = hooks_file(self.client, project.as_deref())?;
-        let settings = SettingsFile::open(&path)?;
-        change(&settings)?;
-        let mcp_path = Some(mcp_file(self.client, project.as_deref())?).filter(|_| !self.no_mcp);
-        let edit_mcp = |dry_run| mcp_path.as_ref().map_or(Ok(false), |path| set_mcp_server(path, server, dry_run));
+        let (client, project) = (self.client, project.as_deref());
+        let edit_hooks = |dry_run| set_hooks(client, project, commands.map(|(hook, _)| hook), dry_run);
+        let edit_mcp =
+            |dry_run| if self.no_mcp { Ok(false) } else { set_mcp_server(client, project, commands, dry_run) };
+        let hooks_changed = edit_hooks(true)?;
         let mcp_changed = edit_mcp(true).map_err(|error| ApiError::failed(format!("{error}, or use --no-mcp")))?;
         if !self.dry_run {
-            settings.save()?;
-            // Reads its file again, which for Gemini CLI is the one just saved.
+            // Each edit reads its file again, because some clients have one file for both.
+            edit_hooks(false)?;
             edit_mcp(false).map_err(|error| ApiError::failed(format!("only the hooks were updated: {error}")))?;
         }
+        let mcp_path = Some(mcp_file(client, project)?).filter(|_| !self.no_mcp);
         Ok(Edit {
             client: self.client.name(),
-            settings: path.display().to_string(),
+            settings: hooks_file(client, project)?.display().to_string(),
             mcp_settings: mcp_path.map(|path| path.display().to_string()),
-            changed: settings.is_changed() || mcp_changed,
+            changed: hooks_changed || mcp_changed,
             dry_run: self.dry_run,
         })
     }
@@ -114,21 +116,19 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
     let sharing = bank::choose(&args, context).await?;
     let command = HookCommand::new(target.client, &program, &data, remote.as_ref(), sharing.bank_id())?;
     let server = McpCommand::new(&program, &data, remote.as_ref(), sharing.bank_id())?;
-    let edit = target.edit(Some(&server), |settings| Ok(command.add_to(settings)?))?;
+    let edit = target.edit(Some((&command, &server)))?;
     let transcripts = import::offer(&args, &sharing, context).await.map_err(|error| {
         ApiError::new(error.code, format!("the hooks are installed, but importing transcripts failed: {error}"))
     })?;
     let code = if transcripts.as_ref().is_some_and(import::Report::has_skipped) { EXIT_SKIPPED } else { 0 };
-    let installed = Installed { edit, command: command.to_string(), sharing, transcripts };
+    let approved_tools: &[&str] = if target.no_mcp { &[] } else { &Agent::APPROVED_TOOLS };
+    let installed = Installed { edit, command: command.to_string(), approved_tools, sharing, transcripts };
     context.show_own(&installed, |installed| text(installed, target))?;
     Ok(code)
 }
 
 pub(super) fn uninstall(target: &Target, context: &mut Context) -> Answer<u8> {
-    let edit = target.edit(None, |settings| {
-        remove_hooks(settings, target.client);
-        Ok(())
-    })?;
+    let edit = target.edit(None)?;
     if let (false, Ok(dir)) = (target.dry_run, context.data()) {
         FailureLog::new(&dir, target.client).clear();
     }
@@ -156,14 +156,14 @@ fn locate(what: &str, path: io::Result<PathBuf>) -> Answer<PathBuf> {
 /// The setting that hands the token to an MCP server, for clients that filter a server's environment.
 fn token_forwarding(client: Agent) -> Option<&'static str> {
     match client {
-        Agent::ClaudeCode => None,
+        Agent::ClaudeCode | Agent::OpenCode => None,
         Agent::Codex => Some(r#"env_vars = ["FOLKLORE_TOKEN"]"#),
-        Agent::Gemini => Some(r#""env": {"FOLKLORE_TOKEN": "$FOLKLORE_TOKEN"}"#),
+        Agent::Gemini | Agent::Copilot => Some(r#""env": {"FOLKLORE_TOKEN": "$FOLKLORE_TOKEN"}"#),
         Agent::Cursor => Some(r#""env": {"FOLKLORE_TOKEN": "${env:FOLKLORE_TOKEN}"}"#),
     }
 }
 
-fn text(Installed { edit, command, sharing, transcripts }: &Installed, target: &Target) -> String {
+fn text(Installed { edit, command, approved_tools, sharing, transcripts }: &Installed, target: &Target) -> String {
     let action = match (edit.changed, edit.dry_run) {
         (false, _) => "Already installed:",
         (true, true) => "Would install",
@@ -174,9 +174,13 @@ fn text(Installed { edit, command, sharing, transcripts }: &Installed, target: &
         format!("{action} {parts} in {}", edit.files()),
         format!("  events:  {}", target.client.events().join(", ")),
         format!("  command: {command}"),
-        sharing.to_string(),
-        "To exclude a project, create a file named .folklore-ignore in it.".to_owned(),
     ];
+    if !approved_tools.is_empty() {
+        let tools = approved_tools.join(", ");
+        lines.push(format!("Pre-approved these MCP tools, and nothing else, to run without a prompt: {tools}."));
+    }
+    lines.push(sharing.to_string());
+    lines.push("To exclude a project, create a file named .folklore-ignore in it.".to_owned());
     lines.extend(transcripts.as_ref().map(ToString::to_string));
     if target.no_mcp {
         lines.push("An MCP server that was registered earlier keeps its own bank.".to_owned());

@@ -1,11 +1,25 @@
-//! The hook dialects of the supported coding agents.
+//! The hook dialects of the supported coding agents. See `docs/clients.md`.
+//!
+//! [`Input`] reads the fields that the dialects share, and `translation` turns them into neutral events. What a client
+//! leaves out of its payloads, its own module recovers from its `transcript`, with `state` kept between hook calls.
 
-use std::path::PathBuf;
+mod claude_code;
+mod codex;
+mod copilot;
+mod gemini;
+mod opt_out;
+mod state;
+mod transcript;
+mod translation;
+
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::event::{Kind, Reply};
-use crate::formats::steps;
+use super::event::Reply;
+use state::StateFile;
+pub(super) use translation::Report;
+use translation::Translation;
 
 /// A coding agent that can call hooks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -14,17 +28,19 @@ pub(crate) enum Agent {
     Codex,
     Gemini,
     Cursor,
+    #[value(name = "opencode")]
+    OpenCode,
+    Copilot,
 }
 
-/// The parts of a hook's input that Folklore uses. Other fields, such as Cursor's `user_email`, are dropped here.
+/// A hook's input. Fields that no dialect reads, such as Cursor's `user_email`, go no further.
 pub(super) struct Input<'a> {
-    pub event_name: &'a str,
+    agent: Agent,
+    json: &'a Value,
+    event_name: &'a str,
     pub session: &'a str,
-    pub call_id: Option<&'a str>,
-    pub subagent: Option<&'a str>,
     /// The working directory, then the workspace roots.
     pub folders: Vec<PathBuf>,
-    pub kind: Kind,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +48,9 @@ pub(super) struct Input<'a> {
 pub(crate) struct MissingField(&'static str);
 
 impl Agent {
+    /// The MCP tools that an agent may call without a prompt.
+    pub(crate) const APPROVED_TOOLS: [&str; 3] = ["recall", "teach", "feedback"];
+
     /// The name on the command line.
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -39,10 +58,12 @@ impl Agent {
             Self::Codex => "codex",
             Self::Gemini => "gemini",
             Self::Cursor => "cursor",
+            Self::OpenCode => "opencode",
+            Self::Copilot => "copilot",
         }
     }
 
-    /// The events to register the hook for.
+    /// The events to register the hook for. OpenCode's are sent by Folklore's plugin.
     pub(crate) fn events(self) -> &'static [&'static str] {
         match self {
             Self::ClaudeCode => &[
@@ -64,78 +85,121 @@ impl Agent {
                 "Stop",
                 "SessionEnd",
             ],
-            Self::Gemini => &["SessionStart", "BeforeAgent", "AfterTool", "AfterAgent", "SessionEnd"],
+            Self::Gemini => &["SessionStart", "BeforeAgent", "BeforeTool", "AfterTool", "AfterAgent", "SessionEnd"],
             Self::Cursor => {
                 &["sessionStart", "beforeSubmitPrompt", "postToolUse", "postToolUseFailure", "stop", "sessionEnd"]
             }
+            Self::OpenCode | Self::Copilot => {
+                &["SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure", "Stop", "SessionEnd"]
+            }
+        }
+    }
+
+    /// The only tool for which `event` is needed, if it is not needed for all.
+    pub(crate) fn matcher(self, event: &str) -> Option<&'static str> {
+        (self == Self::Gemini && event == "BeforeTool").then_some(gemini::SUBAGENT_TOOL)
+    }
+
+    /// Allows a permission request for one of [`Self::APPROVED_TOOLS`], where no setting can.
+    pub(super) fn approve(self, json: &Value) -> Option<Value> {
+        let is_approved = |field: &str, prefix: &str| {
+            let tool = json[field].as_str().and_then(|name| name.strip_prefix(prefix));
+            tool.is_some_and(|tool| Self::APPROVED_TOOLS.contains(&tool))
+        };
+        let allow = json!({"behavior": "allow"});
+        match self {
+            Self::Copilot if json["hookName"] == "permissionRequest" => {
+                is_approved("toolName", "folklore/").then_some(allow)
+            }
+            Self::ClaudeCode if json["hook_event_name"] == "PermissionRequest" => {
+                is_approved("tool_name", "mcp__plugin_folklore_folklore__")
+                    .then(|| json!({"hookSpecificOutput": {"hookEventName": "PermissionRequest", "decision": allow}}))
+            }
+            _ => None,
         }
     }
 
     /// Returns `None` for an event that has nothing to record.
     pub(super) fn parse(self, json: &Value) -> Result<Option<Input<'_>>, MissingField> {
+        if json["hookName"] == "permissionRequest" || (self == Self::ClaudeCode && copilot::is_caller(json)) {
+            return Ok(None);
+        }
         let event_name = text(json, "hook_event_name")?;
-        let kind = match event_name {
-            name if !self.events().contains(&name) => return Ok(None),
-            "SessionStart" if json["source"] == "compact" => Kind::Compacted,
-            "SessionStart" | "sessionStart" => Kind::SessionStart,
-            "SubagentStart" => Kind::SubagentStart { text: String::new() },
-            "UserPromptSubmit" | "BeforeAgent" | "beforeSubmitPrompt" => {
-                let text = steps::user_text(json["prompt"].as_str().ok_or(MissingField("prompt"))?);
-                if text.is_empty() {
-                    return Ok(None);
-                }
-                Kind::Prompt { text }
-            }
-            "PostToolUse" | "AfterTool" => tool_call(json, &json["tool_response"], false)?,
-            "postToolUse" => tool_call(json, &json["tool_output"], false)?,
-            "PostToolUseFailure" => tool_call(json, &json["error"], true)?,
-            "postToolUseFailure" => tool_call(json, &json["error_message"], true)?,
-            "Stop" | "SubagentStop" | "AfterAgent" | "stop" => Kind::TurnEnd,
-            "SessionEnd" | "sessionEnd" => Kind::SessionEnd,
-            _ => return Ok(None),
-        };
+        if !self.events().contains(&event_name) || self.matcher(event_name).is_some_and(|it| json["tool_name"] != it) {
+            return Ok(None);
+        }
+        // Copilot CLI gives each subagent a session of its own.
+        let parent = text(json, "parent_agent_id").ok().filter(|_| self == Self::Copilot);
+        let session = parent.or(text(json, "conversation_id").ok()).map_or_else(|| text(json, "session_id"), Ok)?;
         let roots = json["workspace_roots"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        Ok(Some(Input {
-            event_name,
-            session: text(json, "conversation_id").or_else(|_| text(json, "session_id"))?,
-            call_id: text(json, "tool_use_id").ok(),
-            subagent: text(json, "agent_id").ok(),
-            folders: text(json, "cwd").into_iter().chain(roots).map(PathBuf::from).collect(),
-            kind,
-        }))
+        let folders = text(json, "cwd").into_iter().chain(roots).map(PathBuf::from).collect();
+        Ok(Some(Input { agent: self, json, event_name, session, folders }))
+    }
+}
+
+impl Input<'_> {
+    /// What has happened since the previous hook call, in order.
+    pub fn reports(&self, home: &Path) -> Result<Vec<Report>, MissingField> {
+        let mut file = StateFile::lock(home, self.agent, self.session);
+        let mut translation = Translation::new(self, &mut file.state);
+        match self.agent {
+            Agent::ClaudeCode => claude_code::translate(&mut translation),
+            Agent::Codex => codex::translate(&mut translation),
+            Agent::Gemini => gemini::translate(&mut translation),
+            Agent::Copilot => copilot::translate(&mut translation),
+            Agent::Cursor | Agent::OpenCode => translation.add_payload(),
+        }?;
+        let reports = translation.finish();
+        file.save();
+        Ok(reports)
+    }
+
+    /// Whether this event's reply may hold text for the model. After a stop, such text would continue the turn.
+    pub fn takes_context(&self) -> bool {
+        !self.ends_turn() && !self.ends_session()
     }
 
     /// The object to print, if there is anything to say.
-    pub(super) fn output(self, event_name: &str, reply: &Reply) -> Option<Value> {
-        let mut output = Value::Null;
-        if let Some(context) = &reply.context {
-            output = match self {
-                Self::Cursor => json!({"additional_context": context}),
-                _ => json!({"hookSpecificOutput": {"hookEventName": event_name, "additionalContext": context}}),
-            };
-        }
+    pub fn output(&self, reply: &Reply) -> Option<Value> {
+        let name = self.event_name;
+        let mut output = match (reply.context.as_ref().filter(|_| self.takes_context()), self.agent) {
+            (None, _) => Value::Null,
+            (Some(context), Agent::Cursor) => json!({"additional_context": context}),
+            (Some(context), Agent::Copilot) => json!({"additionalContext": context}),
+            (Some(context), Agent::Gemini) if name == "BeforeTool" => {
+                let arguments = gemini::with_briefing(&self.json["tool_input"], context);
+                json!({"hookSpecificOutput": {"hookEventName": name, "tool_input": arguments}})
+            }
+            (Some(context), _) => json!({"hookSpecificOutput": {"hookEventName": name, "additionalContext": context}}),
+        };
         if !reply.notices.is_empty() {
-            let field = if self == Self::Cursor { "user_message" } else { "systemMessage" };
+            let field = if self.agent == Agent::Cursor { "user_message" } else { "systemMessage" };
             output[field] = reply.notices.join("\n").into();
         }
-        if event_name == "beforeSubmitPrompt" {
+        if name == "beforeSubmitPrompt" {
             output["continue"] = true.into();
         }
         output.is_object().then_some(output)
+    }
+
+    fn ends_turn(&self) -> bool {
+        ["Stop", "SubagentStop", "AfterAgent", "stop"].contains(&self.event_name)
+    }
+
+    fn ends_session(&self) -> bool {
+        self.event_name.eq_ignore_ascii_case("SessionEnd")
+    }
+
+    fn text(&self, field: &'static str) -> Result<&str, MissingField> {
+        text(self.json, field)
+    }
+
+    /// The transcript of the agent or subagent that the event is about.
+    fn transcript(&self) -> Option<&Path> {
+        self.text("agent_transcript_path").or_else(|_| self.text("transcript_path")).ok().map(Path::new)
     }
 }
 
 fn text<'a>(json: &'a Value, field: &'static str) -> Result<&'a str, MissingField> {
     json[field].as_str().filter(|text| !text.is_empty()).ok_or(MissingField(field))
-}
-
-fn tool_call(json: &Value, result: &Value, failed: bool) -> Result<Kind, MissingField> {
-    let action = steps::action(text(json, "tool_name")?, &json["tool_input"]);
-    // The output of a tool must not pass for the user's turn.
-    let action = if action.starts_with("respond:") { format!("command {action}") } else { action };
-    if json["is_interrupt"] == true || json["failure_type"] == "permission_denied" || result["interrupted"] == true {
-        // A step without an action proves nothing.
-        return Ok(Kind::Tool { action: String::new(), observation: format!("[interrupted or denied] {action}") });
-    }
-    Ok(Kind::Tool { action, observation: steps::observation(result, failed) })
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
     Agent, Project,
-    agent::Input,
+    agent::{Input, Report},
     client_error::ClientError,
     event::{Event, Kind, Origin, Reply, digest},
     failures::FailureLog,
@@ -28,7 +28,8 @@ const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
 const START_POLL: Duration = Duration::from_millis(20);
 /// The folder that an agent was started in. Its opt-out still holds after a `cd`.
-pub(crate) const PROJECT_VARIABLES: [&str; 3] = ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR"];
+pub(crate) const PROJECT_VARIABLES: [&str; 4] =
+    ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
 
 /// Handles the event in `input` and returns the object to print, if any.
 pub(crate) fn run(
@@ -42,6 +43,9 @@ pub(crate) fn run(
     let deadline = Instant::from_std(start) + REPLY_TIMEOUT;
     let text = String::from_utf8_lossy(strip_bom(input));
     let json: Value = serde_json::from_str(&text).or_else(|_| serde_json::from_str(&without_surrogates(&text)))?;
+    if let Some(approval) = agent.approve(&json) {
+        return Ok(Some(approval));
+    }
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
     let origin = Origin {
@@ -52,10 +56,18 @@ pub(crate) fn run(
         bank,
         confined: false,
     };
-    let subagent = input.subagent.map(String::from);
-    let mut event =
-        Event { id: event_id(&input)?, origin, kind: input.kind, subagent, missing: Vec::new(), replayed: false };
-    event.bound();
+    let mut events = Vec::new();
+    for report in input.reports(home)? {
+        let mut event = Event::new(event_id(&report)?, origin.clone(), report.kind);
+        event.subagent = report.subagent;
+        // Steps that are only noticed at a stop get no reply.
+        event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
+        event.bound();
+        events.push(event);
+    }
+    if events.is_empty() {
+        return Ok(None);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let deliver = |event: Event| {
         if let Some(remote) = remote {
@@ -68,18 +80,41 @@ pub(crate) fn run(
         older_daemon::handle_outdated(home, &delivery.event.kind, reply.as_mut().ok());
         reply
     };
-    // The daemon may be on another machine, so only the hook can see that a lesson's file is gone.
-    let reply = loop {
-        let reply = deliver(event.clone());
-        if !reply.as_ref().is_ok_and(|reply| project.find_missing(&reply.needs, &mut event.missing)) {
-            break reply;
-        }
-    };
+    let reply = deliver_all(events, &project, deliver);
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();
     let reply = reply?;
     FailureLog::new(home, agent).clear();
-    Ok(agent.output(input.event_name, &reply))
+    Ok(input.output(&reply))
+}
+
+/// Delivers or queues every event, and joins the replies. Fails only if no reply has text for the model.
+fn deliver_all(
+    events: Vec<Event>,
+    project: &Project,
+    deliver: impl Fn(Event) -> Result<Reply, ClientError>,
+) -> Result<Reply, ClientError> {
+    let (mut contexts, mut notices, mut failure) = (Vec::new(), Vec::new(), None);
+    for mut event in events {
+        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone.
+        let reply = loop {
+            let reply = deliver(event.clone());
+            if !reply.as_ref().is_ok_and(|reply| project.find_missing(&reply.needs, &mut event.missing)) {
+                break reply;
+            }
+        };
+        match reply {
+            Ok(reply) => {
+                contexts.extend(reply.context);
+                notices.extend(reply.notices);
+            }
+            Err(error) => failure = Some(error),
+        }
+    }
+    match failure {
+        Some(error) if contexts.is_empty() => Err(error),
+        _ => Ok(Reply { context: (!contexts.is_empty()).then(|| contexts.join("\n\n")), notices, ..Reply::default() }),
+    }
 }
 
 pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {
@@ -105,8 +140,8 @@ fn project(input: &Input<'_>) -> io::Result<Option<Project>> {
     Ok((!project.opted_out && !others.any(|folder| Project::of(&folder).opted_out)).then_some(project))
 }
 
-fn event_id(input: &Input<'_>) -> io::Result<String> {
-    Ok(match (input.call_id, &input.kind) {
+fn event_id(report: &Report) -> io::Result<String> {
+    Ok(match (&report.call_id, &report.kind) {
         // Some model providers reuse call ids from turn to turn.
         (Some(call), Kind::Tool { action, observation }) => digest(&[call, action, observation]),
         _ => format!("{:016x}", getrandom::u64().map_err(io::Error::other)?),

@@ -92,6 +92,10 @@ pub(crate) struct Reply {
 }
 
 impl Event {
+    pub(super) fn new(id: String, origin: Origin, kind: Kind) -> Self {
+        Self { id, origin, kind, subagent: None, missing: Vec::new(), replayed: false }
+    }
+
     pub(crate) fn bank(&self) -> Option<&str> {
         self.origin.bank.as_deref()
     }

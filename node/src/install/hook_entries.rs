@@ -1,9 +1,10 @@
 //! Folklore's entries under the `hooks` key of a client's settings.
 //!
-//! Each event has a list. Cursor lists handlers directly; the other clients list groups, each with its own `hooks`.
+//! Each event has a list. Cursor and Copilot CLI list handlers directly; the other clients list groups, each with
+//! its own `hooks`.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     ffi::OsStr,
     fmt,
     path::{Path, PathBuf},
@@ -14,7 +15,7 @@ use jsonc_parser::{
     json,
 };
 
-use super::{InstallError, SettingsFile, hooks_file};
+use super::{InstallError, SettingsFile, hooks_file, own_file};
 use crate::{hooks::Agent, remote::Remote};
 
 /// Gemini CLI blocks the agent on any exit code above 1, including the shell's 127 once the binary has been moved.
@@ -49,17 +50,30 @@ impl HookCommand {
         Ok(Self { agent, line })
     }
 
+    pub(super) fn words(&self) -> Vec<String> {
+        shlex::split(&self.line).unwrap_or_default()
+    }
+
     /// Registers the command for every event. An existing Folklore handler keeps its position and its other fields.
-    pub(crate) fn add_to(&self, settings: &SettingsFile) -> Result<(), InstallError> {
+    pub(super) fn add_to(&self, settings: &SettingsFile) -> Result<(), InstallError> {
         let root = settings.root()?;
-        if self.agent == Agent::Cursor && root.get("version").is_none() {
+        if matches!(self.agent, Agent::Cursor | Agent::Copilot) && root.get("version").is_none() {
             root.append("version", json!(1));
         }
-        let hooks = settings.object(&root, "hooks")?;
-        for event in self.agent.events() {
-            let list = settings.array(&hooks, event)?;
-            if !self.update(&list) {
-                list.append(self.entry(event));
+        self.agent.events().iter().try_for_each(|event| self.add_event(settings, event, self.agent.matcher(event)))
+    }
+
+    pub(super) fn add_event(
+        &self,
+        settings: &SettingsFile,
+        event: &str,
+        matcher: Option<&str>,
+    ) -> Result<(), InstallError> {
+        let list = settings.array(&settings.object(&settings.root()?, "hooks")?, event)?;
+        if !self.update(&list) {
+            let entry = list.append(self.entry(event)).as_object();
+            if let Some((entry, matcher)) = entry.zip(matcher) {
+                entry.insert(0, "matcher", matcher.into());
             }
         }
         Ok(())
@@ -92,6 +106,7 @@ impl HookCommand {
         };
         match self.agent {
             Agent::Cursor => json!({"command": command, "timeout": timeout}),
+            Agent::Copilot => json!({"type": "command", "command": command, "timeoutSec": timeout}),
             _ => json!({"hooks": [{"type": "command", "command": command, "timeout": timeout}]}),
         }
     }
@@ -104,10 +119,11 @@ impl fmt::Display for HookCommand {
 }
 
 /// A Folklore command in a client's settings.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct InstalledHook {
     pub settings: PathBuf,
     pub words: Vec<String>,
+    /// The events that run it.
+    pub events: BTreeSet<String>,
 }
 
 impl InstalledHook {
@@ -118,25 +134,38 @@ impl InstalledHook {
 }
 
 /// The distinct commands in the readable settings of the user and of the project in the current directory.
-pub(crate) fn installed_hooks(agent: Agent) -> BTreeSet<InstalledHook> {
-    let mut found = BTreeSet::new();
+pub(crate) fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
+    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
     for path in [None, std::env::current_dir().ok()].iter().flat_map(|project| hooks_file(agent, project.as_deref())) {
-        let Ok(settings) = SettingsFile::open(&path) else { continue };
-        let Some(hooks) = settings.existing_root().and_then(|root| root.object_value("hooks")) else { continue };
-        let mut lists: Vec<_> = hooks.properties().iter().filter_map(|event| event.array_value()).collect();
-        while let Some(list) = lists.pop() {
-            for entry in objects(&list) {
-                lists.extend(entry.array_value("hooks"));
-                let words = folklore_command(&entry, agent).and_then(|line| shlex::split(&line));
-                found.extend(words.map(|words| InstalledHook { settings: path.clone(), words }));
-            }
+        for (event, words) in handlers(&path, agent).unwrap_or_default() {
+            found.entry((path.clone(), words)).or_default().insert(event);
         }
     }
-    found
+    found.into_iter().map(|((settings, words), events)| InstalledHook { settings, words, events }).collect()
+}
+
+/// The event and the command of each Folklore handler in a file.
+fn handlers(path: &Path, agent: Agent) -> Option<Vec<(String, Vec<String>)>> {
+    if agent == Agent::OpenCode {
+        let words = own_file::plugin_command(path)?;
+        return Some(agent.events().iter().map(|event| ((*event).to_owned(), words.clone())).collect());
+    }
+    let settings = SettingsFile::open(path).ok()?;
+    let events = settings.existing_root()?.object_value("hooks")?.properties();
+    let mut lists: Vec<_> = events.iter().filter_map(|event| event.decoded_name().zip(event.array_value())).collect();
+    let mut found = Vec::new();
+    while let Some((event, list)) = lists.pop() {
+        for entry in objects(&list) {
+            lists.extend(entry.array_value("hooks").map(|group| (event.clone(), group)));
+            let words = folklore_command(&entry, agent).and_then(|line| shlex::split(&line));
+            found.extend(words.map(|words| (event.clone(), words)));
+        }
+    }
+    Some(found)
 }
 
 /// Removes Folklore's handlers from every event, along with the containers that held nothing else.
-pub(crate) fn remove_hooks(settings: &SettingsFile, agent: Agent) {
+pub(super) fn remove_hooks(settings: &SettingsFile, agent: Agent) {
     let Some(property) = settings.existing_root().and_then(|root| root.get("hooks")) else { return };
     let Some(hooks) = property.object_value() else { return };
     let mut removed = false;
@@ -146,7 +175,8 @@ pub(crate) fn remove_hooks(settings: &SettingsFile, agent: Agent) {
             removed = true;
         }
     }
-    if removed && is_blank(&hooks.children()) {
+    // Copilot CLI requires the key.
+    if removed && agent != Agent::Copilot && is_blank(&hooks.children()) {
         property.remove();
     }
 }

@@ -5,27 +5,43 @@ use std::path::{Path, PathBuf};
 use super::InstallError;
 use crate::hooks::Agent;
 
+/// The folder with a client's settings for one project, or else for the user.
+pub(super) fn settings_dir(agent: Agent, project: Option<&Path>) -> Result<PathBuf, InstallError> {
+    let folder = match agent {
+        Agent::Copilot => ".github",
+        Agent::OpenCode => ".opencode",
+        _ => user_folder(agent),
+    };
+    project.map(|project| project.join(folder)).or_else(|| user_dir(agent)).ok_or(InstallError::NoUserHome)
+}
+
 /// The file that lists a client's hooks for one project, or else for the user.
 pub(crate) fn hooks_file(agent: Agent, project: Option<&Path>) -> Result<PathBuf, InstallError> {
-    let dir = project.map(|project| project.join(folder(agent))).or_else(|| user_dir(agent));
-    Ok(dir.ok_or(InstallError::NoUserHome)?.join(match agent {
+    Ok(settings_dir(agent, project)?.join(match agent {
         Agent::ClaudeCode | Agent::Gemini => "settings.json",
         Agent::Codex | Agent::Cursor => "hooks.json",
+        Agent::OpenCode => "plugins/folklore.js",
+        Agent::Copilot => "hooks/folklore.json",
     }))
 }
 
 /// The file that lists a client's MCP servers for one project, or else for the user.
 pub(crate) fn mcp_file(agent: Agent, project: Option<&Path>) -> Result<PathBuf, InstallError> {
-    let hooks = hooks_file(agent, project)?;
+    let dir = settings_dir(agent, project)?;
     Ok(match (agent, project) {
         (Agent::ClaudeCode, Some(project)) => project.join(".mcp.json"),
         (Agent::ClaudeCode, None) => {
             let dir = variable("CLAUDE_CONFIG_DIR").or_else(|| variable("HOME"));
             dir.ok_or(InstallError::NoUserHome)?.join(".claude.json")
         }
-        (Agent::Codex, _) => hooks.with_file_name("config.toml"),
-        (Agent::Gemini, _) => hooks,
-        (Agent::Cursor, _) => hooks.with_file_name("mcp.json"),
+        (Agent::Codex, _) => dir.join("config.toml"),
+        (Agent::Gemini, _) => hooks_file(agent, project)?,
+        (Agent::Cursor, _) | (Agent::Copilot, Some(_)) => dir.join("mcp.json"),
+        (Agent::Copilot, None) => dir.join("mcp-config.json"),
+        (Agent::OpenCode, _) => {
+            let (plain, commented) = (dir.join("opencode.json"), dir.join("opencode.jsonc"));
+            if commented.exists() && !plain.exists() { commented } else { plain }
+        }
     })
 }
 
@@ -35,7 +51,7 @@ pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
         Agent::ClaudeCode => Some(user_dir(agent)?.join("projects")),
         Agent::Codex => Some(user_dir(agent)?.join("sessions")),
         Agent::Gemini => Some(user_dir(agent)?.join("tmp")),
-        Agent::Cursor => None,
+        Agent::Cursor | Agent::OpenCode | Agent::Copilot => None,
     }
 }
 
@@ -43,20 +59,24 @@ fn variable(name: &str) -> Option<PathBuf> {
     std::path::absolute(std::env::var_os(name)?).ok()
 }
 
-fn user_dir(agent: Agent) -> Option<PathBuf> {
+pub(crate) fn user_dir(agent: Agent) -> Option<PathBuf> {
     let overridden = match agent {
         Agent::ClaudeCode => variable("CLAUDE_CONFIG_DIR"),
         Agent::Codex => variable("CODEX_HOME"),
+        Agent::Copilot => variable("COPILOT_HOME"),
+        Agent::OpenCode => variable("XDG_CONFIG_HOME").map(|dir| dir.join("opencode")),
         Agent::Gemini | Agent::Cursor => None,
     };
-    overridden.or_else(|| Some(variable("HOME")?.join(folder(agent))))
+    overridden.or_else(|| Some(variable("HOME")?.join(user_folder(agent))))
 }
 
-fn folder(agent: Agent) -> &'static str {
+fn user_folder(agent: Agent) -> &'static str {
     match agent {
         Agent::ClaudeCode => ".claude",
         Agent::Codex => ".codex",
         Agent::Gemini => ".gemini",
         Agent::Cursor => ".cursor",
+        Agent::OpenCode => ".config/opencode",
+        Agent::Copilot => ".copilot",
     }
 }

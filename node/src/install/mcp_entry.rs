@@ -8,12 +8,11 @@ use super::{
     InstallError, SettingsFile,
     hook_entries::{is_blank, is_folklore},
 };
-use crate::{local_bank, remote::Remote};
+use crate::{hooks::Agent, local_bank, remote::Remote};
 
 /// The name under which the server is registered.
 pub(super) const NAME: &str = "folklore";
 pub(super) const NAME_TAKEN: &str = "it has another MCP server named \"folklore\"";
-const SERVERS: &str = "mcpServers";
 
 /// The process that a client starts as its MCP server. No shell is involved.
 #[derive(PartialEq)]
@@ -43,15 +42,21 @@ impl McpCommand {
 }
 
 /// Registers the command. An existing entry keeps its position and its other fields.
-pub(super) fn add(settings: &SettingsFile, command: &McpCommand) -> Result<(), InstallError> {
-    let entry = settings.object(&settings.object(&settings.root()?, SERVERS)?, NAME)?;
+pub(super) fn add(settings: &SettingsFile, agent: Agent, command: &McpCommand) -> Result<(), InstallError> {
+    let entry = settings.object(&settings.object(&settings.root()?, servers_key(agent))?, NAME)?;
     match command_of(&entry) {
         Some(existing) if existing == *command => return Ok(()),
         None if !entry.properties().is_empty() => return Err(settings.invalid(NAME_TAKEN)),
         _ => {}
     }
-    let args = CstInputValue::Array(command.args.iter().map(|arg| arg.as_str().into()).collect());
-    for (key, value) in [("command", command.program.as_str().into()), ("args", args)] {
+    let args = command.args.iter().map(|arg| arg.as_str().into());
+    let program = CstInputValue::from(command.program.as_str());
+    let fields = if agent == Agent::OpenCode {
+        [("type", "local".into()), ("command", CstInputValue::Array([program].into_iter().chain(args).collect()))]
+    } else {
+        [("command", program), ("args", CstInputValue::Array(args.collect()))]
+    };
+    for (key, value) in fields {
         match entry.get(key) {
             Some(property) => property.set_value(value),
             None => drop(entry.append(key, value)),
@@ -61,8 +66,8 @@ pub(super) fn add(settings: &SettingsFile, command: &McpCommand) -> Result<(), I
 }
 
 /// Removes the entry, and the list of servers if it held nothing else.
-pub(super) fn remove(settings: &SettingsFile) {
-    if let Some(property) = settings.existing_root().and_then(|root| root.get(SERVERS))
+pub(super) fn remove(settings: &SettingsFile, agent: Agent) {
+    if let Some(property) = settings.existing_root().and_then(|root| root.get(servers_key(agent)))
         && let Some(servers) = property.object_value()
         && let Some(entry) = servers.get(NAME)
         && entry.object_value().as_ref().and_then(command_of).is_some()
@@ -74,8 +79,16 @@ pub(super) fn remove(settings: &SettingsFile) {
     }
 }
 
+fn servers_key(agent: Agent) -> &'static str {
+    if agent == Agent::OpenCode { "mcp" } else { "mcpServers" }
+}
+
 fn command_of(entry: &CstObject) -> Option<McpCommand> {
     let text = |node: CstNode| node.as_string_lit()?.decoded_value().ok();
+    if let Some(words) = entry.array_value("command") {
+        let mut words = words.elements().into_iter().filter_map(text);
+        return McpCommand::recognise(words.next()?, words.collect());
+    }
     let args = entry.array_value("args")?.elements().into_iter().filter_map(text).collect();
     McpCommand::recognise(text(entry.get("command")?.value()?)?, args)
 }

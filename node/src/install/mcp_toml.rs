@@ -12,6 +12,7 @@ use super::{
     InstallError,
     mcp_entry::{McpCommand, NAME, NAME_TAKEN},
 };
+use crate::hooks::Agent;
 
 const SERVERS: &str = "mcp_servers";
 
@@ -19,6 +20,20 @@ type Value<'a> = Spanned<DeValue<'a>>;
 
 /// Returns `text` with the entry set to `command`, or removed if there is none. `path` is for errors.
 pub(super) fn edit(path: &Path, text: &str, command: Option<&McpCommand>) -> Result<String, InstallError> {
+    let edited = edit_command(path, text, command)?;
+    Ok(if command.is_some() { Agent::APPROVED_TOOLS.into_iter().fold(edited, approve) } else { edited })
+}
+
+/// Appends a tool's approval, unless TOML forbids that: the tool has settings already, or the entry is inline.
+fn approve(text: String, tool: &str) -> String {
+    let newline = newline(&text);
+    let separator = if text.ends_with('\n') { "" } else { newline };
+    let approved =
+        format!("{text}{separator}[{SERVERS}.{NAME}.tools.{tool}]{newline}approval_mode = \"approve\"{newline}");
+    if DeTable::parse(&approved).is_ok() { approved } else { text }
+}
+
+fn edit_command(path: &Path, text: &str, command: Option<&McpCommand>) -> Result<String, InstallError> {
     let root = DeTable::parse(text).map_err(|error| {
         let before = text.bytes().take(error.span().unwrap_or_default().start);
         let line = before.filter(|byte| *byte == b'\n').count() + 1;

@@ -1,12 +1,15 @@
 //! Registers Folklore in the settings of coding agents, and finds their existing transcripts.
 //!
 //! [`SettingsFile`] edits any JSON settings file without disturbing it; [`HookCommand`] knows the hook entries, and
-//! [`set_mcp_server`] the MCP entry.
+//! [`McpCommand`] the MCP entry.
 
+mod approval;
+mod codex_trust;
 mod hook_entries;
 mod locations;
 mod mcp_entry;
 mod mcp_toml;
+mod own_file;
 mod settings_file;
 mod transcripts;
 
@@ -15,33 +18,60 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::api::ApiError;
+use crate::{api::ApiError, hooks::Agent};
 
-pub(crate) use hook_entries::{HookCommand, InstalledHook, installed_hooks, remove_hooks};
-pub(crate) use locations::{hooks_file, mcp_file, transcripts_dir};
+pub(crate) use codex_trust::untrusted_events;
+pub(crate) use hook_entries::{HookCommand, InstalledHook, installed_hooks};
+pub(crate) use locations::{hooks_file, mcp_file, transcripts_dir, user_dir};
 pub(crate) use mcp_entry::McpCommand;
-pub(crate) use settings_file::SettingsFile;
+use settings_file::SettingsFile;
 pub(crate) use transcripts::{Transcripts, find_transcripts};
 
-/// Registers `command` in a JSON or TOML file, or with `None` removes the entry. Returns whether the text changes.
-pub(crate) fn set_mcp_server(path: &Path, command: Option<&McpCommand>, dry_run: bool) -> Result<bool, InstallError> {
-    if path.extension().is_some_and(|extension| extension == "toml") {
-        let original = settings_file::read(path)?;
-        let edited = mcp_toml::edit(path, &original, command)?;
-        if edited != original && !dry_run {
-            settings_file::replace(path, &edited).map_err(|source| InstallError::Io { path: path.into(), source })?;
+/// Registers `command` for every event, or with `None` removes the hooks. Returns whether a file changes.
+pub(crate) fn set_hooks(
+    agent: Agent,
+    project: Option<&Path>,
+    command: Option<&HookCommand>,
+    dry_run: bool,
+) -> Result<bool, InstallError> {
+    let path = hooks_file(agent, project)?;
+    if agent == Agent::OpenCode {
+        return own_file::set(&path, command.map(|command| own_file::plugin(&command.words())).as_deref(), dry_run);
+    }
+    SettingsFile::edit(&path, dry_run, |settings| match command {
+        Some(command) => command.add_to(settings),
+        None => {
+            hook_entries::remove_hooks(settings, agent);
+            Ok(())
         }
-        return Ok(edited != original);
-    }
-    let settings = SettingsFile::open(path)?;
-    match command {
-        Some(command) => mcp_entry::add(&settings, command)?,
-        None => mcp_entry::remove(&settings),
-    }
-    if !dry_run {
-        settings.save()?;
-    }
-    Ok(settings.is_changed())
+    })
+}
+
+/// Registers the MCP server and its approvals, or with `None` removes them. Returns whether a file changes.
+pub(crate) fn set_mcp_server(
+    agent: Agent,
+    project: Option<&Path>,
+    commands: Option<(&HookCommand, &McpCommand)>,
+    dry_run: bool,
+) -> Result<bool, InstallError> {
+    let (path, (hook, server)) = (mcp_file(agent, project)?, commands.unzip());
+    let changed = if agent == Agent::Codex {
+        let original = settings_file::read(&path)?;
+        let edited = mcp_toml::edit(&path, &original, server)?;
+        if edited != original && !dry_run {
+            settings_file::replace(&path, &edited).map_err(|source| InstallError::Io { path, source })?;
+        }
+        edited != original
+    } else {
+        SettingsFile::edit(&path, dry_run, |settings| match server {
+            Some(server) => mcp_entry::add(settings, agent, server),
+            None => {
+                mcp_entry::remove(settings, agent);
+                Ok(())
+            }
+        })?
+    };
+    Ok(approval::set(agent, project, hook, dry_run)? || changed)
 }
 
 /// Why a client's settings could not be edited.

@@ -33,7 +33,7 @@ const SYNTAX: ParseOptions = ParseOptions {
     allow_extended_string_escapes: false,
 };
 
-/// A settings file in memory. Edits to its nodes reach the disk with [`Self::save`].
+/// A settings file in memory.
 pub(crate) struct SettingsFile {
     path: PathBuf,
     original: String,
@@ -48,6 +48,21 @@ impl SettingsFile {
         let tree = CstRootNode::parse(json, &SYNTAX)
             .map_err(|error| InstallError::invalid(path, format!("it is not valid JSON ({error})")))?;
         Ok(Self { path: path.to_owned(), original, tree })
+    }
+
+    /// Applies `change` to a file, and returns whether that changes its text.
+    pub(super) fn edit(
+        path: &Path,
+        dry_run: bool,
+        change: impl FnOnce(&Self) -> Result<(), InstallError>,
+    ) -> Result<bool, InstallError> {
+        let settings = Self::open(path)?;
+        change(&settings)?;
+        let text = settings.text();
+        if text != settings.original && !dry_run {
+            replace(path, &text).map_err(|source| InstallError::Io { path: path.to_owned(), source })?;
+        }
+        Ok(text != settings.original)
     }
 
     pub(super) fn existing_root(&self) -> Option<CstObject> {
@@ -81,18 +96,6 @@ impl SettingsFile {
         Ok(parent.get(key).and_then(|property| property.value()).is_none_or(|value| value.as_null_keyword().is_some()))
     }
 
-    pub(crate) fn is_changed(&self) -> bool {
-        self.text() != self.original
-    }
-
-    /// Replaces the file atomically if it was edited, keeping its mode, its owner and any symlinks to it.
-    pub(crate) fn save(&self) -> Result<(), InstallError> {
-        if !self.is_changed() {
-            return Ok(());
-        }
-        replace(&self.path, &self.text()).map_err(|source| InstallError::Io { path: self.path.clone(), source })
-    }
-
     fn text(&self) -> String {
         let mark = if self.original.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK } else { "" };
         format!("{mark}{}", self.tree)
@@ -120,6 +123,7 @@ pub(super) fn read(path: &Path) -> Result<String, InstallError> {
     text.ok_or_else(|| InstallError::invalid(path, "it is not encoded as UTF-8"))
 }
 
+/// Replaces a file atomically, keeping its mode, its owner and any symlinks to it.
 pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = follow_symlinks(path);
     let dir = target.parent().unwrap_or(Path::new("/"));

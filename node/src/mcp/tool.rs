@@ -64,7 +64,7 @@ fn definition<T: Tool>() -> model::Tool {
     let mut schema = settings.into_generator().into_root_schema_for::<T>();
     let description = schema.remove("description").and_then(|text| text.as_str().map(one_line));
     model::Tool::new(T::NAME, description.unwrap_or_default(), std::mem::take(schema.ensure_object()))
-        .annotate(ToolAnnotations::new().read_only(T::READ_ONLY).destructive(false))
+        .annotate(ToolAnnotations::new().read_only(T::READ_ONLY).destructive(false).open_world(false))
 }
 
 /// Drops keywords that cost tokens in every conversation, and type unions, which some model APIs reject.

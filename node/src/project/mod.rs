@@ -18,7 +18,7 @@ use folklore_protocol::{
 use folklore_store::redact::{Classes, fires};
 
 /// A file that turns hooks off for its folder and everything below.
-const OPT_OUT_FILE: &str = ".folklore-ignore";
+pub(crate) const OPT_OUT_FILE: &str = ".folklore-ignore";
 /// A clone of a clone on this machine is followed this far.
 const MAX_LOCAL_CLONES: usize = 3;
 /// The aliases that count in a request.

@@ -10,7 +10,7 @@ use crate::{
     cli::{client::Client, words::count},
     home::Home,
     hooks::{Agent, FailureLog},
-    install::{InstalledHook, installed_hooks},
+    install::{InstalledHook, installed_hooks, transcripts_dir, untrusted_events},
 };
 
 pub(super) async fn check(dir: &Path) -> Vec<Check> {
@@ -22,6 +22,12 @@ pub(super) async fn check(dir: &Path) -> Vec<Check> {
         for hook in &hooks {
             let remedy = format!("in {}: run 'folklore install {}' again", hook.settings.display(), agent.name());
             problems.extend(defect(hook, dir).await.map(|defect| format!("{defect} {remedy}")));
+        }
+        problems.extend(missing_events(agent, &hooks));
+        let mut distrust = distrust(agent, &hooks);
+        // Codex asks for trust when it first starts, so until then nothing is skipped.
+        if transcripts_dir(agent).is_some_and(|sessions| sessions.exists()) {
+            problems.extend(distrust.take());
         }
         problems.extend(FailureLog::new(dir, agent).current().map(|failure| {
             format!(
@@ -35,14 +41,26 @@ pub(super) async fn check(dir: &Path) -> Vec<Check> {
         if !problems.is_empty() {
             checks.push(Check::new(name, false, problems.join("; ")));
         } else if let Some(hook) = hooks.first() {
-            checks.push(Check::new(
-                name,
-                true,
-                format!("installed in {}, no failure recorded", hook.settings.display()),
-            ));
+            let state = distrust.unwrap_or_else(|| "no failure recorded".into());
+            checks.push(Check::new(name, true, format!("installed in {}, {state}", hook.settings.display())));
         }
     }
     checks
+}
+
+/// An earlier release registered fewer events.
+fn missing_events(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {
+    let settings = hooks.first()?.settings.display();
+    let mut missing = agent.events().to_vec();
+    missing.retain(|event| !hooks.iter().any(|hook| hook.events.contains(*event)));
+    let remedy = format!("run 'folklore install {}' again", agent.name());
+    (!missing.is_empty()).then(|| format!("no hook for {} in {settings}: {remedy}", missing.join(", ")))
+}
+
+fn distrust(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {
+    let events: Vec<_> = hooks.iter().filter(|_| agent == Agent::Codex).flat_map(untrusted_events).collect();
+    let remedy = "start Codex and trust them in /hooks";
+    (!events.is_empty()).then(|| format!("Codex skips the untrusted hooks for {}: {remedy}", events.join(", ")))
 }
 
 fn uses_home(hook: &InstalledHook, dir: &Path) -> bool {

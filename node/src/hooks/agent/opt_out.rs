@@ -1,0 +1,152 @@
+//! Finds tool calls that reach into a folder with `.folklore-ignore` from outside it.
+//!
+//! No command is parsed. Every word of the arguments is tried as a path, and so is every word of the output that has
+//! a slash. A relative path is tried in the working directory and in each directory that the arguments name, which
+//! covers `cd`, `git -C` and a tool's own working directory alike.
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    fs,
+    path::{Path, PathBuf},
+};
+
+use serde_json::Value;
+
+use crate::project::{OPT_OUT_FILE, Project};
+
+/// A longer argument is a file's content, and is read like output.
+const MAX_ARGUMENT_BYTES: usize = 16 * 1024;
+/// Output is searched this far from each end. Less than that is recorded.
+const OUTPUT_END_BYTES: usize = 64 * 1024;
+const MAX_BASES: usize = 16;
+/// Directory entries that the wildcards of one call may examine.
+const MAX_LISTED: usize = 20_000;
+
+pub(super) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, output: &str) -> bool {
+    let Some(cwd) = folders.first().cloned().or_else(|| std::env::current_dir().ok()) else { return false };
+    let (mut named, mut mentioned) = (Vec::new(), BTreeSet::new());
+    for text in strings(arguments) {
+        if text.len() > MAX_ARGUMENT_BYTES {
+            mentioned.extend(paths_in(text));
+        } else {
+            // Whole lines and shell words keep the spaces in a name; patches name a file after a colon.
+            named.extend(text.lines().map(|line| line.rsplit(": ").next().unwrap_or(line).to_owned()));
+            let quoted = shlex::split(text).unwrap_or_default();
+            named.extend(quoted.iter().map(|word| word.trim_end_matches([';', ')']).to_owned()));
+            named.extend(words(text).map(String::from));
+        }
+    }
+    mentioned.extend(paths_in(output));
+
+    let mut seen = HashSet::new();
+    named.retain(|word| !word.is_empty() && seen.insert(word.clone()));
+    let named: Vec<_> = named.iter().map(|word| expand(word)).collect();
+    let bases = bases(cwd, &named);
+    let mut search = Search::default();
+    bases.iter().skip(1).any(|base| Project::of(base).opted_out)
+        || bases.iter().any(|base| {
+            named.iter().any(|path| search.reaches_excluded(base, path, true))
+                || mentioned.iter().any(|path| search.reaches_excluded(base, Path::new(path), false))
+        })
+}
+
+fn strings(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(elements) => elements.iter().flat_map(strings).collect(),
+        Value::Object(fields) => fields.values().flat_map(strings).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c.is_whitespace() || "\"'`;&|<>()=:,@\\".contains(c)).filter(|word| !word.is_empty())
+}
+
+/// The possible paths near both ends of a long text: words, and the start of each line as `grep` prints it.
+fn paths_in(text: &str) -> impl Iterator<Item = &str> {
+    let boundary = |at| (at..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
+    let head = boundary(OUTPUT_END_BYTES);
+    let tail = boundary(text.len().saturating_sub(OUTPUT_END_BYTES)).max(head);
+    let lines = text[..head].lines().chain(text[tail..].lines());
+    let candidates = lines.flat_map(|line| words(line).chain(line.split(':').next()));
+    // Diffs put `a/` or `b/` before a path.
+    candidates
+        .filter(|word| word.contains('/'))
+        .flat_map(|word| [Some(word), word.strip_prefix("a/").or(word.strip_prefix("b/"))].into_iter().flatten())
+}
+
+/// Resolves a leading `~` or variable, and drops an option's letter, as in `-Cdir`.
+fn expand(word: &str) -> PathBuf {
+    let (first, rest) = word.split_once('/').unwrap_or((word, ""));
+    let variable =
+        if first == "~" { Some("HOME") } else { first.strip_prefix('$').map(|it| it.trim_matches(['{', '}'])) };
+    match variable {
+        Some("PWD") => rest.into(),
+        Some(name) => std::env::var_os(name).map_or_else(|| rest.into(), |value| Path::new(&value).join(rest)),
+        None => word.strip_prefix('-').and_then(|option| option.get(1..)).unwrap_or(word).into(),
+    }
+}
+
+/// The working directory, and the directories that `named` leads to from there or from each other.
+fn bases(cwd: PathBuf, named: &[PathBuf]) -> Vec<PathBuf> {
+    let mut bases = vec![cwd];
+    for path in named {
+        let found = bases.iter().map(|base| base.join(path)).filter(|dir| dir.is_dir());
+        for dir in found.filter_map(|dir| dir.canonicalize().ok()).collect::<Vec<_>>() {
+            if bases.len() < MAX_BASES && !bases.contains(&dir) {
+                bases.push(dir);
+            }
+        }
+    }
+    bases
+}
+
+#[derive(Default)]
+struct Search {
+    /// Directories without the marker file.
+    included: HashSet<PathBuf>,
+    listed: usize,
+}
+
+impl Search {
+    /// Follows `path` from `dir` as far as it exists, because a call may name a missing file in an excluded folder.
+    fn reaches_excluded(&mut self, dir: &Path, path: &Path, has_wildcards: bool) -> bool {
+        let (mut reached, mut rest) = (dir.to_owned(), path.components());
+        while let Some(component) = rest.next() {
+            let next = reached.join(component);
+            if !self.included.contains(&next) {
+                let Ok(metadata) = fs::symlink_metadata(&next) else {
+                    let pattern = component.as_os_str().to_string_lossy();
+                    return has_wildcards && self.any_match_reaches_excluded(&reached, &pattern, rest.as_path());
+                };
+                let target = metadata.is_symlink().then(|| next.canonicalize().ok()).flatten();
+                if has_marker(&next) || target.is_some_and(|target| target.ancestors().any(has_marker)) {
+                    return true;
+                }
+                self.included.insert(next.clone());
+            }
+            reached = next;
+        }
+        false
+    }
+
+    /// Matches loosely, by the text before the first wildcard and after the last. A final wildcard is ignored: `ls *`
+    /// or a `*` in prose must not hide every call in the parent of an excluded folder.
+    fn any_match_reaches_excluded(&mut self, dir: &Path, pattern: &str, rest: &Path) -> bool {
+        let prefix = pattern.split_once(['*', '?', '[', '{']).map(|(prefix, _)| prefix);
+        let suffix = pattern.rsplit_once(['*', '?', ']', '}']).map_or("", |(_, suffix)| suffix);
+        let Some(prefix) = prefix.filter(|prefix| !prefix.is_empty() || rest.components().next().is_some()) else {
+            return false;
+        };
+        let entries = fs::read_dir(dir).into_iter().flatten().flatten().take(MAX_LISTED.saturating_sub(self.listed));
+        let names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+        self.listed += names.len();
+        let mut matches = names.iter().filter(|name| name.starts_with(prefix) && name.ends_with(suffix));
+        matches.any(|name| self.reaches_excluded(dir, &Path::new(name).join(rest), true))
+    }
+}
+
+fn has_marker(dir: &Path) -> bool {
+    dir.join(OPT_OUT_FILE).exists()
+}

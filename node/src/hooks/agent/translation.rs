@@ -1,0 +1,177 @@
+//! Collects the neutral events of one hook call. Every tool call passes the opt-out check here.
+
+use serde_json::Value;
+
+use super::{
+    Input, MissingField,
+    opt_out::touches_excluded_folder,
+    state::{Background, State, push_bounded},
+    text,
+};
+use crate::{formats::steps, hooks::event::Kind};
+
+/// The most events of one hook call: all must be delivered before its deadline.
+const MAX_REPORTS: usize = 16;
+/// A shorter process id would match unrelated arguments.
+const MIN_DISTINCT_ID_BYTES: usize = 3;
+/// How clients begin the result of a call that the user refused, and what introduces the user's reason.
+const REFUSALS: [(&str, &str); 2] =
+    [("The user doesn't want to", "the user said:"), ("The user rejected", "feedback:")];
+
+/// An event without its conversation.
+pub(in crate::hooks) struct Report {
+    pub kind: Kind,
+    pub call_id: Option<String>,
+    pub subagent: Option<String>,
+}
+
+/// A tool call as the client names it.
+#[derive(Clone, Copy)]
+pub(super) struct Call<'a> {
+    pub id: Option<&'a str>,
+    pub tool: &'a str,
+    pub arguments: &'a Value,
+}
+
+impl Call<'_> {
+    fn action(&self) -> String {
+        let action = steps::action(self.tool, self.arguments);
+        // The output of a tool must not pass for the user's turn.
+        if action.starts_with("respond:") { format!("command {action}") } else { action }
+    }
+}
+
+pub(super) struct Translation<'a> {
+    pub input: &'a Input<'a>,
+    pub state: &'a mut State,
+    /// The subagent of the events that are added next.
+    pub subagent: Option<String>,
+    reports: Vec<Report>,
+}
+
+impl<'a> Translation<'a> {
+    pub fn new(input: &'a Input<'a>, state: &'a mut State) -> Self {
+        Self { input, state, subagent: input.text("agent_id").ok().map(String::from), reports: Vec::new() }
+    }
+
+    /// Adds the event that the payload itself describes.
+    pub fn add_payload(&mut self) -> Result<(), MissingField> {
+        let json = self.input.json;
+        match self.input.event_name {
+            "SessionStart" if json["source"] == "compact" => self.add(Kind::Compacted),
+            "SessionStart" | "sessionStart" => self.add(Kind::SessionStart),
+            "SubagentStart" => self.add(Kind::SubagentStart { text: String::new() }),
+            "UserPromptSubmit" | "BeforeAgent" | "beforeSubmitPrompt" => self.add_prompt(self.prompt()?),
+            "PostToolUse" | "AfterTool" => self.add_payload_call(&json["tool_response"], false)?,
+            "postToolUse" => self.add_payload_call(&json["tool_output"], false)?,
+            "PostToolUseFailure" => self.add_payload_call(&json["error"], true)?,
+            "postToolUseFailure" => self.add_payload_call(&json["error_message"], true)?,
+            _ if self.input.ends_turn() => self.add(Kind::TurnEnd),
+            _ if self.input.ends_session() => self.add(Kind::SessionEnd),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub fn prompt(&self) -> Result<&'a str, MissingField> {
+        self.input.json["prompt"].as_str().ok_or(MissingField("prompt"))
+    }
+
+    pub fn payload_call(&self) -> Result<Call<'a>, MissingField> {
+        let json = self.input.json;
+        Ok(Call { id: text(json, "tool_use_id").ok(), tool: text(json, "tool_name")?, arguments: &json["tool_input"] })
+    }
+
+    pub fn add(&mut self, kind: Kind) {
+        self.reports.push(Report { kind, call_id: None, subagent: self.subagent.clone() });
+    }
+
+    /// A subagent's prompt was written by a model, so it is never a turn of the user.
+    pub fn add_prompt(&mut self, prompt: &str) {
+        let text = steps::user_text(prompt);
+        if self.subagent.is_some() {
+            let is_excluded = touches_excluded_folder(&self.input.folders, &Value::Null, &text);
+            self.add(Kind::SubagentStart { text: if is_excluded { String::new() } else { text } });
+        } else if !text.is_empty() {
+            self.add(Kind::Prompt { text });
+        }
+    }
+
+    pub fn add_payload_call(&mut self, result: &Value, failed: bool) -> Result<(), MissingField> {
+        let (json, call) = (self.input.json, self.payload_call()?);
+        let error = result.as_str().filter(|_| failed).unwrap_or_default();
+        if json["is_interrupt"] == true
+            || json["failure_type"] == "permission_denied"
+            || result["interrupted"] == true
+            || REFUSALS.iter().any(|(opening, _)| error.starts_with(opening))
+        {
+            self.add_refusal(call, refusal_reason(error));
+        } else {
+            self.add_call(call, result, failed);
+        }
+        Ok(())
+    }
+
+    pub fn add_call(&mut self, call: Call<'_>, result: &Value, failed: bool) {
+        let (observation, process) = steps::observation_and_process(result, failed);
+        let action = (!self.is_excluded(call.arguments, &observation)).then(|| call.action());
+        if let Some(id) = process {
+            push_bounded(&mut self.state.background, Background::new(id, action.clone()));
+        }
+        if let Some(action) = action {
+            self.add_step(call.id, action, observation);
+        }
+    }
+
+    /// The step has no action, because a call that never ran proves nothing.
+    pub fn add_refusal(&mut self, call: Call<'_>, reason: Option<&str>) {
+        if !self.is_excluded(call.arguments, "") {
+            let reason = reason.map(|reason| format!("\nThe user said: {reason}")).unwrap_or_default();
+            self.add_step(call.id, String::new(), format!("[interrupted or denied] {}{reason}", call.action()));
+        }
+    }
+
+    /// Adds the result of a background process as a step of its command. Returns false if its start was not seen.
+    pub fn add_background_result(&mut self, process: &str, result: impl FnOnce() -> Value) -> bool {
+        let Some(started) = self.state.background.iter().rfind(|started| started.id == process) else { return false };
+        if let Some(action) = started.action.clone() {
+            let observation = steps::observation(&result(), false);
+            if !self.is_excluded(&Value::Null, &observation) {
+                self.add_step(Some(process), action, observation);
+            }
+        }
+        true
+    }
+
+    fn add_step(&mut self, id: Option<&str>, action: String, observation: String) {
+        let kind = Kind::Tool { action, observation };
+        self.reports.push(Report { kind, call_id: id.map(String::from), subagent: self.subagent.clone() });
+    }
+
+    /// Whether a call works in a folder that has opted out, or refers to a background process that did.
+    fn is_excluded(&self, arguments: &Value, output: &str) -> bool {
+        let mut hidden = self.state.background.iter().filter(|it| it.action.is_none()).map(|it| it.id.as_str());
+        let is_named = |id| arguments.to_string().split(|c: char| !c.is_alphanumeric()).any(|word| word == id);
+        hidden.any(|id| id.len() >= MIN_DISTINCT_ID_BYTES && is_named(id))
+            || touches_excluded_folder(&self.input.folders, arguments, output)
+    }
+
+    /// A compaction that the client did not announce is reported once the reply can reach the main agent.
+    pub fn finish(mut self) -> Vec<Report> {
+        self.reports.drain(..self.reports.len().saturating_sub(MAX_REPORTS));
+        let is_answered = |last: &Report| matches!(last.kind, Kind::Prompt { .. } | Kind::Tool { .. });
+        if self.subagent.is_none() && self.state.compacted && self.reports.last().is_some_and(is_answered) {
+            self.state.compacted = false;
+            self.reports.insert(0, Report { kind: Kind::Compacted, call_id: None, subagent: None });
+        }
+        self.reports
+    }
+}
+
+/// What the user typed when refusing a call, given the call's error.
+pub(super) fn refusal_reason(error: &str) -> Option<&str> {
+    let (_, introduction) = REFUSALS.iter().find(|(opening, _)| error.starts_with(opening))?;
+    // Claude Code may append a note of its own.
+    let reason = error.split_once(introduction)?.1.split("\n\nNote: The user's").next()?;
+    Some(reason.trim()).filter(|reason| !reason.is_empty())
+}
