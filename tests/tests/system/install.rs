@@ -12,6 +12,7 @@ use folklore_tests::{
     command::{bare, finish},
     folklore,
     node::{join, same_root, text},
+    program::workspace,
     until,
 };
 use serde_json::{Value, json};
@@ -58,7 +59,10 @@ fn each_client_gets_entries_in_its_own_format() {
 
         run(&node, &["install", client]).ok();
         let installed = settings(&node, file);
-        assert_eq!(installed, settings(&node, &format!("project/{file}")));
+        let mut in_project = settings(&node, &format!("project/{file}"));
+        // Gemini CLI finds the user's policies by itself.
+        in_project.as_object_mut().unwrap().remove("policyPaths");
+        assert_eq!(installed, in_project);
         let handler = installed.pointer(handler).unwrap();
         assert!(text(&handler["command"]).contains(&format!(" hook {client} ")), "{handler}");
         assert_eq!(handler["timeout"], timeout);
@@ -243,6 +247,160 @@ fn an_unusable_mcp_file_stops_the_install_before_any_write() {
         run(&node, &["uninstall", client]);
         assert_eq!(read(&node, file), original);
     }
+}
+
+#[test]
+fn three_tools_are_approved_until_uninstall() {
+    let node = Node::unmade("data");
+    for (client, flags, file, rule) in [
+        ("claude-code", &[][..], CLAUDE, "\"mcp__folklore__TOOL\""),
+        ("codex", &[], CODEX, "[mcp_servers.folklore.tools.TOOL]\napproval_mode = \"approve\""),
+        ("gemini", &[], ".gemini/policies/folklore.toml", "\"TOOL\""),
+        ("gemini", &["--project"], "project/.gemini/policies/folklore.toml", "\"TOOL\""),
+        ("cursor", &[], ".cursor/cli-config.json", "\"Mcp(folklore:TOOL)\""),
+        ("opencode", &[], ".config/opencode/opencode.json", "\"folklore_TOOL\": \"allow\""),
+        ("copilot", &[], ".copilot/hooks/folklore.json", "TOOL"),
+    ] {
+        let run = |words: &[&str]| run(&node, &[words, &[client], flags].concat()).ok();
+        let approved = || {
+            let text = fs::read_to_string(node.scratch().join(file)).unwrap_or_default();
+            ["recall", "teach", "feedback", "end_run"].map(|tool| text.contains(&rule.replace("TOOL", tool)))
+        };
+        assert!(!run(&["install", "--no-mcp"]).stdout.contains("approved"));
+        run(&["install", "--dry-run"]);
+        assert_eq!(approved(), [false; 4], "{client}");
+        assert!(run(&["install"]).stdout.contains("without a prompt: recall, teach, feedback."));
+        assert_eq!(approved(), [true, true, true, false], "{client}");
+        assert_eq!(run(&["install", "--json"]).json()["changed"], false, "{client}");
+        run(&["uninstall"]);
+        assert_eq!(approved(), [false; 4], "{client}");
+        assert_eq!(run(&["uninstall", "--json"]).json()["changed"], false, "{client}");
+    }
+}
+
+#[test]
+fn the_users_own_rules_and_plugin_are_kept() {
+    let node = Node::unmade("data");
+    for (client, file, original) in [
+        ("claude-code", CLAUDE, "{\n  \"permissions\": {\n    \"allow\": [\n      \"Bash\"\n    ]\n  }\n}\n"),
+        (
+            "opencode",
+            ".config/opencode/opencode.jsonc",
+            "{\n  \"permission\": {\n    \"folklore_teach\": \"deny\"\n  }\n}\n",
+        ),
+        ("codex", CODEX, "[mcp_servers.other.tools.teach]\napproval_mode = 'prompt'\n"),
+    ] {
+        write(&node, file, original);
+        run(&node, &["install", client]).ok();
+        assert!(read(&node, file).contains("recall") && !read(&node, file).contains("teach\": \"allow"));
+        run(&node, &["uninstall", client]).ok();
+        assert_eq!(read(&node, file), original);
+    }
+    let plugin = write(&node, ".config/opencode/plugins/folklore.js", "// Mine\n");
+    assert!(run(&node, &["install", "opencode"]).code(1).one_line().contains("not written by Folklore"));
+    run(&node, &["uninstall", "opencode"]).ok();
+    assert!(plugin.exists());
+}
+
+/// The result and the detail of `doctor`'s check of one client.
+fn hook_check(node: &Node, client: &str) -> (bool, String) {
+    let report = run(node, &["doctor", "--json"]).json();
+    let check = report["checks"].as_array().unwrap().iter().find(|check| check["name"] == format!("hooks {client}"));
+    (check.unwrap()["ok"] == true, text(&check.unwrap()["detail"]))
+}
+
+#[test]
+fn doctor_names_the_events_that_an_earlier_install_lacks() {
+    let node = Node::started("data");
+    for client in ["claude-code", "gemini", "opencode", "copilot"] {
+        run(&node, &["install", client]).ok();
+        assert!(hook_check(&node, client).0, "{client}");
+    }
+    let mut earlier = settings(&node, CLAUDE);
+    earlier["hooks"].as_object_mut().unwrap().retain(|event, _| !event.starts_with("Subagent"));
+    write(&node, CLAUDE, earlier.to_string());
+    let (ok, detail) = hook_check(&node, "claude-code");
+    assert!(
+        !ok && detail.contains("SubagentStart, SubagentStop") && detail.contains("install claude-code"),
+        "{detail}"
+    );
+    run(&node, &["install", "claude-code"]).ok();
+    assert!(hook_check(&node, "claude-code").0);
+}
+
+#[test]
+fn doctor_reports_the_hooks_that_codex_does_not_trust() {
+    let node = Node::unmade("data");
+    let hooks = |timeout| {
+        let handler = json!({"type": "command", "command": "folklore hook codex", "timeout": timeout});
+        write(&node, ".codex/hooks.json", json!({"hooks": {"PostToolUse": [{"hooks": [handler]}]}}).to_string())
+    };
+    let is_reported = || {
+        let mut command = folklore(["doctor"]);
+        command.env("HOME", node.scratch()).env_remove("XDG_DATA_HOME").current_dir(node.scratch());
+        finish(command, None).stdout.contains("untrusted hooks for PostToolUse")
+    };
+    let key = format!("{}:post_tool_use:0:0", hooks(5).display());
+    write(&node, ".codex/sessions/rollout.jsonl", "");
+    assert!(is_reported());
+    let hash = "sha256:4cb7de81637814bf1c92169ebb5d37dd17fb6cda5ba763220e3e89abaee3442a";
+    write(&node, CODEX, format!("[hooks.state.'{key}']\ntrusted_hash = '{hash}'\n"));
+    assert!(!is_reported());
+    hooks(6);
+    assert!(is_reported());
+}
+
+#[test]
+fn the_plugins_register_the_same_events_as_install() {
+    let node = Node::unmade("data");
+    for (client, plugin) in [
+        ("claude-code", "folklore/hooks/claude-code.json"),
+        ("codex", "folklore/hooks/codex.json"),
+        ("copilot", "folklore/hooks/copilot.json"),
+        ("gemini", "gemini/hooks/hooks.json"),
+    ] {
+        let report = run(&node, &["install", client, "--json"]).ok().json();
+        let installed = read(&node, &text(&report["settings"]));
+        let command = text(&report["command"]);
+        let installed = installed.replace(command.trim_end_matches(" || true"), &format!("folklore hook {client}"));
+        let installed: Value = serde_json::from_str(&installed).unwrap();
+        let plugin = settings(&node, workspace().join("deploy/plugins").join(plugin).to_str().unwrap());
+        for (event, handlers) in installed["hooks"].as_object().unwrap() {
+            assert_eq!(&plugin["hooks"][event], handlers, "{client}");
+        }
+    }
+}
+
+#[test]
+fn a_codex_script_is_imported_as_the_commands_and_patches_that_it_ran() {
+    let node = Node::started("node");
+    let response = |payload| json!({"type": "response_item", "payload": payload});
+    let item = |item| json!({"type": "event_msg", "payload": {"type": "item_completed", "item": item}});
+    let command = |id, command, code, output| {
+        let argv = json!(["/bin/bash", "-lc", command]);
+        item(
+            json!({"type": "CommandExecution", "id": id, "command": argv, "exit_code": code, "aggregated_output": output}),
+        )
+    };
+    let changes = json!({"/app/NOTES": {"type": "update", "unified_diff": "@@ -1 +1 @@\n-old\n+new\n"}});
+    let task = json!([{"type": "input_text", "text": "Task name: /root/a\nPayload:\nBack up the assets"}]);
+    let lines = [
+        json!({"type": "session_meta", "payload": {"id": "s", "cwd": "/app", "source": {"subagent": {}}}}),
+        response(json!({"type": "agent_message", "recipient": "/root/a", "content": task})),
+        response(
+            json!({"type": "custom_tool_call", "call_id": "c", "name": "exec", "input": "await Promise.all(jobs)"}),
+        ),
+        item(json!({"type": "FileChange", "id": "1", "changes": changes, "status": "completed", "stdout": "Success."})),
+        command("2", "cp assets backup", 1, "cp: -r not specified; omitting directory 'assets'"),
+        command("3", "cp -r assets backup", 0, ""),
+        response(json!({"type": "custom_tool_call_output", "call_id": "c", "output": "Script completed\nOutput:\n"})),
+    ];
+    let rollout = write(&node, "rollout.jsonl", lines.map(|line| line.to_string()).join("\n"));
+    node.run(["import", rollout.to_str().unwrap()]).ok();
+    assert!(node.run(["export"]).ok().stdout.contains("add `-r`"));
+    let attempts = node.json(["attempts", "Back up the assets", "--scope", "local"]);
+    let run = node.run(["refine", &text(&attempts["tasks"][0]["runs"][0]["run"])]).ok().stdout;
+    assert!(run.contains(r"*** Update File: NOTES") && !run.contains("Promise.all"), "{run}");
 }
 
 const TASK: &str = "Generate the quarterly report";

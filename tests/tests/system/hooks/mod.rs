@@ -1,12 +1,14 @@
 //! `folklore hook`, driven the way coding agents drive it.
 
 mod briefing;
+mod clients;
 mod contracts;
 pub mod conversation;
 mod danger;
 mod episodes;
 mod injection;
 mod privacy;
+mod recordings;
 mod reliability;
 mod retention;
 mod sharing;
