@@ -2,6 +2,7 @@
 //!
 //! A table is JSON, JSON lines or CSV, detected from the content, or a folder of such files.
 
+mod agent;
 mod report;
 mod row;
 mod spreadsheet;
@@ -57,9 +58,8 @@ pub enum OutcomesError {
 
 /// A label table, by task key.
 ///
-/// Rows may name the agent (`model` or `agent`), so that one table can label several agents' runs of one task. A task
-/// with one row is labelled whatever agent the row names: a table of one submission often spells the agent in another
-/// way than the trajectories do. A task with several rows is labelled only where a row names the run's agent.
+/// Rows may name the agent (`model` or `agent`), so that one table can label several agents' runs of one task. A row
+/// never labels a run of another model, but it may spell the name differently, as tables of submissions often do.
 #[derive(Debug, Clone, Default)]
 pub struct Outcomes {
     file: String,
@@ -157,8 +157,7 @@ impl Outcomes {
         // A session's verdict says nothing about the tasks that it gave to subagents.
         let session = session::session_id(run).filter(|_| !run.source.contains(session::SIDECHAIN));
         let Some(rows) = session.and_then(find).or_else(|| find(&run.task_key)) else { return false };
-        let only = rows.values().next().filter(|_| rows.len() == 1);
-        let Some(label) = rows.get(&run.agent).or(only).or_else(|| rows.get("")) else { return false };
+        let Some(label) = agent::row_for(rows, &run.agent) else { return false };
         let old = std::mem::take(&mut run.outcome);
         run.outcome = RunOutcome {
             status: label.status,
@@ -254,7 +253,7 @@ mod tests {
     #[test]
     fn several_rows_of_one_task_are_told_apart_by_agent() {
         let table = r#"[{"id":"a","model":"m1","resolved":true},{"id":"a","agent":"m2","resolved":false,"reason":"too slow"},
-            {"id":"b","model":"other spelling","resolved":true}]"#;
+            {"id":"b","model":"Vendor/M-1","resolved":true}]"#;
         let table = Outcomes::parse(table.as_bytes(), "labels.json").unwrap();
         let labelled = |key: &str, agent: &str| {
             let mut run = Run { task_key: key.into(), agent: agent.into(), ..Run::default() };

@@ -11,6 +11,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 mod every;
+mod labels;
 mod real;
 mod samples;
 mod shapes;
