@@ -58,8 +58,8 @@ pub(super) struct InduceArgs {
     /// Kind of induction to perform
     #[arg(long, value_name = "WHAT", default_value = "lessons")]
     ask: Ask,
-    /// 'extractive', 'agent' (print the prompt for your own model), 'openai', 'gemini' or 'anthropic' [default: the
-    /// configured backend, or extractive]
+    /// 'extractive', 'agent' (print the prompt for your own model), 'openai', 'gemini', 'anthropic', 'claude-code',
+    /// 'codex' or 'gemini-cli' [default: the configured backend, or extractive]
     #[arg(long, value_name = "BACKEND")]
     backend: Option<String>,
     #[command(flatten)]

@@ -22,9 +22,9 @@ use crate::{
     detach,
     embedding::{EmbedderOptions, EmbedderSettings, local::LocalOptions},
     home::{DEFAULT_BANK, Home, HomeError, HomeLock},
-    induction::InductionOptions,
+    induction::{InductionOptions, config::PROVIDERS},
     network::Address,
-    service::{ChatProvider, Provider},
+    service::Provider,
     settings::{ServeSettings, UpOptions},
 };
 
@@ -100,11 +100,12 @@ pub(super) struct UpArgs {
     /// Vector dimension to request [default: the model's]
     #[arg(long, value_name = "N")]
     embedder_dim: Option<usize>,
-    /// Model service that extracts lessons when a run ends: 'openai' (any compatible /v1/chat/completions), 'gemini' or
-    /// 'anthropic'. The API key is read from --induce-key-file, or else from FOLKLORE_LLM_KEY, OPENAI_API_KEY,
+    /// Model that writes lessons in the background. Your own client needs no key: 'claude-code', 'codex' or
+    /// 'gemini-cli'. The APIs are 'openai' (any compatible /v1/chat/completions), 'anthropic' and 'gemini' (without a
+    /// model, the client). Their key is read from --induce-key-file, or else from FOLKLORE_LLM_KEY, OPENAI_API_KEY,
     /// GEMINI_API_KEY or ANTHROPIC_API_KEY
-    #[arg(long, value_name = "NAME")]
-    induce: Option<ChatProvider>,
+    #[arg(long, value_name = "NAME", value_parser = PROVIDERS)]
+    induce: Option<String>,
     /// Base URL of the induction service [default: the provider's]
     #[arg(long, value_name = "URL")]
     induce_url: Option<String>,
@@ -155,6 +156,30 @@ impl UpArgs {
         Config::load(dir, self.config.as_deref(), &self.given.0)
     }
 
+    fn induction(&self) -> Result<InductionOptions, String> {
+        let options = InductionOptions {
+            url: self.induce_url.clone(),
+            model: self.induce_model.clone(),
+            key_file: self.induce_key_file.clone(),
+            ..InductionOptions::default()
+        };
+        match &self.induce {
+            Some(name) => options.with_provider(name),
+            None => Ok(options),
+        }
+    }
+
+    /// Fails if `--induce` names a client that is not installed. For one from a file, the jobs wait instead, because a
+    /// coding agent may start the daemon with a shorter `PATH`.
+    fn check_induction(&self, home: &Home) -> Answer<()> {
+        let flags = self.induction().map_err(ApiError::bad_request)?;
+        // The daemon reports a damaged file.
+        match flags.over(home.induction_options().unwrap_or_default()).client().filter(|_| self.induce.is_some()) {
+            Some(client) => client.locate().map(drop).map_err(|error| ApiError::bad_request(error.to_string())),
+            None => Ok(()),
+        }
+    }
+
     fn is_local(&self) -> bool {
         self.embedder == Some(EmbedderChoice::Local)
     }
@@ -162,6 +187,8 @@ impl UpArgs {
 
 impl From<UpArgs> for UpOptions {
     fn from(args: UpArgs) -> Self {
+        // `check_induction` has reported an error.
+        let induction = args.induction().unwrap_or_default();
         let UpArgs {
             listen,
             no_listen,
@@ -189,13 +216,6 @@ impl From<UpArgs> for UpOptions {
             model: args.embedder_model,
             dim: args.embedder_dim,
             ..EmbedderOptions::default()
-        };
-        let induction = InductionOptions {
-            provider: args.induce,
-            url: args.induce_url,
-            model: args.induce_model,
-            key_file: args.induce_key_file,
-            ..InductionOptions::default()
         };
         Self {
             listen,
@@ -258,6 +278,7 @@ pub(super) fn run(args: UpArgs, verbose: u8, launch: impl Launch, context: &mut 
 }
 
 fn start(mut args: UpArgs, config: Config, json_log: bool, launch: impl Launch, context: &mut Context) -> Answer<u8> {
+    args.check_induction(&Home::at(&context.data()?).with_config(config.clone()))?;
     prepare_local_embedder(&mut args, &config, context)?;
     if args.detach {
         return wait(start_detached(args, config, context));

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 
-use crate::{network::Address, service::Endpoint};
+use crate::{induction::config::PROVIDERS, network::Address, service::Endpoint};
 
 use Kind::{Addresses, Bool, Choice, Count, List, Loopback, Number, Path, Secret, Socket, Text, Url};
 
@@ -91,7 +91,7 @@ pub(super) static SETTINGS: &[Setting] = &[
     row("embedder.texts_an_hour", Count).or("50000"),
     row("embedder.query_prefix", Text).tied(PROVIDER),
     row("embedder.document_prefix", Text).tied(PROVIDER),
-    row("induction.provider", Choice(&["openai", "gemini", "anthropic"])).flag("induce"),
+    row("induction.provider", Choice(&PROVIDERS)).flag("induce"),
     row("induction.url", Url).flag("induce_url").tied(PROVIDER),
     row("induction.model", Text).flag("induce_model").tied(PROVIDER),
     row("induction.key_file", Path).flag("induce_key_file").tied(&["provider", "url"]),
@@ -118,7 +118,7 @@ pub(super) const REQUIREMENTS: &[(&str, &[&str], &[&str])] = &[
     ("serve.tls_cert", &[], &["serve.tls_key"]),
     ("serve.tls_key", &[], &["serve.tls_cert"]),
     ("embedder.provider", &["openai", "gemini"], &["embedder.model"]),
-    ("induction.provider", &[], &["induction.model"]),
+    ("induction.provider", &["openai", "anthropic"], &["induction.model"]),
 ];
 
 const fn row(key: &'static str, kind: Kind) -> Setting {

@@ -63,7 +63,11 @@ impl Site {
         }
         let notice = home.daemon().map_err(|error| fail(error.to_string()))?;
         let notice = notice.ok_or_else(|| fail("the daemon did not say where it answers".into()))?;
-        let client = reqwest::Client::builder().no_proxy().build().map_err(|error| fail(error.to_string()))?;
+        let client = reqwest::Client::builder()
+            .no_proxy()
+            .tls_certs_only([])
+            .build()
+            .map_err(|error| fail(error.to_string()))?;
         let id = home.node().map_err(|error| fail(error.to_string()))?.to_string();
         Ok(Self { name, dir, id, notice, client, process })
     }

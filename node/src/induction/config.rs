@@ -8,15 +8,21 @@ use serde_json::{Map, Value};
 use super::Tuning;
 use crate::{
     json,
-    service::{ChatConfig, ChatModel, ChatProvider, Endpoint, Secret, chat::MAX_ANSWER_TOKENS},
+    service::{
+        ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
+        chat::{MAX_ANSWER_TOKENS, check_model_name},
+        headless::Client,
+    },
 };
 
+/// The names of the APIs and clients that can be asked.
+pub(crate) const PROVIDERS: [&str; 6] = ["openai", "gemini", "anthropic", "claude-code", "codex", "gemini-cli"];
 /// Calls in an hour when the configuration does not say.
 pub const DEFAULT_CALLS_AN_HOUR: u32 = 1_000;
 /// Tokens in an hour, prompts and answers, when the configuration does not say: as many calls of 4,000 each.
 pub const DEFAULT_TOKENS_AN_HOUR: u64 = 4_000_000;
-/// Seconds that one call may take when the configuration does not say.
-pub const DEFAULT_TIMEOUT_S: u64 = 120;
+/// Seconds that one call may take when the configuration does not say; the providers' own libraries wait as long.
+pub const DEFAULT_TIMEOUT_S: u64 = 600;
 /// The default for a self-hosted model, which may run on a CPU.
 pub(super) const SELF_HOSTED_TIMEOUT_S: u64 = 1_800;
 /// Most seconds that one call may take.
@@ -30,7 +36,7 @@ pub const PROMPT_BYTES: std::ops::RangeInclusive<usize> = 4 * 1024..=1024 * 1024
 ///
 /// ```json
 /// {"provider": "openai", "url": "http://127.0.0.1:11434", "model": "qwen3:8b", "key_file": "/run/secrets/llm",
-///  "ended": true, "judge": true, "procedures": false, "prompt_bytes": 49152, "timeout_s": 120,
+///  "ended": true, "judge": true, "procedures": false, "prompt_bytes": 49152, "timeout_s": 600,
 ///  "calls_an_hour": 1000, "tokens_an_hour": 4000000}
 /// ```
 ///
@@ -85,12 +91,43 @@ impl InductionOptions {
         let mut fields: Map<String, Value> = json::read(text).map_err(|error| error.to_string())?;
         json::read::<Tuning>(text).map_err(|error| error.to_string())?.check()?;
         fields.retain(|key, _| !Tuning::KEYS.contains(&key.as_str()));
+        let provider = fields.remove("provider").unwrap_or_default();
         let options: Self = serde_path_to_error::deserialize(Value::from(fields)).map_err(|error| error.to_string())?;
-        if options.provider.is_none() {
-            return Err("it names no provider: openai, gemini or anthropic".into());
-        }
+        let options = options.with_provider(provider.as_str().unwrap_or_default())?;
         options.check()?;
         Ok(options)
+    }
+
+    /// Selects one of [`PROVIDERS`].
+    pub(crate) fn with_provider(self, name: &str) -> Result<Self, String> {
+        if let Some(client) = Client::named(name) {
+            if self.url.is_some() || self.key_file.is_some() {
+                return Err(format!("{name} uses its own login and settings, so it takes no URL or key file"));
+            }
+            return Ok(Self { provider: Some(client.provider()), url: Some(client.url()), ..self });
+        }
+        let unknown = || format!("provider must be one of {}", PROVIDERS.join(", "));
+        Ok(Self { provider: Some(ChatProvider::named(name).ok_or_else(unknown)?), ..self })
+    }
+
+    /// The name of the API or client, as in [`PROVIDERS`].
+    pub(crate) fn provider_name(&self) -> Option<&'static str> {
+        self.client().map(Client::name).or(self.provider.map(ChatProvider::as_str))
+    }
+
+    /// The client that is asked instead of an API. `gemini` names both, and the API needs a model.
+    pub(crate) fn client(&self) -> Option<Client> {
+        let is_bare = self.url.is_none() && self.model.is_none() && self.key_file.is_none();
+        self.named_client().or((is_bare && self.provider == Some(ChatProvider::Gemini)).then_some(Client::GeminiCli))
+    }
+
+    fn named_client(&self) -> Option<Client> {
+        self.url.as_deref().and_then(Client::at)
+    }
+
+    /// Whether `other` names the same API or client.
+    pub(crate) fn has_provider_of(&self, other: &Self) -> bool {
+        self.provider == other.provider && self.named_client() == other.named_client()
     }
 
     fn check(&self) -> Result<(), String> {
@@ -111,7 +148,7 @@ impl InductionOptions {
     #[must_use]
     pub fn over(self, file: Self) -> Self {
         let provider = self.provider.or(file.provider);
-        let same = provider == file.provider;
+        let same = self.provider.is_none() || self.has_provider_of(&file);
         let address = |url: Option<&String>| {
             let url = url.map(String::as_str).or(provider.map(ChatProvider::default_url));
             url.map(|url| url.trim_end_matches('/').to_owned())
@@ -146,7 +183,12 @@ impl InductionOptions {
     /// When they do not name a model that could be asked, in words for the user.
     pub fn target(&self) -> Result<Target, String> {
         self.check()?;
-        let provider = self.provider.ok_or("no provider is named: openai, gemini or anthropic")?;
+        if let Some(client) = self.client() {
+            self.model.as_deref().map(check_model_name).transpose()?;
+            let model = self.model.clone().unwrap_or_default();
+            return Ok(Target { provider: client.provider(), url: client.url(), model });
+        }
+        let provider = self.provider.ok_or_else(|| format!("no provider is named: {}", PROVIDERS.join(", ")))?;
         let model = self.model.clone().ok_or_else(|| format!("{} needs a model: --model NAME", provider.as_str()))?;
         let target = Target { provider, url: self.url.clone().unwrap_or_else(|| provider.default_url().into()), model };
         target.chat(None).map(|_| target)
@@ -161,9 +203,9 @@ pub const MIN_TOKENS: u64 = 2 * MAX_ANSWER_TOKENS as u64;
 pub struct Target {
     /// The interface.
     pub provider: ChatProvider,
-    /// Base address.
+    /// Base address, or `client:NAME` for a coding agent that is run headless.
     pub url: String,
-    /// The model's name.
+    /// The model's name; empty for a client's own choice.
     pub model: String,
 }
 
@@ -171,12 +213,20 @@ impl Target {
     /// What lessons say drew them.
     #[must_use]
     pub fn name(&self) -> String {
-        format!("{}:{}", self.provider.as_str(), self.model)
+        match self.client() {
+            Some(client) if self.model.is_empty() => client.name().to_owned(),
+            Some(client) => format!("{}:{}", client.name(), self.model),
+            None => format!("{}:{}", self.provider.as_str(), self.model),
+        }
+    }
+
+    pub(crate) fn client(&self) -> Option<Client> {
+        Client::at(&self.url)
     }
 
     /// The model and its URL, for display.
     pub(crate) fn describe(&self) -> String {
-        format!("{} at {}", self.name(), self.url)
+        if self.client().is_some() { self.name() } else { format!("{} at {}", self.name(), self.url) }
     }
 
     pub(super) fn is_self_hosted(&self) -> bool {
@@ -232,7 +282,7 @@ mod tests {
             let error = options(json).unwrap_err();
             assert!(error.contains(says), "{json}: {error}");
         }
-        assert!(options(r#"{"provider":"gemini"}"#).unwrap().target().unwrap_err().contains("--model"));
+        assert!(options(r#"{"provider":"anthropic"}"#).unwrap().target().unwrap_err().contains("--model"));
     }
 
     #[test]

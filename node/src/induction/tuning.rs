@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::Target;
-use crate::service::{ChatProvider, chat::Sampling};
+use crate::service::{chat::Sampling, headless::Client};
 
 /// The most jobs that run at once, over all services.
 pub(super) const MAX_CONCURRENCY: usize = 16;
@@ -15,7 +15,7 @@ const MIN_CONTEXT_TOKENS: u64 = 1024;
 /// Separate from [`InductionOptions`](super::InductionOptions), whose public fields are fixed.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(crate) struct Tuning {
-    provider: Option<ChatProvider>,
+    provider: Option<String>,
     temperature: Option<f64>,
     reasoning_effort: Option<String>,
     context_tokens: Option<u64>,
@@ -40,7 +40,12 @@ impl Tuning {
 
     /// The settings apply only to the provider that the file names.
     fn of(&self, target: &Target) -> Option<&Self> {
-        (self.provider == Some(target.provider)).then_some(self)
+        let name = self.provider.as_deref()?;
+        let is_named = match Client::named(name) {
+            Some(client) => target.client() == Some(client),
+            None => name == target.provider.as_str(),
+        };
+        is_named.then_some(self)
     }
 
     pub(super) fn sampling(&self, target: &Target) -> Sampling {
@@ -52,9 +57,9 @@ impl Tuning {
         self.of(target)?.context_tokens
     }
 
-    /// A local server queues parallel requests, which then time out.
+    /// A local server queues parallel requests, which then time out. A client shares its rate limit with the user.
     pub(super) fn concurrency(&self, target: &Target) -> usize {
-        let default = if target.is_self_hosted() { 1 } else { HOSTED_CONCURRENCY };
+        let default = if target.is_self_hosted() || target.client().is_some() { 1 } else { HOSTED_CONCURRENCY };
         self.of(target).and_then(|tuning| tuning.concurrency).unwrap_or(default)
     }
 }

@@ -9,6 +9,7 @@
 
 mod conversation;
 mod host;
+mod model;
 mod scheduler;
 mod turns;
 

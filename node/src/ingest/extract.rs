@@ -5,9 +5,8 @@ use folklore_protocol::{BankId, LessonDraft, Outcome, RunDigest};
 
 use crate::{
     api::{self, Answer, ApiError},
-    induction::{AGENT, Ask, EXTRACTIVE, Induction, InductionOptions, Plan, Work},
+    induction::{AGENT, Ask, EXTRACTIVE, Induction, InductionOptions, Plan, Work, config::PROVIDERS},
     sanitize::brief,
-    service::ChatProvider,
 };
 
 /// The extractor of outcome-based lessons. Recovery and correction lessons always come from rules.
@@ -43,14 +42,14 @@ impl Backend {
     }
 
     fn model(provider: &str, model: &api::ModelRequest, configured: &InductionOptions) -> Answer<Self> {
-        let provider = ChatProvider::named(provider).ok_or_else(|| {
-            ApiError::bad_request(format!(
-                "no induction backend is called '{}': choose {EXTRACTIVE}, {AGENT}, openai, gemini, anthropic or none",
-                brief(provider)
-            ))
-        })?;
+        if !PROVIDERS.contains(&provider) {
+            return Err(ApiError::bad_request(format!(
+                "no induction backend is called '{}': choose {EXTRACTIVE}, {AGENT}, {} or none",
+                brief(provider),
+                PROVIDERS.join(", ")
+            )));
+        }
         let named = InductionOptions {
-            provider: Some(provider),
             url: model.base_url.clone(),
             model: model.model.clone(),
             judge: model.judge,
@@ -58,8 +57,9 @@ impl Backend {
             prompt_bytes: model.prompt_bytes,
             ..InductionOptions::default()
         };
+        let named = named.with_provider(provider).map_err(ApiError::bad_request)?;
         // Another provider's URL and model are not defaults for this one.
-        let options = if configured.provider == Some(provider) { named.over(configured.clone()) } else { named };
+        let options = if named.has_provider_of(configured) { named.over(configured.clone()) } else { named };
         Plan::of(&options).map(Self::Model).map_err(ApiError::bad_request)
     }
 

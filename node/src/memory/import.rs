@@ -12,6 +12,7 @@ use folklore_protocol::BankId;
 use folklore_store::run::Run;
 use tokio::sync::mpsc;
 
+use super::{induce::check_client, jobs::Jobs};
 use crate::{
     api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile},
     formats::{self, FileError, Item, Outcomes, ReadOptions},
@@ -49,6 +50,7 @@ impl ImportOptions {
 pub(super) struct Importer {
     pub ingest: Ingest,
     pub induction: Arc<Induction>,
+    pub jobs: Arc<Jobs>,
 }
 
 impl Importer {
@@ -61,6 +63,7 @@ impl Importer {
         events: &mpsc::Sender<ImportEvent>,
     ) -> Answer<api::ImportReport> {
         let mut backend = Backend::named(&request.induce, &request.model, &self.induction.configured)?;
+        check_client(&backend, &self.induction, self.jobs.banks.view, request.dry_run)?;
         check_paths(request)?;
         self.ingest.check_may_write(&bank)?;
         let format = request.format.as_deref().map(formats::by_name).transpose();

@@ -13,6 +13,7 @@ use super::{
     blocking::BlockingPool,
     remote_runs::BankRun,
     run_finder::{RunFinder, is_id},
+    visibility::View,
 };
 use crate::{
     api::{self, Answer, ApiError},
@@ -22,7 +23,6 @@ use crate::{
     },
     ingest::{Backend, Ingest, Report, prompt_view},
     sanitize::Redactions,
-    service::ChatProvider,
 };
 
 pub(super) struct Inducer {
@@ -34,9 +34,10 @@ pub(super) struct Inducer {
 
 impl Inducer {
     pub async fn induce(self: &Arc<Self>, request: api::InduceRequest) -> Answer<api::InduceResponse> {
-        let configured = self.induction.configured.provider.map(ChatProvider::as_str);
+        let configured = self.induction.configured.provider_name();
         let name = request.backend.as_deref().or(configured).unwrap_or(EXTRACTIVE);
         let backend = Backend::named(name, &request.model, &self.induction.configured)?;
+        check_client(&backend, &self.induction, self.finder.banks.view, request.dry_run)?;
         let (selected, peers) = self.finder.select(request.runs.clone(), request.ask, request.scope).await?;
         let answer = self.pool.run(self, move |this| this.induce_from(&selected, &request, backend)).await?;
         Ok(api::InduceResponse { peers, ..answer })
@@ -172,6 +173,20 @@ impl Inducer {
             }
         }
     }
+}
+
+/// Refuses a client that is not installed. One that the daemon is not configured with runs under the user's login, so
+/// only a caller with full access may name it.
+pub(super) fn check_client(backend: &Backend, induction: &Induction, view: View, dry_run: bool) -> Answer<()> {
+    let Backend::Model(plan) = backend else { return Ok(()) };
+    let Some(client) = plan.target.client() else { return Ok(()) };
+    if induction.configured.client() != Some(client) && view != View::default() {
+        let name = client.name();
+        return Err(ApiError::refused(format!(
+            "this token may not start {name}: set induction.provider on the daemon"
+        )));
+    }
+    if dry_run { Ok(()) } else { client.locate().map(drop).map_err(|error| ApiError::bad_request(error.to_string())) }
 }
 
 /// The runs of each prompt: all together for a contrast, else one each.

@@ -1,6 +1,6 @@
 //! The job service: lists, retries and drops model jobs, and gives the worker access to runs and ingest.
 
-use std::sync::Arc;
+use std::{path::PathBuf, sync::Arc};
 
 use folklore_protocol::{BankId, LessonDraft, RunDigest};
 use folklore_store::{
@@ -204,6 +204,10 @@ impl JobHost for Arc<Jobs> {
         self.pool.run(self, move |this| Ok(this.induction.jobs.fail(&id, &reason)?)).await?;
         self.save_budget().await;
         Ok(())
+    }
+
+    fn scratch_dir(&self) -> PathBuf {
+        self.banks.home.dir().join(crate::upload::DIR)
     }
 
     async fn save_budget(&self) {

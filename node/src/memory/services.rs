@@ -192,7 +192,7 @@ impl Services {
         };
         let contexts =
             Contexts { ingest: ingest.clone(), episodes: episodes.clone(), banks: banks.clone(), deliveries };
-        let importer = Importer { ingest: ingest.clone(), induction: induction.clone() };
+        let importer = Importer { ingest: ingest.clone(), induction: induction.clone(), jobs: jobs.clone() };
         let admin = Admin {
             me,
             home: home.clone(),

@@ -21,6 +21,7 @@ const MAX_ERROR_BYTES: usize = 16 * 1024;
 /// Longest requested wait within a call. A longer one ends the call and is left to [`Service::retry_delay`].
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 const CHECK_MODEL: &str = "check the model's name and the key";
+const TIMED_OUT: &str = "it did not answer in time";
 const CHECK_API: &str = "check that it implements the configured API";
 
 /// How long a call may take and how often it is tried.
@@ -104,6 +105,11 @@ impl CallError {
         matches!(self, Self::Unreachable { unsent: true, .. })
     }
 
+    /// Whether the service got the request and may still have been working on it.
+    pub(crate) fn timed_out(&self) -> bool {
+        matches!(self, Self::Unreachable { reason, unsent: false, .. } if reason == TIMED_OUT)
+    }
+
     /// Whether the request may have been too large for the service.
     pub fn may_be_too_large(&self) -> bool {
         match self.cause() {
@@ -164,10 +170,10 @@ impl Service {
     pub fn new(base: &str, auth: Auth) -> Result<Self, String> {
         let endpoint = Endpoint::parse(base)?;
         // A redirect would carry the texts, and perhaps the key, to somewhere the user did not name.
-        let http = client_for(&endpoint.url)
-            .redirect(redirect::Policy::none())
-            .build()
-            .map_err(|error| format!("cannot create an HTTP client: {error}"))?;
+        let http =
+            client_for(&endpoint.url, |builder| builder.redirect(redirect::Policy::none())).map_err(|error| {
+                format!("cannot use HTTPS ({}): install root certificates, or set SSL_CERT_FILE", reason(&error))
+            })?;
         Ok(Self { http, endpoint, retry_at: Arc::default(), auth, header: None, max_answer: MAX_ANSWER_BYTES })
     }
 
@@ -268,9 +274,16 @@ impl Service {
 }
 
 /// An HTTP client that uses the environment's proxy, unless `url` is on this machine.
-pub(crate) fn client_for(url: &Url) -> ClientBuilder {
-    let builder = Client::builder().connect_timeout(Duration::from_secs(10));
-    if is_loopback(url) { builder.no_proxy() } else { builder }
+pub(crate) fn client_for(url: &Url, configure: impl Fn(ClientBuilder) -> ClientBuilder) -> reqwest::Result<Client> {
+    let builder = || {
+        let builder = configure(Client::builder().connect_timeout(Duration::from_secs(10)));
+        if is_loopback(url) { builder.no_proxy() } else { builder }
+    };
+    match builder().build() {
+        // The system has no root certificates. Plain HTTP needs them only for a proxy or a redirect.
+        Err(_) if url.scheme() == "http" => builder().tls_certs_only([]).build(),
+        built => built,
+    }
 }
 
 /// The bytes of a good answer; or what went wrong, and how long the service wants to be left alone.
@@ -322,7 +335,7 @@ async fn one_try(
 }
 
 /// A service's own words on one line, cut; control characters and credentials do not get through.
-fn words(bytes: &[u8]) -> String {
+pub(super) fn words(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     let visible: String = text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     let line = visible.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -333,7 +346,7 @@ fn words(bytes: &[u8]) -> String {
 /// The innermost reason of an error, without the address that the message names already.
 pub(crate) fn reason(error: &reqwest::Error) -> String {
     if error.is_timeout() {
-        return "it did not answer in time".into();
+        return TIMED_OUT.into();
     }
     let mut inner: &dyn std::error::Error = error;
     while let Some(source) = inner.source() {

@@ -137,8 +137,17 @@ pub(crate) fn estimate_tokens(text: &str) -> u64 {
 }
 
 /// A text as it may leave the node. What shows nothing goes first: it could hide a secret from the rules.
-fn outgoing(text: &str) -> String {
+pub(super) fn outgoing(text: &str) -> String {
     redact(&run::clean(text), Classes::ALL).text.into_owned()
+}
+
+/// A model's name becomes part of a URL or a command line, so it must not be able to lead elsewhere.
+pub(crate) fn check_model_name(name: &str) -> Result<(), String> {
+    let sound = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/' | '@');
+    if name.is_empty() || !name.chars().all(sound) || name.contains("..") {
+        return Err("the model needs a name of letters, digits and -_.:/@: --model NAME".into());
+    }
+    Ok(())
 }
 
 /// One more round of a talk: what the model had answered, and what is to be said to that.
@@ -175,11 +184,7 @@ impl ChatModel {
     /// # Errors
     /// When the configuration is not valid, in words for the user.
     pub fn new(config: ChatConfig) -> Result<Self, String> {
-        // It becomes part of an address at Gemini: nothing that could lead elsewhere.
-        let sound = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/' | '@');
-        if config.model.is_empty() || !config.model.chars().all(sound) || config.model.contains("..") {
-            return Err("the model needs a name of letters, digits and -_.:/@: --model NAME".into());
-        }
+        check_model_name(&config.model)?;
         let auth = Endpoint::parse(&config.url)?.auth(config.provider, config.key.clone());
         let service = Service::new(&config.url, auth)?.reading_at_most(MAX_ANSWER_BYTES);
         let service = match config.provider {
@@ -202,6 +207,11 @@ impl ChatModel {
     /// The context window in tokens, once the service has revealed it.
     pub(crate) fn context_window(&self) -> Option<u64> {
         self.manner.window()
+    }
+
+    /// The most tokens that the next answer may have.
+    pub(crate) fn answer_limit(&self) -> u32 {
+        self.manner.dialect().limit()
     }
 
     /// The wait that the service asked for.
@@ -264,7 +274,10 @@ impl ChatModel {
             let error = match self.service.post_while::<Value>(&path, &Ordered(&body), patience, again).await {
                 Ok(response) => {
                     self.manner.accept(dialect);
-                    return self.read(&response, &path, dialect, estimate).await;
+                    return match self.continued(response, (&path, body), patience).await {
+                        Ok(response) => self.read(&response, &path, dialect, estimate).await,
+                        Err(error) => Asked { answer: Err(error), tokens: None },
+                    };
                 }
                 Err(error) => error,
             };
@@ -282,8 +295,14 @@ impl ChatModel {
         }
     }
 
-    /// The dialect to try after `error`, if it is about the output limit or the schema.
+    /// The dialect to try after `error`, if it is about `store`, the output limit or the schema.
     fn relax(&self, dialect: Dialect, error: &CallError, sent_schema: bool) -> Option<Dialect> {
+        if let CallError::Refused { status: 400 | 422, words, .. } = error
+            && self.may_omit_store(dialect)
+            && words.split(|c: char| !c.is_alphanumeric()).any(|word| word == "store")
+        {
+            return Some(Dialect { omits_store: true, ..dialect });
+        }
         let refuses_greedy = self.is_greedy(dialect) && error.cause() == Some(Cause::Setting);
         if sent_schema && (refuses_greedy || error.cause() == Some(Cause::Schema)) {
             return Some(Dialect { schema: dialect.schema + 1, ..dialect });

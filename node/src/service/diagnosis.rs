@@ -15,6 +15,8 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(3600);
 pub(super) const OVERFLOW: &str = "the prompt exceeds the context window";
 pub(super) const FILTERED: &str = "declined by the model or its content filter";
 pub(super) const LOOPING: &str = "the model repeats itself";
+pub(super) const GREEDY_LOOP: &str = "the model's reasoning loops at temperature 0, which is no longer sent";
+pub(super) const SUSPENDED: &str = "the account is limited or disabled";
 pub(super) const CUT_OFF: &str = "it was cut off";
 
 /// What a failed call means for the next one.
@@ -37,7 +39,7 @@ pub(crate) enum Cause {
 /// Lowercase phrases; the first match wins.
 const PHRASES: &[(Cause, &[&str])] = &[
     (Cause::Filtered, &[FILTERED, "content_filter", "content filter", "content management policy", "usage policy"]),
-    (Cause::Account, &["api key", "api_key", "credit balance", "usage limits", "failed_precondition"]),
+    (Cause::Account, &["api key", "api_key", "credit balance", "usage limits", "failed_precondition", SUSPENDED]),
     (Cause::Overflow, &["context length", "context_length", "context size", "context window", "context limit"]),
     (Cause::Overflow, &["is too long", "too large to process", "request too large", "input token count"]),
     (Cause::Overflow, &["maximum input length", "maximum model length"]),
@@ -49,7 +51,7 @@ const PHRASES: &[(Cause, &[&str])] = &[
 ];
 
 impl Cause {
-    pub(super) fn of(message: &str) -> Option<Self> {
+    pub(crate) fn of(message: &str) -> Option<Self> {
         let message = message.to_lowercase();
         let found = PHRASES.iter().find(|(_, phrases)| phrases.iter().any(|phrase| message.contains(phrase)));
         found.map(|(cause, _)| *cause)
@@ -58,7 +60,7 @@ impl Cause {
     pub(super) fn remedy(self) -> &'static str {
         match self {
             Self::Filtered => "use another model for this text",
-            Self::Account => "check the key and the account's balance",
+            Self::Account => "check the key, the account's balance, and that the model is available to it",
             Self::Overflow => "give the server a larger context window",
             Self::Setting => "check temperature and reasoning_effort in induction.json",
             Self::Schema => "check that the server supports JSON schemas",

@@ -7,6 +7,8 @@
 //!          → {embeddings: [{values: [number]}]}
 //! vertex   POST {base}/publishers/google/models/{model}:predict  {instances: [{content, task_type}], parameters}
 //!          → {predictions: [{embeddings: {values: [number]}}]}
+//!          POST {base}/publishers/google/models/{model}:embedContent  {content, embedContentConfig}  (newer models)
+//!          → {embedding: {values: [number]}}
 //! ```
 //!
 //! Vectors are matched to texts by index if the response has indexes. Each text must get one finite, non-zero vector of
@@ -196,6 +198,18 @@ impl RemoteEmbedder {
                 let answer: OpenAiAnswer = self.service.post("/v1/embeddings", &body, patience).await?;
                 in_order(answer, texts.len()).map_err(|reason| self.bad(reason))?
             }
+            Provider::Gemini if self.service.endpoint.is_vertex() && refuses_predict(&self.config.model) => {
+                let mut options = json!({"taskType": task, "autoTruncate": true});
+                if let Some(dim) = self.config.dim {
+                    options["outputDimensionality"] = dim.into();
+                }
+                let (path, mut vectors) = (format!("{model_path}:embedContent"), Vec::new());
+                for text in texts {
+                    let body = json!({"content": {"parts": [{"text": text}]}, "embedContentConfig": options});
+                    vectors.push(self.service.post::<VertexContent>(&path, &body, patience).await?.embedding.values);
+                }
+                vectors
+            }
             Provider::Gemini if self.service.endpoint.is_vertex() => {
                 let instances: Value = texts.iter().map(|text| json!({"content": text, "task_type": task})).collect();
                 let mut body = json!({"instances": instances, "parameters": {"autoTruncate": true}});
@@ -262,6 +276,12 @@ impl RemoteEmbedder {
     }
 }
 
+/// Whether Vertex AI serves a model only through `:embedContent`, as it does Gemini's from the second generation on.
+fn refuses_predict(model: &str) -> bool {
+    let is_first_generation = ["gemini-embedding-001", "gemini-embedding-exp"].iter().any(|name| model.contains(name));
+    model.contains("gemini") && !is_first_generation || model.ends_with("-maas")
+}
+
 /// A text as it may leave the node: no credentials, nothing that tells who or where, within the limit, never empty (some
 /// services refuse a whole batch for one empty text).
 fn outgoing(text: &str) -> String {
@@ -303,6 +323,11 @@ struct VertexPrediction {
     embeddings: GeminiVector,
 }
 
+#[derive(Deserialize)]
+struct VertexContent {
+    embedding: GeminiVector,
+}
+
 /// The vectors by their numbers, or as they come where no one is numbered.
 fn in_order(answer: OpenAiAnswer, wanted: usize) -> Result<Vec<Vec<f32>>, String> {
     if answer.data.len() != wanted {
@@ -313,7 +338,8 @@ fn in_order(answer: OpenAiAnswer, wanted: usize) -> Result<Vec<Vec<f32>>, String
     }
     let mut places: Vec<Option<Vec<f32>>> = vec![None; wanted];
     for one in answer.data {
-        let place = one.index.and_then(|index| places.get_mut(index)).ok_or("a vector index outside the batch")?;
+        // Services that derive their JSON from protocol buffers omit a zero.
+        let place = places.get_mut(one.index.unwrap_or(0)).ok_or("a vector index outside the batch")?;
         if place.replace(one.embedding).is_some() {
             return Err("two vectors for one text".into());
         }

@@ -1,13 +1,14 @@
 //! HTTP clients for external chat and embedding models.
 //!
 //! [`call`] sends one JSON request with retries. [`chat`] builds completions on it, and [`embed`] embeds texts through
-//! a [`Provider`]. Services are untrusted: responses are size-limited and validated, and every request has a timeout.
+//! a [`Provider`]. `headless` runs the user's coding agent in place of a chat service. Services are untrusted: responses are size-limited and validated, and every request has a timeout.
 
 pub mod call;
 pub mod chat;
 mod diagnosis;
 pub mod embed;
 mod endpoint;
+pub(crate) mod headless;
 
 use std::{
     fmt,

@@ -101,7 +101,8 @@ impl Download {
             fs::remove_dir_all(&staging)?;
         }
         tracing::info!(repository, "downloading the embedding model");
-        Ok(Self { http: client_for(&base).read_timeout(STALL_TIMEOUT).build()?, base, staging, show_progress })
+        let http = client_for(&base, |builder| builder.read_timeout(STALL_TIMEOUT))?;
+        Ok(Self { http, base, staging, show_progress })
     }
 
     async fn model(&self) -> Result<(), HubError> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use folklore_store::run::Run;
 
-use super::{Induction, host::JobHost};
+use super::{Induction, host::JobHost, model::Model};
 use crate::{
     induction::{
         Ask, Work, answer,
@@ -15,6 +15,7 @@ use crate::{
     service::{
         CallError, Cause, ChatModel, Patience,
         chat::{Asked, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
+        headless::{ClientError, ClientModel},
     },
 };
 
@@ -24,6 +25,10 @@ pub(super) enum ConversationError {
     OverBudget,
     #[error(transparent)]
     Call(CallError),
+    #[error(transparent)]
+    Client(ClientError),
+    #[error("the model did not answer within {0} s; raise induction.timeout_s, or lower induction.reasoning_effort")]
+    TimedOut(u64),
     #[error("the model gave no usable verdict, twice: {0}")]
     NoVerdict(String),
     #[error("the model gave no usable lesson, twice: {}", .0.join("; "))]
@@ -32,16 +37,35 @@ pub(super) enum ConversationError {
     TooLong,
 }
 
+impl ConversationError {
+    pub fn cause(&self) -> Option<Cause> {
+        match self {
+            Self::Call(error) => error.cause(),
+            Self::Client(ClientError::Failed { message, .. }) => Cause::of(message),
+            _ => None,
+        }
+    }
+
+    /// Whether no model worked on the request.
+    fn reached_nobody(&self) -> bool {
+        match self {
+            Self::Call(error) => error.reached_nobody(),
+            Self::Client(error) => !matches!(error, ClientError::BadOutput(..)),
+            _ => false,
+        }
+    }
+}
+
 pub(super) struct Conversation<'a> {
     pub induction: &'a Induction,
-    pub model: &'a ChatModel,
+    pub model: &'a Model,
     pub work: &'a Work,
 }
 
 impl Conversation<'_> {
     /// Labels `run` with the model's verdict. Returns false if the model cannot judge it.
     pub async fn verdict(&self, run: &mut Run) -> Result<bool, ConversationError> {
-        let by = self.model.name();
+        let by = self.work.target.name();
         let read =
             |text: &str, run: &mut Run| answer::verdict(text).and_then(|parsed| check::verdict(&parsed, run, &by));
         let first = self.ask(Ask::Judge, &[run], &[]).await?;
@@ -57,7 +81,7 @@ impl Conversation<'_> {
     /// Asks for lessons, and keeps the better answer if an objection was needed.
     pub async fn lessons(&self, runs: &[Run], host: &impl JobHost) -> Result<Checked, ConversationError> {
         let runs: Vec<&Run> = runs.iter().collect();
-        let by = self.model.name();
+        let by = self.work.target.name();
         let read = |text: &str| read_lessons(text, self.work.ask, &runs, &by, &|id| host.injected_lesson(id));
         let first = self.ask(self.work.ask, &runs, &[]).await?;
         let before = read(&first);
@@ -89,7 +113,7 @@ impl Conversation<'_> {
             let prompt = prompt.ok_or(ConversationError::TooLong)?;
             let tokens = prompt.tokens() + history;
             match self.call(&prompt, &schema::of(ask, &prompt, runs), replies, tokens).await {
-                Err(ConversationError::Call(error)) if error.cause() == Some(Cause::Overflow) => {
+                Err(error) if error.cause() == Some(Cause::Overflow) => {
                     room = self.prompt_room().min(tokens * 3 / 4);
                     tracing::info!(tokens, room, "the prompt exceeds the context window; shortening it");
                 }
@@ -100,7 +124,8 @@ impl Conversation<'_> {
 
     /// The tokens available to a prompt. A quarter of the window is left for the answer.
     fn prompt_room(&self) -> u64 {
-        let windows = [self.induction.tuning.context_tokens(&self.work.target), self.model.context_window()];
+        let learned = self.model.api().and_then(ChatModel::context_window);
+        let windows = [self.induction.tuning.context_tokens(&self.work.target), learned];
         windows.into_iter().flatten().min().map_or(u64::MAX, |window| window / 4 * 3)
     }
 
@@ -112,43 +137,93 @@ impl Conversation<'_> {
         replies: &[Reply<'_>],
         tokens: u64,
     ) -> Result<String, ConversationError> {
-        let limit = tokens + u64::from(MAX_ANSWER_TOKENS);
+        let limit = reservation(tokens);
         if !self.induction.state().budget.take(self.work.import, limit) {
             return Err(ConversationError::OverBudget);
         }
         self.induction.state().used.calls += 1;
-        let patience = Patience { timeout: self.timeout(), ..Patience::BACKGROUND };
-        let again = |error: &CallError| {
-            let (mut state, used) = (self.induction.state(), failed_call_cost(error, tokens));
-            // A try that never reached the service is not charged to the import.
-            let import = self.work.import.filter(|_| !error.reached_nobody());
-            let free = state.budget.take_again(import, limit, used);
-            if free {
-                state.used.calls += 1;
-                state.used.tokens += used;
-            }
-            free
+        let (answer, used) = match self.model {
+            Model::Api(model) => self.call_api(model, prompt, schemas, replies, tokens).await,
+            Model::Client(client) => self.call_client(client, prompt, replies, tokens).await,
         };
-        let asked = self.model.ask_for(Some(schemas), prompt, replies, patience, &again).await;
-        let used = cost(&asked, tokens);
         let mut state = self.induction.state();
         state.budget.settle(self.work.import, limit, used);
-        if asked.answer.as_ref().is_err_and(CallError::reached_nobody) {
+        if answer.as_ref().is_err_and(ConversationError::reached_nobody) {
             state.budget.reached_nobody(self.work.import);
         }
         state.used.tokens += used;
         drop(state);
         // Other jobs may be waiting for the tokens that were reserved.
         self.induction.wake.notify_one();
-        asked.answer.map_err(ConversationError::Call)
+        answer
+    }
+
+    /// The answer, and the tokens of the last try. Earlier tries are charged here.
+    async fn call_api(
+        &self,
+        model: &ChatModel,
+        prompt: &Prompt,
+        schemas: &Schemas,
+        replies: &[Reply<'_>],
+        tokens: u64,
+    ) -> (Result<String, ConversationError>, u64) {
+        let patience = Patience { timeout: self.timeout(), ..Patience::BACKGROUND };
+        let again = |error: &CallError| {
+            // The scheduler limits how often a job may time out.
+            if error.timed_out() {
+                return false;
+            }
+            let (mut state, used) = (self.induction.state(), failed_call_cost(error, tokens));
+            // A try that never reached the service is not charged to the import.
+            let import = self.work.import.filter(|_| !error.reached_nobody());
+            let free = state.budget.take_again(import, reservation(tokens), used);
+            if free {
+                state.used.calls += 1;
+                state.used.tokens += used;
+            }
+            free
+        };
+        let asked = model.ask_for(Some(schemas), prompt, replies, patience, &again).await;
+        let used = cost(&asked, tokens);
+        let timed_out = ConversationError::TimedOut(patience.timeout.as_secs());
+        (asked.answer.map_err(|error| if error.timed_out() { timed_out } else { ConversationError::Call(error) }), used)
+    }
+
+    async fn call_client(
+        &self,
+        client: &ClientModel,
+        prompt: &Prompt,
+        replies: &[Reply<'_>],
+        tokens: u64,
+    ) -> (Result<String, ConversationError>, u64) {
+        let timeout = self.timeout();
+        match client.ask(prompt, replies, timeout).await {
+            Ok(answer) => {
+                let used = answer.tokens.unwrap_or_else(|| tokens + estimate_tokens(&answer.text));
+                (Ok(answer.text), used)
+            }
+            Err(ClientError::TimedOut(_)) => (Err(ConversationError::TimedOut(timeout.as_secs())), reservation(tokens)),
+            Err(error @ ClientError::BadOutput(..)) => (Err(ConversationError::Client(error)), reservation(tokens)),
+            Err(error) => (Err(ConversationError::Client(error)), 0),
+        }
     }
 
     fn timeout(&self) -> Duration {
         let options = &self.induction.configured;
         let named = options.timeout_s.filter(|_| options.provider == Some(self.work.target.provider));
-        let default = if self.work.target.is_self_hosted() { SELF_HOSTED_TIMEOUT_S } else { DEFAULT_TIMEOUT_S };
-        Duration::from_secs(named.unwrap_or(default))
+        let is_raised = self.model.api().is_some_and(|model| model.answer_limit() > MAX_ANSWER_TOKENS);
+        let hosted = if is_raised { 2 * DEFAULT_TIMEOUT_S } else { DEFAULT_TIMEOUT_S };
+        Duration::from_secs(named.unwrap_or(if self.work.target.is_self_hosted() {
+            SELF_HOSTED_TIMEOUT_S
+        } else {
+            hosted
+        }))
     }
+}
+
+/// The tokens of a call whose prompt has `tokens` and whose answer reaches the usual limit.
+fn reservation(tokens: u64) -> u64 {
+    tokens + u64::from(MAX_ANSWER_TOKENS)
 }
 
 /// The tokens that the service reports, else an estimate from the prompt's `tokens` and the answer.
@@ -165,10 +240,11 @@ fn failed_call_cost(error: &CallError, tokens: u64) -> u64 {
     match error {
         CallError::Refused { .. } => 0,
         error if error.reached_nobody() => 0,
-        // A service may bill a request that timed out.
+        // The service may finish and bill an answer that nobody waits for.
+        error if error.timed_out() => reservation(tokens),
         CallError::Unreachable { .. } | CallError::Busy { .. } => tokens,
         // The answer's length is unknown; assume the maximum.
-        CallError::BadAnswer { .. } => tokens + u64::from(MAX_ANSWER_TOKENS),
+        CallError::BadAnswer { .. } => reservation(tokens),
     }
 }
 

@@ -1,5 +1,7 @@
 //! The interface between the worker and the rest of the node.
 
+use std::path::PathBuf;
+
 use folklore_protocol::{BankId, LessonDraft, Outcome};
 use folklore_store::{jobs::JobId, learn::Draft, run::Run};
 
@@ -43,6 +45,9 @@ pub(crate) trait JobHost: Send + Sync + 'static {
 
     /// Marks a job as failed until a user retries it.
     fn fail(&self, id: JobId, reason: String) -> impl Future<Output = Answer<()>> + Send;
+
+    /// A private folder for temporary files, which is emptied after a crash.
+    fn scratch_dir(&self) -> PathBuf;
 
     /// Persists model usage. A failure is only logged.
     fn save_budget(&self) -> impl Future<Output = ()> + Send;

@@ -19,12 +19,13 @@ use super::{
     Backoff, BackoffKey, Induction,
     conversation::{Conversation, ConversationError},
     host::{Completion, JobHost, JobOutput},
+    model::Model,
     turns::Turns,
 };
 use crate::{
     api::ErrorCode,
     induction::{Ask, Work, check::Checked, tuning::MAX_CONCURRENCY},
-    service::{CallError, Cause, call::half_random},
+    service::{CallError, Cause, call::half_random, headless::ClientError},
 };
 
 /// Backoff range for a failing service, and for a job whose remote runs are unavailable.
@@ -38,7 +39,7 @@ const MAX_REMOTE_WAIT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How long an expired backoff still lengthens the next one. A call may fail only after long timeouts.
 const BACKOFF_MEMORY: Duration = Duration::from_secs(3600);
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// Malformed responses tolerated per job. A single one may come from a captive portal.
+/// Malformed responses and timeouts tolerated per job. A single one may come from a captive portal.
 const MAX_BAD_ANSWERS: u32 = 3;
 
 /// The result of one attempt at a job.
@@ -266,14 +267,12 @@ impl<H: JobHost> Scheduler<H> {
 
     /// Makes the model calls for a job.
     async fn ask(&self, job: &Job, work: Work, runs: &mut [Run]) -> JobResult {
-        let variable = |name: &str| std::env::var(name).ok();
-        let model = match work.target.open(&self.induction.configured, variable) {
-            Ok(model) => model.sharing(self.induction.manner(&work.target)),
+        let model = match Model::open(&self.induction, &work.target, self.host.scratch_dir()) {
+            Ok(model) => model,
             Err(error) => {
                 return JobResult::Deferred(Deferred::Backoff(BackoffKey::Service(work.target), error, Duration::ZERO));
             }
         };
-        let model = model.with_sampling(self.induction.tuning.sampling(&work.target));
         let (mut drafts, mut judged) = (Vec::new(), None);
         let outcomes = runs.iter().map(|run| Outcome::from(run.outcome.status)).collect();
         // Relabelling may have made the job pointless.
@@ -319,30 +318,26 @@ impl<H: JobHost> Scheduler<H> {
     }
 
     fn classify(&self, job: &Job, work: &Work, failure: ConversationError, delay: Duration) -> JobResult {
-        let error = match failure {
-            ConversationError::OverBudget => return JobResult::Deferred(Deferred::Budget),
-            ConversationError::NoVerdict(_) | ConversationError::NoLesson(_) | ConversationError::TooLong => {
-                return JobResult::Failed(failure.to_string());
-            }
-            ConversationError::Call(error) => error,
-        };
-        let is_final = match (&error, error.cause()) {
+        use ConversationError::{Call, Client, NoLesson, NoVerdict, OverBudget, TimedOut, TooLong};
+        let is_final = match (&failure, failure.cause()) {
+            (OverBudget, _) => return JobResult::Deferred(Deferred::Budget),
             // These affect all jobs, so they wait until it is fixed.
             (_, Some(Cause::Account | Cause::Setting)) => false,
-            (CallError::Refused { .. }, _) | (_, Some(Cause::Looping)) => true,
-            (CallError::Busy { status: 500, .. }, _) => self.turns.lock().record_crash(job.id(), &work.target),
-            (CallError::Unreachable { .. } | CallError::Busy { .. }, _) => false,
-            (CallError::BadAnswer { .. }, _) => {
+            (NoVerdict(_) | NoLesson(_) | TooLong | Call(CallError::Refused { .. }), _)
+            | (_, Some(Cause::Looping | Cause::Filtered)) => true,
+            (Call(CallError::Busy { status: 500, .. }), _) => self.turns.lock().record_crash(job.id(), &work.target),
+            (Call(CallError::BadAnswer { .. }) | Client(ClientError::BadOutput(..)) | TimedOut(_), _) => {
                 let mut state = self.induction.state();
                 let times = state.bad_answers.entry(job.id()).or_default();
                 *times += 1;
                 *times >= MAX_BAD_ANSWERS
             }
+            (Call(CallError::Unreachable { .. } | CallError::Busy { .. }) | Client(_), _) => false,
         };
         if is_final {
-            return JobResult::Failed(error.to_string());
+            return JobResult::Failed(failure.to_string());
         }
         self.turns.lock().yielding.insert(job.id());
-        JobResult::Deferred(Deferred::Backoff(BackoffKey::Service(work.target.clone()), error.to_string(), delay))
+        JobResult::Deferred(Deferred::Backoff(BackoffKey::Service(work.target.clone()), failure.to_string(), delay))
     }
 }

@@ -22,6 +22,10 @@ pub(super) struct Dialect {
     /// An index into the candidate schemas; past the end, none is sent.
     pub schema: usize,
     pub limit: Limit,
+    /// The service refuses the `store` parameter.
+    pub omits_store: bool,
+    /// An answer has shown that the model reasons.
+    pub reasons: bool,
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,6 +64,8 @@ impl Manner {
         known.limit_name = known.limit_name.max(accepted.limit_name);
         known.schema = known.schema.max(accepted.schema);
         known.limit = known.limit.max(accepted.limit);
+        known.omits_store |= accepted.omits_store;
+        known.reasons |= accepted.reasons;
     }
 
     pub(super) fn raise_limit(&self) {

@@ -6,6 +6,8 @@ use serde_json::{Value, json};
 use super::{ChatModel, ChatProvider, dialect::Dialect};
 
 const VERTEX_ANTHROPIC_VERSION: &str = "vertex-2023-10-16";
+/// Parts of the names of models that reason by default. Others are recognised by their first answer.
+const REASONING_MODELS: [&str; 7] = ["qwen3", "qwq", "deepseek-r1", "gpt-oss", "magistral", "think", "reason"];
 
 /// Parameters that are sent only if the user sets them.
 #[derive(Debug, Clone, Default)]
@@ -29,7 +31,7 @@ impl ChatModel {
     /// over `max_completion_tokens` without a word and would answer without end, Mistral's refuses it.
     pub(super) fn limit_names(&self) -> &'static [Option<&'static str>] {
         match self.config.provider {
-            ChatProvider::OpenAi if self.service.base() == ChatProvider::OpenAi.default_url() => {
+            ChatProvider::OpenAi if self.is_openai_itself() => {
                 &[Some("max_completion_tokens"), Some("max_tokens"), None]
             }
             ChatProvider::OpenAi => &[Some("max_tokens"), Some("max_completion_tokens"), None],
@@ -39,14 +41,26 @@ impl ChatModel {
         }
     }
 
+    fn is_openai_itself(&self) -> bool {
+        self.service.base() == ChatProvider::OpenAi.default_url()
+    }
+
+    /// Whether `store` was sent, and the service is one that may not know it.
+    pub(super) fn may_omit_store(&self, dialect: Dialect) -> bool {
+        self.config.provider == ChatProvider::OpenAi && !dialect.omits_store && !self.is_openai_itself()
+    }
+
     fn has_grammars(&self) -> bool {
         self.config.provider == ChatProvider::OpenAi && self.service.endpoint.is_self_hosted()
     }
 
     /// Whether temperature 0 goes with the schema. At local servers' default of 0.8, small models make up advice.
+    /// Reasoning models are exempt, because greedy decoding makes them loop.
     pub(super) fn is_greedy(&self, dialect: Dialect) -> bool {
         let is_untuned = self.sampling.temperature.is_none() && self.sampling.reasoning_effort.is_none();
-        self.has_grammars() && dialect.schema == 0 && is_untuned
+        let name = self.config.model.to_lowercase();
+        let reasons = dialect.reasons || REASONING_MODELS.iter().any(|part| name.contains(part));
+        self.has_grammars() && dialect.schema == 0 && is_untuned && !reasons
     }
 
     /// The schemas to try, strictest first.
@@ -69,6 +83,10 @@ impl ChatModel {
         match self.config.provider {
             ChatProvider::OpenAi => {
                 body["model"] = json!(model);
+                if !dialect.omits_store {
+                    // Otherwise the project's logging setting decides whether the provider keeps the prompt.
+                    body["store"] = json!(false);
+                }
                 body["messages"] = [json!({"role": "system", "content": system})].into_iter().chain(messages).collect();
                 ("/v1/chat/completions".into(), body)
             }

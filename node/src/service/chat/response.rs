@@ -2,21 +2,61 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{Asked, ChatModel, ChatProvider, dialect::Dialect};
+use super::{Asked, ChatModel, ChatProvider, dialect::Dialect, request::Ordered};
+use crate::sanitize::brief;
 use crate::service::{
-    CallError,
-    diagnosis::{CUT_OFF, FILTERED, LOOPING, OVERFLOW},
+    CallError, Patience,
+    diagnosis::{CUT_OFF, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
 };
 
 /// Reported usage above this is implausible.
 const MAX_USED_TOKENS: u64 = 4_000_000;
 /// Stop reasons of safety systems.
-const FILTER_REASONS: [&str; 7] =
-    ["content_filter", "refusal", "SAFETY", "RECITATION", "BLOCKLIST", "PROHIBITED_CONTENT", "SPII"];
+const FILTER_REASONS: [&str; 10] = [
+    "content_filter",
+    "refusal",
+    "SAFETY",
+    "RECITATION",
+    "BLOCKLIST",
+    "PROHIBITED_CONTENT",
+    "SPII",
+    "LANGUAGE",
+    "MODEL_ARMOR",
+    "ESCALATION",
+];
+/// Further requests for one answer. An answer that is still unfinished then counts as cut off.
+const MAX_CONTINUATIONS: usize = 3;
 
 impl ChatModel {
+    /// Fetches the rest of an answer that Gemini paused, and returns one response with all its text and usage.
+    pub(super) async fn continued(
+        &self,
+        mut response: Value,
+        (path, mut body): (&str, Value),
+        patience: Patience,
+    ) -> Result<Value, CallError> {
+        for _ in 0..MAX_CONTINUATIONS {
+            let paused = &response["candidates"][0];
+            if paused["finishReason"] != "CONTINUATION" || !paused["continuationToken"].is_string() {
+                break;
+            }
+            body["continuationToken"] = paused["continuationToken"].clone();
+            let next: Value = self.service.post(path, &Ordered(&body), Patience { tries: 1, ..patience }).await?;
+            let rest = &next["candidates"][0];
+            let text = [paused, rest].map(|candidate| content(candidate.pointer("/content/parts"))).concat();
+            let tokens: u64 = [&response, &next].into_iter().filter_map(|part| self.used(part)).sum();
+            let candidate = json!({
+                "content": {"parts": [{"text": text}]},
+                "finishReason": rest["finishReason"],
+                "continuationToken": rest["continuationToken"],
+            });
+            response = json!({"candidates": [candidate], "usageMetadata": {"totalTokenCount": tokens}});
+        }
+        Ok(response)
+    }
+
     /// The answer and its cost. `estimate` is the estimated size of the prompt in tokens.
     pub(super) async fn read(&self, response: &Value, path: &str, dialect: Dialect, estimate: u64) -> Asked {
         let url = self.service.endpoint.join(path);
@@ -41,12 +81,15 @@ impl ChatModel {
         if FILTER_REASONS.contains(&stop) || refusals.into_iter().filter_map(Value::as_str).any(|why| !why.is_empty()) {
             return refused(FILTERED);
         }
+        let reasoning = ["reasoning_content", "reasoning"].map(|name| content(choice["message"].get(name))).concat();
+        let reasons = !reasoning.trim().is_empty() || text.trim_start().starts_with("<think>");
+        self.manner.accept(Dialect { reasons, ..Dialect::default() });
         match stop {
+            "PUP_LIMITED_DISABLED" => refused(SUSPENDED),
             "model_context_window_exceeded" | "model_length" => refused(OVERFLOW),
-            "length" | "MAX_TOKENS" | "max_tokens" => {
-                let reasoning = ["reasoning_content", "reasoning"].map(|name| content(choice["message"].get(name)));
-                if is_looping(&(reasoning.concat() + &text)) {
-                    return invalid(LOOPING.into());
+            "length" | "MAX_TOKENS" | "max_tokens" | "CONTINUATION" => {
+                if is_looping(&(reasoning + &text)) {
+                    return invalid(if reasons && self.is_greedy(dialect) { GREEDY_LOOP } else { LOOPING }.into());
                 }
                 if filled_the_window(response) {
                     return refused(OVERFLOW);
@@ -55,7 +98,7 @@ impl ChatModel {
                 invalid(format!("{CUT_OFF} at {} tokens", dialect.limit()))
             }
             _ if choice.is_null() => invalid(format!("no {list} in it")),
-            _ if text.trim().is_empty() => invalid("no words in it".into()),
+            _ if text.trim().is_empty() => invalid(format!("no words in it; stop reason '{}'", brief(stop))),
             _ => Ok(text),
         }
     }

@@ -124,6 +124,8 @@ async fn a_safety_refusal_is_final_and_named() {
     for (provider, status, body) in [
         ("gemini", 200, json!({"promptFeedback": {"blockReason": "PROHIBITED_CONTENT"}})),
         ("gemini", 200, json!({"candidates": [{"finishReason": "SAFETY"}]})),
+        ("gemini", 200, json!({"candidates": [{"finishReason": "MODEL_ARMOR"}]})),
+        ("gemini", 200, json!({"candidates": [{"finishReason": "ESCALATION"}]})),
         ("anthropic", 200, json!({"content": [], "stop_reason": "refusal"})),
         ("openai", 200, json!({"choices": [{"message": {"content": null, "refusal": "I can't help with that."}}]})),
         ("openai", 200, completion("", "content_filter")),
@@ -204,5 +206,73 @@ async fn a_local_server_gets_one_job_at_a_time_unless_configured() {
         until("the model is asked", async || server.requests().len() >= expected).await;
         assert_eq!(site.node.get("jobs").await.to_string().matches("\"running\"").count(), expected);
         site.node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_answer_is_charged_in_full_and_requested_at_most_three_times() {
+    let server = fake_model::Fake::new(vec![Act::Slow; 30]).await;
+    let settings = json!({"provider": "anthropic", "url": server.url, "model": "m", "timeout_s": 2});
+    let site = Site::start("induction.json", &settings).await;
+    site.import("anthropic", "north", 1).await;
+    until("the job fails", async || site.node.get("jobs").await["failed"] == 1).await;
+    let metrics = site.node.text("/metrics").await;
+    let tokens = metrics.lines().find_map(|line| line.strip_prefix("folklore_induction_tokens_total "));
+    assert!(tokens.unwrap().parse::<u64>().unwrap() > 3 * 8192, "{metrics}");
+    assert_fell_back(&site.finish().await, "within 2 s; raise induction.timeout_s");
+    assert_eq!(server.requests().len(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reasoning_model_is_not_decoded_greedily() {
+    let loops =
+        json!({"choices": [{"message": {"reasoning": "Wait, let me check. ".repeat(900)}, "finish_reason": "length"}]});
+    for (model, temperatures) in [("qwen3:8b", json!([null])), ("unknown", json!([0, null]))] {
+        let loops = loops.clone();
+        let server = serve(move |_, body| reply(200, &loops).filter(|_| body["temperature"] == 0)).await;
+        let site =
+            Site::start("induction.json", &json!({"provider": "openai", "url": server.url, "model": model})).await;
+        site.import("openai", "north", 1).await;
+        assert_eq!(site.finish().await.1, [format!("openai:{model}")]);
+        let sent: Value = server.requests().iter().map(|request| request.2["temperature"].clone()).collect();
+        assert_eq!(sent, temperatures);
+    }
+}
+
+#[tokio::test]
+async fn prompts_are_not_stored_unless_the_server_refuses_that_parameter() {
+    for (refuses, expected) in [(false, json!([false, false])), (true, json!([false, null, null]))] {
+        let unknown = "Invalid JSON payload received. Unknown name \"store\": Cannot find field.";
+        let server = serve(move |_, body| error(400, unknown).filter(|_| refuses && body.get("store").is_some())).await;
+        let config =
+            ChatConfig { provider: ChatProvider::OpenAi, url: server.url.clone(), model: "m".into(), key: None };
+        let model = ChatModel::new(config).unwrap();
+        for _ in 0..2 {
+            model.ask(&Prompt { system: "rules".into(), user: "run".into() }, &[], patience(1)).await.unwrap();
+        }
+        assert_eq!(server.requests().iter().map(|request| request.2["store"].clone()).collect::<Value>(), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_paused_answer_is_continued_a_bounded_number_of_times() {
+    for (last, expected, requests) in [("STOP", Ok("one two"), 2), ("CONTINUATION", Err("it was cut off"), 4)] {
+        let server = serve(move |_, body| {
+            let (text, reason) =
+                if body["continuationToken"] == "dG9r" { ("o", last) } else { ("one tw", "CONTINUATION") };
+            let candidate =
+                json!({"content": {"parts": [{"text": text}]}, "finishReason": reason, "continuationToken": "dG9r"});
+            reply(200, &json!({"candidates": [candidate], "usageMetadata": {"totalTokenCount": 10}}))
+        })
+        .await;
+        let config =
+            ChatConfig { provider: ChatProvider::Gemini, url: server.url.clone(), model: "m".into(), key: None };
+        let prompt = Prompt { system: "rules".into(), user: "run".into() };
+        let asked = ChatModel::new(config).unwrap().ask_while(&prompt, &[], patience(1), &|_| true).await;
+        assert_eq!((asked.tokens, server.requests().len() as u64), (Some(10 * requests), requests));
+        match expected {
+            Ok(text) => assert_eq!(asked.answer.unwrap(), text),
+            Err(reason) => assert!(asked.answer.unwrap_err().to_string().contains(reason)),
+        }
     }
 }

@@ -1,11 +1,12 @@
-//! Long and poisonous texts, Vertex AI and proxies.
+//! Long and poisonous texts, Vertex AI, proxies and certificates.
 
+use folklore_node::service::{EmbedConfig, Provider, Purpose, RemoteEmbedder};
 use folklore_store::embed::{BUILTIN_DIM, BuiltinEmbedder, Embedder};
 use folklore_tests::Node;
 use serde_json::{Value, json};
 
 use super::{Reply, Site, error, reply, serve};
-use crate::common::until;
+use crate::{common::until, fake_service::patience};
 
 fn vector(text: &Value) -> Vec<f32> {
     BuiltinEmbedder::new().embed_one(text.as_str().unwrap()).unwrap().unwrap_or_else(|| vec![1.0; BUILTIN_DIM])
@@ -68,4 +69,63 @@ async fn vertex_embeds_with_a_token_that_is_renewed_and_loopback_bypasses_the_pr
     assert_eq!(headers["authorization"], "Bearer second");
     assert_eq!(body["instances"][0]["task_type"], "RETRIEVAL_DOCUMENT");
     assert!(proxy.requests().is_empty());
+}
+
+async fn embed(provider: Provider, url: String, model: &str) -> Vec<Vec<f32>> {
+    let config = EmbedConfig {
+        provider,
+        url,
+        model: model.into(),
+        revision: "1".into(),
+        dim: Some(2),
+        key: None,
+        batch: 8,
+        query_prefix: String::new(),
+        document_prefix: String::new(),
+    };
+    RemoteEmbedder::new(config).unwrap().embed(&["east", "north"], Purpose::Query, patience(1)).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_vector_without_an_index_is_the_first() {
+    let data = json!({"data": [{"index": 1, "embedding": [0, 1]}, {"embedding": [1, 0]}]});
+    let server = serve(move |_, _| reply(200, &data)).await;
+    assert_eq!(embed(Provider::OpenAi, server.url.clone(), "m").await, [[1.0, 0.0], [0.0, 1.0]]);
+}
+
+#[tokio::test]
+async fn newer_vertex_models_embed_through_embed_content() {
+    let server = serve(|path, body| {
+        if path != "/v1/projects/p/locations/l/publishers/google/models/gemini-embedding-2:embedContent" {
+            return error(400, "FAILED_PRECONDITION");
+        }
+        let values = if body["content"]["parts"][0]["text"] == "east" { [1, 0] } else { [0, 1] };
+        reply(200, &json!({"embedding": {"values": values}}))
+    })
+    .await;
+    let url = format!("{}/v1/projects/p/locations/l", server.url);
+    assert_eq!(embed(Provider::Gemini, url, "gemini-embedding-2").await, [[1.0, 0.0], [0.0, 1.0]]);
+    let options = &server.requests()[0].2["embedContentConfig"];
+    assert_eq!((&options["taskType"], &options["outputDimensionality"]), (&json!("RETRIEVAL_QUERY"), &json!(2)));
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn only_https_needs_root_certificates() {
+    let server = serve(|_, body| openai(body)).await;
+    let mut node = Node::new("no-roots");
+    let empty = node.scratch().join("certificates");
+    std::fs::create_dir(&empty).unwrap();
+    node.env = vec![("SSL_CERT_FILE".into(), "/dev/null".into()), ("SSL_CERT_DIR".into(), empty.into())];
+    let flags = |url: &str| ["--embedder", "openai", "--embedder-model", "m", "--embedder-url", url].map(Into::into);
+    node.up_args = flags(&server.url.replace("http:", "https:")).to_vec();
+    let refused = folklore_tests::command::finish(node.up_command(), None);
+    assert!(refused.stderr.contains("install root certificates"), "{}", refused.stderr);
+    node.up_args = flags(&server.url).to_vec();
+    node.up();
+    until("the service answers", async || node.status()["embedding"]["answers"] == true).await;
+
+    let mut demo = folklore_tests::folklore(["demo"]);
+    demo.envs(node.env.clone());
+    folklore_tests::command::finish(demo, None).ok();
 }

@@ -1,6 +1,7 @@
 //! A daemon against loopback servers that answer in the providers' own words.
 
 mod chat;
+mod clients;
 mod context;
 mod embeddings;
 
