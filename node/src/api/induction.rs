@@ -180,7 +180,7 @@ pub struct JobView {
     pub id: String,
     /// Current state.
     pub state: JobState,
-    /// The kind of induction: `lessons`, `contrast`, `procedures` or `judge`.
+    /// The kind of induction: `lessons`, `contrast`, `procedures`, `judge` or `episode`.
     pub ask: String,
     /// Ids of the input runs.
     pub runs: Vec<String>,

@@ -52,6 +52,9 @@ fn respond(HookArgs { client, bank }: HookArgs, context: &mut Context) -> Answer
     let home = context.data()?;
     let start = Instant::now();
     let input = before(start + STDIN_TIMEOUT, "stdin", || client::read_input(io::stdin()))?;
+    if crate::service::headless::is_inside_client() {
+        return Ok(());
+    }
     let remote = context.remote()?;
     let output = before(start + DEADLINE, "the disk", move || {
         client::run(client, bank, &home, remote.as_ref(), &input, start)

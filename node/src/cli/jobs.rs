@@ -69,6 +69,7 @@ fn text(response: &JobsResponse) -> String {
             JobState::Held => "held",
         };
         let runs = match &job.runs[..] {
+            [] => String::new(),
             [run] => run.get(..16).unwrap_or(run).to_owned(),
             runs => count(runs.len() as u64, "run"),
         };

@@ -33,6 +33,9 @@ pub(super) struct McpArgs {
 }
 
 pub(super) async fn run(args: McpArgs, context: &mut Context) -> Answer<u8> {
+    if crate::service::headless::is_inside_client() {
+        return Ok(0);
+    }
     let location = match context.remote()? {
         Some(remote) => Location::Remote(remote),
         None => Location::Home(context.data()?),

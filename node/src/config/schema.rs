@@ -96,6 +96,8 @@ pub(super) static SETTINGS: &[Setting] = &[
     row("induction.model", Text).flag("induce_model").tied(PROVIDER),
     row("induction.key_file", Path).flag("induce_key_file").tied(&["provider", "url"]),
     row("induction.ended", Bool).or("true"),
+    row("induction.episodes", Bool),
+    row("induction.episode_wait_s", Count).or("20"),
     row("induction.judge", Bool).or("true"),
     row("induction.procedures", Bool).or("false"),
     row("induction.prompt_bytes", Count).or("49152"),

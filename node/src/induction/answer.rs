@@ -81,7 +81,7 @@ pub fn verdict(text: &str) -> Result<ToldVerdict, String> {
 }
 
 /// The last object in a text that has the field: reasoning may try out others before it.
-fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
+pub(super) fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
     if text.len() > MAX_ANSWER_BYTES {
         return Err(format!("it has {} bytes, more than the {MAX_ANSWER_BYTES} that are read", text.len()));
     }
@@ -122,7 +122,7 @@ fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
 }
 
 /// What follows the last mark that thinking is over, if there is one.
-fn without_thinking(text: &str) -> &str {
+pub(super) fn without_thinking(text: &str) -> &str {
     let ends = ["</think>", "</thinking>", "</reasoning>"];
     let end = ends.iter().filter_map(|mark| Some(text.rfind(mark)? + mark.len())).max();
     end.and_then(|end| text.get(end..)).unwrap_or(text)

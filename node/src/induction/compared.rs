@@ -49,9 +49,16 @@ impl Compared {
         if work.ask != Ask::Contrast && ended != [Outcome::Unknown] {
             return None;
         }
-        let key = key(work, ended);
-        let mut all: VecDeque<_> = self.0.iter().copied().filter(|known| *known != key).chain([key]).collect();
-        all.drain(..all.len().saturating_sub(MAX_REMEMBERED));
-        Some(Self(all))
+        let mut all = self.clone();
+        all.insert(key(work, ended));
+        Some(all)
+    }
+
+    /// Makes `key` the latest. Returns whether it is new.
+    pub(crate) fn insert(&mut self, key: [u8; 8]) -> bool {
+        let known = self.0.iter().position(|known| *known == key).and_then(|at| self.0.remove(at));
+        self.0.push_back(key);
+        self.0.drain(..self.0.len().saturating_sub(MAX_REMEMBERED));
+        known.is_none()
     }
 }

@@ -12,8 +12,11 @@
 //! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::jobs`]) that [`worker`]
 //! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
 //! redacted before they are sent ([`crate::service::chat`]).
+//!
+//! The same queue serves the background author, which writes the lesson for an episode that no agent answered.
 
 pub mod answer;
+pub(crate) mod author;
 pub mod budget;
 pub mod check;
 pub mod compared;
@@ -73,6 +76,17 @@ impl Work {
         }
     }
 
+    /// The bytes of a job about one episode instead of runs.
+    pub(crate) fn to_episode_bytes(&self, episode: &str) -> Vec<u8> {
+        canonical::encode(&(self, self.import, episode))
+    }
+
+    /// The work and the episode's id, if these are the bytes of a job about an episode.
+    pub(crate) fn from_episode_bytes(bytes: &[u8]) -> Option<(Self, String)> {
+        let (work, import, episode) = canonical::decode::<(Self, Option<u64>, String), MAX_WORK_BYTES>(bytes).ok()?;
+        Some((Self { import, ..work }, episode))
+    }
+
     /// Reads the bytes of a job.
     ///
     /// # Errors
@@ -80,7 +94,8 @@ impl Work {
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
         canonical::decode::<Self, MAX_WORK_BYTES>(bytes).or_else(|error| {
             let bounded = canonical::decode::<(Self, u64), MAX_WORK_BYTES>(bytes);
-            bounded.map(|(work, import)| Self { import: Some(import), ..work }).map_err(|_| error.to_string())
+            let bounded = bounded.ok().map(|(work, import)| Self { import: Some(import), ..work });
+            bounded.or_else(|| Some(Self::from_episode_bytes(bytes)?.0)).ok_or_else(|| error.to_string())
         })
     }
 }

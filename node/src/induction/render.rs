@@ -83,7 +83,7 @@ fn head(run: &Run, number: usize, limit: usize) -> String {
     out
 }
 
-fn step(step: &Step, number: usize, limit: usize) -> String {
+pub(super) fn step(step: &Step, number: usize, limit: usize) -> String {
     let mut out = format!("step {number}\n");
     for (what, text) in [("thought", &step.think), ("action", &step.action), ("observation", &step.observation)] {
         if !text.trim().is_empty() {

@@ -1,8 +1,10 @@
-//! The keys of `induction.json` that adapt calls to one model and server.
+//! The keys of `induction.json` that adapt calls to one model and server, or control the background author.
+
+use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::Target;
+use super::{InductionOptions, Target};
 use crate::service::{chat::Sampling, headless::Client};
 
 /// The most jobs that run at once, over all services.
@@ -11,6 +13,8 @@ pub(super) const MAX_CONCURRENCY: usize = 16;
 const HOSTED_CONCURRENCY: usize = 4;
 /// Holds the instructions, a few steps and an answer.
 const MIN_CONTEXT_TOKENS: u64 = 1024;
+/// An agent answers a request in its next step or not at all.
+const DEFAULT_EPISODE_WAIT_S: u32 = 20;
 
 /// Separate from [`InductionOptions`](super::InductionOptions), whose public fields are fixed.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -20,10 +24,13 @@ pub(crate) struct Tuning {
     reasoning_effort: Option<String>,
     context_tokens: Option<u64>,
     concurrency: Option<usize>,
+    episodes: Option<bool>,
+    episode_wait_s: Option<u32>,
 }
 
 impl Tuning {
-    pub(super) const KEYS: [&str; 4] = ["temperature", "reasoning_effort", "context_tokens", "concurrency"];
+    pub(super) const KEYS: [&str; 6] =
+        ["temperature", "reasoning_effort", "context_tokens", "concurrency", "episodes", "episode_wait_s"];
 
     pub(super) fn check(&self) -> Result<(), String> {
         if self.temperature.is_some_and(|temperature| !(0.0..=2.0).contains(&temperature)) {
@@ -36,6 +43,12 @@ impl Tuning {
             return Err(format!("concurrency must be 1 to {MAX_CONCURRENCY}"));
         }
         Ok(())
+    }
+
+    /// How long an episode is left to its agent. `None` if the background author is off.
+    pub(super) fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
+        let is_on = options.provider.is_some() && self.episodes.or(options.ended).unwrap_or(true);
+        is_on.then(|| Duration::from_secs(self.episode_wait_s.unwrap_or(DEFAULT_EPISODE_WAIT_S).into()))
     }
 
     /// The settings apply only to the provider that the file names.

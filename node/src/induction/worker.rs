@@ -30,7 +30,7 @@ use tokio::sync::Notify;
 
 pub(crate) use self::{
     conversation::read_lessons,
-    host::{Completion, JobHost, JobOutput},
+    host::{Completion, EpisodeOutput, JobHost, JobOutput},
     scheduler::run,
 };
 use crate::{

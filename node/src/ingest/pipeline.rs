@@ -117,7 +117,7 @@ impl<'a> Pipeline<'a> {
                         jobs.into_iter().for_each(|work| self.add_job(work, &[run]));
                         continue;
                     }
-                    "it has no outcome label and judging is off: give a table of labels with --outcomes"
+                    "it has no outcome label and judging is off, so only its episodes go to the model: see --outcomes"
                 }
             };
             self.report.explain(describe(run), reason);

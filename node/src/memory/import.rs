@@ -1,5 +1,7 @@
 //! The import service: finds and parses files, feeds their runs and lessons to ingest, and reports progress.
 
+mod episodes;
+
 use std::{
     cell::Cell,
     fs,
@@ -12,6 +14,7 @@ use folklore_protocol::BankId;
 use folklore_store::run::Run;
 use tokio::sync::mpsc;
 
+use self::episodes::ImportedEpisodes;
 use super::{induce::check_client, jobs::Jobs};
 use crate::{
     api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile},
@@ -72,6 +75,15 @@ impl Importer {
         let outcomes = request.outcomes.as_deref().map(|path| Outcomes::read_with_notes(path, &mut notes)).transpose();
         let outcomes = outcomes.map_err(|error| ApiError::bad_request(error.to_string()))?;
         let (bound, _open_budget) = self.open_budget(&mut backend, request)?;
+        let episodes = match &mut backend {
+            Backend::Model(plan) => {
+                // Judging whole transcripts would cost much of a subscription, and their episodes teach more.
+                let is_asked = request.model.judge.or(self.induction.configured.judge) == Some(true);
+                plan.judge &= plan.target.client().is_none() || is_asked;
+                Some(ImportedEpisodes::new(&self.jobs, bank, plan.clone(), request.dry_run))
+            }
+            _ => None,
+        };
 
         let mut bulk = self.ingest.bulk(bank, backend, request.dry_run);
         let position = Cell::new(0);
@@ -79,6 +91,7 @@ impl Importer {
             read: ReadOptions { format, outcomes: outcomes.as_ref(), position: Some(&position) },
             options,
             events,
+            episodes,
             notes,
             total_bytes: 0,
             done_bytes: 0,
@@ -89,6 +102,9 @@ impl Importer {
         let mut together = ImportedFile { path: "(runs of one task together)".into(), ..ImportedFile::default() };
         let report = bulk.finish(&mut reader.response, &mut reader.notes)?;
         reader.add_report(report, &mut together);
+        if let Some(episodes) = reader.episodes.take() {
+            episodes.finish(&mut reader.response)?;
+        }
         if !together.lessons.is_empty() || !together.no_lesson.is_empty() || together.queued > 0 {
             reader.publish(together);
         }
@@ -107,7 +123,7 @@ impl Importer {
         }
         let Backend::Model(plan) = backend else {
             return Err(ApiError::bad_request(format!(
-                "'{}' costs no calls or tokens, so it takes no budget: use --induce openai, gemini or anthropic",
+                "'{}' costs no calls or tokens, so it takes no budget: give --induce a model or a client",
                 brief(&request.induce)
             )));
         };
@@ -150,6 +166,8 @@ struct Reader<'a> {
     read: ReadOptions<'a>,
     options: &'a ImportOptions,
     events: &'a mpsc::Sender<ImportEvent>,
+    /// Present if a model is asked.
+    episodes: Option<ImportedEpisodes<'a>>,
     total_bytes: u64,
     /// Size of the files that are finished.
     done_bytes: u64,
@@ -204,6 +222,9 @@ impl Reader<'_> {
     /// Returns the parse error that ended the file early, if any. Items before it are imported.
     fn read_file(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<Option<FileError>> {
         let (read, mut flushed, mut reported) = (self.read, Ok(()), 0);
+        if let Some(episodes) = &mut self.episodes {
+            episodes.begin_file(path);
+        }
         let mut notes = ImportNotes::default();
         let parsed = formats::read_with_notes(path, &read, &mut notes, &mut |item| {
             let added = match item {
@@ -248,6 +269,9 @@ impl Reader<'_> {
             run.tags.splice(0..0, self.options.tags.iter().cloned());
             run.tidy();
         }
+        if let Some(episodes) = &mut self.episodes {
+            episodes.add(&run);
+        }
         bulk.add_run(run, from_table)
     }
 
@@ -278,6 +302,7 @@ impl Reader<'_> {
             )),
             other => other.into(),
         })?;
+        self.episodes.as_mut().map_or(Ok(()), ImportedEpisodes::flush)?;
         if file.lessons.len() >= EVENT_LESSONS && !report.lessons.is_empty() {
             let rest = ImportedFile { path: file.path.clone(), ..ImportedFile::default() };
             self.publish(std::mem::replace(file, rest));

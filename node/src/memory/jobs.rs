@@ -1,6 +1,8 @@
 //! The job service: lists, retries and drops model jobs, and gives the worker access to runs and ingest.
 
-use std::{path::PathBuf, sync::Arc};
+pub(super) mod episodes;
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use folklore_protocol::{BankId, LessonDraft, RunDigest};
 use folklore_store::{
@@ -17,9 +19,11 @@ use super::{
 use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
     archive,
+    episodes::Episodes,
     induction::{
         Ask, Induction, Plan, Work,
-        worker::{Completion, JobHost, JobOutput},
+        author::Excerpt,
+        worker::{Completion, EpisodeOutput, JobHost, JobOutput},
     },
     ingest::{Backend, Ingest},
     sanitize::brief,
@@ -29,6 +33,7 @@ pub(super) struct Jobs {
     pub store: Store,
     pub ingest: Ingest,
     pub induction: Arc<Induction>,
+    pub episodes: Episodes,
     pub banks: Arc<Banks>,
     pub remote: Arc<RemoteRuns>,
     pub pool: BlockingPool,
@@ -115,13 +120,14 @@ impl Jobs {
     fn release(&self, id: &mut JobId, held: &[u64]) -> Answer<()> {
         let jobs = &self.induction.jobs;
         let found = jobs.list().into_iter().find(|(job, _)| job.id() == *id && is_held(job, held));
-        let Some(work) = found.and_then(|(job, _)| Work::from_bytes(&job.work).ok()) else { return Ok(()) };
+        let Some((job, _)) = found else { return Ok(()) };
+        let Ok(work) = Work::from_bytes(&job.work) else { return Ok(()) };
         let free = Work { import: None, ..work };
-        let mut pipeline = self.ingest.pipeline(free.bank);
-        pipeline.add_job(free.clone(), &[]);
-        pipeline.finish()?;
+        let episode = Work::from_episode_bytes(&job.work);
+        let bytes = episode.map_or_else(|| free.to_bytes(), |(_, episode)| free.to_episode_bytes(&episode));
+        self.queue(free.bank, vec![bytes.clone()])?;
         jobs.drop_job(id)?;
-        *id = JobId::of(&free.to_bytes());
+        *id = JobId::of(&bytes);
         Ok(())
     }
 
@@ -141,6 +147,10 @@ impl Jobs {
 
     pub fn remove(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
         let ids = self.resolve(&request.id)?;
+        // An episode that stayed open would be queued again.
+        for (job, _) in self.induction.jobs.list().iter().filter(|(job, _)| ids.contains(&job.id())) {
+            Work::from_episode_bytes(&job.work).map_or(Ok(()), |(_, episode)| self.decline(&episode))?;
+        }
         for id in &ids {
             if !self.induction.jobs.drop_job(id)? {
                 return Err(ApiError::failed(format!("job {id} cannot be dropped while it is being committed")));
@@ -196,6 +206,18 @@ impl JobHost for Arc<Jobs> {
         self.pool.run(self, move |this| Ok(this.ingest.complete_job(&id, output)?)).await
     }
 
+    async fn queue_unanswered(&self, wait: Duration) -> Answer<()> {
+        self.pool.run(self, move |this| this.queue_live_episodes(wait)).await
+    }
+
+    async fn load_episode(&self, id: String) -> Answer<Option<Excerpt>> {
+        self.pool.run(self, move |this| this.excerpt(&id)).await
+    }
+
+    async fn complete_episode(&self, id: JobId, output: EpisodeOutput) -> Answer<Completion> {
+        self.pool.run(self, move |this| this.finish_episode(&id, &output)).await
+    }
+
     async fn fall_back(&self, work: Work, runs: Vec<Run>) -> Answer<usize> {
         self.pool.run(self, move |this| this.extract_by_rules(&work, &runs)).await
     }
@@ -232,6 +254,9 @@ fn to_job(job: &Job, running: bool, held: &[u64]) -> api::JobView {
         (false, false) => api::JobState::Waiting,
     };
     let (ask, runs, service) = match &work {
+        Ok(work) if Work::from_episode_bytes(&job.work).is_some() => {
+            ("episode".into(), Vec::new(), work.target.describe())
+        }
         Ok(work) => (work.ask.as_str().to_owned(), work.runs.iter().map(digest_hex).collect(), work.target.describe()),
         Err(_) => ("unreadable".to_owned(), Vec::new(), String::new()),
     };

@@ -169,6 +169,7 @@ impl Services {
             store: store.clone(),
             ingest: ingest.clone(),
             induction: induction.clone(),
+            episodes: episodes.clone(),
             banks: banks.clone(),
             remote: remote.clone(),
             pool: pool.clone(),

@@ -19,6 +19,11 @@ const GUARD: &str = "FOLKLORE_BACKGROUND_AUTHOR";
 /// Clients attach the file that `@PATH` names even without tools, so prompts use this look-alike.
 const FULLWIDTH_AT: &str = "\u{ff20}";
 
+/// Whether this process descends from a client that Folklore runs. It must then neither record nor inject anything.
+pub(crate) fn is_inside_client() -> bool {
+    std::env::var_os(GUARD).is_some_and(|value| !value.is_empty())
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Client {
     ClaudeCode,

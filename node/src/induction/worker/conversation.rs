@@ -8,6 +8,7 @@ use super::{Induction, host::JobHost, model::Model};
 use crate::{
     induction::{
         Ask, Work, answer,
+        author::{self, Excerpt},
         check::{self, Checked},
         config::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
         prompt, schema,
@@ -103,16 +104,40 @@ impl Conversation<'_> {
         Ok(best)
     }
 
-    /// Asks about `runs`, shortening them until the prompt fits the model's context window.
+    /// Asks for the lesson of an episode. `None` if the model finds nothing reusable.
+    pub async fn episode(&self, excerpt: &Excerpt) -> Result<Option<String>, ConversationError> {
+        let fit = |room| Some((excerpt.prompt(room)?, author::schemas()));
+        let first = self.ask_fitted(fit, &[]).await?;
+        let objection = match excerpt.lesson(&first) {
+            Ok(lesson) => return Ok(lesson),
+            Err(problem) => prompt::objection(&[problem]),
+        };
+        let second = self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await?;
+        excerpt.lesson(&second).map_err(|problem| ConversationError::NoLesson(vec![problem]))
+    }
+
     async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ConversationError> {
+        let fit = |room| {
+            let prompt = prompt::fitted(ask, runs, self.work.prompt_bytes as usize, room)?;
+            let schemas = schema::of(ask, &prompt, runs);
+            Some((prompt, schemas))
+        };
+        self.ask_fitted(fit, replies).await
+    }
+
+    /// Sends the prompt that `fit` makes for a number of tokens, lowering that until the context window holds it.
+    async fn ask_fitted(
+        &self,
+        fit: impl Fn(u64) -> Option<(Prompt, Schemas)>,
+        replies: &[Reply<'_>],
+    ) -> Result<String, ConversationError> {
         let history: u64 =
             replies.iter().flat_map(|reply| [reply.answered, reply.objection]).map(estimate_tokens).sum();
         let mut room = self.prompt_room();
         loop {
-            let prompt = prompt::fitted(ask, runs, self.work.prompt_bytes as usize, room.saturating_sub(history));
-            let prompt = prompt.ok_or(ConversationError::TooLong)?;
+            let (prompt, schemas) = fit(room.saturating_sub(history)).ok_or(ConversationError::TooLong)?;
             let tokens = prompt.tokens() + history;
-            match self.call(&prompt, &schema::of(ask, &prompt, runs), replies, tokens).await {
+            match self.call(&prompt, &schemas, replies, tokens).await {
                 Err(error) if error.cause() == Some(Cause::Overflow) => {
                     room = self.prompt_room().min(tokens * 3 / 4);
                     tracing::info!(tokens, room, "the prompt exceeds the context window; shortening it");

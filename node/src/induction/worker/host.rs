@@ -1,11 +1,14 @@
 //! The interface between the worker and the rest of the node.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use folklore_protocol::{BankId, LessonDraft, Outcome};
 use folklore_store::{jobs::JobId, learn::Draft, run::Run};
 
-use crate::{api::Answer, induction::Work};
+use crate::{
+    api::Answer,
+    induction::{Work, author::Excerpt},
+};
 
 /// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.
 #[derive(Clone)]
@@ -15,6 +18,15 @@ pub(crate) struct JobOutput {
     pub judged: Option<Run>,
     /// The runs' outcomes at the time of the model call.
     pub outcomes: Vec<Outcome>,
+}
+
+/// A model's answer about an episode.
+#[derive(Clone)]
+pub(crate) struct EpisodeOutput {
+    pub episode: String,
+    /// `None` closes the episode without a lesson.
+    pub lesson: Option<String>,
+    pub author: String,
 }
 
 /// A job's next state after its output was submitted.
@@ -39,6 +51,15 @@ pub(crate) trait JobHost: Send + Sync + 'static {
 
     /// Commits a job's output atomically with its removal from the queue.
     fn complete(&self, id: JobId, output: JobOutput) -> impl Future<Output = Answer<Completion>> + Send;
+
+    /// Queues a job for each episode that its agent has left unanswered for `wait`.
+    fn queue_unanswered(&self, wait: Duration) -> impl Future<Output = Answer<()>> + Send;
+
+    /// What to show of an episode. `None` if it is gone, or its error no longer needs a lesson.
+    fn load_episode(&self, id: String) -> impl Future<Output = Answer<Option<Excerpt>>> + Send;
+
+    /// Answers or declines an episode, and then removes its job from the queue.
+    fn complete_episode(&self, id: JobId, output: EpisodeOutput) -> impl Future<Output = Answer<Completion>> + Send;
 
     /// Commits what the rules extract from the runs of a job that the model failed. Returns the number of lessons.
     fn fall_back(&self, work: Work, runs: Vec<Run>) -> impl Future<Output = Answer<usize>> + Send;

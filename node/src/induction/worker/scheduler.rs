@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     Backoff, BackoffKey, Induction,
     conversation::{Conversation, ConversationError},
-    host::{Completion, JobHost, JobOutput},
+    host::{Completion, EpisodeOutput, JobHost, JobOutput},
     model::Model,
     turns::Turns,
 };
@@ -42,9 +42,18 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Malformed responses and timeouts tolerated per job. A single one may come from a captive portal.
 const MAX_BAD_ANSWERS: u32 = 3;
 
+/// Range of the interval at which unanswered episodes are looked for.
+const MIN_EPISODE_POLL: Duration = Duration::from_millis(500);
+const MAX_EPISODE_POLL: Duration = Duration::from_secs(60);
+
+enum Output {
+    Runs(Box<JobOutput>),
+    Episode(EpisodeOutput),
+}
+
 /// The result of one attempt at a job.
 enum JobResult {
-    Output(Box<JobOutput>),
+    Output(Output),
     Deferred(Deferred),
     /// Not retried automatically.
     Failed(String),
@@ -61,6 +70,7 @@ enum Deferred {
 pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: CancellationToken) {
     let scheduler = Arc::new(Scheduler { induction, host, turns: Mutex::default() });
     let mut running = JoinSet::new();
+    let mut feeding = std::pin::pin!(scheduler.feed());
     loop {
         while running.len() < MAX_CONCURRENCY
             && let Some(job) = scheduler.next()
@@ -71,6 +81,7 @@ pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: Can
         tokio::select! {
             biased;
             () = stop.cancelled() => break,
+            () = &mut feeding => {}
             Some(_) = running.join_next(), if !running.is_empty() => {}
             () = scheduler.induction.wake.notified() => {}
             () = tokio::time::sleep(scheduler.idle_time()) => {}
@@ -87,6 +98,22 @@ struct Scheduler<H> {
 }
 
 impl<H: JobHost> Scheduler<H> {
+    /// Keeps queueing unanswered episodes if the background author is on. Never returns.
+    async fn feed(&self) {
+        let Some(wait) = self.induction.tuning.episode_wait(&self.induction.configured) else {
+            return std::future::pending().await;
+        };
+        let mut last_error = None;
+        loop {
+            let error = self.host.queue_unanswered(wait).await.err().map(|error| error.message);
+            if error.is_some() && error != last_error {
+                tracing::warn!(error, "unanswered episodes cannot be queued; retrying");
+            }
+            last_error = error;
+            tokio::time::sleep((wait / 2).clamp(MIN_EPISODE_POLL, MAX_EPISODE_POLL)).await;
+        }
+    }
+
     /// Takes the next job that is neither in backoff nor over budget, and whose service has a free slot.
     fn next(&self) -> Option<Job> {
         let now = Instant::now();
@@ -137,7 +164,7 @@ impl<H: JobHost> Scheduler<H> {
         }
         self.turns.lock().finish(&id);
         match result {
-            JobResult::Output(output) => self.commit(id, Some(*output), None).await,
+            JobResult::Output(output) => self.commit(id, Some(output), None).await,
             JobResult::Failed(reason) => self.commit(id, None, Some(reason)).await,
             JobResult::Deferred(_) => {
                 // Requeue after setting the backoff, or the job would be taken again at once.
@@ -149,13 +176,17 @@ impl<H: JobHost> Scheduler<H> {
 
     /// Commits a job's output or failure, retrying until one succeeds. The job stays taken meanwhile, so the model is
     /// not called again.
-    async fn commit(&self, id: JobId, mut output: Option<JobOutput>, mut reason: Option<String>) {
+    async fn commit(&self, id: JobId, mut output: Option<Output>, mut reason: Option<String>) {
         let mut pause = INITIAL_COMMIT_BACKOFF;
         let mut writes = 0_u32;
         loop {
             let mut error = None;
             if let Some(pending) = &output {
-                match self.host.complete(id, pending.clone()).await {
+                let completion = match pending {
+                    Output::Runs(output) => self.host.complete(id, JobOutput::clone(output)).await,
+                    Output::Episode(output) => self.host.complete_episode(id, output.clone()).await,
+                };
+                match completion {
                     Ok(Completion::Done) => {
                         self.induction.state().used.done += 1;
                         break;
@@ -230,6 +261,9 @@ impl<H: JobHost> Scheduler<H> {
         {
             return JobResult::Failed(refused.message);
         }
+        if let Some((_, episode)) = Work::from_episode_bytes(&job.work) {
+            return self.author(job, &work, episode).await;
+        }
         let kept = self.induction.state().fetched.take(&job.id());
         let (mut runs, fetched) = match kept {
             Some((runs, since)) => (runs, Some(since)),
@@ -265,13 +299,41 @@ impl<H: JobHost> Scheduler<H> {
         JobResult::Deferred(Deferred::Backoff(key, error, Duration::ZERO))
     }
 
-    /// Makes the model calls for a job.
-    async fn ask(&self, job: &Job, work: Work, runs: &mut [Run]) -> JobResult {
-        let model = match Model::open(&self.induction, &work.target, self.host.scratch_dir()) {
+    /// Has the model write the lesson of an episode.
+    async fn author(&self, job: &Job, work: &Work, episode: String) -> JobResult {
+        let mut output = EpisodeOutput { episode, lesson: None, author: work.target.name() };
+        let excerpt = match self.host.load_episode(output.episode.clone()).await {
+            Ok(Some(excerpt)) => excerpt,
+            Ok(None) => return JobResult::Output(Output::Episode(output)),
+            Err(error) => return JobResult::Failed(error.message),
+        };
+        let model = match self.open(work) {
             Ok(model) => model,
-            Err(error) => {
-                return JobResult::Deferred(Deferred::Backoff(BackoffKey::Service(work.target), error, Duration::ZERO));
-            }
+            Err(deferred) => return JobResult::Deferred(deferred),
+        };
+        match (Conversation { induction: &self.induction, model: &model, work }).episode(&excerpt).await {
+            Ok(lesson) => output.lesson = lesson,
+            Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
+        }
+        self.record_success(job, work);
+        JobResult::Output(Output::Episode(output))
+    }
+
+    fn open(&self, work: &Work) -> Result<Model, Deferred> {
+        Model::open(&self.induction, &work.target, self.host.scratch_dir())
+            .map_err(|error| Deferred::Backoff(BackoffKey::Service(work.target.clone()), error, Duration::ZERO))
+    }
+
+    fn record_success(&self, job: &Job, work: &Work) {
+        self.induction.state().backoffs.remove(&BackoffKey::Service(work.target.clone()));
+        self.turns.lock().record_success(&job.id(), &work.target);
+    }
+
+    /// Makes the model calls for a job about runs.
+    async fn ask(&self, job: &Job, work: Work, runs: &mut [Run]) -> JobResult {
+        let model = match self.open(&work) {
+            Ok(model) => model,
+            Err(deferred) => return JobResult::Deferred(deferred),
         };
         let (mut drafts, mut judged) = (Vec::new(), None);
         let outcomes = runs.iter().map(|run| Outcome::from(run.outcome.status)).collect();
@@ -284,7 +346,7 @@ impl<H: JobHost> Scheduler<H> {
         };
         if is_obsolete {
             tracing::info!(job = %job.id(), ask = work.ask.as_str(), "job is obsolete after relabelling");
-            return JobResult::Output(Box::new(JobOutput { work, drafts, judged, outcomes }));
+            return JobResult::Output(Output::Runs(Box::new(JobOutput { work, drafts, judged, outcomes })));
         }
         let conversation = Conversation { induction: &self.induction, model: &model, work: &work };
         let wants_verdict = work.ask == Ask::Judge || work.ask == Ask::Lessons;
@@ -312,9 +374,8 @@ impl<H: JobHost> Scheduler<H> {
                 Err(failure) => return self.classify(job, &work, failure, model.retry_delay()),
             }
         }
-        self.induction.state().backoffs.remove(&BackoffKey::Service(work.target.clone()));
-        self.turns.lock().record_success(&job.id(), &work.target);
-        JobResult::Output(Box::new(JobOutput { work, drafts, judged, outcomes }))
+        self.record_success(job, &work);
+        JobResult::Output(Output::Runs(Box::new(JobOutput { work, drafts, judged, outcomes })))
     }
 
     fn classify(&self, job: &Job, work: &Work, failure: ConversationError, delay: Duration) -> JobResult {

@@ -1,5 +1,6 @@
 //! A daemon against loopback servers that answer in the providers' own words.
 
+mod author;
 mod chat;
 mod clients;
 mod context;
