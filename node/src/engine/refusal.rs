@@ -13,7 +13,7 @@ impl EngineHandle {
     /// The warning for a lesson that is written to `bank` now, if the other members will not accept it. Blocks.
     pub(crate) fn sharing_warning(&self, catalogue: &Catalogue, bank: &BankInfo) -> Option<String> {
         let reason = self.refusal(catalogue, &bank.id)?;
-        Some(format!("the team will not get this lesson in bank '{}': {reason}", brief(&bank.name)))
+        Some(format!("the team will not get this lesson in bank {:?}: {reason}", brief(&bank.name)))
     }
 
     /// Why the members of a bank do not accept this node's records, if they do not. Blocks.

@@ -117,6 +117,7 @@ impl Hooks {
             }
             if !learned.is_empty() {
                 reply.notices.extend(learned.iter().filter_map(|id| self.learned_notice(id, only.as_ref())));
+                reply.notices.extend(self.sharing_notice(&event.origin));
                 entries.push(Entry::Announced { event: event.id.clone(), lessons: learned });
             }
             journal.append(entries)?;
@@ -173,6 +174,12 @@ impl Hooks {
         let banks = only.map_or_else(|| catalogue.banks(), |bank| vec![bank.clone()]).into_iter();
         let holders: Vec<_> = banks.filter(|bank| catalogue.teaches(&bank.id, id)).map(|bank| bank.name).collect();
         Some(format!("{} (bank {})", notice("learned", &self.lesson(id)?), holders.join(", ")))
+    }
+
+    /// Follows the notices of learned lessons, if the conversation's bank does not accept this node.
+    fn sharing_notice(&self, origin: &Origin) -> Option<String> {
+        let bank = self.chosen_bank(origin).ok()??;
+        Some(format!("Folklore: {}", self.ingest.engine().sharing_warning(self.ingest.catalogue(), &bank)?))
     }
 
     fn announce_later(&self, lessons: &[LessonId]) -> Result<(), FileError> {

@@ -159,6 +159,7 @@ impl Tool for Teach {
         if let Some(state @ (LessonState::Withdrawn | LessonState::Quarantined)) = taught.state {
             text += &format!(" It is {} and will not be recalled.", state.as_str());
         }
+        text.extend(response.warning.map(|warning| format!(" Tell the user that {warning}.")));
         if !taught.redacted.is_empty() {
             text += " Secrets or personal data were redacted.";
         }

@@ -1,6 +1,7 @@
 //! A node that its bank does not accept is told so when it teaches.
 
 use super::*;
+use crate::hooks::conversation::Conversation;
 
 const WARNING: &str = "the team will not get this lesson";
 
@@ -48,4 +49,33 @@ fn a_node_with_a_closed_ticket_is_warned() {
     cli(&owner, "bank policy --close");
     node.json(["bank", "join", &ticket]);
     wait_for_warning(&node);
+}
+
+#[test]
+fn every_way_to_teach_warns_a_removed_member() {
+    let owner = Node::started("owner");
+    let (bank, node) = (owner.default_bank(), member("member", &owner, &invite(&owner, "")));
+    let notices = Conversation::new(&node, "app").bank(&bank).learn("png").notices().to_owned();
+    assert!(notices.contains("learned") && !notices.contains(WARNING), "{notices}");
+    cli(&owner, &format!("bank remove {}", node.id()));
+    wait_for_warning(&node);
+
+    let agent = Conversation::new(&node, "app").bank(&bank);
+    agent.fail("zip");
+    let request = agent.fix("zip").context().to_owned();
+    let notices = agent.stop().notices().to_owned();
+    assert!(notices.contains(WARNING), "{notices}");
+
+    let episode = request.split("(episode=").nth(1).and_then(|rest| rest.split(')').next()).expect("a request");
+    let mut command = folklore_tests::folklore(["teach", "--episode", episode, "Link with -lzip.", "--data"]);
+    let printed = command.arg(node.data()).output().expect("the program runs").stdout;
+    assert!(String::from_utf8_lossy(&printed).contains(WARNING), "{printed:?}");
+
+    let client =
+        json!({"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}});
+    let hello = json!({"jsonrpc": "2.0", "id": 0, "method": "initialize", "params": client});
+    let params = json!({"name": "teach", "arguments": {"content": "Oil the hinges."}});
+    let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
+    let answer = node.run_with(["mcp"], &format!("{hello}\n{call}\n")).stdout;
+    assert!(answer.contains(WARNING), "{answer}");
 }
