@@ -83,10 +83,16 @@ fn a_value_that_the_error_proposes_is_kept() {
     let node = Node::started("a");
     let bank = node.default_bank();
     recover(&node, &bank, "./site", "Error: no look is chosen; set SITE_LOOK=wombat", "SITE_LOOK=wombat ./site");
-    recover(&node, &bank, "./load", "Error: the schema is ambiguous; pass --rev a41f9c2e", "./load --rev a41f9c2e");
+    recover(
+        &node,
+        &bank,
+        "./load",
+        "Error: the schema is ambiguous; set SCHEMA_REV=a41f9c2e",
+        "SCHEMA_REV=a41f9c2e ./load",
+    );
     recover(&node, &bank, "./door", "Error: DOOR_GATE is not set", "DOOR_GATE=numbat ./door");
     let lessons = exported(&node, &bank);
-    for expected in ["`SITE_LOOK=wombat`", "`--rev a41f9c2e`", "`DOOR_GATE=[REDACTED:door-gate]`"] {
+    for expected in ["`SITE_LOOK=wombat`", "`SCHEMA_REV=a41f9c2e`", "`DOOR_GATE=[REDACTED:door-gate]`"] {
         assert!(lessons.contains(expected), "{expected} is not in {lessons}");
     }
 }
