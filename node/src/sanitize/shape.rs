@@ -151,13 +151,20 @@ pub(super) fn is_opaque(segment: &str) -> bool {
         {
             false
         }
-        _ if longest > 0 && !is_familiar && (is_mixed_case || hides_letter(segment)) => true,
+        _ if longest > 0 && is_mixed_case && (!is_familiar || has_inner_number(segment)) => true,
+        _ if longest > 0 && hides_letter(segment) && in_words * 4 < segment.len() * 3 => true,
         _ => {
             segment.len() >= 8 - usize::from(is_mixed_case)
                 && words.len() + numbers.len() >= 4
                 && in_words * 2 < segment.len()
         }
     }
+}
+
+/// Whether a digit stands between two words, as in `blocks4Days`, and not after an abbreviation, as in `EC2Instance`.
+fn has_inner_number(segment: &str) -> bool {
+    let is_inner = |it: &[u8]| it[0].is_ascii_lowercase() && it[1].is_ascii_digit() && it[2].is_ascii_alphabetic();
+    segment.as_bytes().windows(3).any(is_inner)
 }
 
 /// Whether a digit stands for a letter inside a word, as in `r3plica`.

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use super::{MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head, is_variable_name, quotation, trim_punctuation};
 use crate::sanitize::{
+    marker,
     names::Role,
     shape::{Shape, is_digits, is_plain, segments},
     words::{among, is_function_word, is_listed, pieces},
@@ -60,9 +61,7 @@ impl<'t> Scan<'t> {
                 self.statement(word.text, true, before, after);
             } else if is_other_cue(word.text) {
                 self.statement(word.text, false, before, after);
-            } else if !word.is_quoted
-                && before.last().is_some_and(|it| among(it.text, "use with is it's type enter try pass"))
-            {
+            } else if !word.is_quoted && !before.iter().any(|it| among(it.text, "install add")) {
                 self.unexplained(word.text);
             }
         }
@@ -79,8 +78,10 @@ impl<'t> Scan<'t> {
         } else {
             return;
         };
-        if Shape::of(word) == Shape::Uncommon
-            && !word.contains(['/', '=', '(', '@', '_'])
+        if !word.starts_with('-')
+            && Shape::of(word) == Shape::Uncommon
+            && word.chars().all(|c| c.is_alphanumeric() || c == '-')
+            && marker::find(word).next().is_none()
             && pieces(word).filter(is_uncommon).count() >= needed
         {
             self.add(word, "", Reason::Unfamiliar);
@@ -135,15 +136,16 @@ impl<'t> Scan<'t> {
                         && is_lower_case(word.text)
                 }
             };
+            let may_be_phrase = is_password && is_value || is_login && at == 1 && previous == "with";
             // "admin / VALUE" and "admin:VALUE".
             let pair = word.text.split_once(['/', ':']).filter(|(_, second)| !second.contains(['/', '.', ':']));
             let second = pair.map(|(_, text)| text).or((previous == "/").then_some(word.text));
             if let Some(text) = second.filter(|text| is_login && could_be_chosen(&Word { text, ..*word })) {
                 self.add(text, name, Reason::Credential);
-            } else if is_value && (could_be_chosen(word) || is_password && starts_passphrase(&after[at..])) {
+            } else if is_value && could_be_chosen(word) || may_be_phrase && starts_passphrase(&after[at..]) {
                 let phrase =
                     after[at..].split_inclusive(|it| it.ends_clause || it.is_quoted).next().unwrap_or_default();
-                let is_part = |it: &&Word<'_>| is_password && is_lower_case(it.text) && !is_function_word(it.text);
+                let is_part = |it: &&Word<'_>| may_be_phrase && is_lower_case(it.text) && !is_function_word(it.text);
                 let last =
                     phrase.iter().take_while(is_part).last().filter(|_| starts_passphrase(phrase)).unwrap_or(word);
                 let range = self.range_of(word.text).start..self.range_of(last.text).end;
