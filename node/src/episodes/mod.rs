@@ -109,7 +109,7 @@ impl Episodes {
             self.end_notes(scene, &step.action)?;
         }
         if scene.may_ask && request::is_statement(step) {
-            return self.ask(&Episode::of_statement(scene, watch, self.0.ingest.now_ms())).map(Some);
+            return self.ask(&Episode::of_statement(scene, watch, self.0.ingest.now_ms()), 1).map(Some);
         }
         let mut request = None;
         for found in &progress.episodes {
@@ -120,7 +120,7 @@ impl Episodes {
             if !seen.may_ask() {
                 continue;
             } else if scene.may_ask && request.is_none() {
-                request = Some(self.ask(&episode)?);
+                request = Some(self.ask(&episode, seen.conversations)?);
                 self.0.history.update(project, error, |seen| seen.asked());
             } else if seen
                 .episode
@@ -180,10 +180,10 @@ impl Episodes {
         (found.ending != Ending::Fix || is_known).then_some(None)
     }
 
-    fn ask(&self, episode: &Episode) -> Answer<Request> {
+    fn ask(&self, episode: &Episode, conversations: u32) -> Answer<Request> {
         self.0.archive.put(episode)?;
         self.0.ingest.usage().add(episode.bank, UsageCounts { requests: 1, ..UsageCounts::default() });
-        Ok(Request { episode: episode.id.clone(), note: request::note(episode) })
+        Ok(Request { episode: episode.id.clone(), note: request::note(episode, conversations) })
     }
 
     /// Stores the episodes of a finished, sanitized run for a background author. `conversation` identifies the run.

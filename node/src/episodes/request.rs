@@ -12,7 +12,9 @@ use crate::{compact::short_id, sanitize::REQUEST_START};
 const MAX_STATEMENT_BYTES: usize = 600;
 
 /// One line for the agent. It has no angle brackets, because some clients escape them.
-pub(super) fn note(episode: &Episode) -> String {
+///
+/// `conversations` have had the error. Without that number, an agent takes a recurring error for its own slip.
+pub(super) fn note(episode: &Episode, conversations: u32) -> String {
     let id = &episode.id;
     let teach =
         format!("call the folklore teach tool with episode and content, or run `folklore teach --episode {id} TEXT`");
@@ -37,15 +39,21 @@ pub(super) fn note(episode: &Episode) -> String {
              better one",
             short_id(&old.to_string())
         ),
+        None if conversations > 1 => format!(
+            "you just got past the error \"{line}\", which {conversations} conversations in this project have hit. If \
+             you know how the next can avoid it"
+        ),
         None => format!(
             "you just got past the error \"{line}\". If a teammate's agent would probably hit it too in this project, \
              and you know why it happened"
         ),
     };
+    // Even advice that the error gives is worth having beforehand, once the error recurs.
+    let one_off = if conversations > 1 { "" } else { "a slip, this task's own bug, what the error itself says, " };
     format!(
         "{REQUEST_START} (episode={id}): {situation}, {teach}: when it applies and the one remedy that worked, in at \
-         most 40 words. Give the cause, not this task's values. For a slip, this task's own bug, a way around a \
-         safeguard, or if unsure, record nothing. Then go on."
+         most 40 words. Give the cause, not this task's values. For {one_off}a way around a safeguard, or if \
+         unsure, record nothing. Then go on."
     )
 }
 
