@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use folklore_fixes::tags::CORRECTION;
-use folklore_protocol::LessonKind;
+use folklore_protocol::{Lesson, LessonKind};
 
 use super::{CANDIDATES, Candidate, Selector, error_tags, has_tag, is_by_model};
 use crate::{compact, error_history::ErrorHistory};
@@ -57,6 +57,7 @@ impl Selector<'_> {
             sightings.extend(seen);
             errors.into_iter().for_each(|(tag, count)| *conversations.entry(tag).or_default() += count);
         }
+        known.retain(|it| !repeats_client_tool(&it.lesson));
         // Authors report how many conversations met the error at their sites, and this node counts its own.
         let cost = |Candidate { lesson, standing, .. }: &Candidate| {
             let reported: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts.max(1))).sum();
@@ -68,4 +69,12 @@ impl Selector<'_> {
         known.sort_by_cached_key(|it| Reverse((cost(it), is_by_model(&it.lesson))));
         known
     }
+}
+
+/// Earlier releases learned from the messages of a client's own file tools, which every agent gets anyway.
+fn repeats_client_tool(lesson: &Lesson) -> bool {
+    const TOOLS: [&str; 9] =
+        ["Read", "Edit", "MultiEdit", "Write", "Grep", "Glob", "read_file", "replace", "apply_patch"];
+    let tool = lesson.applies_when.strip_prefix("When `").and_then(|rest| rest.split_once('`'));
+    !is_by_model(lesson) && tool.is_some_and(|(tool, _)| TOOLS.contains(&tool))
 }

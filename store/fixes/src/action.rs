@@ -109,6 +109,19 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    /// Whether it is to one of the file, planning or web tools that coding clients bring along.
+    pub fn is_client_tool(&self, output: &str) -> bool {
+        const FILE_ARGUMENTS: &str = "file file_path filePath path paths absolute_path dir_path target_file \
+            target_directory notebook_path pattern glob_pattern";
+        const OTHER_TOOLS: &str = "task agent spawnagent skill askuserquestion enterplanmode exitplanmode updateplan \
+            todowrite writetodos webfetch websearch applypatch killshell taskstop taskoutput";
+        let handles_files = matches!(ToolKind::of_tool(&self.name), ToolKind::Read | ToolKind::Search | ToolKind::Edit)
+            && self.arguments.keys().any(|key| among(key, FILE_ARGUMENTS));
+        let is_rejected_by_client = regex!("<tool_use_error>|InputValidationError").is_match(output);
+        !self.name.starts_with("mcp")
+            && (handles_files || is_rejected_by_client || among(&subwords(&self.name).collect::<String>(), OTHER_TOOLS))
+    }
+
     /// The first of these space-separated arguments that is a string.
     pub fn text(&self, keys: &str) -> Option<&str> {
         keys.split(' ').find_map(|key| self.arguments.get(key)?.as_str())

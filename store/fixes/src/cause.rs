@@ -206,7 +206,7 @@ fn classify(action: &Action, error: &ErrorSignature, output: &str) -> CauseKind 
     let is_compiler = regex!(r"\.\w+[:(][0-9]+[:,)]|error( TS|\[E)[0-9]").is_match(line)
         || regex!(r"(?m)^\S+\.\w+:[0-9]+:[0-9]+: ").is_match(output);
     let is_test_run = ran_tests(output) || failed_tests(output).is_some();
-    if is_slip(action, error) {
+    if is_slip(action, error, output) {
         CauseKind::Slip
     } else if is_failed_check(error) || output.contains("--- FAIL") {
         CauseKind::FailedCheck
@@ -219,8 +219,7 @@ fn classify(action: &Action, error: &ErrorSignature, output: &str) -> CauseKind 
     }
 }
 
-fn is_slip(action: &Action, error: &ErrorSignature) -> bool {
-    const CLIENT_TOOLS: &str = "Task Agent Skill AskUserQuestion ExitPlanMode EnterPlanMode KillShell TaskStop";
+fn is_slip(action: &Action, error: &ErrorSignature, output: &str) -> bool {
     const FILE_PROGRAMS: &str = "cat cd ls head tail sed grep rg find wc rm mv stat";
     // Without its paths, which may contain any word.
     let line = &error.display(|_| false);
@@ -228,11 +227,7 @@ fn is_slip(action: &Action, error: &ErrorSignature) -> bool {
         return true;
     }
     match action {
-        Action::Call(call) => {
-            let is_builtin = among(&call.name, CLIENT_TOOLS)
-                || matches!(action.kind(), ToolKind::Read | ToolKind::Search | ToolKind::Edit | ToolKind::Wait);
-            is_builtin && !call.name.starts_with("mcp") && !is_guard(line)
-        }
+        Action::Call(call) => (call.is_client_tool(output) || action.kind() == ToolKind::Wait) && !is_guard(line),
         Action::Shell(_) => {
             let reporter = regex!(r"^(?:\S*(?:sh|\(eval\)):(?: ?line [0-9]+:)? ?)?(\w+):").captures(line);
             let handles_files = reporter.is_some_and(|found| among(&found[1], FILE_PROGRAMS));

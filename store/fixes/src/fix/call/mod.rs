@@ -9,7 +9,7 @@ use self::arguments::ArgumentChange;
 use super::{Basis, Episode, Instruction, confounder, setup};
 use crate::action::{Call, ToolKind};
 use crate::outcome::is_transient;
-use crate::text::{among, is_typo, mentions, stems, subwords};
+use crate::text::{is_typo, mentions, stems};
 
 /// More changes than this make a different request.
 const MAX_CHANGES: usize = 3;
@@ -28,7 +28,7 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
     let is_malformed =
         regex!(r"(?i)(not be parsed as|invalid|malformed) JSON|expected object, received").is_match(episode.output());
     if crashed
-        || is_client_tool(episode, failed)
+        || failed.is_client_tool(episode.output())
         || is_malformed
         || is_garbled(failed)
         || needs_consent
@@ -42,19 +42,6 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
         return (!is_slip).then(|| Instruction::new(text)).into_iter().collect();
     }
     same_tool_fix(episode, failed, retry)
-}
-
-/// Whether the call is to one of the file, planning or web tools that coding clients bring along.
-fn is_client_tool(episode: &Episode<'_>, call: &Call) -> bool {
-    const FILE_ARGUMENTS: &str = "file file_path filePath path paths absolute_path dir_path target_file \
-        target_directory notebook_path pattern glob_pattern";
-    const OTHER_TOOLS: &str = "task agent spawnagent skill askuserquestion enterplanmode exitplanmode updateplan \
-        todowrite writetodos webfetch websearch applypatch killshell taskstop";
-    let handles_files = matches!(ToolKind::of_tool(&call.name), ToolKind::Read | ToolKind::Search | ToolKind::Edit)
-        && call.arguments.keys().any(|key| among(key, FILE_ARGUMENTS));
-    let is_rejected_by_client = regex!("<tool_use_error>|InputValidationError").is_match(episode.output());
-    !call.name.starts_with("mcp")
-        && (handles_files || is_rejected_by_client || among(&subwords(&call.name).collect::<String>(), OTHER_TOOLS))
 }
 
 /// Whether the model's own markup leaked into an argument's name or a one-word value.
