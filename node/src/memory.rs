@@ -164,7 +164,7 @@ impl Memory {
 
     /// Erases a finished run, and reports it as `name`. Blocks.
     pub(crate) fn erase_run(&self, name: String, digest: RunDigest) -> Answer<api::DroppedRun> {
-        erase_run::erase(&self.0.attempts.finder, name, digest)
+        erase_run::erase(&self.0.attempts.finder, &self.0.episodes, name, digest)
     }
 
     /// Recalls without side effects: nothing is counted, recorded in a run or hinted to peers.

@@ -44,7 +44,7 @@ impl Memory {
         let Some(lease) = lease else { return Ok(LessonRequestResponse::default()) };
         self.0.ingest.check_may_write(&bank)?;
         run.tags = request.project.as_ref().map(|name| project::tags(name, &[])).unwrap_or(run.tags);
-        let found = self.0.episodes.request_for_run(bank, &lease.name.to_string(), &run)?;
+        let found = self.0.episodes.request_for_run(bank, &lease.name, &run)?;
         Ok(found.map(|it| LessonRequestResponse { episode: Some(it.episode), text: it.note }).unwrap_or_default())
     }
 }

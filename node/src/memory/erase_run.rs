@@ -5,10 +5,14 @@ use std::collections::BTreeSet;
 use folklore_protocol::{Claim, RunDigest};
 use folklore_store::run::digest_hex;
 
-use super::run_finder::{RunFinder, is_id};
+use super::{
+    jobs::episodes::imported_conversation,
+    run_finder::{RunFinder, is_id},
+};
 use crate::{
     api::{Answer, DropRunResponse, DroppedRun, ErrorCode},
     archive,
+    episodes::Episodes,
 };
 
 /// Finds a finished run by its name, its id or a prefix of its digest. An open run of that name hides it.
@@ -25,7 +29,7 @@ pub(super) fn find(finder: &RunFinder, text: &str) -> Answer<Option<RunDigest>> 
     }
 }
 
-pub(super) fn erase(finder: &RunFinder, name: String, digest: RunDigest) -> Answer<DroppedRun> {
+pub(super) fn erase(finder: &RunFinder, episodes: &Episodes, name: String, digest: RunDigest) -> Answer<DroppedRun> {
     let (store, found) = (&finder.store, finder.load(digest)?);
     let (source, mut lessons) = (Some(found.run.digest()), BTreeSet::new());
     store.for_each_record(&found.bank.id, |record| {
@@ -36,6 +40,9 @@ pub(super) fn erase(finder: &RunFinder, name: String, digest: RunDigest) -> Answ
         }
     })?;
     let steps = u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX);
+    let runs = finder.banks.view.runs(store).into_iter().filter(|run| run.ended.is_some_and(|it| it.digest == digest));
+    let imported = imported_conversation(&found.run, &digest_hex(&found.run.digest()));
+    runs.map(|run| run.name).chain([imported]).try_for_each(|name| episodes.erase_conversation(&name))?;
     let mut left = archive::erase(store, &[digest])?;
     left.extend(finder.ingest.usage().erase_errors(&finder.banks.home, &found.run.task_key));
     Ok(DroppedRun {

@@ -9,11 +9,10 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunStatus, digest_hex};
 use crate::{
     api::{self, Answer},
     episodes::{Episode, Watch},
-    formats::session_id,
     hooks::Agent,
     induction::{Ask, Plan, author::Excerpt, compared::Compared},
     install::Transcripts,
-    memory::jobs::{Jobs, episodes::IMPORTED},
+    memory::jobs::{Jobs, episodes::imported_conversation},
     sanitize::Redactions,
     upload,
 };
@@ -127,7 +126,7 @@ impl<'a> ImportedEpisodes<'a> {
             let digest = digest_hex(&run.digest());
             let key = blake3::hash(format!("{} {digest}", self.bank).as_bytes());
             if recorded.insert(key.as_bytes().first_chunk().copied().unwrap_or_default()) {
-                episodes.record_run(self.bank, &format!("{IMPORTED}{}", session_id(&run).unwrap_or(&digest)), &run)?;
+                episodes.record_run(self.bank, &imported_conversation(&run, &digest), &run)?;
             }
         }
         episodes.save()?;

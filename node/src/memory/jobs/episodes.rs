@@ -5,12 +5,13 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use folklore_protocol::BankId;
-use folklore_store::{bank::Batch, jobs::JobId};
+use folklore_store::{bank::Batch, jobs::JobId, run::Run};
 
 use super::Jobs;
 use crate::{
     api::{Answer, ErrorCode, OtherBanks},
     episodes::{Authored, Episode, State},
+    formats::session_id,
     induction::{
         Ask, Plan, Work,
         author::Excerpt,
@@ -21,7 +22,12 @@ use crate::{
 };
 
 /// Starts the name of an imported conversation. Only an import queues its episodes, for its model and its budget.
-pub(in crate::memory) const IMPORTED: &str = "import:";
+const IMPORTED: &str = "import:";
+
+/// The conversation that an imported run's episodes belong to. `digest` is the run's, in hex.
+pub(in crate::memory) fn imported_conversation(run: &Run, digest: &str) -> String {
+    format!("{IMPORTED}{}", session_id(run).unwrap_or(digest))
+}
 
 impl Jobs {
     /// Queues the episodes of live conversations for the configured model.
