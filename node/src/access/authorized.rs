@@ -19,8 +19,9 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, MemoryApi},
-    hooks::{ApproveRequest, Event, HeldLesson, HeldLessons, Hooks, Reply},
+    hooks::{Event, Hooks, Reply},
     memory::{ImportOptions, Memory, short_bank_id},
+    selection::{ApproveRequest, HeldLesson, HeldLessons},
     upload::{self, Upload, Uploads},
 };
 

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine},
-    hooks::Project,
+    project::Project,
     transfer::cannot,
 };
 

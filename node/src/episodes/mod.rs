@@ -30,10 +30,9 @@ pub(crate) use self::{
 use crate::{
     api::{Answer, OtherBanks, UsageCounts},
     error_history::ErrorHistory,
-    hooks::Approvals,
     ingest::Ingest,
     private_files::{HOOKS_DIR, LessonSet},
-    selection::{Audience, Errors, Selector},
+    selection::{Approvals, Audience, Errors, Selector},
 };
 
 /// The directory in a home.

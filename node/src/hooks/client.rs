@@ -11,7 +11,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
-    Agent, Project,
+    Agent,
     agent::{Input, Report},
     client_error::ClientError,
     event::{Event, Kind, Origin, Reply, digest},
@@ -21,7 +21,7 @@ use super::{
     older_daemon,
     spool::{Spool, Spooled},
 };
-use crate::{api::ErrorBody, detach, home::Home, json::strip_bom, remote::Remote};
+use crate::{api::ErrorBody, detach, home::Home, json::strip_bom, project::Project, remote::Remote};
 
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 /// How long to wait for the daemon. Codex allows one second at the end of a session.

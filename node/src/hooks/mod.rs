@@ -8,27 +8,22 @@
 //! request can reach a transcript.
 
 mod agent;
-mod approval;
 pub(crate) mod client;
 mod client_error;
-pub(crate) mod danger;
 mod event;
 mod failures;
 mod forward;
 mod journal;
 mod older_daemon;
-mod prompt_injection;
 mod retention;
 mod service;
 mod session;
 mod spool;
 
 pub(crate) use agent::Agent;
-pub(crate) use approval::{Approvals, ApproveRequest, HeldLesson, HeldLessons, redacted, shown_text};
 pub(crate) use client_error::ClientError;
 pub(crate) use event::{Event, MAX_EVENT_BYTES, Reply};
 pub(crate) use failures::FailureLog;
 pub(crate) use service::Hooks;
 
 use crate::private_files as files;
-pub(crate) use crate::project::Project;

@@ -15,7 +15,6 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    approval::{Approvals, redacted},
     event::{Event, Kind, Origin, Reply},
     files::{FileError, HOOKS_DIR},
     journal::{Journal, JournalFile, Journals},
@@ -30,7 +29,7 @@ use crate::{
     home::{Home, HomeError},
     ingest::Ingest,
     local_bank,
-    selection::Audience,
+    selection::{Approvals, Audience, redacted},
 };
 
 const SPOOL_INTERVAL: Duration = Duration::from_secs(1);

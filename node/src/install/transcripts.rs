@@ -10,7 +10,7 @@ use std::{
 use serde::{Deserialize, de::IgnoredAny};
 use walkdir::WalkDir;
 
-use crate::hooks::{Agent, Project};
+use crate::{hooks::Agent, project::Project};
 
 /// A longer line is not searched for a working directory.
 const MAX_LINE_BYTES: u64 = 16 * 1024 * 1024;

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::Backend;
 use crate::{
     api::{Answer, ApiError, ErrorCode},
-    hooks::Project,
+    project::Project,
 };
 
 /// Errors may repeat an argument, which can be megabytes long.

@@ -16,7 +16,7 @@ use rmcp::{
     service::RequestContext,
 };
 
-use crate::hooks::{Project, client::PROJECT_VARIABLES};
+use crate::{hooks::client::PROJECT_VARIABLES, project::Project};
 
 const ROOTS_TIMEOUT: Duration = Duration::from_secs(3);
 const ROOTS_INPUT: &str = "roots";

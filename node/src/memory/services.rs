@@ -18,11 +18,11 @@ use crate::{
     engine::EngineHandle,
     episodes::Episodes,
     home::{Home, HomeLock},
-    hooks::Approvals,
     induction::Induction,
     ingest::Ingest,
     metrics::Metrics,
     network::NetworkHandle,
+    selection::Approvals,
 };
 
 /// The running components that a [`Memory`](super::Memory) is built from.

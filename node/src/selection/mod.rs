@@ -1,7 +1,10 @@
 //! Chooses the lessons that an agent is given. Hooks, MCP, `/v1/context` and exports share these rules.
 
+mod approval;
 mod briefing;
+mod danger;
 mod errors;
+mod prompt_injection;
 mod validity;
 
 use std::collections::BTreeMap;
@@ -15,16 +18,16 @@ use folklore_store::{
     catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish},
 };
 
-use self::errors::error_tags;
 pub(crate) use self::{
+    approval::{Approvals, ApproveRequest, HeldLesson, HeldLessons, redacted, shown_text},
     errors::Errors,
     validity::{expiry_tag, needs, supersedes_tag},
 };
+use self::{danger::Danger, errors::error_tags};
 use crate::{
     api::OtherBanks,
     compact,
     error_history::ErrorHistory,
-    hooks::{Approvals, danger::Danger, redacted},
     ingest::Ingest,
     network_recall::{self, BankSearch},
     sanitize,

@@ -9,10 +9,9 @@ use folklore_store::bank::BankInfo;
 use super::cannot;
 use crate::{
     api::{Answer, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
-    hooks::Approvals,
     ingest::Ingest,
     sanitize::{Redactions, redacted},
-    selection::{Audience, Selector},
+    selection::{Approvals, Audience, Selector},
 };
 
 pub(crate) struct Export<'a> {

@@ -19,13 +19,11 @@ use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    danger::Danger,
-    files::{HOOKS_DIR, LessonSet},
-};
+use super::danger::Danger;
 use crate::{
     api::{Answer, ApiError, MIN_ID_PREFIX},
     ingest::Ingest,
+    private_files::{HOOKS_DIR, LessonSet},
 };
 
 const SCAN_BATCH: usize = 256;
