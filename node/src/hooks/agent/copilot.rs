@@ -30,7 +30,9 @@ pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField
     let mut lines = String::new();
     if let (None, Some(path)) = (&events.subagent, transcript_of(input.session)) {
         lines = events.state.unread(&path);
-        let follows_stop = std::mem::replace(&mut events.state.turn_ended, input.ends_turn() && path.exists());
+        // After a short first turn the file does not exist yet, but a stop's payload confirms its path.
+        let is_stop = input.ends_turn() && input.transcript() == Some(path.as_path());
+        let follows_stop = std::mem::replace(&mut events.state.turn_ended, is_stop);
         if follows_stop && input.event_name == "UserPromptSubmit" {
             for _ in 0..STOP_POLLS {
                 if stop_results(&lines).next().is_some() {
