@@ -97,6 +97,10 @@ impl ErrorHistory {
         Self { path, projects: Mutex::new(projects), unsaved: AtomicBool::new(false), saving: Mutex::default() }
     }
 
+    pub fn get(&self, project: &str, error: &str) -> Occurrences {
+        self.projects.lock().get(project).and_then(|errors| errors.get(error)).cloned().unwrap_or_default()
+    }
+
     pub fn update<T>(&self, project: &str, error: &str, change: impl FnOnce(&mut Occurrences) -> T) -> T {
         let mut projects = self.projects.lock();
         if projects.values().map(BTreeMap::len).sum::<usize>() >= MAX_ERRORS {

@@ -92,7 +92,7 @@ impl Episodes {
     }
 
     fn evidence(&self, episode: &Episode, author: &str) -> Evidence {
-        let count = |id: &str| self.0.history.update(episode.project(), id, |seen| seen.conversations);
+        let count = |id: &str| self.0.history.get(episode.project(), id).conversations;
         Evidence {
             attempts: episode.error.as_ref().map_or(1, |error| count(&error.id).max(1)),
             judged_by: match &episode.error {

@@ -13,7 +13,12 @@ pub(crate) mod trial;
 mod upkeep;
 mod watch;
 
-use std::{collections::VecDeque, path::Path, sync::Arc};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, VecDeque},
+    path::Path,
+    sync::Arc,
+};
 
 use folklore_fixes::{CauseKind, EPISODE_STEPS, Ending, Progress};
 use folklore_protocol::{BankId, LessonId};
@@ -115,7 +120,7 @@ impl Episodes {
             let Some(revises) = self.needs_lesson(scene, watch, found) else { continue };
             let episode = Episode { revises, ..Episode::of_failure(scene, watch, found, self.0.ingest.now_ms()) };
             let (project, error) = (episode.project(), found.cause.id());
-            let seen = self.0.history.update(project, error, |seen| seen.clone());
+            let seen = self.0.history.get(project, error);
             if !seen.may_ask() {
                 continue;
             } else if scene.may_ask && request.is_none() {
@@ -175,7 +180,7 @@ impl Episodes {
         if let Some(disputed) = selector.disputed(&errors).into_iter().next() {
             return Some(Some((disputed.lesson.id(), disputed.bank)));
         }
-        let is_known = self.0.history.update(project, error, |seen| seen.conversations > 1);
+        let is_known = self.0.history.get(project, error).conversations > 1;
         (found.ending != Ending::Fix || is_known).then_some(None)
     }
 
@@ -212,20 +217,21 @@ impl Episodes {
     /// The open episodes about errors that still lack a lesson and are older than `before_ms`, one for each error.
     /// Those of the most frequent errors come first.
     pub fn unanswered(&self, before_ms: u64) -> Answer<Vec<Episode>> {
-        let mut found = Vec::new();
+        let mut latest: BTreeMap<(String, String), Episode> = BTreeMap::new();
         for id in self.0.archive.ids()? {
-            let Some(episode) = self.0.archive.get(&id)?.filter(|it| it.state == State::Open && it.at_ms <= before_ms)
-            else {
-                continue;
-            };
+            let Some(episode) = self.0.archive.get(&id)? else { continue };
             let Some(error) = &episode.error else { continue };
-            let seen = self.0.history.update(episode.project(), &error.id, |seen| seen.clone());
-            if seen.episode.is_none_or(|latest| latest == id) {
-                found.push((seen.conversations, episode));
+            let key = (episode.project().to_owned(), error.id.clone());
+            if latest.get(&key).is_none_or(|other| other.at_ms <= episode.at_ms) {
+                latest.insert(key, episode);
             }
         }
-        found.sort_by_key(|(conversations, episode)| std::cmp::Reverse((*conversations, episode.at_ms)));
-        Ok(found.into_iter().map(|(_, episode)| episode).collect())
+        let mut open: Vec<_> =
+            latest.into_iter().filter(|(_, it)| it.state == State::Open && it.at_ms <= before_ms).collect();
+        open.sort_by_cached_key(|((project, error), episode)| {
+            Reverse((self.0.history.get(project, error).conversations, episode.at_ms))
+        });
+        Ok(open.into_iter().map(|(_, episode)| episode).collect())
     }
 
     /// Closes an episode in which a background author found nothing reusable, and backs off from its error.

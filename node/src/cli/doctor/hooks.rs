@@ -23,7 +23,6 @@ pub(super) async fn check(dir: &Path) -> Vec<Check> {
             let remedy = format!("in {}: run 'folklore install {}' again", hook.settings.display(), agent.name());
             problems.extend(defect(hook, dir).await.map(|defect| format!("{defect} {remedy}")));
         }
-        problems.extend(missing_events(agent, &hooks));
         let mut distrust = distrust(agent, &hooks);
         // Codex asks for trust when it first starts, so until then nothing is skipped.
         if transcripts_dir(agent).is_some_and(|sessions| sessions.exists()) {
@@ -41,14 +40,15 @@ pub(super) async fn check(dir: &Path) -> Vec<Check> {
         if !problems.is_empty() {
             checks.push(Check::new(name, false, problems.join("; ")));
         } else if let Some(hook) = hooks.first() {
-            let state = distrust.unwrap_or_else(|| "no failure recorded".into());
+            let state =
+                distrust.or_else(|| missing_events(agent, &hooks)).unwrap_or_else(|| "no failure recorded".into());
             checks.push(Check::new(name, true, format!("installed in {}, {state}", hook.settings.display())));
         }
     }
     checks
 }
 
-/// An earlier release registered fewer events.
+/// An earlier release registered fewer events. Those hooks still work, so this is no failure.
 fn missing_events(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {
     let settings = hooks.first()?.settings.display();
     let mut missing = agent.events().to_vec();

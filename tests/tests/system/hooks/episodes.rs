@@ -153,7 +153,7 @@ fn what_the_user_wants_remembered_becomes_a_rule_in_any_language() {
     assert_eq!(agent.prompt("I can't remember which file has the button").context(), "");
     let mut refusal = agent.tool_event("npm install", 1, "");
     refusal["error"] =
-        json!("The tool use was rejected. To tell you how to proceed, the user said:\nusamos siempre pnpm");
+        json!("The user doesn't want to proceed. To tell you how to proceed, the user said:\nusamos siempre pnpm");
     refusal["is_interrupt"] = json!(true);
     answer(&node, episode(&agent.send(&refusal)), "Usa siempre pnpm.");
     Conversation::new(&node, "other").prompt("Rename a button").gives("siempre pnpm");
