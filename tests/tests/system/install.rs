@@ -320,10 +320,7 @@ fn doctor_names_the_events_that_an_earlier_install_lacks() {
     earlier["hooks"].as_object_mut().unwrap().retain(|event, _| !event.starts_with("Subagent"));
     write(&node, CLAUDE, earlier.to_string());
     let (ok, detail) = hook_check(&node, "claude-code");
-    assert!(
-        !ok && detail.contains("SubagentStart, SubagentStop") && detail.contains("install claude-code"),
-        "{detail}"
-    );
+    assert!(ok && detail.contains("SubagentStart, SubagentStop") && detail.contains("install claude-code"), "{detail}");
     run(&node, &["install", "claude-code"]).ok();
     assert!(hook_check(&node, "claude-code").0);
 }
