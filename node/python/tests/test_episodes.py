@@ -15,7 +15,9 @@ def test_an_answered_request_briefs_the_next_run_of_the_project(daemon: Daemon) 
         assert run.lesson_request() is None
         run.step("shopctl publish --refresh", "published")
         request = run.lesson_request()
-        assert request and f"episode={request.episode}" in request.text and ERROR in request.text
+        assert request
+        assert f"episode={request.episode}" in request.text
+        assert ERROR in request.text
         memory.answer(request.episode, "Publish with `--refresh`: the tariff table is generated.")
         assert run.lesson_request() is None
 

@@ -164,3 +164,19 @@ fn tokens_and_revocations_survive_a_crash_and_no_file_holds_a_secret() {
     let listed = &node.json(["token", "list"])["tokens"];
     assert_eq!(listed, &json!([{"name": "kept", "scope": "read", "bank": null, "created": listed[0]["created"]}]));
 }
+
+#[test]
+fn a_token_answers_only_the_episodes_of_its_bank() {
+    let node = Node::started("fleet");
+    node.json(["bank", "create", "team"]);
+    let run = text(&ok(node.door(), "begin", json!({"task": "Publish"}))["run"]);
+    let failure = "<returncode>1</returncode>\nThe tariff table is older than its source.";
+    ok(node.door(), "step", json!({"run": run, "n": 1, "action": "shopctl publish", "observation": failure}));
+    ok(node.door(), "step", json!({"run": run, "n": 2, "action": "shopctl publish --sync", "observation": "done"}));
+    let episode = &ok(node.door(), "episodes/request", json!({"run": run}))["episode"];
+    let answer = json!({"episode": episode, "content": "Publish with --sync."});
+    let (status, body) =
+        client(&node, "team --scope write --bank team").request("POST", "/v1/teach", &answer.to_string()).unwrap();
+    assert!(status == 404 && body.contains("no episode"), "{body}");
+    assert_eq!(ok(node.door(), "teach", answer)["new"], true);
+}

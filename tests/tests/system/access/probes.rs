@@ -168,6 +168,7 @@ impl Fixture {
             "bundle/write" | "bundle/read" => in_bank(&[json!({})]),
             "attempts" => in_bank(&[json!({"task": "ended"})]),
             "refine" => each(json!({"lessons": 5}), "run", &[run, digest, &self.own.finished_run]),
+            "episodes/request" => each(json!({}), "run", &[run, bank.run_name(), digest]),
             "hook" => vec![prompt("shared", None, QUERY), prompt("new", Some(id), QUERY)],
             "induce" => [digest, &digest[..8], "ended"].map(|run| json!({"runs": [run], "backend": "agent"})).into(),
             "induce/answer" => vec![json!({"runs": [digest], "answer": "{}"})],
