@@ -96,7 +96,7 @@ pub(crate) fn spawn(dir: &Path, flags: &[OsString]) -> Result<Option<Child>, Det
     Invocation::new(flags).spawn(dir, None)
 }
 
-/// Held from before a daemon is stopped until its successor answers, so that nobody starts one with other flags.
+/// Held from before a daemon is stopped until its successor answers, so that no client starts one with other flags.
 pub(crate) struct RestartLock {
     _file: File,
 }

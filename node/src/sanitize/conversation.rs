@@ -68,7 +68,7 @@ pub(crate) fn mask_prompt(text: &mut String) -> Vec<Reason> {
 /// Masks a tool call and its output, and returns why each value was masked.
 ///
 /// The output keeps its error tags, so a word that is part of an error's identity stays. The exception is a word that
-/// is certainly a secret: a tag that depends on one matches nobody else's error, and is a hash of the secret.
+/// is certainly a secret: a tag that depends on one matches no other user's error, and is a hash of the secret.
 pub(crate) fn mask_step(action: &mut String, observation: &mut String) -> Vec<Reason> {
     let given = private(action, Syntax::Command);
     let is_secret = |value: &Value| {

@@ -296,7 +296,7 @@ fn placeholder(name: &str) -> String {
 
 /// The reasons why the values in a stored lesson's text should not have been shared.
 pub(crate) fn private_values(text: &str) -> impl Iterator<Item = Reason> {
-    // An id in a quoted error is opaque too, but nobody supplied it.
+    // An id in a quoted error is opaque too, but it is not a supplied value.
     let is_supplied = |value: &Value| {
         let is_id = text[value.range.clone()].bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
         value.reason != Reason::Opaque || !value.name.is_empty() || !is_id

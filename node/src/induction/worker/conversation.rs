@@ -265,7 +265,7 @@ fn failed_call_cost(error: &CallError, tokens: u64) -> u64 {
     match error {
         CallError::Refused { .. } => 0,
         error if error.reached_nobody() => 0,
-        // The service may finish and bill an answer that nobody waits for.
+        // The service may finish and bill an answer that the worker has abandoned.
         error if error.timed_out() => reservation(tokens),
         CallError::Unreachable { .. } | CallError::Busy { .. } => tokens,
         // The answer's length is unknown; assume the maximum.
