@@ -7,7 +7,7 @@ use super::{
     policy::Grant,
     tokens::Tokens,
 };
-use crate::{hooks::Hooks, memory::Memory, upload::Uploads};
+use crate::{hooks::Hooks, ingest::upload::Uploads, memory::Memory};
 
 /// Holds the daemon's unrestricted services.
 #[derive(Clone)]

@@ -20,9 +20,9 @@ use super::{
 use crate::{
     api::{self, Answer, ApiError, MemoryApi},
     hooks::{Event, Hooks, Reply},
+    ingest::upload::{self, Upload, Uploads},
     memory::{ImportOptions, Memory, short_bank_id},
-    selection::{ApproveRequest, HeldLesson, HeldLessons},
-    upload::{self, Upload, Uploads},
+    recall::{ApproveRequest, HeldLesson, HeldLessons},
 };
 
 type Events = mpsc::Sender<api::ImportEvent>;

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::policy::Grant;
 use crate::{
     api::{Answer, ApiError, Check, CreatedToken, ErrorCode, TokenInfo},
-    home::{Home, HomeError},
+    config::home::{Home, HomeError},
     sanitize::brief,
 };
 

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Status;
-use crate::version::Build;
+use crate::api::version::Build;
 
 /// Response of `status`.
 // `Status` is public and exhaustive, so new fields go here.

@@ -58,7 +58,7 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
 fn normalise_spelling(fields: Map<String, Value>) -> Result<Map<String, Value>, serde_json::Error> {
     let mut normal = Map::new();
     for (name, mut value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
-        let compound = ["applies_when", "not_when"].into_iter().find(|known| crate::json::same_name(&name, known));
+        let compound = ["applies_when", "not_when"].into_iter().find(|known| crate::api::json::same_name(&name, known));
         let name = compound.map_or_else(|| name.trim().to_lowercase(), str::to_owned);
         if let ("kind", Value::String(kind)) = (name.as_str(), &mut value) {
             *kind = kind.trim().to_lowercase();

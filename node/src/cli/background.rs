@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ErrorCode, UpReady},
-    detach::{self, DetachError},
+    client::detach::{self, DetachError},
 };
 
 /// How long a daemon may take to open or close its store.

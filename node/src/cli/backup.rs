@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ErrorCode},
-    home::Home,
+    config::home::Home,
     transfer::{
         backup::{self, Restored},
         cannot,

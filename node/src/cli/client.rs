@@ -15,9 +15,11 @@ use tokio_util::io::ReaderStream;
 
 use crate::{
     api::{Answer, ApiError, ErrorBody, ImportEvent},
-    home::{Home, HomeError},
-    outdated::{self, Outdated},
-    remote::{self, Remote},
+    client::{
+        outdated::{self, Outdated},
+        remote::{self, Remote},
+    },
+    config::home::{Home, HomeError},
     transfer::cannot,
 };
 
@@ -354,7 +356,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::home::DaemonNotice;
+    use crate::config::home::DaemonNotice;
 
     const SHORT: Patience =
         Patience { every: Duration::from_millis(50), timeout: Duration::from_millis(200), misses: 3 };

@@ -4,7 +4,11 @@ use clap::Subcommand;
 use serde::Serialize;
 
 use super::{Context, up::UpArgs, words::table};
-use crate::{api::Answer, config::ShownSetting, daemon::Provision, home::Home};
+use crate::{
+    api::Answer,
+    config::{ShownSetting, home::Home},
+    daemon::Provision,
+};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {

@@ -15,9 +15,11 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
-    config::Config,
-    home::{Home, HomeError, HomeLock},
-    outdated::Outdated,
+    client::outdated::Outdated,
+    config::{
+        Config,
+        home::{Home, HomeError, HomeLock},
+    },
 };
 
 /// Timeout of `--verify`. Allows for a million records on a slow disk.

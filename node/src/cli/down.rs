@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    detach,
-    home::LOCK,
+    client::detach,
+    config::home::LOCK,
 };
 
 #[derive(Serialize)]

@@ -125,8 +125,11 @@ fn spool_stdin(args: &mut ImportArgs, context: &mut Context) -> Answer<Option<Te
         return Err(ApiError::bad_request("standard input can be read only once: name '-' once"));
     }
     // A local daemon may have a private /tmp. It also cleans this folder if the command is killed.
-    let parent =
-        if context.remote()?.is_some() { std::env::temp_dir() } else { context.data()?.join(crate::upload::DIR) };
+    let parent = if context.remote()?.is_some() {
+        std::env::temp_dir()
+    } else {
+        context.data()?.join(crate::ingest::upload::DIR)
+    };
     let failed = |error| ApiError::failed(format!("cannot copy standard input to {}: {error}", parent.display()));
     fs::create_dir_all(&parent).map_err(failed)?;
     let dir =

@@ -13,9 +13,11 @@ use super::{
     words::fields,
 };
 use crate::{
-    api::{Answer, ApiError, DefaultChange, JoinRequest, Joined, TimeMs},
-    home::{DEFAULT_BANK, Home, HomeError},
-    ticket::{Ticket, TicketError},
+    api::{
+        Answer, ApiError, DefaultChange, JoinRequest, Joined, TimeMs,
+        ticket::{Ticket, TicketError},
+    },
+    config::home::{DEFAULT_BANK, Home, HomeError},
 };
 
 #[derive(Debug, Args)]

@@ -6,8 +6,8 @@ use serde::Serialize;
 use super::Context;
 use crate::{
     api::{Answer, ApiError},
-    home::{Home, HomeError},
-    rotation,
+    config::home::{Home, HomeError},
+    memory::rotation,
 };
 
 #[derive(Debug, Subcommand)]

@@ -16,10 +16,8 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ErrorCode},
-    detach::Invocation,
+    client::{detach::Invocation, outdated, remote::Remote},
     mcp::{Backend, Operation, Server, Workspace},
-    outdated,
-    remote::Remote,
 };
 
 #[derive(Debug, Args)]

@@ -71,12 +71,9 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
 use crate::{
-    api::{Answer, ApiError, ErrorBody, ErrorCode},
-    detach,
-    home::Home,
-    outdated,
-    remote::Remote,
-    version,
+    api::{Answer, ApiError, ErrorBody, ErrorCode, version},
+    client::{detach, outdated, remote::Remote},
+    config::home::Home,
 };
 use client::Client;
 use output::Output;

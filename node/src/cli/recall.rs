@@ -17,7 +17,7 @@ use crate::{
         Answer, ApiError, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason, Hit, HitExplanation, MAX_K,
         MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, RecallResponse, Scope,
     },
-    compact,
+    recall::compact,
 };
 
 /// Size limit of a prompt block. The first hit is always included; others that do not fit are omitted and counted.

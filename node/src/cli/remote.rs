@@ -7,7 +7,7 @@ use clap::{ArgMatches, Args, ValueHint, parser::ValueSource};
 use super::Command;
 use crate::{
     api::{Answer, ApiError},
-    remote::Remote,
+    client::remote::Remote,
 };
 
 #[derive(Debug, Default, Args)]

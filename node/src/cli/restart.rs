@@ -17,9 +17,11 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    detach::{self, Invocation, RestartLock},
-    home::Home,
-    outdated::{self, Outdated},
+    client::{
+        detach::{self, Invocation, RestartLock},
+        outdated::{self, Outdated},
+    },
+    config::home::Home,
 };
 
 /// The settings that name files which `config show` does not open.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     api::{Answer, DisputeRequest, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue, ReviewRequest},
-    selection::{ApproveRequest, HeldLesson},
+    recall::{ApproveRequest, HeldLesson},
 };
 
 #[derive(Debug, Args)]

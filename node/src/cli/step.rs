@@ -8,9 +8,8 @@ use super::{
     words::{removed, short_hash},
 };
 use crate::{
-    api::{Answer, ApiError, StepResponse},
+    api::{Answer, ApiError, StepResponse, json},
     http::MAX_STEP_BODY_BYTES,
-    json,
 };
 
 /// Reads a step from stdin: {"n":1,"think":…,"action":…,"observation":…}. "started":true marks an action with side

@@ -9,9 +9,8 @@ use super::{
     words::{in_bank, len, removed, replaced},
 };
 use crate::{
-    api::{Answer, ApiError, BankLabel, LessonState, SupersedeEffect, SupersedeResponse},
+    api::{Answer, ApiError, BankLabel, LessonState, SupersedeEffect, SupersedeResponse, json},
     http::MAX_TEACH_BYTES,
-    json,
 };
 
 /// The lesson on stdin: {"kind":"strategy|pitfall|contrast|procedure","title":…,"content":…} and, where known,

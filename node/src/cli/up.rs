@@ -17,15 +17,17 @@ use tokio_util::sync::CancellationToken;
 use super::{Context, background, logging, wait};
 use crate::{
     api::{Answer, ApiError, UpReady},
-    config::Config,
+    client::detach,
+    config::{
+        Config,
+        home::{DEFAULT_BANK, Home, HomeError, HomeLock},
+        settings::{ServeSettings, UpOptions},
+    },
     daemon::Provision,
-    detach,
     embedding::{EmbedderOptions, EmbedderSettings, local::LocalOptions},
-    home::{DEFAULT_BANK, Home, HomeError, HomeLock},
     induction::{InductionOptions, config::PROVIDERS},
     network::Address,
     service::Provider,
-    settings::{ServeSettings, UpOptions},
 };
 
 #[derive(Debug, Args)]

@@ -15,8 +15,7 @@ use toml::de::{DeTable, ValueDeserializer};
 
 use super::schema::{Kind, SETTINGS, Setting, is_credential, section_of, variable};
 use crate::{
-    api::{Answer, ApiError},
-    json,
+    api::{Answer, ApiError, json},
     sanitize::brief,
 };
 

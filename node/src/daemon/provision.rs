@@ -6,11 +6,9 @@ use clap::ValueEnum;
 
 use crate::{
     access::Tokens,
-    api::{Answer, JoinRequest, TimeMs, TokenInfo, TokenScope},
-    config::Config,
-    home::Home,
+    api::{Answer, JoinRequest, TimeMs, TokenInfo, TokenScope, ticket::Ticket},
+    config::{Config, home::Home},
     memory::Memory,
-    ticket::Ticket,
 };
 
 /// Hashes of the tickets that were applied. Each applies once, so a restart undoes no `bank leave` or `peers drop`.

@@ -15,7 +15,7 @@ use tokio::{
 use super::{DemoError, Step};
 use crate::{
     api::{BlockRequest, BlockResponse, Status},
-    home::{DEFAULT_BANK, DaemonNotice, Home},
+    config::home::{DEFAULT_BANK, DaemonNotice, Home},
 };
 
 /// A clean stop takes milliseconds; a process that does not end is killed.
@@ -38,7 +38,7 @@ impl Site {
         let dir: PathBuf = base.join(name);
         let (home, _) = Home::create(&dir, DEFAULT_BANK).map_err(|error| fail(error.to_string()))?;
         if let Some(ticket) = ticket {
-            let ticket = ticket.parse().map_err(|error: crate::ticket::TicketError| fail(error.to_string()))?;
+            let ticket = ticket.parse().map_err(|error: crate::api::ticket::TicketError| fail(error.to_string()))?;
             home.add_ticket(&ticket).map_err(|error| fail(error.to_string()))?;
         }
         let program = std::env::current_exe().map_err(|error| fail(error.to_string()))?;

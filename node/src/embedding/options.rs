@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    json,
+    api::json,
     service::{EmbedConfig, Provider, RemoteEmbedder, Secret, embed::DEFAULT_BATCH},
 };
 

@@ -24,7 +24,7 @@ impl Default for EmbedderSettings {
 impl EmbedderSettings {
     /// Parses a file of `home`, to which a model folder is relative.
     pub fn parse(text: &[u8], home: &Path) -> Result<Self, String> {
-        let mut fields: Map<String, Value> = crate::json::read(text).unwrap_or_default();
+        let mut fields: Map<String, Value> = crate::api::json::read(text).unwrap_or_default();
         match fields.remove("provider").as_ref().and_then(Value::as_str) {
             Some("builtin") => return Ok(Self::default()),
             // A spending limit stays configured when the provider changes, but means nothing to a local model.

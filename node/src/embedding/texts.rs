@@ -5,7 +5,7 @@
 use folklore_protocol::canonical;
 use folklore_store::bank::Store;
 
-use crate::{api::TimeMs, hour::Hour};
+use crate::{api::TimeMs, service::hour::Hour};
 
 /// The limit of a local model, whose texts are not counted.
 pub(super) const UNLIMITED: u32 = u32::MAX;

@@ -25,7 +25,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::{Engine, run_access::may_read};
 use crate::{
-    archive::{self, task_in_bank},
+    runs::archive::{self, task_in_bank},
     sanitize::redact_run,
 };
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{AuthorId, BankId, Known, Root, Time};
 
 use super::Engine;
-use crate::{local_bank::is_local, network};
+use crate::{engine::local_bank::is_local, network};
 
 /// A snapshot of one peer.
 #[derive(Debug, Clone)]

@@ -7,8 +7,8 @@ use folklore_store::learn::Draft;
 use super::{Episode, Episodes, State, draft::draft};
 use crate::{
     api::{Answer, ApiError, SupersedeResponse, SupersededLesson, UsageCounts},
+    recall::supersedes_tag,
     sanitize::{Supplied, brief},
-    selection::supersedes_tag,
 };
 
 /// A lesson is read by many agents, and several must fit one briefing.

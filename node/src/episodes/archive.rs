@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf, time::Duration};
 
 use super::Episode;
-use crate::private_files::{self as files, FileError};
+use crate::config::private_files::{self as files, FileError};
 
 /// The hex digits of an id that stand for its conversation, and the same number for the episode.
 const HALF_ID_CHARS: usize = 6;

@@ -11,7 +11,7 @@ use folklore_store::run::{one_line, shorten};
 use regex::Regex;
 
 use super::{Episode, links, record::EpisodeError};
-use crate::{api::TimeMs, selection::expiry_tag};
+use crate::{api::TimeMs, recall::expiry_tag};
 
 const TITLE_BYTES: usize = 100;
 /// A shorter error line may occur in advice by chance.

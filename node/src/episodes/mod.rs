@@ -34,10 +34,9 @@ pub(crate) use self::{
 };
 use crate::{
     api::{Answer, OtherBanks, UsageCounts},
-    error_history::ErrorHistory,
+    config::private_files::{HOOKS_DIR, LessonSet},
     ingest::Ingest,
-    private_files::{HOOKS_DIR, LessonSet},
-    selection::{Approvals, Audience, Errors, Selector},
+    recall::{Approvals, Audience, Errors, Selector, error_history::ErrorHistory},
 };
 
 /// The directory in a home.

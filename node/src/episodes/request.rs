@@ -6,7 +6,7 @@ use folklore_store::run::Step;
 use regex::Regex;
 
 use super::Episode;
-use crate::{compact::short_id, sanitize::REQUEST_START};
+use crate::{recall::compact::short_id, sanitize::REQUEST_START};
 
 /// A longer turn is a task or a pasted document.
 const MAX_STATEMENT_BYTES: usize = 600;

@@ -4,7 +4,7 @@ use folklore_fixes::{ToolKind, applies_fix, same_goal, tags::FIX_PREFIX};
 use folklore_protocol::{LessonDraft, Verdict};
 use serde::{Deserialize, Serialize};
 
-use crate::selection::Errors;
+use crate::recall::Errors;
 
 /// A result this many steps after the error is no longer attributed to the lesson.
 const MAX_TRIAL_STEPS: u32 = 50;

@@ -9,7 +9,7 @@ use folklore_protocol::{BankId, Claim, Evidence, LessonId, State, Verdict};
 use super::{Episodes, Scene};
 use crate::{
     api::{Answer, OtherBanks, SupersedeEffect},
-    selection::{Audience, Candidate},
+    recall::{Audience, Candidate},
 };
 
 impl Episodes {

@@ -4,10 +4,12 @@
 //! Each session is an unlabelled run. Tool output after a reply (edits, commits, lint and test results) becomes a step
 //! without an action.
 
-use super::chat::Chat;
-use super::parts::{Gather, Parts};
-use super::words::Bounded;
-use super::{Detect, Format, Gives, Read};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::Chat,
+    parts::{Gather, Parts},
+    words::Bounded,
+};
 use folklore_store::run::Run;
 
 pub(super) const FORMAT: Format = Format {
@@ -139,8 +141,7 @@ impl History {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     #[test]
     fn sessions_become_runs_and_empty_ones_are_named() {

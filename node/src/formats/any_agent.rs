@@ -4,13 +4,14 @@
 //! Each document is one trace and one unlabelled run; `status` only describes a single call. Trace ids are not parsed,
 //! because they are 128-bit JSON numbers.
 
-use super::spans::{Span, run_of};
-use super::words::words;
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read, decode,
+    spans::{Span, run_of},
+    words::words,
+};
 use folklore_store::run::Run;
 use serde::Deserialize;
-use serde_json::value::RawValue;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, value::RawValue};
 
 pub(super) const FORMAT: Format = Format {
     name: "any-agent",

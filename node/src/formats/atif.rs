@@ -4,10 +4,13 @@
 //! user | agent, message, reasoning_content, tool_calls[{tool_call_id, function_name, arguments}],
 //! observation{results[{source_call_id, content}]}}]}`. Labels come from the trial's folder or `--outcomes`.
 
-use super::chat::Chat;
-use super::steps::user_text;
-use super::words::{id, list, string, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::Chat,
+    decode,
+    steps::user_text,
+    words::{id, list, string, words},
+};
 use folklore_store::run::Run;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -8,8 +8,10 @@ mod message;
 
 pub(super) use message::{Role, ToolCall, body};
 
-use super::steps::{Status, ToolOutput, action, polled_process};
-use super::words::join;
+use super::{
+    steps::{Status, ToolOutput, action, polled_process},
+    words::join,
+};
 use folklore_store::run::Step;
 use serde_json::Value;
 use std::collections::{BTreeMap, HashSet};

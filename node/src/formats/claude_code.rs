@@ -3,11 +3,13 @@
 //! Each session is an unlabelled run, and a subagent's lines (`isSidechain`) form a separate run. Summaries, snapshots
 //! and other metadata lines are ignored.
 
-use super::parts::{Gather, Parts};
-use super::session::{SIDECHAIN, Session, Sessions, coding_run};
-use super::steps::{element, user_text};
-use super::words::words;
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read, decode,
+    parts::{Gather, Parts},
+    session::{SIDECHAIN, Session, Sessions, coding_run},
+    steps::{element, user_text},
+    words::words,
+};
 use folklore_store::run::Run;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -121,8 +123,7 @@ fn finish(key: &str, agent: String, task: String, steps: Vec<folklore_store::run
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
     use serde_json::json;
 
     #[test]

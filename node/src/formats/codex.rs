@@ -5,12 +5,15 @@
 //! The exception is a script (`exec`): only `item_completed` events say which commands and patches it ran.
 //! Runs are unlabelled.
 
-use super::chat::Chat;
-use super::parts::{Gather, Parts};
-use super::session::{SIDECHAIN, Sessions, coding_run};
-use super::steps::user_text;
-use super::words::{list, string, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::Chat,
+    decode,
+    parts::{Gather, Parts},
+    session::{SIDECHAIN, Sessions, coding_run},
+    steps::user_text,
+    words::{list, string, words},
+};
 use folklore_store::run::{Run, Step};
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, VecDeque};
@@ -272,8 +275,7 @@ fn finish(key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     fn read(lines: &[Value]) -> Run {
         let (mut rollout, mut parts) = (Rollout::default(), Parts::default());

@@ -1,9 +1,11 @@
 //! cq knowledge units: `{domains[], insight{summary, detail, action}, context{languages, frameworks, pattern},
 //! created_by}`. Each unit becomes a lesson. Confirmation counts are not imported.
 
-use super::parts::{Parts, Told};
-use super::words::join;
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read, decode,
+    parts::{Parts, Told},
+    words::join,
+};
 use serde_json::Value;
 
 pub(super) const FORMAT: Format = Format {
@@ -59,8 +61,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     #[test]
     fn a_unit_becomes_a_lesson() {

@@ -1,13 +1,18 @@
 //! Finds a file's container and format from its content.
 
-use super::input::{Source, UNSUPPORTED};
-use super::split::{self, Piece, Splitter};
-use super::{Detect, FileError, Format, formats, unknown};
-use crate::json::strip_bom;
+use super::{
+    Detect, FileError, Format, formats,
+    input::{Source, UNSUPPORTED},
+    split::{self, Piece, Splitter},
+    unknown,
+};
+use crate::api::json::strip_bom;
 use folklore_store::run::one_line;
 use serde_json::value::RawValue;
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Read};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::{self, Read},
+};
 
 /// How many items or lines are looked at to find the format: a broken first one must not hide the others.
 const SNIFF_ITEMS: usize = 16;

@@ -5,9 +5,11 @@
 //! brackets. The cheatsheet consists of `<memory_item><description>..</description><example>..</example></memory_item>`
 //! items. Each line revises it, so only the last version of each title is imported.
 
-use super::parts::{Gather, Parts, Told, first_sentence};
-use super::words::{join, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read, decode,
+    parts::{Gather, Parts, Told, first_sentence},
+    words::{join, words},
+};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step, one_line};
 use serde::Deserialize;
 use serde_json::Value;
@@ -144,8 +146,7 @@ fn items(sheet: &str) -> Vec<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
     use serde_json::json;
 
     #[test]

@@ -3,12 +3,15 @@
 //! Newer versions write JSON lines: the header, then each message, repeated under its id whenever it changes.
 //! Rewinds are ignored, because the rewound commands did run.
 
-use super::chat::Chat;
-use super::parts::{Gather, Parts};
-use super::session::{SIDECHAIN, Sessions, coding_run};
-use super::steps::{user_text, without_untrusted_mark};
-use super::words::{field, list, string, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::Chat,
+    decode,
+    parts::{Gather, Parts},
+    session::{SIDECHAIN, Sessions, coding_run},
+    steps::{user_text, without_untrusted_mark},
+    words::{field, list, string, words},
+};
 use serde_json::Value;
 use std::collections::{HashSet, VecDeque};
 

@@ -5,9 +5,12 @@
 //! model, labelled by `is_correct`. The question text identifies the task in both files. An annotation such as
 //! `<<9*2=18>>` becomes a calculator call.
 
-use super::arguments::call_text;
-use super::parts::{Parts, Told};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    arguments::call_text,
+    decode,
+    parts::{Parts, Told},
+};
 use folklore_protocol::lesson::LessonKind;
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
@@ -143,8 +146,7 @@ fn steps(line: &str) -> Vec<Step> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     #[test]
     fn subquestions_become_procedures() {

@@ -1,11 +1,15 @@
 //! Harbor job folders. Each trial's folder has the run in `agent/trajectory.json`; other files in it name the task and
 //! hold the verifier's verdict.
 
-use super::input::Source;
-use super::outcomes::from_reward;
-use super::words::{list, string};
-use folklore_store::learn::failing_tests_reason;
-use folklore_store::run::{Run, RunOutcome};
+use super::{
+    input::Source,
+    outcomes::from_reward,
+    words::{list, string},
+};
+use folklore_store::{
+    learn::failing_tests_reason,
+    run::{Run, RunOutcome},
+};
 use serde_json::Value;
 use std::path::Path;
 

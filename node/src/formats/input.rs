@@ -1,14 +1,16 @@
 //! Opens input as a stream of UTF-8, undoing compression and UTF-16.
 
 use super::{BUFFER_BYTES, MAX_VALUE_BYTES, decode};
-use crate::json::{mended, strip_bom};
+use crate::api::json::{mended, strip_bom};
 use encoding_rs::{Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
 use serde_json::Value;
-use std::cell::Cell;
-use std::fs::File;
-use std::io::{self, BufRead, BufReader, Cursor, Read};
-use std::path::Path;
+use std::{
+    cell::Cell,
+    fs::File,
+    io::{self, BufRead, BufReader, Cursor, Read},
+    path::Path,
+};
 
 /// Compressed input may expand to this size, or to [`MAX_RATIO`] times its own if that is more.
 const MAX_EXPANDED_BYTES: u64 = 2 << 30;

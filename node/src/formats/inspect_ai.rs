@@ -5,16 +5,18 @@
 //! from 0 to 1), unless scorers disagree. References to `attachments` are inlined. A zipped `.eval` log has the header
 //! and each sample in files of their own.
 
-use super::chat::Chat;
-use super::outcomes::from_reward;
-use super::parts::Parts;
-use super::words::{id, words};
-use super::{Detect, Format, Gives, Read, decode};
-use crate::json::mended;
+use super::{
+    Detect, Format, Gives, Read,
+    chat::Chat,
+    decode,
+    outcomes::from_reward,
+    parts::Parts,
+    words::{id, words},
+};
+use crate::api::json::mended;
 use folklore_store::run::{Run, RunOutcome, RunStatus};
 use serde::Deserialize;
-use serde_json::value::RawValue;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, value::RawValue};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const FORMAT: Format = Format {
@@ -201,8 +203,7 @@ fn put_back(value: &mut Value, attachments: &Map<String, Value>, depth: usize) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
     use serde_json::json;
 
     #[test]

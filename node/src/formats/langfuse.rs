@@ -8,11 +8,14 @@
 //! A score is used as a label only if its name denotes success and it came from a person or the traced program. Scores
 //! from Langfuse's model judges are ignored.
 
-use super::chat::{Chat, Role};
-use super::outcomes::from_reward;
-use super::steps::Status;
-use super::words::{unwrapped, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::{Chat, Role},
+    decode,
+    outcomes::from_reward,
+    steps::Status,
+    words::{unwrapped, words},
+};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
 use serde_json::Value;

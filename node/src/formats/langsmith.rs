@@ -3,12 +3,15 @@
 //!
 //! A trace becomes one unlabelled run, reconstructed like a Langfuse trace.
 
-use super::chat::body;
-use super::langfuse::{self, Observation};
-use super::parts::{Gather, Parts};
-use super::traces::{Traces, decoded_bytes};
-use super::words::{field, string, unwrapped};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::body,
+    decode,
+    langfuse::{self, Observation},
+    parts::{Gather, Parts},
+    traces::{Traces, decoded_bytes},
+    words::{field, string, unwrapped},
+};
 use folklore_store::run::Run;
 use serde_json::{Value, json};
 

@@ -5,8 +5,7 @@
 //! they ended on the first attempt, which the file does not record. The steps are the implementations with their test
 //! feedback. Reflections are placed between them, as they cannot be matched to individual implementations.
 
-use super::words::programming_task;
-use super::{Detect, Format, Gives, Read, decode};
+use super::{Detect, Format, Gives, Read, decode, words::programming_task};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
 use std::collections::BTreeSet;

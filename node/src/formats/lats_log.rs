@@ -5,9 +5,11 @@
 //! the prompt's path plus the action. A search with no terminal action yields its last branch as an unlabelled run. The
 //! model's value estimates (`VALUES`) are not labels.
 
-use super::parts::{Gather, Parts};
-use super::words::{Bounded, join};
-use super::{Detect, Format, Gives, Read};
+use super::{
+    Detect, Format, Gives, Read,
+    parts::{Gather, Parts},
+    words::{Bounded, join},
+};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 
 pub(super) const FORMAT: Format = Format {
@@ -182,8 +184,7 @@ fn state(prompt: &str) -> Option<(String, Vec<Step>)> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     const START: &str = "2024-01-01 10:00:00,000 - INFO - Iteration 1...\n";
     const FIRST: &str = "2024-01-01 10:00:00,000 - INFO - PROMPT: Webshop \nInstruction:  \nbuy an example \n[Search]  \n\nAction: search[example]\nObservation: \n[Back to Search] \n\nAction: click[Buy Now]\n\n\nWebShop \nInstruction:  \ni need a blue cup \n[Search] \nAction: \n\n";

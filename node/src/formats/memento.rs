@@ -1,11 +1,12 @@
 //! Memento's case bank: JSON lines of `{case, plan, case_label}`, where `plan` is a JSON string of `{"plan": [{"id",
 //! "description"}]}`. A `positive` case becomes a strategy and a `negative` case a pitfall.
 
-use super::parts::{Parts, Told};
-use super::words::{join, unwrapped, words};
-use super::{Detect, Format, Gives, Read, decode};
-use folklore_protocol::claim::Outcome;
-use folklore_protocol::lesson::LessonKind;
+use super::{
+    Detect, Format, Gives, Read, decode,
+    parts::{Parts, Told},
+    words::{join, unwrapped, words},
+};
+use folklore_protocol::{claim::Outcome, lesson::LessonKind};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -62,8 +63,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     #[test]
     fn a_plan_inside_a_text_is_read_and_its_label_kept() {

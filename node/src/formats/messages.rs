@@ -1,11 +1,14 @@
 //! Plain chat logs and training sets: rows that each hold a conversation, or a file that is one list of messages.
 
-use super::chat::{Chat, Role};
-use super::outcomes::verdict_in;
-use super::parts::{Gather, Parts};
-use super::session::Sessions;
-use super::words::{field, id, string, unwrapped, words};
-use super::{Detect, Format, Gives, Read, decode, mini_swe_agent};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::{Chat, Role},
+    decode, mini_swe_agent,
+    outcomes::verdict_in,
+    parts::{Gather, Parts},
+    session::Sessions,
+    words::{field, id, string, unwrapped, words},
+};
 use folklore_store::run::{Run, Step};
 use serde_json::{Value, json};
 

@@ -4,12 +4,15 @@
 //! assistant message has reasoning and either a fenced command (version 1) or tool calls (version 2). The next message
 //! has the output and return code. `exit_status: "Submitted"` does not imply success, so labels come from `--outcomes`.
 
-use super::chat::{ToolCall, mark_not_run};
-use super::detect::Fields;
-use super::outcomes::is_verdict_column;
-use super::steps::{self, Status};
-use super::words::{join, list};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::{ToolCall, mark_not_run},
+    decode,
+    detect::Fields,
+    outcomes::is_verdict_column,
+    steps::{self, Status},
+    words::{join, list},
+};
 use folklore_store::run::{Run, RunOutcome, Step};
 use serde::Deserialize;
 use serde_json::Value;

@@ -69,11 +69,7 @@ use input::{Compression, DiskFile, Source, Verifier};
 use parts::{Gather, Parts};
 use reader::Reader;
 use serde::{Deserialize, Serialize};
-use std::cell::Cell;
-use std::collections::BTreeSet;
-use std::io;
-use std::ops::ControlFlow;
-use std::path::Path;
+use std::{cell::Cell, collections::BTreeSet, io, ops::ControlFlow, path::Path};
 
 /// Read buffer of one file, bytes.
 const BUFFER_BYTES: usize = 64 * 1024;

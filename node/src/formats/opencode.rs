@@ -1,12 +1,15 @@
 //! The output of `opencode export`: `{info{id}, messages[{info{role, modelID}, parts[]}]}`, one unlabelled run.
 
-use super::chat::Chat;
-use super::detect::Fields;
-use super::parts::Parts;
-use super::session::{SIDECHAIN, coding_run};
-use super::steps::user_text;
-use super::words::{list, string};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    chat::Chat,
+    decode,
+    detect::Fields,
+    parts::Parts,
+    session::{SIDECHAIN, coding_run},
+    steps::user_text,
+    words::{list, string},
+};
 use serde_json::{Value, json, value::RawValue};
 
 pub(super) const FORMAT: Format = Format {

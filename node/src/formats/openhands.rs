@@ -7,12 +7,15 @@
 //!
 //! The label is the resolver's `success` or the evaluation's `report.resolved`. A `finish` action is not a label.
 
-use super::arguments::call_text;
-use super::chat::mark_not_run;
-use super::parts::{Gather, Parts};
-use super::steps::Status;
-use super::words::{id, join, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    arguments::call_text,
+    chat::mark_not_run,
+    decode,
+    parts::{Gather, Parts},
+    steps::Status,
+    words::{id, join, words},
+};
 use folklore_store::run::{MAX_STEPS, Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -297,8 +300,7 @@ impl Gather for Events {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
     use serde_json::json;
 
     #[test]

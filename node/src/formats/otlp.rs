@@ -3,10 +3,12 @@
 //!
 //! A trace may cover several requests, so spans are buffered by trace id until the file ends or the buffer is full.
 
-use super::parts::{Gather, Parts};
-use super::spans::{Span, run_of};
-use super::traces::{Traces, decoded_bytes};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read, decode,
+    parts::{Gather, Parts},
+    spans::{Span, run_of},
+    traces::{Traces, decoded_bytes},
+};
 use serde_json::{Map, Value};
 
 pub(super) const FORMAT: Format = Format {
@@ -99,8 +101,7 @@ fn plain(value: &Value, depth: usize) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
     use serde_json::json;
 
     fn request(trace: &str, start: &str, attributes: Value) -> String {

@@ -9,18 +9,16 @@ mod spreadsheet;
 
 pub(super) use row::{Label, is_verdict_column, verdict_in};
 
-use super::walk::has_extension;
-use super::{MAX_WALK_DEPTH, MAX_WALK_FILES, file_name, input, session};
-use crate::api::{ImportNotes, NoteKind};
-use crate::sanitize::brief;
+use super::{MAX_WALK_DEPTH, MAX_WALK_FILES, file_name, input, session, walk::has_extension};
+use crate::{
+    api::{ImportNotes, NoteKind},
+    sanitize::brief,
+};
 use encoding_rs::{UTF_8, WINDOWS_1252};
 use folklore_store::run::{Run, RunOutcome, RunStatus};
 use row::Row;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read;
-use std::path::Path;
+use std::{collections::BTreeMap, fs::File, io::Read, path::Path};
 use walkdir::WalkDir;
 
 /// Bytes of a label table. A row is about 100 bytes; this is for half a million of them.

@@ -1,7 +1,9 @@
 //! The output of a format's parser: runs, lessons and skipped parts.
 
-use folklore_protocol::claim::{Evidence, Outcome};
-use folklore_protocol::lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES};
+use folklore_protocol::{
+    claim::{Evidence, Outcome},
+    lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES},
+};
 use folklore_store::run::{Run, clean, one_line, shorten_unredacted};
 
 /// What a lesson that came from another system's bank carries as `induced_by`: it was not drawn here.

@@ -4,9 +4,11 @@
 //! Each bullet becomes a lesson, and a pitfall if its section is about mistakes. Vote counts are not imported, because
 //! the runs behind them are unavailable.
 
-use super::parts::{Gather, Parts, Told};
-use super::words::Bounded;
-use super::{Detect, Format, Gives, Read};
+use super::{
+    Detect, Format, Gives, Read,
+    parts::{Gather, Parts, Told},
+    words::Bounded,
+};
 use folklore_protocol::lesson::LessonKind;
 
 pub(super) const FORMAT: Format = Format {
@@ -96,8 +98,7 @@ impl Playbook {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     #[test]
     fn bullets_of_both_ages_become_lessons_of_their_sections() {

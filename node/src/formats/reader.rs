@@ -1,17 +1,23 @@
 //! Parses a file's items in order, applies labels, and passes results and skip reasons to the sink.
 
-use super::harbor::Trial;
-use super::parts::{Gather, Part, Parts};
-use super::split::{self, Piece, Splitter};
-use super::steps::UNNAMED_TOOL;
-use super::{BankLesson, FileError, FileSummary, Format, Item, Read, ReadOptions, blobs};
-use crate::api::{ImportNotes, NoteKind};
-use crate::json::{mended, strip_bom};
+use super::{
+    BankLesson, FileError, FileSummary, Format, Item, Read, ReadOptions, blobs,
+    harbor::Trial,
+    parts::{Gather, Part, Parts},
+    split::{self, Piece, Splitter},
+    steps::UNNAMED_TOOL,
+};
+use crate::api::{
+    ImportNotes, NoteKind,
+    json::{mended, strip_bom},
+};
 use folklore_protocol::lesson::Lesson;
 use folklore_store::run::{Run, one_line};
-use std::borrow::Cow;
-use std::io::{self, BufRead};
-use std::ops::ControlFlow;
+use std::{
+    borrow::Cow,
+    io::{self, BufRead},
+    ops::ControlFlow,
+};
 
 /// Reads one file's items into the sink.
 pub(super) struct Reader<'a> {

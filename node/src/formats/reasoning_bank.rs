@@ -4,10 +4,12 @@
 //! The WebArena script writes all fields, the SWE-bench one no steps, and the scaling one no status either.
 //! `memory_items` is a model's Markdown answer, whole or split at blank lines; each item in it becomes a lesson.
 
-use super::outcomes::Label;
-use super::parts::{Parts, Told};
-use super::words::{id, list, string, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read, decode,
+    outcomes::Label,
+    parts::{Parts, Told},
+    words::{id, list, string, words},
+};
 use folklore_protocol::lesson::LessonKind;
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;

@@ -7,11 +7,12 @@
 //! present. Each reflection also becomes a lesson. Rows do not identify their benchmark or trial, so the file name
 //! distinguishes them.
 
-use super::parts::{Parts, Told};
-use super::words::programming_task;
-use super::{Detect, Format, Gives, Read, decode};
-use folklore_protocol::claim::Outcome;
-use folklore_protocol::lesson::LessonKind;
+use super::{
+    Detect, Format, Gives, Read, decode,
+    parts::{Parts, Told},
+    words::programming_task,
+};
+use folklore_protocol::{claim::Outcome, lesson::LessonKind};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -121,8 +122,7 @@ fn series(file: &str) -> (&str, Option<u32>) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     fn read(row: &str, file: &str) -> (Vec<Run>, usize) {
         let mut parts = Parts::default();

@@ -1,7 +1,6 @@
 //! Assembles sessions from possibly interleaved lines in bounded memory.
 
-use super::chat::Chat;
-use super::parts::Parts;
+use super::{chat::Chat, parts::Parts};
 use folklore_store::run::{Run, Step};
 
 /// Bytes of lines of all sessions that are open at once. The longest sessions of coding agents are a few tens of megabytes.
@@ -129,8 +128,7 @@ impl Sessions {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     #[test]
     fn an_endless_session_becomes_runs_of_bounded_size() {

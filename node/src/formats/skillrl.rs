@@ -5,11 +5,12 @@
 //! pattern is a strategy with the moves of the run it came from, each mistake a pitfall. Skills are one document of
 //! `{general_skills[], task_specific_skills{type: []}, common_mistakes[]}`.
 
-use super::parts::{Parts, Told};
-use super::words::{id, join, words};
-use super::{Detect, Format, Gives, Read, decode};
-use folklore_protocol::claim::Outcome;
-use folklore_protocol::lesson::LessonKind;
+use super::{
+    Detect, Format, Gives, Read, decode,
+    parts::{Parts, Told},
+    words::{id, join, words},
+};
+use folklore_protocol::{claim::Outcome, lesson::LessonKind};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -143,8 +144,7 @@ fn skills(value: &Value, parts: &mut Parts) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
     use serde_json::json;
 
     fn read(value: &Value) -> Vec<(String, LessonKind, String, Outcome)> {

@@ -5,9 +5,11 @@
 //! `gen_ai.prompt.0.content`, `gen_ai.completion.0.content`, events such as `gen_ai.choice`, and any-agent's
 //! `gen_ai.tool.args` and `gen_ai.output`. Runs are unlabelled, because a span's status only describes one call.
 
-use super::chat::Chat;
-use super::steps::Status;
-use super::words::{unwrapped, words};
+use super::{
+    chat::Chat,
+    steps::Status,
+    words::{unwrapped, words},
+};
 use folklore_store::run::{Run, RunOutcome};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,8 +6,10 @@
 //! - A command that never ran has an empty action.
 //! - Only text that the user typed is the observation of a `respond:` step.
 
-use super::arguments::{arguments, call_text};
-use super::words::{id, join, words};
+use super::{
+    arguments::{arguments, call_text},
+    words::{id, join, words},
+};
 use serde_json::{Map, Value};
 
 /// The name given to a call whose shape is not understood.

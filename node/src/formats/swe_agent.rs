@@ -6,8 +6,7 @@
 //! the first non-demonstration prompt. `exit_status: "submitted"` does not imply success, so labels come from
 //! `--outcomes`, keyed by instance id.
 
-use super::words::words;
-use super::{Detect, Format, Gives, Read, decode};
+use super::{Detect, Format, Gives, Read, decode, words::words};
 use folklore_store::run::{Run, RunOutcome, Step};
 use serde::Deserialize;
 use serde_json::Value;

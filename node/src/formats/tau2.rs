@@ -2,12 +2,16 @@
 //!
 //! The simulated user has tools too. Those calls are left out, because the agent neither makes nor sees them.
 
-use super::arguments::call_text;
-use super::outcomes::from_reward;
-use super::parts::Parts;
-use super::words::{id, list, string, words};
-use super::{Detect, Format, Gives, Read, decode, tau_bench};
-use crate::json::mended;
+use super::{
+    Detect, Format, Gives, Read,
+    arguments::call_text,
+    decode,
+    outcomes::from_reward,
+    parts::Parts,
+    tau_bench,
+    words::{id, list, string, words},
+};
+use crate::api::json::mended;
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};

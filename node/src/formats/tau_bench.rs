@@ -7,11 +7,14 @@
 //! (`info.task.actions`) is kept as the expected actions, because the benchmark compares against the state they
 //! produce.
 
-use super::arguments::call_text;
-use super::chat::{Chat, ToolCall};
-use super::outcomes::from_reward;
-use super::words::{list, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read,
+    arguments::call_text,
+    chat::{Chat, ToolCall},
+    decode,
+    outcomes::from_reward,
+    words::{list, words},
+};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
 use serde_json::{Map, Value};

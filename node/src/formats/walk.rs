@@ -1,13 +1,13 @@
 //! Expands the paths given to `import` into a list of files, walking directories in sorted order.
 
-use super::harbor::TrialFile;
-use super::input::UNSUPPORTED;
-use super::{FileError, file_name};
+use super::{FileError, file_name, harbor::TrialFile, input::UNSUPPORTED};
 use crate::api::{ImportNotes, NoteKind};
-use std::collections::BTreeSet;
-use std::fmt::Display;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    fmt::Display,
+    fs,
+    path::{Path, PathBuf},
+};
 use walkdir::WalkDir;
 
 /// Maximum directory depth of a walk.

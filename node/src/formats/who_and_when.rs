@@ -7,9 +7,11 @@
 //! that only restates the question has no action. The zero-based `mistake_step` is converted to a one-based step number
 //! in the outcome's reason. The ground truth is recorded as a missing answer.
 
-use super::steps::Status;
-use super::words::{id, join, words};
-use super::{Detect, Format, Gives, Read, decode};
+use super::{
+    Detect, Format, Gives, Read, decode,
+    steps::Status,
+    words::{id, join, words},
+};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use serde::Deserialize;
 use serde_json::Value;

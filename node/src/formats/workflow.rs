@@ -4,9 +4,11 @@
 //! `Intent:`, `Task:` or `Goal:` line, and browser output is in `<observation>` blocks. The run form was implemented
 //! from its documentation, without real sample files.
 
-use super::parts::{Gather, Parts, Told};
-use super::words::{Bounded, join};
-use super::{Detect, Format, Gives, Read};
+use super::{
+    Detect, Format, Gives, Read,
+    parts::{Gather, Parts, Told},
+    words::{Bounded, join},
+};
 use folklore_protocol::lesson::LessonKind;
 use folklore_store::run::{Run, Step};
 
@@ -193,8 +195,7 @@ impl Gather for Blocks {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parts::Part;
-    use super::*;
+    use super::{super::parts::Part, *};
 
     fn read(text: &str, lessons: bool) -> Vec<(String, Part)> {
         let (mut blocks, mut parts) = (Blocks::new(lessons), Parts::default());

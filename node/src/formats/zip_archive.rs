@@ -1,17 +1,23 @@
 //! Reads a zip archive like a directory, or as an Inspect `.eval` log. Nothing is extracted to disk.
 
-use super::harbor::TrialFile;
-use super::input::{Source, Verifier, damaged, read_item, read_json};
-use super::parts::Parts;
-use super::reader::Reader;
-use super::{FileError, FileSummary, Found, Item, MAX_WALK_FILES, ReadOptions, Sink};
-use super::{file_name, inspect_ai, read_source, unknown};
+use super::{
+    FileError, FileSummary, Found, Item, MAX_WALK_FILES, ReadOptions, Sink, file_name,
+    harbor::TrialFile,
+    input::{Source, Verifier, damaged, read_item, read_json},
+    inspect_ai,
+    parts::Parts,
+    read_source,
+    reader::Reader,
+    unknown,
+};
 use crate::api::ImportNotes;
 use folklore_store::run::one_line;
 use serde_json::Value;
-use std::fs::File;
-use std::io::{self, BufReader, Read};
-use std::path::Path;
+use std::{
+    fs::File,
+    io::{self, BufReader, Read},
+    path::Path,
+};
 use zip::ZipArchive;
 
 /// The header of a finished Inspect log, and of an interrupted one.

@@ -21,7 +21,12 @@ use super::{
     older_daemon,
     spool::{Spool, Spooled},
 };
-use crate::{api::ErrorBody, detach, home::Home, json::strip_bom, project::Project, remote::Remote};
+use crate::{
+    api::{ErrorBody, json::strip_bom},
+    client::{detach, remote::Remote},
+    config::home::Home,
+    project::Project,
+};
 
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 /// How long to wait for the daemon. Codex allows one second at the end of a session.

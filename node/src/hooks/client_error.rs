@@ -3,7 +3,7 @@
 use std::io;
 
 use super::{agent::MissingField, files::FileError};
-use crate::{detach::DetachError, remote::RemoteError};
+use crate::client::{detach::DetachError, remote::RemoteError};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClientError {

@@ -14,8 +14,10 @@ use super::{
 };
 use crate::{
     api::ErrorBody,
-    outdated,
-    remote::{self, Remote},
+    client::{
+        outdated,
+        remote::{self, Remote},
+    },
 };
 
 pub(super) struct Forwarder<'a> {

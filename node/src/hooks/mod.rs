@@ -26,4 +26,4 @@ pub(crate) use event::{Event, MAX_EVENT_BYTES, Reply};
 pub(crate) use failures::FailureLog;
 pub(crate) use service::Hooks;
 
-use crate::private_files as files;
+use crate::config::private_files as files;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::event::{Event, Kind, Reply};
 use crate::{
     api::ErrorBody,
-    outdated::{self, Outdated},
+    client::outdated::{self, Outdated},
 };
 
 /// The event format of the first release that had hooks.

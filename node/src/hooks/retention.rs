@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use super::journal::JournalFile;
-use crate::home::{Home, HomeError};
+use crate::config::home::{Home, HomeError};
 
 /// Every file counts at least one disk block, so the size limit also bounds the number of runs.
 const MIN_FILE_BYTES: u64 = 4096;

@@ -24,12 +24,11 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, OtherBanks},
-    compact::short_id,
+    config::home::{Home, HomeError},
+    engine::local_bank,
     episodes::{Episodes, trial::ToolCall},
-    home::{Home, HomeError},
     ingest::Ingest,
-    local_bank,
-    selection::{Approvals, Audience, redacted},
+    recall::{Approvals, Audience, compact::short_id, redacted},
 };
 
 const SPOOL_INTERVAL: Duration = Duration::from_secs(1);

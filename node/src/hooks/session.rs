@@ -7,7 +7,7 @@ use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
 use super::event::Origin;
-use crate::{episodes::trial::Trial, project, selection::Seen};
+use crate::{episodes::trial::Trial, project, recall::Seen};
 
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;
@@ -57,7 +57,7 @@ pub(super) struct Context {
     pub briefed_by: Option<String>,
     /// Whether the client has compacted it.
     pub compacted: bool,
-    /// By [`crate::selection::identity`].
+    /// By [`crate::recall::identity`].
     pub offers: BTreeMap<String, Offer>,
     request: Option<PendingRequest>,
     last_step: u32,

@@ -11,8 +11,8 @@ use futures::StreamExt;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{self, Instant};
 
-use crate::{
-    api::{Answer, ApiError, ErrorBody},
+use crate::api::{
+    Answer, ApiError, ErrorBody,
     json::{self, strip_bom},
 };
 

@@ -21,7 +21,7 @@ use tokio_rustls::{
 };
 
 use super::{BindError, guard::canonical_host};
-use crate::{api::ApiError, settings::ServeSettings};
+use crate::{api::ApiError, config::settings::ServeSettings};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RemoteError {

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, fmt};
 use folklore_protocol::canonical;
 use serde::{Deserialize, Serialize};
 
-use crate::hour::Hour;
+use crate::service::hour::Hour;
 
 /// The bank's setting that keeps what was used.
 pub const SETTING: &str = "induction-spent";

@@ -19,8 +19,8 @@ use folklore_store::{
     runs::log::MAX_STEP_BYTES,
 };
 
-use super::answer::{ToldEvidence, ToldLesson, ToldLessons, ToldVerdict};
 use super::{
+    answer::{ToldEvidence, ToldLesson, ToldLessons, ToldVerdict},
     placeholder::{invented_option, is_placeholder},
     prompt::Ask,
 };

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::Tuning;
 use crate::{
-    json,
+    api::json,
     service::{
         ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
         chat::{MAX_ANSWER_TOKENS, check_model_name},

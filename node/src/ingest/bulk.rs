@@ -29,8 +29,8 @@ use super::{
 };
 use crate::{
     api,
-    archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
     induction::check,
+    runs::archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
     sanitize::{Redactions, Supplied},
 };
 

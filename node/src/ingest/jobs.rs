@@ -8,11 +8,12 @@ use folklore_store::{
 
 use super::{error::Result, pipeline::Pipeline, writer::Writer};
 use crate::{
-    api, archive,
+    api,
     induction::{
         Ask, Plan, Work,
         worker::{Completion, JobOutput},
     },
+    runs::archive,
 };
 
 /// Commits nothing if the job was dropped while the model was answering.

@@ -14,6 +14,7 @@ mod pipeline;
 mod relabel;
 mod sightings;
 mod transcripts;
+pub(crate) mod upload;
 mod writer;
 
 use std::sync::Arc;
@@ -40,13 +41,14 @@ pub(crate) use self::{
 };
 use self::{error::Result, sightings::Sightings, writer::Writer};
 use crate::{
-    api, archive,
+    api,
     engine::EngineHandle,
     induction::{
         Induction,
         worker::{Completion, JobOutput},
     },
     metrics::Metrics,
+    runs::archive,
     sanitize::{Redactions, Supplied, is_automatic, redacted, restore_proposed},
     usage::Usage,
 };

@@ -22,8 +22,9 @@ use super::{
     writer::Writer,
 };
 use crate::{
-    api, archive,
+    api,
     induction::{Ask, Plan, Work, prompt},
+    runs::archive,
     sanitize::{Redactions, Supplied},
 };
 

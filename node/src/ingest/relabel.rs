@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
 use folklore_store::{bank::Store, error::ReadError, learn};
 
 use super::{extract::is_label_free, writer::Writer};
-use crate::archive;
+use crate::runs::archive;
 
 // These prefixes are stored in signed records and distinguish a retraction from a person's withdrawal. Never edit them.
 const RETRACTED_SINGLE: &str = "Its run was held to be a ";

@@ -9,7 +9,7 @@ use folklore_store::{
     runs::RunRow,
 };
 
-use crate::{archive, formats::session_id};
+use crate::{formats::session_id, runs::archive};
 
 /// Stored runs that a new one is compared with. Only unrelated files of the same name can have more.
 const MAX_VERSIONS: usize = 8;

@@ -16,7 +16,7 @@ use jsonc_parser::{
 };
 
 use super::{InstallError, SettingsFile, hooks_file, own_file};
-use crate::{hooks::Agent, remote::Remote};
+use crate::{client::remote::Remote, hooks::Agent};
 
 /// Gemini CLI blocks the agent on any exit code above 1, including the shell's 127 once the binary has been moved.
 const IGNORE_FAILURE: &str = " || true";

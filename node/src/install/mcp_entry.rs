@@ -8,7 +8,7 @@ use super::{
     InstallError, SettingsFile,
     hook_entries::{is_blank, is_folklore},
 };
-use crate::{hooks::Agent, local_bank, remote::Remote};
+use crate::{client::remote::Remote, engine::local_bank, hooks::Agent};
 
 /// The name under which the server is registered.
 pub(super) const NAME: &str = "folklore";

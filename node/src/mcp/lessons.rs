@@ -18,9 +18,9 @@ use crate::{
         Answer, ContextRequest, ContextResponse, LessonState, OtherBanks, RateRequest, SupersedeEffect,
         SupersedeRequest, TeachEvidence, TeachRequest,
     },
-    compact::short_id,
+    engine::local_bank,
     episodes::title,
-    local_bank,
+    recall::compact::short_id,
 };
 
 /// The agent name in the evidence of lessons and runs.

@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, Ask, ResumeResponse, StepView},
-    compact::{FOOTER, quote},
     induction,
+    recall::compact::{FOOTER, quote},
 };
 
 const USE_A_HANDLE: &str = "Use the handle from begin_run or resume_run.";

@@ -15,7 +15,7 @@ use super::{
     tool::{Entry, Target, Tool},
     workspace::{Location, Workspace},
 };
-use crate::{api::ContextRequest, local_bank};
+use crate::{api::ContextRequest, engine::local_bank};
 
 const INSTRUCTIONS: &str = "Folklore is a memory shared between agent sessions. Use recall before a task and on \
     unexpected errors, feedback after following a lesson, and teach when you find a fix worth keeping, when \

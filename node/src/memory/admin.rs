@@ -15,8 +15,8 @@ pub use self::recovery::Opening;
 use super::{banks::Banks, embedders::Embedders, jobs::Jobs, peers::Peers};
 use crate::{
     api::{self, Answer, ApiError},
+    config::home::Home,
     engine::Snapshot,
-    home::Home,
     induction::Induction,
     metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
     network::{NetworkHandle, Route},

@@ -16,9 +16,8 @@ use folklore_store::{
 use super::visibility::View;
 use crate::{
     api::{self, Answer, ApiError},
-    engine::{EngineHandle, Snapshot},
-    home::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret},
-    local_bank,
+    config::home::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret},
+    engine::{EngineHandle, Snapshot, local_bank},
     sanitize::brief,
 };
 

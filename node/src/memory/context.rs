@@ -7,12 +7,12 @@ use folklore_protocol::LessonId;
 use super::{banks::Banks, deliveries::Deliveries};
 use crate::{
     api::{self, Answer, ApiError, ContextRequest, ContextResponse},
-    compact,
+    engine::local_bank,
     episodes::Episodes,
     ingest::Ingest,
-    local_bank, project,
+    project,
+    recall::{self, Audience, Errors, Seen, compact},
     sanitize::brief,
-    selection::{self, Audience, Errors, Seen},
 };
 
 const MAX_EXCLUDED: usize = 4_096;
@@ -55,7 +55,7 @@ impl Contexts {
             None => selector.for_task(&request.query, self.episodes.history()),
         };
         let selected = selection.injected.len();
-        let text = selection.render(request.budget.unwrap_or(selection::BUDGET)).unwrap_or_default();
+        let text = selection.render(request.budget.unwrap_or(recall::BUDGET)).unwrap_or_default();
         let shown: Vec<LessonId> = selection.injected.iter().map(|candidate| candidate.lesson.id()).collect();
         if let Some(lease) = &lease {
             self.deliveries.record_ids(lease, &shown)?;
@@ -72,7 +72,7 @@ impl Contexts {
             lessons: shown.iter().map(ToString::to_string).collect(),
             held: selection.held_ids().map(|id| id.to_string()).collect(),
             omitted: selected - shown.len(),
-            needs: selection.injected.iter().flat_map(|candidate| selection::needs(&candidate.lesson)).collect(),
+            needs: selection.injected.iter().flat_map(|candidate| recall::needs(&candidate.lesson)).collect(),
             note: selection.note,
         })
     }
@@ -86,7 +86,7 @@ impl Contexts {
         for text in ids {
             let invalid = |_| ApiError::bad_request(format!("'{}' in exclude is not a full lesson id", brief(text)));
             let lesson = self.ingest.catalogue().lesson(&text.parse::<LessonId>().map_err(invalid)?)?;
-            seen.extend(lesson.map(|lesson| (selection::identity(&lesson), Seen::Injected)));
+            seen.extend(lesson.map(|lesson| (recall::identity(&lesson), Seen::Injected)));
         }
         Ok(seen)
     }

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     api::{Answer, DropRunResponse, DroppedRun, ErrorCode},
-    archive,
     episodes::Episodes,
+    runs::archive,
 };
 
 /// Finds a finished run by its name, its id or a prefix of its digest. An open run of that name hides it.

@@ -15,10 +15,9 @@ use super::{
     peers::parse_node_id,
 };
 use crate::{
-    api::{self, Answer, ApiError, BankChange, PolicyUpdate},
+    api::{self, Answer, ApiError, BankChange, PolicyUpdate, ticket::Ticket},
+    engine::local_bank,
     ingest::Ingest,
-    local_bank,
-    ticket::Ticket,
 };
 
 pub(crate) struct Governance {

@@ -17,11 +17,11 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
-    archive,
     induction::{
         AGENT, Ask, EXTRACTIVE, Induction, Plan, answer, check, config::PROMPT_BYTES, prompt, worker::read_lessons,
     },
     ingest::{Backend, Ingest, Report, prompt_view},
+    runs::archive,
     sanitize::Redactions,
 };
 

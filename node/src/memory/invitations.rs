@@ -11,13 +11,15 @@ use libp2p::Multiaddr;
 
 use super::{banks::Banks, blocking::wait, members::Members};
 use crate::{
-    api::{self, Answer, ApiError, ErrorCode, InviteRequest, TimeMs},
-    home::refuse_secret,
+    api::{
+        self, Answer, ApiError, ErrorCode, InviteRequest, TimeMs,
+        ticket::{Credential, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket, TicketError},
+    },
+    config::home::refuse_secret,
+    engine::local_bank,
     ingest::Ingest,
-    local_bank,
+    memory::rotation::generate_key,
     network::{NetworkHandle, with_peer},
-    rotation::generate_key,
-    ticket::{Credential, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket, TicketError},
 };
 
 /// An invitation lists this many other members, with this many addresses each, for when the owner is offline.

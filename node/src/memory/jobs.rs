@@ -18,7 +18,6 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
-    archive,
     episodes::Episodes,
     induction::{
         Ask, Induction, Plan, Work,
@@ -26,6 +25,7 @@ use crate::{
         worker::{Completion, EpisodeOutput, JobHost, JobOutput},
     },
     ingest::{Backend, Ingest},
+    runs::archive,
     sanitize::brief,
 };
 
@@ -229,7 +229,7 @@ impl JobHost for Arc<Jobs> {
     }
 
     fn scratch_dir(&self) -> PathBuf {
-        self.banks.home.dir().join(crate::upload::DIR)
+        self.banks.home.dir().join(crate::ingest::upload::DIR)
     }
 
     async fn save_budget(&self) {

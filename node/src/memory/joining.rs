@@ -13,12 +13,13 @@ use super::{
     peers::{Peers, parse_node_id},
 };
 use crate::{
-    api::{self, Answer, ApiError, DefaultChange},
-    engine::{published, split_address},
-    home::DEFAULT_BANK_SETTING,
+    api::{
+        self, Answer, ApiError, DefaultChange,
+        ticket::{Credential, Ticket, TicketError},
+    },
+    config::home::DEFAULT_BANK_SETTING,
+    engine::{local_bank, published, split_address},
     ingest::Ingest,
-    local_bank,
-    ticket::{Credential, Ticket, TicketError},
 };
 
 /// The cache is kept in memory and indexed at every start.

@@ -19,8 +19,8 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
-    archive,
     ingest::Ingest,
+    runs::archive,
     sanitize::{Redactions, redacted},
 };
 

@@ -10,7 +10,7 @@ use folklore_store::redact::{Classes, redact};
 
 use super::blocking::BlockingPool;
 use crate::api::{self, Answer};
-pub(super) use crate::network_recall::DEFAULT_DEADLINE_MS;
+pub(super) use crate::recall::network_recall::DEFAULT_DEADLINE_MS;
 
 const MAX_DEADLINE_MS: u64 = 60_000;
 /// Silent peers listed in an error message.

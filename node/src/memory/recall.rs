@@ -25,7 +25,7 @@ use super::{
 use crate::{
     api::{self, Answer, ApiError},
     engine::EngineHandle,
-    network_recall::{self, BankSearch, Gathered},
+    recall::network_recall::{self, BankSearch, Gathered},
     sanitize::redacted,
     usage::Usage,
 };

@@ -27,9 +27,9 @@ use super::{
 };
 use crate::{
     api::{self, Answer},
-    archive::{self, run_in_bank, task_in_bank},
     engine::EngineHandle,
     induction::prompt,
+    runs::archive::{self, run_in_bank, task_in_bank},
     sanitize::redact_run,
 };
 

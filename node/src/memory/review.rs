@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
-    selection::{Approvals, shown_text},
+    recall::{Approvals, shown_text},
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, RunSummary},
-    archive,
+    runs::archive,
     sanitize::{brief, redacted},
 };
 

@@ -22,10 +22,10 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
-    archive::{self, MAX_COMPARED_BYTES, task_in_bank},
     engine::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames},
     induction::{Ask, prompt},
     ingest::Ingest,
+    runs::archive::{self, MAX_COMPARED_BYTES, task_in_bank},
     sanitize::brief,
 };
 

@@ -32,10 +32,10 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
-    archive::run_in_bank,
+    config::home::refuse_secret,
     engine::EngineHandle,
-    home::refuse_secret,
     ingest::Ingest,
+    runs::archive::run_in_bank,
     sanitize::{Redactions, redacted},
     usage::Source,
 };
@@ -74,7 +74,7 @@ impl Runs {
         if run.task.is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
-        let shared = shared && !bank.is_public() && !crate::local_bank::is_local(&bank);
+        let shared = shared && !bank.is_public() && !crate::engine::local_bank::is_local(&bank);
         let mut task = std::mem::take(&mut run.task);
         let mut redactions = Redactions::default();
         redactions.sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);

@@ -6,23 +6,39 @@ use folklore_protocol::Keypair;
 use folklore_store::{bank::Store, catalogue::Catalogue};
 use parking_lot::Mutex;
 
-use super::admin::Opening;
 use super::{
-    admin::Admin, attempts::Attempts, banks::Banks, blocking::BlockingPool, context::Contexts, deliveries::Deliveries,
-    embedders::Embedders, governance::Governance, import::Importer, induce::Inducer, invitations::Invitations,
-    jobs::Jobs, joining::Joining, lessons::Lessons, peers::Peers, recall::Recall, remote_runs::RemoteRuns,
-    review::Review, run_finder::RunFinder, runs::Runs, visibility::View,
+    admin::{Admin, Opening},
+    attempts::Attempts,
+    banks::Banks,
+    blocking::BlockingPool,
+    context::Contexts,
+    deliveries::Deliveries,
+    embedders::Embedders,
+    governance::Governance,
+    import::Importer,
+    induce::Inducer,
+    invitations::Invitations,
+    jobs::Jobs,
+    joining::Joining,
+    lessons::Lessons,
+    peers::Peers,
+    recall::Recall,
+    remote_runs::RemoteRuns,
+    review::Review,
+    run_finder::RunFinder,
+    runs::Runs,
+    visibility::View,
 };
 use crate::{
+    config::home::{Home, HomeLock},
     embedding::Embedding,
     engine::EngineHandle,
     episodes::Episodes,
-    home::{Home, HomeLock},
     induction::Induction,
     ingest::Ingest,
     metrics::Metrics,
     network::NetworkHandle,
-    selection::Approvals,
+    recall::Approvals,
 };
 
 /// The running components that a [`Memory`](super::Memory) is built from.

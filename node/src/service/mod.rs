@@ -9,6 +9,7 @@ mod diagnosis;
 pub mod embed;
 mod endpoint;
 pub(crate) mod headless;
+pub(crate) mod hour;
 
 use std::{
     fmt,

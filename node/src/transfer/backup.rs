@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    home::{DAEMON, Home, IDENTITY, STORE},
+    config::home::{DAEMON, Home, IDENTITY, STORE},
     ingest::is_continued,
     private_dir,
 };

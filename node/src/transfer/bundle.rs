@@ -17,8 +17,8 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, BundleReport, ErrorCode},
+    engine::local_bank,
     ingest::Ingest,
-    local_bank,
 };
 
 /// Records per read and per commit.

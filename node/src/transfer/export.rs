@@ -10,8 +10,8 @@ use super::cannot;
 use crate::{
     api::{Answer, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
     ingest::Ingest,
+    recall::{Approvals, Audience, Selector},
     sanitize::{Redactions, redacted},
-    selection::{Approvals, Audience, Selector},
 };
 
 pub(crate) struct Export<'a> {

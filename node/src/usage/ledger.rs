@@ -196,7 +196,7 @@ mod tests {
         }
         ledger.errors.iter_mut().for_each(|error| error.line = "\"".repeat(MAX_LINE_BYTES));
         let dir = tempfile::tempdir().unwrap();
-        let home = crate::home::Home::at(dir.path());
+        let home = crate::config::home::Home::at(dir.path());
         home.write_json("stats.json", &ledger).unwrap();
         assert_eq!(home.read_json::<Ledger>("stats.json", "").unwrap().unwrap().days, ledger.days);
     }

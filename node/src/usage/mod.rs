@@ -24,7 +24,7 @@ pub(crate) use self::ledger::Source;
 use self::{ledger::Ledger, report::FixCache};
 use crate::{
     api::{TimeMs, UsageCounts},
-    home::{Home, HomeError},
+    config::home::{Home, HomeError},
     sanitize::redacted,
 };
 

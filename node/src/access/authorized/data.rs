@@ -5,7 +5,7 @@ use std::{fs::File, io::Write};
 use super::{Action, Authorized, Daemon};
 use crate::{
     api::{self, Answer, ErrorCode, MemoryApi},
-    retention::Retention,
+    memory::retention::Retention,
     transfer::{backup, bundle, cannot, export::Export},
 };
 

@@ -8,7 +8,7 @@ use rustix::fs::{Access, access};
 use crate::{
     api::{BankRequest, Check, ErrorCode},
     cli::{client::Client, words::count},
-    home::Home,
+    config::home::Home,
     hooks::{Agent, FailureLog},
     install::{InstalledHook, installed_hooks, transcripts_dir, untrusted_events},
 };

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::{api::LessonLine, cli::words::indent, compact::short_id};
+use crate::{api::LessonLine, cli::words::indent, recall::compact::short_id};
 
 const BEGIN: &str = "<!-- folklore:begin (the next export replaces this section) -->";
 const END: &str = "<!-- folklore:end -->";

@@ -6,11 +6,10 @@ use serde::Serialize;
 
 use super::InstallArgs;
 use crate::{
-    api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX},
+    api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX, ticket::Ticket},
     cli::{Context, client::typed, prompt::ask, words::short_node},
-    home::{Home, HomeError},
-    local_bank,
-    ticket::Ticket,
+    config::home::{Home, HomeError},
+    engine::local_bank,
 };
 
 /// A private bank's full id grants access to it, and settings files get published, so they hold only a prefix.

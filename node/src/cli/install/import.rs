@@ -13,8 +13,8 @@ use crate::{
         prompt::ask,
         words::{count, len},
     },
+    engine::local_bank,
     install::{Transcripts, find_transcripts, transcripts_dir},
-    local_bank,
 };
 
 /// Keeps a request well below the HTTP body limit.

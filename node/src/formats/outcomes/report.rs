@@ -1,9 +1,11 @@
 //! Label tables in JSON: rows, objects keyed by id, and benchmark reports that wrap either.
 
 use super::row::{Label, Row, is_verdict_column, row_id};
-use crate::formats::words::{id, list};
-use crate::json::{mended, same_name};
-use crate::sanitize::brief;
+use crate::{
+    api::json::{mended, same_name},
+    formats::words::{id, list},
+    sanitize::brief,
+};
 use folklore_store::run::RunStatus;
 use serde_json::{Deserializer, Map, Value};
 

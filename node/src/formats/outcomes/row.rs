@@ -1,10 +1,14 @@
 //! One row of a label table: its columns and the spellings of a verdict.
 
 use super::from_reward;
-use crate::formats::words::{id, list};
-use crate::sanitize::brief;
-use folklore_store::learn::failing_tests_reason;
-use folklore_store::run::{RunOutcome, RunStatus};
+use crate::{
+    formats::words::{id, list},
+    sanitize::brief,
+};
+use folklore_store::{
+    learn::failing_tests_reason,
+    run::{RunOutcome, RunStatus},
+};
 use serde_json::Value;
 
 pub(super) const ID_COLUMNS: [&str; 8] =
@@ -106,12 +110,12 @@ fn failing_tests(row: &Value) -> impl Iterator<Item = &str> {
 }
 
 pub(crate) fn is_verdict_column(name: &str) -> bool {
-    VERDICTS.iter().chain(&TABLE_VERDICTS).any(|column| crate::json::same_name(name, column))
+    VERDICTS.iter().chain(&TABLE_VERDICTS).any(|column| crate::api::json::same_name(name, column))
 }
 
 /// The row's values for those of `names` that it has, in the order of `names`.
 fn columns<'a>(row: &'a Value, names: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &'a Value)> {
-    names
-        .iter()
-        .filter_map(|name| Some((*name, row.as_object()?.iter().find(|(key, _)| crate::json::same_name(key, name))?.1)))
+    names.iter().filter_map(|name| {
+        Some((*name, row.as_object()?.iter().find(|(key, _)| crate::api::json::same_name(key, name))?.1))
+    })
 }

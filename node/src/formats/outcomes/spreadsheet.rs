@@ -1,7 +1,7 @@
 //! Label tables in CSV, as spreadsheets save it.
 
 use super::row::{ID_COLUMNS, Row, is_verdict_column};
-use crate::json::same_name;
+use crate::api::json::same_name;
 use csv::{ReaderBuilder, StringRecord, Trim};
 use serde_json::Value;
 

@@ -2,13 +2,12 @@
 
 use super::{Hooks, notice};
 use crate::{
-    compact::short_id,
     episodes::trial::{ToolCall, Trial},
     hooks::{
         event::{Event, Kind, Reply},
         session::{Entry, Offer, Session},
     },
-    selection::{Audience, BUDGET, Candidate, Seen, Selection, identity, needs},
+    recall::{Audience, BUDGET, Candidate, Seen, Selection, compact::short_id, identity, needs},
 };
 
 /// A reply, and the entries that keep its parts from being repeated.

@@ -7,6 +7,7 @@ use folklore_store::{bank::BankInfo, run::Step};
 use super::{Hooks, logged};
 use crate::{
     api::{Answer, ApiError},
+    engine::local_bank,
     episodes::{
         MAX_REQUESTS, Scene,
         trial::{ToolCall, Trial},
@@ -17,7 +18,6 @@ use crate::{
         retention::Expiry,
         session::{Context, Entry, Offer, Session},
     },
-    local_bank,
     usage::Source,
 };
 

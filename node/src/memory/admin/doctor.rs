@@ -7,11 +7,11 @@ use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_O
 use super::{Admin, recovery, secrets};
 use crate::{
     api::{self, Answer, BankState, Check, NatKind},
+    config::settings::RAISED_BY,
     embedding::EmbedderSettings,
     engine::Snapshot,
     network::DialError,
     sanitize::brief,
-    settings::RAISED_BY,
 };
 
 impl Admin {

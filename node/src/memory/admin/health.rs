@@ -7,8 +7,7 @@ use folklore_protocol::{AuthorId, Time};
 use super::Admin;
 use crate::{
     api::{Answer, BankHealth, BankState, NetworkHealth, PeerHealth},
-    engine::Snapshot,
-    local_bank::is_local,
+    engine::{Snapshot, local_bank::is_local},
     memory::{blocking::wait, members::Members, peers::route_info},
 };
 

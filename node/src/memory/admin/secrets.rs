@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use crate::{
     api::{Answer, Check},
-    archive,
+    runs::archive,
     sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values},
 };
 

@@ -11,10 +11,10 @@ use crate::{
     episodes::{Episode, Watch},
     hooks::Agent,
     induction::{Ask, Plan, author::Excerpt, compared::Compared},
+    ingest::upload,
     install::Transcripts,
     memory::jobs::{Jobs, episodes::imported_conversation},
     sanitize::Redactions,
-    upload,
 };
 
 /// The setting that lists the runs whose episodes are recorded, so that importing them again costs nothing.

@@ -18,7 +18,7 @@ use crate::{
         worker::{Completion, EpisodeOutput},
     },
     ingest::IngestError,
-    selection::{Audience, Errors},
+    recall::{Audience, Errors},
 };
 
 /// Starts the name of an imported conversation. Only an import queues its episodes, for its model and its budget.

@@ -6,7 +6,7 @@ use folklore_store::bank::BankInfo;
 use super::Lessons;
 use crate::{
     api::{self, Answer, ApiError},
-    local_bank,
+    engine::local_bank,
     memory::members::{Members, ids},
 };
 

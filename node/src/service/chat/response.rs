@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{Asked, ChatModel, ChatProvider, dialect::Dialect, request::Ordered};
-use crate::sanitize::brief;
-use crate::service::{
-    CallError, Patience,
-    diagnosis::{CUT_OFF, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
+use crate::{
+    sanitize::brief,
+    service::{
+        CallError, Patience,
+        diagnosis::{CUT_OFF, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
+    },
 };
 
 /// Reported usage above this is implausible.

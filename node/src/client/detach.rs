@@ -20,7 +20,7 @@ use rustix::{
     io::Errno,
 };
 
-use crate::{api::ApiError, home::LOCK, private_dir};
+use crate::{api::ApiError, config::home::LOCK, private_dir};
 
 /// A log longer than this is emptied when the next daemon starts.
 const MAX_LOG_BYTES: u64 = 1024 * 1024;

@@ -3,8 +3,11 @@
 //! `schema` lists the settings and `layer` reads each source. A merged section has the shape of its JSON file, so the
 //! module that uses it keeps one parser for all sources. See `docs/configuration.md`.
 
+pub mod home;
 mod layer;
+pub(crate) mod private_files;
 mod schema;
+pub mod settings;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,9 +26,9 @@ use self::{
 };
 use crate::{
     api::{Answer, ApiError},
+    config::settings::NetworkSettings,
     embedding::EmbedderSettings,
     induction::InductionOptions,
-    settings::NetworkSettings,
 };
 
 const FILE: &str = "folklore.toml";
@@ -255,10 +258,10 @@ fn to_json<'a>(entries: impl Iterator<Item = (&'a String, &'a Entry)>) -> Vec<u8
 mod tests {
     use super::*;
     use crate::{
+        config::settings::UpOptions,
         embedding::{DEFAULT_TEXTS_AN_HOUR, EmbedderOptions},
         induction::config::{DEFAULT_CALLS_AN_HOUR, DEFAULT_PROMPT_BYTES, DEFAULT_TOKENS_AN_HOUR},
         service::embed::DEFAULT_BATCH,
-        settings::UpOptions,
     };
 
     #[test]

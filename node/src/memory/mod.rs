@@ -25,7 +25,9 @@ mod peer_query;
 mod peers;
 mod recall;
 mod remote_runs;
+pub(crate) mod retention;
 mod review;
+pub(crate) mod rotation;
 pub(crate) mod run_detail;
 mod run_finder;
 mod runs;
@@ -50,11 +52,10 @@ pub(crate) use self::{
     visibility::{View, short_bank_id},
 };
 use crate::{
-    api::{self, Answer, ApiError, MemoryApi},
-    home::Home,
+    api::{self, Answer, ApiError, MemoryApi, ticket::Ticket},
+    config::home::Home,
     induction::Induction,
     ingest::Ingest,
-    ticket::Ticket,
 };
 
 /// Poll count and interval for shutdown.

@@ -2,8 +2,11 @@
 
 mod approval;
 mod briefing;
+pub(crate) mod compact;
 mod danger;
+pub(crate) mod error_history;
 mod errors;
+pub(crate) mod network_recall;
 mod prompt_injection;
 mod validity;
 
@@ -26,10 +29,12 @@ pub(crate) use self::{
 use self::{danger::Danger, errors::error_tags};
 use crate::{
     api::OtherBanks,
-    compact,
-    error_history::ErrorHistory,
     ingest::Ingest,
-    network_recall::{self, BankSearch},
+    recall::{
+        compact,
+        error_history::ErrorHistory,
+        network_recall::{self, BankSearch},
+    },
     sanitize,
 };
 

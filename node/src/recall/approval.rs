@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 use super::danger::Danger;
 use crate::{
     api::{Answer, ApiError, MIN_ID_PREFIX},
+    config::private_files::{HOOKS_DIR, LessonSet},
     ingest::Ingest,
-    private_files::{HOOKS_DIR, LessonSet},
 };
 
 const SCAN_BATCH: usize = 256;

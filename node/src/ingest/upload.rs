@@ -19,9 +19,8 @@ use tokio::{
 use crate::{
     api::{
         Answer, ApiError, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, ShardedImportRequest,
-        UploadFile, UploadManifest,
+        UploadFile, UploadManifest, json,
     },
-    json,
     sanitize::brief,
 };
 

@@ -12,9 +12,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::{Answer, ApiError, RetentionPolicy, RetentionReport, RetentionRequest},
-    archive,
     hooks::Hooks,
     ingest::Ingest,
+    runs::archive,
 };
 
 /// Names of store settings.

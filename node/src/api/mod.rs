@@ -20,6 +20,7 @@ mod health;
 mod import;
 mod import_notes;
 mod induction;
+pub(crate) mod json;
 mod lessons;
 mod members;
 mod network;
@@ -33,10 +34,12 @@ mod stats;
 mod status;
 mod store_errors;
 pub(crate) mod supersede;
+pub mod ticket;
 mod time;
 mod tokens;
 mod transfer;
 mod upload;
+pub(crate) mod version;
 
 pub(crate) use banks::*;
 pub use context::{ContextRequest, ContextResponse, OtherBanks};
@@ -334,7 +337,8 @@ mod tests {
 
     #[test]
     fn states_and_reasons_have_the_words_that_callers_know() {
-        use {EmptyReason::*, LessonState::*};
+        use EmptyReason::*;
+        use LessonState::*;
         let states = [Trusted, Unproven, Disputed, Withdrawn, Quarantined];
         assert_eq!(json!(states), json!(["trusted", "unproven", "disputed", "withdrawn", "quarantined"]));
         assert_eq!(json!(states), json!(states.map(LessonState::as_str)));

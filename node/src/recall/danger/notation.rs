@@ -2,7 +2,10 @@
 
 use std::sync::LazyLock;
 
-use regex::{Regex, bytes::RegexSet, bytes::RegexSetBuilder};
+use regex::{
+    Regex,
+    bytes::{RegexSet, RegexSetBuilder},
+};
 
 use super::lexicon::is_disposable;
 

@@ -26,19 +26,20 @@ pub(crate) use self::provision::Provision;
 use crate::{
     access::{Authority, Authorized, Tokens},
     api::{Answer, ApiError, UpReady},
+    config::{
+        home::{DaemonNotice, Home, HomeError, HomeLock},
+        settings::UpOptions,
+    },
     embedding::{Backend, EmbedderSettings, Embedding},
     engine::{self, EngineHandle},
-    home::{DaemonNotice, Home, HomeError, HomeLock},
     hooks::Hooks,
     http::{self, BindError, RemoteListener, Token},
     induction::{Induction, InductionOptions},
-    memory::{self, Memory, Opening},
+    ingest::upload::Uploads,
+    memory::{self, Memory, Opening, retention::Retention},
     metrics::Metrics,
     network::{KeyFileError, Network, NetworkConfig, NetworkEvent, NetworkHandle, StartError, read_psk},
     private_dir,
-    retention::Retention,
-    settings::UpOptions,
-    upload::Uploads,
 };
 
 /// The store's setting that remembers the port peers know this node by.
@@ -123,7 +124,7 @@ pub async fn run(
 ) -> Answer<()> {
     let provision = Provision::read(&home)?;
     let remote = RemoteListener::bind(&home.serve_settings()?).await?;
-    crate::rotation::finish(&home, &lock)?;
+    crate::memory::rotation::finish(&home, &lock)?;
     let daemon = Daemon::start(home, lock, options, remote, provision).await?;
     // The one to be told may have gone; the daemon runs all the same.
     let _ = ready.send(daemon.ready());

@@ -13,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::private_files::{self as files, FileError};
+use crate::config::private_files::{self as files, FileError};
 
 const MAX_ERRORS: usize = 8_192;
 /// Conversations that are remembered per error, so that interleaved ones count once each.

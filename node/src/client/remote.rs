@@ -11,7 +11,7 @@ use std::{
 
 use reqwest::{Certificate, Url, redirect};
 
-use crate::{api::ApiError, version::Build};
+use crate::api::{ApiError, version::Build};
 
 /// The token has no flag, because other users of a machine can read command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "FOLKLORE_TOKEN";

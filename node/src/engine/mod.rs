@@ -10,6 +10,7 @@ mod fetch_order;
 mod finished_runs;
 mod handle;
 mod health;
+pub(crate) mod local_bank;
 mod members;
 mod neighbours;
 mod queries;
@@ -30,7 +31,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::{
-    local_bank::is_local,
+    engine::local_bank::is_local,
     metrics::{Direction, Metrics},
     network::{Network, NetworkEvent, NetworkHandle},
 };

@@ -11,7 +11,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::{detach, home::Home, version::Build};
+use crate::{api::version::Build, client::detach, config::home::Home};
 
 /// Set for a daemon that `folklore mcp` starts. MCP clients give their servers only a few variables.
 pub(crate) const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";

@@ -28,9 +28,9 @@ use serde::Deserialize;
 
 pub(crate) use self::serve::ServeSettings;
 use crate::{
+    api::json,
     embedding::EmbedderOptions,
     induction::InductionOptions,
-    json,
     network::{NetworkLimits, RelayLimits},
 };
 

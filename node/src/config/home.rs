@@ -44,14 +44,15 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
-    api::{ApiError, ErrorCode},
-    config::Config,
+    api::{ApiError, ErrorCode, json, ticket::Ticket, version::Build},
+    client::outdated,
+    config::{
+        Config,
+        settings::{NetworkSettings, ServeSettings},
+    },
     embedding::{EmbedderOptions, EmbedderSettings},
     induction::{InductionOptions, Tuning},
-    json, outdated, private_dir,
-    settings::{NetworkSettings, ServeSettings},
-    ticket::Ticket,
-    version::Build,
+    private_dir,
 };
 
 /// Name of the bank that a fresh home owns.
@@ -452,7 +453,7 @@ impl Home {
     /// the whole store is joined again.
     pub fn tickets(&self) -> Result<Vec<Ticket>, HomeError> {
         let parse = |text: &String| {
-            text.parse().map_err(|error: crate::ticket::TicketError| HomeError::Damaged {
+            text.parse().map_err(|error: crate::api::ticket::TicketError| HomeError::Damaged {
                 path: self.dir.join(SETTINGS),
                 reason: error.to_string(),
                 remedy: "remove the ticket from it and join again",

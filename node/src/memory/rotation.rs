@@ -14,10 +14,9 @@ use folklore_store::{
 };
 
 use crate::{
-    api::{Answer, ApiError, TimeMs},
-    home::{DEFAULT_BANK_SETTING, Home, HomeLock},
-    local_bank::is_local,
-    ticket::Ticket,
+    api::{Answer, ApiError, TimeMs, ticket::Ticket},
+    config::home::{DEFAULT_BANK_SETTING, Home, HomeLock},
+    engine::local_bank::is_local,
 };
 
 pub(crate) fn generate_key() -> Answer<Keypair> {

@@ -6,7 +6,7 @@ use folklore_fixes::tags::CORRECTION;
 use folklore_protocol::{Lesson, LessonKind};
 
 use super::{CANDIDATES, Candidate, Selector, error_tags, has_tag, is_by_model};
-use crate::{compact, error_history::ErrorHistory};
+use crate::recall::{compact, error_history::ErrorHistory};
 
 /// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
 const BRIEFING_CHARS: usize = 1_450;

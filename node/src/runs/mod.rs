@@ -1,0 +1,3 @@
+//! Stored runs.
+
+pub(crate) mod archive;
