@@ -1,13 +1,12 @@
 //! Exports and bundles.
 
+pub(crate) use folklore_formats::EXPORTED;
 use folklore_protocol::{LessonDraft, LessonKind, Outcome};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// The `induced_by` of a lesson that was imported with its id. It is never merged into a similar lesson.
-pub(crate) const EXPORTED: &str = "exported";
 /// Size limit of a bundle that the daemon reads.
 pub(crate) const MAX_BUNDLE_BYTES: usize = (1usize << 30).saturating_mul(64);
 

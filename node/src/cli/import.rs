@@ -145,6 +145,7 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::UnreadCall => ("could not read", "tool call"),
         NoteKind::EmptyTask => ("empty task in", "run"),
         NoteKind::Continued => ("continued", "run"),
+        _ => ("noted", "item"),
     };
     let more = if note.count > len(&note.examples) { ", …" } else { "" };
     format!("{what} {} ({}{more}): {}", count(note.count, noun), note.examples.join(", "), note.reason)

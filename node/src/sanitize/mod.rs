@@ -13,9 +13,10 @@ pub(crate) mod words;
 
 use std::{borrow::Cow, collections::BTreeMap, ops::Range};
 
+pub(crate) use folklore_formats::brief;
 use folklore_protocol::{
     Evidence, Lesson, LessonDraft, LessonError,
-    canonical::{Lines, normalise, shorten},
+    canonical::{Lines, normalise},
 };
 use folklore_store::{
     learn::Draft,
@@ -137,11 +138,6 @@ pub(crate) fn redact_run(run: &mut Run) -> Option<&'static str> {
 /// A redacted copy for display. Signed records cannot be changed, and a peer may have used other rules.
 pub(crate) fn redacted(text: &str) -> String {
     redact(text, Classes::ALL).text.into_owned()
-}
-
-/// A one-line excerpt for a log or an error message.
-pub(crate) fn brief(text: &str) -> String {
-    shorten(&normalise(text, Lines::One), 120)
 }
 
 /// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.

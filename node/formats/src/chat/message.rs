@@ -1,0 +1,205 @@
+//! Decodes chat messages in the shapes of OpenAI (chat and Responses), Anthropic, Gemini, ShareGPT, LangChain,
+//! OpenTelemetry GenAI and inspect_ai.
+
+use super::{Chat, inline};
+use crate::words::{field, join, list, string, unwrapped, words};
+use serde_json::Value;
+
+const CALL_IDS: [&str; 5] = ["call_id", "tool_use_id", "tool_call_id", "toolCallId", "id"];
+
+/// The author of a message. ShareGPT gives tool calls a role of their own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    System,
+    User,
+    Assistant,
+    Call,
+    Tool,
+}
+
+impl Role {
+    pub(crate) fn of(message: &Value) -> Option<Self> {
+        let class = message["id"].as_array().and_then(|path| path.last()?.as_str());
+        let name = class.unwrap_or_else(|| string(message, &["role", "from", "type"])).trim().to_ascii_lowercase();
+        Some(match name.trim_end_matches("chunk").trim_end_matches("message") {
+            "system" | "developer" => Self::System,
+            "user" | "human" => Self::User,
+            "assistant" | "ai" | "model" | "gpt" | "chatgpt" => Self::Assistant,
+            "function_call" | "tool_call" => Self::Call,
+            "tool" | "function" | "observation" | "ipython" | "function_response" | "tool_response" => Self::Tool,
+            _ => return None,
+        })
+    }
+}
+
+/// A message without LangChain's serialisation wrapper.
+pub(crate) fn body(message: &Value) -> &Value {
+    Some(field(message, &["kwargs", "data"])).filter(|inner| inner.get("content").is_some()).unwrap_or(message)
+}
+
+/// A tool call in any of the supported shapes.
+pub(crate) struct ToolCall<'a> {
+    pub id: &'a str,
+    pub name: &'a str,
+    pub arguments: &'a Value,
+}
+
+impl<'a> ToolCall<'a> {
+    pub(crate) fn parse(part: &'a Value) -> Option<Self> {
+        let inner = Some(field(part, &["function", "functionCall", "function_call"])).filter(|inner| inner.is_object());
+        let levels = || inner.into_iter().chain([part]);
+        let text = |names: &[&str]| levels().map(|level| string(level, names)).find(|text| !text.is_empty());
+        let name = text(&["name", "function", "function_name", "tool_name", "toolName"]);
+        let mut arguments = levels().map(|level| field(level, &["arguments", "args", "input", "parameters", "action"]));
+        let arguments = arguments.find(|arguments| !arguments.is_null());
+        let is_call = has_call_type(part) || (name.is_some() && (inner.is_some() || arguments.is_some()));
+        // Built-in tools, such as `web_search_call`, have only a type.
+        let built_in =
+            string(part, &["type"]).strip_suffix("_call").filter(|tool| !["function", "tool"].contains(tool));
+        is_call.then(|| Self {
+            id: text(&CALL_IDS).unwrap_or_default(),
+            name: name.or(built_in).unwrap_or_default(),
+            arguments: arguments.unwrap_or(&Value::Null),
+        })
+    }
+}
+
+fn has_call_type(part: &Value) -> bool {
+    ["_call", "tool_use", "tool-call"].iter().any(|end| string(part, &["type"]).ends_with(end))
+}
+
+fn is_result(part: &Value) -> bool {
+    let kind = string(part, &["type"]);
+    ["tool_result", "tool-result", "_call_response", "_call_output"].iter().any(|end| kind.ends_with(end))
+        || function_response(part).is_object()
+}
+
+fn function_response(part: &Value) -> &Value {
+    field(part, &["functionResponse", "function_response"])
+}
+
+impl Chat {
+    /// Reads a message or a list of messages. Returns false if it is neither.
+    pub(crate) fn message(&mut self, message: &Value) -> bool {
+        if let Value::Array(several) = message {
+            return several.iter().filter(|one| self.message(one)).count() > 0;
+        }
+        let is_reasoning = message["type"] == "reasoning" && message["role"].is_null();
+        if is_reasoning || has_call_type(message) || is_result(message) {
+            self.part(message, Role::Assistant);
+            return true;
+        }
+        let Some(role) = Role::of(message) else { return false };
+        let message = body(message);
+        let content = field(message, &["content", "parts", "text", "value"]);
+        match role {
+            Role::System => {}
+            Role::User => self.content(content, role),
+            Role::Assistant => self.assistant_message(message, content),
+            Role::Call => self.calls(content),
+            Role::Tool if list(content).iter().any(is_result) => self.content(content, role),
+            Role::Tool => self.tool_message(message, content),
+        }
+        true
+    }
+
+    fn assistant_message(&mut self, message: &Value, content: &Value) {
+        self.think(string(message, &["reasoning_content", "reasoning"]));
+        let calls = [message, &message["additional_kwargs"]]
+            .into_iter()
+            .flat_map(|level| ["tool_calls", "toolCalls", "function_call"].map(|name| &level[name]))
+            .find(|calls| !list(calls).is_empty() && **calls != "");
+        match calls {
+            None => self.content(content, Role::Assistant),
+            Some(calls) => {
+                // The content may repeat the calls.
+                for part in list(content).iter().filter(|part| !has_call_type(part)) {
+                    self.part(part, Role::Assistant);
+                }
+                self.calls(calls);
+            }
+        }
+        self.calls(&message["invalid_tool_calls"]);
+    }
+
+    fn tool_message(&mut self, message: &Value, content: &Value) {
+        let (id, name) = (string(message, &CALL_IDS), string(message, &["name", "function"]));
+        let error = words(&message["error"]["message"]);
+        let failed = message["status"] == "error" || message["is_error"] == true || message["error"] == true;
+        if !error.is_empty() {
+            let mut text = format!("Error: {error}");
+            join(&mut text, &words(content));
+            self.result(id, name, &text.into(), true);
+        } else if let Some(text) = content.as_str().filter(|_| self.has_inline_calls) {
+            inline::results(text).iter().for_each(|result| self.result(id, name, result, failed));
+        } else {
+            self.result(id, name, content, failed);
+        }
+    }
+
+    /// Reads one call or a list, possibly encoded as a string. A call of unknown shape is kept without a name.
+    pub(crate) fn calls(&mut self, calls: &Value) {
+        let decoded = calls.is_string().then(|| unwrapped(calls));
+        for call in list(decoded.as_ref().unwrap_or(calls)) {
+            match (ToolCall::parse(call), string(call, &["name", "function", "function_name"])) {
+                (Some(ToolCall { id, name, arguments }), _) => self.call(id, name, arguments),
+                (None, "") => self.call(string(call, &CALL_IDS), "", call),
+                (None, name) => self.call(string(call, &CALL_IDS), name, &Value::Null),
+            }
+        }
+    }
+
+    fn content(&mut self, content: &Value, role: Role) {
+        for part in list(content) {
+            let text = part.as_str().or(part["text"].as_str()).filter(|_| role == Role::Assistant);
+            match text.and_then(|text| inline::calls(text, self.is_verbatim)) {
+                Some((thought, calls)) => {
+                    self.say(thought);
+                    self.calls(&calls);
+                    self.has_inline_calls = self.is_verbatim;
+                }
+                None => self.part(part, role),
+            }
+        }
+    }
+
+    fn part(&mut self, part: &Value, role: Role) {
+        if is_result(part) {
+            return self.result_part(part);
+        }
+        if let Some(ToolCall { id, name, arguments }) = ToolCall::parse(part) {
+            return self.call(id, name, arguments);
+        }
+        if part["thought"] == true || ["thinking", "redacted_thinking", "reasoning"].contains(&string(part, &["type"]))
+        {
+            return match string(part, &["thinking", "reasoning", "text"]) {
+                "" => self.think(&words(field(part, &["summary", "content"]))),
+                text => self.think(text),
+            };
+        }
+        let text = part["text"].as_str().map_or_else(|| words(part), str::to_owned);
+        match role {
+            Role::Assistant => self.say(&text),
+            // Without function calling, results come back in the user's role.
+            Role::User if self.has_inline_calls && !self.open.is_empty() => {
+                inline::results(&text).iter().for_each(|result| self.result("", "", result, false));
+                self.abandon_open_calls();
+            }
+            Role::User => self.user(&text),
+            _ => self.observe(&text),
+        }
+    }
+
+    fn result_part(&mut self, part: &Value) {
+        let gemini = function_response(part);
+        let (part, result, failed) = if gemini.is_object() {
+            let response = &gemini["response"];
+            let only = response.as_object().filter(|fields| fields.len() == 1);
+            let inner = only.map(|_| field(response, &["error", "output", "result"])).filter(|inner| !inner.is_null());
+            (gemini, inner.unwrap_or(response), !response["error"].is_null())
+        } else {
+            (part, field(part, &["content", "output", "response", "result"]), part["is_error"] == true)
+        };
+        self.result(string(part, &CALL_IDS), string(part, &["name"]), result, failed);
+    }
+}

@@ -1,0 +1,76 @@
+//! Folklore's own bulk format, which `folklore export` writes: one lesson per line.
+
+use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, Outcome};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use super::{
+    Detect, Format, Gives, IMPORTED, Read, brief, decode,
+    parts::{Part, Parts},
+};
+
+/// The `induced_by` of a lesson that was imported with its id. It is never merged into a similar lesson.
+pub const EXPORTED: &str = "exported";
+
+pub(super) const FORMAT: Format = Format {
+    name: "folklore",
+    shape: "JSON lines of {kind, title, content, applies_when, not_when, task, domain, tags}, as from 'folklore export'",
+    gives: Gives::Lessons,
+    from_description: false,
+    detect: Detect::Fields(|names| ["kind", "title", "content"].iter().all(|name| names.contains(name))),
+    read: Read::Several(parse),
+};
+
+/// The fields of an exported line that are imported.
+#[derive(Deserialize)]
+struct LessonLine {
+    id: Option<String>,
+    #[serde(flatten)]
+    fields: LessonDraft,
+    evidence: Option<LineEvidence>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct LineEvidence {
+    outcome: Option<Outcome>,
+    reward_milli: Option<i32>,
+    attempts: Option<u32>,
+    agent: String,
+    judged_by: String,
+}
+
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+    let mut object: Map<String, Value> = decode(bytes)?;
+    object.retain(|_, value| !value.is_null());
+    // Flattening keeps serde from rejecting unknown fields, and from naming the field of a type error.
+    for (name, value) in &mut object {
+        match (name.as_str(), value) {
+            ("kind", Value::String(kind)) => kind.make_ascii_lowercase(),
+            ("id", id @ Value::Number(_)) => *id = Value::Null,
+            ("title" | "content" | "applies_when" | "not_when" | "task" | "domain", Value::String(_))
+            | ("id" | "bank" | "state", Value::String(_))
+            | ("evidence", Value::Object(_)) => {}
+            ("tags", Value::Array(tags)) if tags.iter().all(Value::is_string) => {}
+            _ => return Err(format!("the field '{}' is unknown or has the wrong type", brief(name))),
+        }
+    }
+    let line: LessonLine = serde_json::from_value(object.into()).map_err(|error| brief(&error.to_string()))?;
+    // Files from other tools may have ids of their own, which mean nothing here.
+    let id = line.id.and_then(|id| id.parse::<LessonId>().ok());
+    if id.is_some_and(|id| Lesson::new(line.fields.clone()).is_ok_and(|lesson| lesson.id() != id)) {
+        return Err("its text does not match its id: remove \"id\" to import an edited lesson".into());
+    }
+    let given = line.evidence.unwrap_or_default();
+    let outcome = given.outcome.unwrap_or(Outcome::Unknown);
+    let evidence = Evidence {
+        outcome,
+        reward_milli: given.reward_milli,
+        attempts: given.attempts.unwrap_or(u32::from(outcome != Outcome::Unknown)),
+        agent: given.agent,
+        judged_by: given.judged_by,
+        ..Evidence::told(if id.is_some() { EXPORTED } else { IMPORTED })
+    };
+    parts.0.push((String::new(), Part::Lesson(Box::new(line.fields), Box::new(evidence))));
+    Ok(())
+}

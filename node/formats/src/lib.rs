@@ -1,0 +1,435 @@
+//! Importers for other projects' trajectory and memory files.
+//!
+//! The **container** (one document, an array or JSON lines) is detected from the first bytes. The **format** is
+//! detected from an item's field names, never from the file name. Files are read item by item, and an invalid item is
+//! skipped with a reason.
+//!
+//! Each format has a module that declares its identifying fields and converts an item to a [`Run`] or to lessons,
+//! without I/O.
+//!
+//! Items that are hidden from this documentation serve `folklore-node` alone, and may change in any release.
+
+mod aider;
+mod any_agent;
+mod arguments;
+mod atif;
+mod blobs;
+mod chat;
+mod claude_code;
+#[doc(hidden)]
+pub mod codex;
+mod cq;
+mod detect;
+mod dynamic_cheatsheet;
+mod folklore;
+#[doc(hidden)]
+pub mod gemini_cli;
+mod gsm8k;
+mod harbor;
+mod input;
+mod inspect_ai;
+#[doc(hidden)]
+pub mod json;
+mod langfuse;
+mod langsmith;
+mod lats;
+mod lats_log;
+mod memento;
+mod messages;
+mod mini_swe_agent;
+mod notes;
+mod opencode;
+mod openhands;
+mod otlp;
+pub mod outcomes;
+mod parts;
+mod playbook;
+mod reader;
+mod reasoning_bank;
+mod reflexion;
+mod session;
+mod skillrl;
+mod spans;
+mod split;
+#[doc(hidden)]
+pub mod steps;
+mod swe_agent;
+mod tau2;
+mod tau_bench;
+mod traces;
+mod walk;
+mod who_and_when;
+mod words;
+mod workflow;
+mod zip_archive;
+
+pub use notes::{ImportNote, ImportNotes, NoteKind};
+pub use outcomes::{Outcomes, OutcomesError};
+pub use parts::{BankLesson, IMPORTED};
+pub use split::MAX_VALUE_BYTES;
+pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};
+#[doc(hidden)]
+pub use {folklore::EXPORTED, session::session_id, walk::expand_with_notes};
+
+use detect::Container;
+use folklore_protocol::canonical::{Lines, normalise, shorten};
+use folklore_store::run::Run;
+use input::{Compression, DiskFile, Source, Verifier};
+use parts::{Gather, Parts};
+use reader::Reader;
+use serde::{Deserialize, Serialize};
+use std::{cell::Cell, collections::BTreeSet, io, ops::ControlFlow, path::Path};
+
+/// Read buffer of one file, bytes.
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// A trajectory format.
+#[derive(Debug)]
+pub struct Format {
+    /// The word for `--format`.
+    pub name: &'static str,
+    /// What files of it look like, for `folklore formats`.
+    pub shape: &'static str,
+    /// What is in them.
+    pub gives: Gives,
+    /// Written from a description, without having seen the producer's own files.
+    pub from_description: bool,
+    detect: Detect,
+    read: Read,
+}
+
+/// What a format holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Gives {
+    /// Runs, from which lessons are drawn here.
+    Runs,
+    /// Lessons that another system drew or that somebody wrote.
+    Lessons,
+    /// Both.
+    Both,
+}
+
+/// How a format is recognised.
+#[derive(Debug, Clone, Copy)]
+enum Detect {
+    /// By the field names of one item.
+    Fields(fn(&BTreeSet<&str>) -> bool),
+    /// By the values of an item's fields, where their names are ambiguous.
+    Content(fn(&detect::Fields<'_>) -> bool),
+    /// By the first lines of a text that is not JSON.
+    Lines(fn(&str) -> bool),
+}
+
+/// How a format's items are read. Functions that get a text beside the bytes get the file's name, as a last hint.
+#[derive(Debug, Clone, Copy)]
+enum Read {
+    /// One item is one run, or why it is none.
+    Run(fn(&[u8], &str) -> Result<Run, String>),
+    /// One item holds several runs or lessons.
+    Several(fn(&[u8], &str, &mut Parts) -> Result<(), String>),
+    /// Items that belong together, such as the lines of one session.
+    Together(fn(&str) -> Box<dyn Gather>),
+    /// A text that is no JSON, line by line.
+    Text(fn(&str) -> Box<dyn Gather>),
+}
+
+/// Every format this build reads, in the order in which they are tried.
+#[must_use]
+pub fn formats() -> &'static [Format] {
+    const FORMATS: &[Format] = &[
+        folklore::FORMAT,
+        mini_swe_agent::FORMAT,
+        swe_agent::FORMAT,
+        openhands::EVENTS,
+        openhands::OUTPUT,
+        tau_bench::FORMAT,
+        reflexion::FORMAT,
+        lats::FORMAT,
+        lats_log::FORMAT,
+        who_and_when::FORMAT,
+        claude_code::FORMAT,
+        aider::FORMAT,
+        otlp::FORMAT,
+        any_agent::FORMAT,
+        langfuse::FORMAT,
+        inspect_ai::FORMAT,
+        gsm8k::SOLUTIONS,
+        skillrl::FORMAT,
+        playbook::FORMAT,
+        workflow::AWM,
+        memento::FORMAT,
+        dynamic_cheatsheet::FORMAT,
+        cq::FORMAT,
+        gsm8k::SOCRATIC,
+        reasoning_bank::FORMAT,
+        workflow::WEBARENA,
+        atif::FORMAT,
+        codex::FORMAT,
+        tau2::FORMAT,
+        gemini_cli::FORMAT,
+        opencode::FORMAT,
+        langsmith::FORMAT,
+        messages::ROWS,
+        messages::LIST,
+    ];
+    FORMATS
+}
+
+/// The format of this name.
+pub fn by_name(name: &str) -> Result<&'static Format, FileError> {
+    formats()
+        .iter()
+        .find(|format| format.name == name)
+        .ok_or_else(|| FileError::NoSuchFormat { name: name.to_owned(), known: known() })
+}
+
+/// How to read.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ReadOptions<'a> {
+    /// Read as this format whatever the content looks like.
+    pub format: Option<&'static Format>,
+    /// Labels for runs whose files have none.
+    pub outcomes: Option<&'a Outcomes>,
+    /// Where to keep account of the bytes read so far; the sink may look at it.
+    pub position: Option<&'a Cell<u64>>,
+}
+
+/// One item of a file.
+#[derive(Debug)]
+pub enum Item {
+    /// A run, tidied.
+    Run(Box<Run>),
+    /// A lesson of another system's bank, checked.
+    Lesson(Box<BankLesson>),
+    /// An item that could not be read; the rest of the file goes on.
+    Skipped {
+        /// Which one, e.g. `item 3`.
+        item: String,
+        /// Why, in one line.
+        reason: String,
+    },
+}
+
+/// What a file held.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FileSummary {
+    /// Name of the format.
+    pub format: &'static str,
+    /// Runs handed on.
+    pub runs: usize,
+    /// Lessons handed on.
+    pub lessons: usize,
+    /// Items skipped.
+    pub skipped: usize,
+    /// Runs that took their label from the table.
+    pub labelled: usize,
+}
+
+impl FileSummary {
+    /// Whether nothing was handed on, not even a reason.
+    fn is_empty(&self) -> bool {
+        self.runs + self.lessons + self.skipped == 0
+    }
+}
+
+/// Why a file gave nothing. Items that were handed on before stay handed on.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    /// It cannot be opened or read.
+    #[error("cannot read {file}: {reason}")]
+    Unreadable {
+        /// File name.
+        file: String,
+        /// What the system said.
+        reason: String,
+    },
+    /// It is a directory, a device or a pipe.
+    #[error("{file} is not a regular file")]
+    NotAFile {
+        /// File name.
+        file: String,
+    },
+    /// A directory with nothing in it that can be read.
+    #[error("no run file is in {file}: 'folklore formats' lists what can be imported")]
+    NoFiles {
+        /// Name of the directory.
+        file: String,
+    },
+    /// It has no bytes, or only white space.
+    #[error("{file} is empty")]
+    Empty {
+        /// File name.
+        file: String,
+    },
+    /// It is not text.
+    #[error("{file} is not a text file")]
+    Binary {
+        /// File name.
+        file: String,
+    },
+    /// It is a zip archive inside another archive.
+    #[error("{file} is a zip archive inside another archive: unpack the outer one first")]
+    Zip {
+        /// File name.
+        file: String,
+    },
+    /// It is JSON, but not one of the formats; or not JSON at all.
+    #[error("{file}: {reason}; 'folklore formats' lists the supported formats (force one with --format NAME)")]
+    UnknownFormat {
+        /// File name.
+        file: String,
+        /// What was found instead.
+        reason: String,
+    },
+    /// A label table or another file that lies beside runs and holds none.
+    #[error("{file}: not a run file ({what})")]
+    NotARunFile {
+        /// File name.
+        file: String,
+        /// What it is.
+        what: String,
+    },
+    /// Nothing in it could be read.
+    #[error("{file}: {reason}")]
+    Broken {
+        /// File name.
+        file: String,
+        /// The first reason.
+        reason: String,
+    },
+    /// Somebody insisted on a format, and some formats read whatever has no line of theirs as nothing.
+    #[error("{file}: no item is valid {format}: omit --format to detect the format from the content")]
+    NothingRead {
+        /// Name of the file or directory.
+        file: String,
+        /// The format that was insisted on.
+        format: &'static str,
+    },
+    /// `--format` names no format.
+    #[error("unknown format {name:?}; known formats: {known}")]
+    NoSuchFormat {
+        /// What was asked for.
+        name: String,
+        /// The formats of this build.
+        known: String,
+    },
+}
+
+impl FileError {
+    /// Whether the file only lies beside runs, so that passing over it in a directory is no fault.
+    #[must_use]
+    pub fn is_side_file(&self) -> bool {
+        matches!(self, Self::NotARunFile { .. })
+    }
+
+    /// Whether the file is of another format than the one that was insisted on.
+    fn is_of_another(&self) -> bool {
+        matches!(self, Self::NothingRead { .. })
+    }
+
+    /// Whether nothing in the file is of a known format.
+    fn is_unknown(&self) -> bool {
+        matches!(self, Self::UnknownFormat { .. } | Self::Empty { .. } | Self::Binary { .. })
+    }
+}
+
+/// Reads a file's runs into `sink`, in order, until the end or until `sink` breaks.
+pub fn read_path(
+    path: &Path,
+    options: &ReadOptions<'_>,
+    sink: &mut dyn FnMut(Item) -> ControlFlow<()>,
+) -> Result<FileSummary, FileError> {
+    read_with_notes(path, options, &mut ImportNotes::default(), sink)
+}
+
+type Sink<'a> = dyn FnMut(Item) -> ControlFlow<()> + 'a;
+
+/// Like [`read_path`], and reports input that was passed over or only partly understood.
+#[doc(hidden)]
+pub fn read_with_notes(
+    path: &Path,
+    options: &ReadOptions<'_>,
+    notes: &mut ImportNotes,
+    sink: &mut Sink<'_>,
+) -> Result<FileSummary, FileError> {
+    let file = file_name(path);
+    let unreadable = |error: io::Error| FileError::Unreadable { file: file.clone(), reason: error.to_string() };
+    // A directory or a pipe: opening a pipe would wait for a writer.
+    let metadata = path.metadata().map_err(unreadable)?;
+    if !metadata.is_file() {
+        return Err(FileError::NotAFile { file });
+    }
+    let broken = |reason| FileError::Broken { file: file.clone(), reason };
+    let mut source = DiskFile::new(path, options.position).map_err(unreadable)?;
+    let mut verifier = Verifier::new(metadata.len());
+    match source.compression {
+        Some(Compression::Zip) => {
+            return zip_archive::Archive::open(path, verifier).map_err(broken)?.read(options, notes, sink);
+        }
+        Some(_) => verifier.verify(source.open().map_err(unreadable)?).map_err(broken)?,
+        None => {}
+    }
+    read_source(&mut source, options, notes, sink)
+}
+
+fn read_source(
+    source: &mut dyn Source,
+    options: &ReadOptions<'_>,
+    notes: &mut ImportNotes,
+    sink: &mut Sink<'_>,
+) -> Result<FileSummary, FileError> {
+    let file = file_name(source.path());
+    let unreadable = |error: io::Error| FileError::Unreadable { file: file.clone(), reason: error.to_string() };
+    let insists = options.format.is_some_and(|format| matches!(format.read, Read::Text(_)));
+    let (container, text_format) = detect::container(source, &file, insists)?;
+    let format = match options.format.or(text_format) {
+        Some(format) => format,
+        None => detect::format(container, source, &file)?,
+    };
+    let mut reader = Reader::new(&file, format, options, notes, sink);
+    reader.trial = harbor::Trial::of(source).map_err(|reason| FileError::Broken { file: file.clone(), reason })?;
+    let input = source.text().map_err(unreadable)?;
+    match (container, format.read) {
+        (_, Read::Text(_)) | (Container::Lines, _) => reader.lines(input).map_err(unreadable)?,
+        (Container::Text, _) => return Err(unknown(&file, "it is not JSON")),
+        (Container::Array | Container::Document, _) => reader.values(input).map_err(unreadable)?,
+    }
+    reader.end()
+}
+
+fn unknown(file: &str, reason: &str) -> FileError {
+    FileError::UnknownFormat { file: file.to_owned(), reason: reason.to_owned() }
+}
+
+fn known() -> String {
+    formats().iter().map(|format| format.name).collect::<Vec<_>>().join(", ")
+}
+
+/// A path's last part for messages and sources: directories would tell where the importer keeps its files.
+#[doc(hidden)]
+pub fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned()
+}
+
+/// A one-line excerpt for a log or an error message.
+#[doc(hidden)]
+pub fn brief(text: &str) -> String {
+    shorten(&normalise(text, Lines::One), 120)
+}
+
+/// Values that one item may hold. A decoded value takes tens of bytes however short it is written, so an item within
+/// [`MAX_VALUE_BYTES`] could otherwise need gigabytes; the largest real items have a few hundred thousand.
+const MAX_ITEM_VALUES: usize = 2_000_000;
+
+/// Decodes one item, with an error that a person can act on.
+fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
+    // Each value but the last of its list or object is followed by a comma; commas in texts count too, which is no harm.
+    if bytes.iter().filter(|byte| **byte == b',').count() > MAX_ITEM_VALUES {
+        return Err(format!("it holds more than {MAX_ITEM_VALUES} values"));
+    }
+    if let Err(error) = std::str::from_utf8(bytes) {
+        return Err(format!("not UTF-8 at byte {}", error.valid_up_to()));
+    }
+    serde_json::from_slice(bytes).map_err(|error| error.to_string())
+}

@@ -1,0 +1,289 @@
+//! Label tables: task outcomes for formats that do not record them (`--outcomes FILE`).
+//!
+//! A table is JSON, JSON lines or CSV, detected from the content, or a folder of such files.
+
+mod agent;
+mod report;
+mod row;
+mod spreadsheet;
+
+pub(super) use row::{Label, is_verdict_column, verdict_in};
+
+use super::{MAX_WALK_DEPTH, MAX_WALK_FILES, file_name, input, session, walk::has_extension};
+use crate::{ImportNotes, NoteKind, brief};
+use encoding_rs::{UTF_8, WINDOWS_1252};
+use folklore_store::run::{Run, RunOutcome, RunStatus};
+use row::Row;
+use serde_json::{Value, json};
+use std::{collections::BTreeMap, fs::File, io::Read, path::Path};
+use walkdir::WalkDir;
+
+/// Bytes of a label table. A row is about 100 bytes; this is for half a million of them.
+pub const MAX_TABLE_BYTES: u64 = 64 * 1024 * 1024;
+
+/// Why a label table cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum OutcomesError {
+    /// The file cannot be read.
+    #[error("cannot read the label table {file}: {reason}")]
+    Unreadable {
+        /// File name.
+        file: String,
+        /// What the system said.
+        reason: String,
+    },
+    /// The file is larger than [`MAX_TABLE_BYTES`].
+    #[error("the label table {file} is larger than {} MiB; split it", MAX_TABLE_BYTES / (1024 * 1024))]
+    TooLarge {
+        /// File name.
+        file: String,
+    },
+    /// The content is not a supported table.
+    #[error(
+        "{file} is not a label table: {reason}; expected rows like {{\"instance_id\":\"...\",\"resolved\":true}}, \
+         or an object from id to true or false"
+    )]
+    NotATable {
+        /// File name.
+        file: String,
+        /// The first thing that is wrong.
+        reason: String,
+    },
+}
+
+/// A label table, by task key.
+///
+/// Rows may name the agent (`model` or `agent`), so that one table can label several agents' runs of one task. A row
+/// never labels a run of another model, but it may spell the name differently, as tables of submissions often do.
+#[derive(Debug, Clone, Default)]
+pub struct Outcomes {
+    file: String,
+    /// By task, then by agent; the empty agent is a row that names none.
+    labels: BTreeMap<String, BTreeMap<String, Label>>,
+    /// The keys of `labels` by their lower-case form; `None` where that is ambiguous.
+    folded: BTreeMap<String, Option<String>>,
+}
+
+impl Outcomes {
+    /// Reads a table, or every table below a folder.
+    pub fn read(path: &Path) -> Result<Self, OutcomesError> {
+        Self::read_with_notes(path, &mut ImportNotes::default())
+    }
+
+    #[doc(hidden)]
+    pub fn read_with_notes(path: &Path, notes: &mut ImportNotes) -> Result<Self, OutcomesError> {
+        let folder = file_name(path);
+        if !path.is_dir() {
+            return Self::parse(&read_file(path, &folder)?, &folder);
+        }
+        let mut table = Self { file: folder.clone(), ..Self::default() };
+        let unreadable = |reason| OutcomesError::Unreadable { file: folder.clone(), reason };
+        for (at, entry) in WalkDir::new(path).max_depth(MAX_WALK_DEPTH).sort_by_file_name().into_iter().enumerate() {
+            let found = entry.map_err(|error| unreadable(error.to_string()))?.into_path();
+            if at > MAX_WALK_FILES {
+                return Err(unreadable(format!("it has more than {MAX_WALK_FILES} files")));
+            }
+            if !found.is_file() || !has_extension(&found, &["json", "jsonl", "csv", "tsv"]) {
+                continue;
+            }
+            let file = found.strip_prefix(path).unwrap_or(&found).display().to_string();
+            match rows(&read_file(&found, &file)?) {
+                Err(_) if !file.ends_with("report.json") => notes.add(NoteKind::PassedOver, "not a label table", &file),
+                rows => {
+                    rows.and_then(|rows| table.add(rows)).map_err(|reason| OutcomesError::NotATable { file, reason })?
+                }
+            }
+        }
+        table.non_empty()
+    }
+
+    /// Parses a table's bytes; `file` is the name that messages and outcomes carry.
+    pub fn parse(bytes: &[u8], file: &str) -> Result<Self, OutcomesError> {
+        let mut table = Self { file: file.to_owned(), ..Self::default() };
+        let added = rows(bytes).and_then(|rows| table.add(rows));
+        added.map_err(|reason| OutcomesError::NotATable { file: file.to_owned(), reason })?;
+        table.non_empty()
+    }
+
+    fn non_empty(self) -> Result<Self, OutcomesError> {
+        if self.is_empty() {
+            return Err(OutcomesError::NotATable { file: self.file, reason: "it has no labels".into() });
+        }
+        Ok(self)
+    }
+
+    /// The labels as rows that [`Self::parse`] reads back.
+    #[doc(hidden)]
+    pub fn to_json(&self) -> Value {
+        let rows = self.labels.iter().flat_map(|(id, rows)| rows.iter().map(move |row| (id, row)));
+        rows.map(|(id, (agent, label))| {
+            let reward = label.reward_milli.map_or(json!(label.status), |milli| json!(f64::from(milli) / 1000.0));
+            json!({"id": id, "agent": agent, "reward": reward, "reason": label.reason})
+        })
+        .collect()
+    }
+
+    /// The table's file, by which the runs are judged that it labels.
+    #[must_use]
+    pub fn file(&self) -> &str {
+        &self.file
+    }
+
+    /// How many tasks have a label.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.labels.len()
+    }
+
+    /// Whether there is no label at all.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.labels.is_empty()
+    }
+
+    /// The tasks that have a label, in order.
+    pub fn task_keys(&self) -> impl Iterator<Item = &str> {
+        self.labels.keys().map(String::as_str)
+    }
+
+    /// Gives a run the table's label for its session id or task key, and says whether there is one. The table overrides
+    /// what the file says, because the user named it.
+    pub fn label(&self, run: &mut Run) -> bool {
+        let find =
+            |id: &str| self.labels.get(id).or_else(|| self.labels.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
+        // A session's verdict says nothing about the tasks that it gave to subagents.
+        let session = session::session_id(run).filter(|_| !run.source.contains(session::SIDECHAIN));
+        let Some(rows) = session.and_then(find).or_else(|| find(&run.task_key)) else { return false };
+        let Some(label) = agent::row_for(rows, &run.agent) else { return false };
+        let old = std::mem::take(&mut run.outcome);
+        run.outcome = RunOutcome {
+            status: label.status,
+            reward_milli: label.reward_milli,
+            judged_by: Some(self.file.clone()),
+            reason: label.reason.clone().or(old.reason),
+            ..old
+        };
+        run.tidy();
+        true
+    }
+
+    fn add(&mut self, rows: Vec<Row>) -> Result<(), String> {
+        for Row { id, agent, label } in rows {
+            self.folded.entry(id.to_lowercase()).or_insert_with(|| Some(id.clone())).take_if(|other| *other != id);
+            let known = self.labels.entry(id.clone()).or_default().entry(agent).or_insert_with(|| label.clone());
+            if known.status != label.status || known.reward_milli.zip(label.reward_milli).is_some_and(|(a, b)| a != b) {
+                return Err(format!("{} has two different labels", brief(&id)));
+            }
+            known.reason = known.reason.take().or(label.reason);
+        }
+        Ok(())
+    }
+}
+
+fn read_file(path: &Path, file: &str) -> Result<Vec<u8>, OutcomesError> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|open| open.take(MAX_TABLE_BYTES + 1).read_to_end(&mut bytes));
+    read.map_err(|error| OutcomesError::Unreadable { file: file.to_owned(), reason: error.to_string() })?;
+    if bytes.len() as u64 > MAX_TABLE_BYTES {
+        Err(OutcomesError::TooLarge { file: file.to_owned() })
+    } else {
+        Ok(bytes)
+    }
+}
+
+fn rows(bytes: &[u8]) -> Result<Vec<Row>, String> {
+    let fallback = if std::str::from_utf8(bytes).is_ok() { UTF_8 } else { WINDOWS_1252 };
+    let (text, ..) = input::utf16(bytes).unwrap_or(fallback).decode(bytes);
+    // DOS tools end a file with Ctrl-Z.
+    let text = text.trim_end_matches('\u{1a}');
+    match text.trim_start().chars().next() {
+        None => Err("it is empty".into()),
+        _ if text.contains('\0') => Err("it is a workbook, an archive or other binary data; save it as CSV".into()),
+        Some('[' | '{') => report::rows(text),
+        Some(_) => spreadsheet::rows(text),
+    }
+}
+
+/// A reward between 0 and 1 as a status and thousandths; `None` outside that range, where it is no reward.
+/// Within a millionth of 1 is success, as tau-bench itself counts it.
+pub(super) fn from_reward(reward: f64) -> Option<(RunStatus, i32)> {
+    const SLACK: f64 = 1e-6;
+    if !reward.is_finite() || !(-SLACK..=1.0 + SLACK).contains(&reward) {
+        return None;
+    }
+    let status = match reward {
+        r if (r - 1.0).abs() <= SLACK => RunStatus::Success,
+        r if r.abs() <= SLACK => RunStatus::Failure,
+        _ => RunStatus::Partial,
+    };
+    // In range by the check above.
+    Some((status, (reward * 1000.0).round() as i32))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn status(table: &str, key: &str) -> Option<RunStatus> {
+        let table = Outcomes::parse(table.as_bytes(), "labels.json").unwrap();
+        let mut run = Run { task_key: key.into(), ..Run::default() };
+        table.label(&mut run).then_some(run.outcome.status)
+    }
+
+    #[test]
+    fn every_shape_gives_the_same_labels() {
+        for table in [
+            r#"[{"instance_id":"a","resolved":true},{"instance_id":"b","resolved":false,"messages":3}]"#,
+            "{\"instance_id\":\"a\",\"resolved\":true}\n\n{\"instance_id\":\"b\",\"resolved\":false}\n",
+            r#"{"a":true,"b":false}"#,
+            r#"{"a":{"resolved":true},"b":{"reward":0.0}}"#,
+            r#"{"resolved_ids":["a"],"unresolved_ids":["b"],"schema_version":2}"#,
+            "\u{feff}[{\"task_id\":\"a\",\"reward\":1},{\"task_id\":\"b\",\"success\":false}]",
+        ] {
+            assert_eq!(status(table, "a"), Some(RunStatus::Success), "{table}");
+            assert_eq!(status(table, "b"), Some(RunStatus::Failure), "{table}");
+            assert_eq!(status(table, "c"), None, "{table}");
+        }
+        assert_eq!(status(r#"{"a":0.5}"#, "a"), Some(RunStatus::Partial));
+    }
+
+    #[test]
+    fn several_rows_of_one_task_are_told_apart_by_agent() {
+        let table = r#"[{"id":"a","model":"m1","resolved":true},{"id":"a","agent":"m2","resolved":false,"reason":"too slow"},
+            {"id":"b","model":"Vendor/M-1","resolved":true}]"#;
+        let table = Outcomes::parse(table.as_bytes(), "labels.json").unwrap();
+        let labelled = |key: &str, agent: &str| {
+            let mut run = Run { task_key: key.into(), agent: agent.into(), ..Run::default() };
+            table.label(&mut run).then_some((run.outcome.status, run.outcome.reason))
+        };
+        assert_eq!(labelled("a", "m1"), Some((RunStatus::Success, None)));
+        assert_eq!(labelled("a", "m2"), Some((RunStatus::Failure, Some("too slow".into()))));
+        assert_eq!(labelled("a", "m3"), None);
+        assert_eq!(labelled("b", "m1"), Some((RunStatus::Success, None)));
+    }
+
+    #[test]
+    fn a_bad_table_says_what_is_wrong_with_it() {
+        for (table, says) in [
+            ("", "empty"),
+            ("[]", "no labels"),
+            ("7", "no header row"),
+            ("[{\"resolved\":true}]", "row 1: no instance_id"),
+            ("[{\"instance_id\":\"a\"}]", "has no resolved"),
+            ("[{\"instance_id\":\"a\",\"resolved\":\"maybe\"}]", "neither true, false nor a number"),
+            ("{\"a\":true,\"a\":1,\"b\":[]}", "b: neither"),
+            ("[{\"id\":\"a\",\"resolved\":true},{\"id\":\"a\",\"resolved\":false}]", "two different labels"),
+            ("{\"messages\":[],\"info\":{}}", "info: no"),
+            ("[{\"instance_id\":\"a\",", "EOF"),
+            ("{\"id\":\"a\",\"resolved\":true}\nnonsense", "line 2"),
+            ("{\"a\":7}", "neither"),
+        ] {
+            let error = Outcomes::parse(table.as_bytes(), "labels.json").unwrap_err().to_string();
+            assert!(error.contains("labels.json"), "{error}");
+            if table != "{\"messages\":[],\"info\":{}}" {
+                assert!(error.contains(says), "{table}: {error}");
+            }
+        }
+        assert!(Outcomes::parse(b"\xff\xfe\x00", "labels.json").is_err());
+    }
+}

@@ -1,0 +1,200 @@
+//! Expands the paths given to `import` into a list of files, walking directories in sorted order.
+
+use super::{FileError, file_name, harbor::TrialFile, input::UNSUPPORTED};
+use crate::{ImportNotes, NoteKind};
+use std::{
+    collections::BTreeSet,
+    fmt::Display,
+    fs,
+    path::{Path, PathBuf},
+};
+use walkdir::WalkDir;
+
+/// Maximum directory depth of a walk.
+pub const MAX_WALK_DEPTH: usize = 32;
+/// Maximum number of files per call: ten times the largest public collection of trajectories.
+pub const MAX_WALK_FILES: usize = 200_000;
+
+/// A file to import, or a path that cannot be imported.
+#[derive(Debug)]
+pub struct Found {
+    /// The path as given or as found.
+    pub path: PathBuf,
+    /// Whether it was found in a directory rather than named by the user.
+    pub walked: bool,
+    /// Whether it is a text file found in a directory, and so more likely documentation than a run.
+    pub aside: bool,
+    /// Why it cannot be imported, if it cannot.
+    pub problem: Option<FileError>,
+}
+
+impl Found {
+    /// Whether to ignore `error`, because this is an unrelated file that the user did not name.
+    #[must_use]
+    pub fn passes_over(&self, error: &FileError) -> bool {
+        (self.walked && (error.is_side_file() || error.is_of_another())) || (self.aside && error.is_unknown())
+    }
+
+    /// Reports a file that [`Self::passes_over`] ignores.
+    #[doc(hidden)]
+    pub fn note_passed_over(&self, error: &FileError, notes: &mut ImportNotes) {
+        let reason = match error {
+            FileError::NotARunFile { what, .. } => what,
+            FileError::NothingRead { .. } => "not in the format that --format names",
+            _ => "not a known format",
+        };
+        notes.add(NoteKind::PassedOver, reason, &file_name(&self.path));
+    }
+
+    /// Whether the file is read together with a run file, rather than by itself.
+    #[doc(hidden)]
+    pub fn is_companion(&self) -> bool {
+        self.walked && TrialFile::of(&self.path, Path::new(""), Path::is_file) == Some(TrialFile::Result)
+    }
+
+    /// `None`, with a note, for a file that is not worth opening.
+    pub(super) fn in_directory(path: &Path, role: Option<TrialFile>, notes: &mut ImportNotes) -> Option<Self> {
+        let (file, inner) = (file_name(path), uncompressed(path));
+        let unsupported = UNSUPPORTED.iter().find(|kind| has_extension(&inner, kind.extensions));
+        let reason = match unsupported {
+            _ if role == Some(TrialFile::Other) => Some("Harbor settings or logs"),
+            Some(kind) => Some(kind.remedy),
+            None => (!is_candidate(path)).then_some("not named like a run file; name it directly to import it"),
+        };
+        if let Some(reason) = reason {
+            notes.add(NoteKind::PassedOver, reason, &file);
+            return None;
+        }
+        // macOS stores a file's attributes under its name with this prefix.
+        let aside =
+            has_extension(&inner, &["md", "txt", "zip"]) || file.starts_with("._") || role == Some(TrialFile::Result);
+        let problem = is_manifest(&file).then(|| FileError::NotARunFile { file, what: "a manifest".to_owned() });
+        Some(Self { path: path.to_owned(), walked: true, aside, problem })
+    }
+
+    fn unreadable(path: &Path, walked: bool, reason: impl Display) -> Self {
+        let problem = FileError::Unreadable { file: file_name(path), reason: reason.to_string() };
+        Self { path: path.to_owned(), walked, aside: false, problem: Some(problem) }
+    }
+}
+
+/// Replaces each directory in `paths` with its JSON, text and archive files, recursively and in sorted order. Symbolic
+/// links are followed, and each directory is entered once. Manifests are listed as [`FileError::NotARunFile`].
+#[must_use]
+pub fn expand(paths: &[PathBuf]) -> Vec<Found> {
+    expand_with_notes(paths, &mut ImportNotes::default())
+}
+
+/// Like [`expand`], and reports the files that it leaves out.
+pub fn expand_with_notes(paths: &[PathBuf], notes: &mut ImportNotes) -> Vec<Found> {
+    let (mut found, mut visited) = (Vec::new(), BTreeSet::new());
+    for path in paths {
+        match fs::metadata(path) {
+            Ok(meta) if meta.is_dir() => {
+                let (files, directories) = (found.len(), visited.len());
+                walk(path, &mut found, &mut visited, notes);
+                // A directory that was already visited adds no files, but need not be empty.
+                if found.len() == files && visited.len() > directories {
+                    let problem = Some(FileError::NoFiles { file: file_name(path) });
+                    found.push(Found { path: path.clone(), walked: false, aside: false, problem });
+                }
+            }
+            Ok(_) => found.push(Found { path: path.clone(), walked: false, aside: false, problem: None }),
+            Err(error) => found.push(Found::unreadable(path, false, error)),
+        }
+    }
+    found
+}
+
+/// Appends the files under `root` to `found`, skipping directories whose canonical path is in `visited`.
+fn walk(root: &Path, found: &mut Vec<Found>, visited: &mut BTreeSet<PathBuf>, notes: &mut ImportNotes) {
+    let mut entries = WalkDir::new(root).follow_links(true).sort_by_file_name().into_iter();
+    while let Some(entry) = entries.next() {
+        if found.len() >= MAX_WALK_FILES {
+            found.push(Found::unreadable(root, true, format!("more than {MAX_WALK_FILES} files; import it in parts")));
+            return;
+        }
+        match entry {
+            Ok(entry) if entry.file_type().is_dir() => {
+                let path = entry.path();
+                if !visited.insert(fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())) {
+                    entries.skip_current_dir();
+                } else if entry.depth() >= MAX_WALK_DEPTH {
+                    found.push(Found::unreadable(path, true, format!("more than {MAX_WALK_DEPTH} directories deep")));
+                    entries.skip_current_dir();
+                }
+            }
+            Ok(entry) => {
+                let role = TrialFile::of(entry.path(), root, Path::is_file);
+                found.extend(Found::in_directory(entry.path(), role, notes));
+            }
+            Err(error) => {
+                // Ignore link cycles, which have no I/O error, and broken links that would not be imported anyway.
+                let path = error.path().unwrap_or(root);
+                let cause = error.io_error().filter(|_| is_candidate(path) || path.is_dir());
+                found.extend(cause.map(|cause| Found::unreadable(path, error.depth() > 0, cause)));
+            }
+        }
+    }
+}
+
+fn is_candidate(path: &Path) -> bool {
+    has_extension(&uncompressed(path), &["json", "jsonl", "ndjson", "traj", "md", "txt", "eval", "zip"])
+}
+
+/// The path without a compressor's extension.
+fn uncompressed(path: &Path) -> PathBuf {
+    if has_extension(path, &["gz", "zst", "zstd"]) { path.with_extension("") } else { path.to_owned() }
+}
+
+pub(super) fn has_extension(path: &Path, known: &[&str]) -> bool {
+    let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
+    known.iter().any(|known| extension.eq_ignore_ascii_case(known))
+}
+
+/// Names of files that list other files.
+fn is_manifest(file: &str) -> bool {
+    ["manifest.json", "provenance.json", "package.json", "package-lock.json", "queries.json"]
+        .iter()
+        .any(|name| file.eq_ignore_ascii_case(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_without_files_to_read_is_named_once() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("notes.pdf"), "{}").unwrap();
+        let found = expand(&[dir.path().to_owned(), dir.path().to_owned()]);
+        assert_eq!(found.len(), 1);
+        let text = found[0].problem.as_ref().unwrap().to_string();
+        assert!(text.contains("no run file is in"), "{text}");
+    }
+
+    #[test]
+    fn a_walk_is_sorted_and_ends_where_links_go_round() {
+        let dir = tempfile::tempdir().unwrap();
+        let sub = dir.path().join("b");
+        fs::create_dir(&sub).unwrap();
+        for name in ["z.json", "a.traj", "notes.pdf", "readme.md", "manifest.json", "b/c.JSONL"] {
+            fs::write(dir.path().join(name), "{}").unwrap();
+        }
+        std::os::unix::fs::symlink(dir.path(), sub.join("round")).unwrap();
+        std::os::unix::fs::symlink(dir.path().join("gone"), sub.join("dangling.json")).unwrap();
+        let found = expand(&[dir.path().to_owned(), dir.path().join("missing")]);
+        let shown: Vec<_> = found.iter().map(|f| (file_name(&f.path), f.walked, f.problem.is_some())).collect();
+        let want = [
+            ("a.traj", true, false),
+            ("c.JSONL", true, false),
+            ("dangling.json", true, true),
+            ("manifest.json", true, true),
+            ("readme.md", true, false),
+            ("z.json", true, false),
+            ("missing", false, true),
+        ];
+        assert_eq!(shown, want.map(|(name, walked, bad)| (name.to_owned(), walked, bad)));
+        assert!(found[3].problem.as_ref().is_some_and(FileError::is_side_file));
+    }
+}

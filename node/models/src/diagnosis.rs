@@ -1,0 +1,98 @@
+//! Interprets error responses. Providers share few codes, so this relies on their wording.
+
+use std::{
+    sync::LazyLock,
+    time::{Duration, SystemTime},
+};
+
+use regex::Regex;
+use reqwest::header::HeaderMap;
+
+/// The longest wait that a service can ask for.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(3600);
+
+// Messages for failures that arrive with HTTP 200.
+pub(super) const OVERFLOW: &str = "the prompt exceeds the context window";
+pub(super) const FILTERED: &str = "declined by the model or its content filter";
+pub(super) const LOOPING: &str = "the model repeats itself";
+pub(super) const GREEDY_LOOP: &str = "the model's reasoning loops at temperature 0, which is no longer sent";
+pub(super) const SUSPENDED: &str = "the account is limited or disabled";
+pub(super) const CUT_OFF: &str = "it was cut off";
+
+/// What a failed call means for the next one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cause {
+    /// The service will never process this text.
+    Filtered,
+    /// The key, balance or region affects every request.
+    Account,
+    /// A shorter input may succeed.
+    Overflow,
+    /// A sampling setting affects every request.
+    Setting,
+    /// A simpler schema may succeed.
+    Schema,
+    /// The model repeated itself until the output limit.
+    Looping,
+    /// The answer reached the output limit.
+    CutOff,
+}
+
+/// Lowercase phrases; the first match wins.
+const PHRASES: &[(Cause, &[&str])] = &[
+    (Cause::Filtered, &[FILTERED, "content_filter", "content filter", "content management policy", "usage policy"]),
+    (Cause::Account, &["api key", "api_key", "credit balance", "usage limits", "failed_precondition", SUSPENDED]),
+    (Cause::Overflow, &["context length", "context_length", "context size", "context window", "context limit"]),
+    (Cause::Overflow, &["is too long", "too large to process", "request too large", "input token count"]),
+    (Cause::Overflow, &["maximum input length", "maximum model length"]),
+    (Cause::Setting, &["temperature", "effort", "thinking"]),
+    (Cause::Schema, &["schema", "grammar", "response_format", "response format", "json mode", "structured output"]),
+    (Cause::Schema, &["output_config", "output format"]),
+    (Cause::Looping, &[LOOPING]),
+    (Cause::CutOff, &[CUT_OFF]),
+];
+
+impl Cause {
+    /// Classifies an error message by its wording.
+    pub fn of(message: &str) -> Option<Self> {
+        let message = message.to_lowercase();
+        let found = PHRASES.iter().find(|(_, phrases)| phrases.iter().any(|phrase| message.contains(phrase)));
+        found.map(|(cause, _)| *cause)
+    }
+
+    pub(super) fn remedy(self) -> &'static str {
+        match self {
+            Self::Filtered => "use another model for this text",
+            Self::Account => "check the key, the account's balance, and that the model is available to it",
+            Self::Overflow => "give the server a larger context window",
+            Self::Setting => "check temperature and reasoning_effort in induction.json",
+            Self::Schema => "check that the server supports JSON schemas",
+            Self::Looping => "use a larger model, or raise temperature in induction.json",
+            Self::CutOff => "lower reasoning_effort in induction.json",
+        }
+    }
+}
+
+/// The size of the context window in tokens, if an overflow error states it.
+pub(super) fn context_window(message: &str) -> Option<u64> {
+    static SIZE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"(?:context length is |context size \(|"n_ctx": ?|tokens > |tokens allowed \(?)([0-9]{3,})[^0-9]"#)
+            .expect("the pattern is valid")
+    });
+    SIZE.captures(message)?[1].parse().ok()
+}
+
+/// The wait requested by `retry-after-ms`, `Retry-After` (seconds or a date) or Google's `retryDelay`.
+pub(super) fn retry_delay(headers: &HeaderMap, body: &[u8]) -> Option<Duration> {
+    let header = |name: &str| headers.get(name)?.to_str().ok();
+    let seconds = |text: &str| Duration::try_from_secs_f64(text.trim().parse().ok()?).ok();
+    let milliseconds = || Some(seconds(header("retry-after-ms")?)? / 1000);
+    let date = || httpdate::parse_http_date(header("retry-after")?).ok()?.duration_since(SystemTime::now()).ok();
+    let google = || {
+        let body = String::from_utf8_lossy(body);
+        seconds(body.split_once("\"retryDelay\"")?.1.split('"').nth(1)?.strip_suffix('s')?)
+    };
+    let delay = milliseconds().or_else(|| seconds(header("retry-after")?)).or_else(date).or_else(google)?;
+    Some(delay.min(MAX_RETRY_DELAY))
+}

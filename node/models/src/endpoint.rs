@@ -1,0 +1,106 @@
+//! Base URLs as providers document them, and the authentication that each implies.
+
+use std::net::IpAddr;
+
+use reqwest::Url;
+
+use super::{ChatProvider, Secret, call::Auth};
+
+/// Operations that users paste along with the base URL.
+const OPERATIONS: [&str; 3] = ["/chat/completions", "/embeddings", "/messages"];
+
+/// A service's validated base URL.
+#[derive(Debug, Clone)]
+pub struct Endpoint {
+    pub(crate) url: Url,
+    /// Without the query, an operation and a final `/v1` or `/v1beta`.
+    pub(crate) base: String,
+    /// Whether operations follow the base directly, without an API version.
+    versioned: bool,
+}
+
+impl Endpoint {
+    /// Accepts an HTTP URL that holds no credentials.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let url = Url::parse(text).map_err(|error| format!("{text} is not a valid URL: {error}"))?;
+        if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
+            return Err(format!("{text} is not a service URL: expected http:// or https:// and a host"));
+        }
+        if !url.username().is_empty()
+            || url.password().is_some()
+            || url.query_pairs().any(|(name, _)| name.to_lowercase().ends_with("key") || name.ends_with("token"))
+        {
+            return Err("a password or key in the URL would appear in messages: supply the key separately".into());
+        }
+        let path = url.path().trim_end_matches('/');
+        let without_operation = OPERATIONS.iter().find_map(|operation| path.strip_suffix(operation));
+        let path = without_operation.unwrap_or(path);
+        let without_version = path.strip_suffix("/v1").or_else(|| path.strip_suffix("/v1beta"));
+        let versioned = without_version.is_none() && (without_operation.is_some() || is_versioned(path));
+        let base = url.origin().ascii_serialization() + without_version.unwrap_or(path);
+        Ok(Self { url, base, versioned })
+    }
+
+    /// The URL, without the query, of a `path` such as `/v1/embeddings`.
+    pub(crate) fn join(&self, path: &str) -> String {
+        match path.trim_start_matches('/').split_once('/') {
+            Some((version, rest)) if self.versioned && is_version(version) => format!("{}/{rest}", self.base),
+            _ => format!("{}{path}", self.base),
+        }
+    }
+
+    pub(crate) fn is_vertex(&self) -> bool {
+        is_vertex(self.url.path())
+    }
+
+    /// The path of a model in the Gemini API or on Vertex AI.
+    pub(crate) fn model_path(&self, publisher: &str, model: &str) -> String {
+        let model = model.trim_start_matches("models/");
+        match (self.is_vertex(), self.base.contains("/publishers/")) {
+            (true, false) => format!("/publishers/{publisher}/models/{model}"),
+            (true, true) => format!("/models/{model}"),
+            (false, _) => format!("/v1beta/models/{model}"),
+        }
+    }
+
+    /// Azure and Vertex AI take either an API key or an access token, in different headers.
+    pub(crate) fn auth(&self, provider: ChatProvider, key: Option<Secret>) -> Auth {
+        let Some(key) = key else { return Auth::None };
+        let text = key.reveal().unwrap_or_default();
+        let (is_jwt, is_google_key) = (text.starts_with("eyJ"), text.starts_with("AIza") || text.starts_with("AQ."));
+        match provider {
+            _ if self.is_vertex() && !is_google_key => Auth::Bearer(key),
+            ChatProvider::OpenAi if is_azure(self.url.path()) && !is_jwt => Auth::Header("api-key", key),
+            ChatProvider::OpenAi => Auth::Bearer(key),
+            ChatProvider::Gemini => Auth::Header("x-goog-api-key", key),
+            ChatProvider::Anthropic => Auth::Header("x-api-key", key),
+        }
+    }
+
+    /// Whether the user probably runs the server: it is on this machine or has no TLS.
+    pub fn is_self_hosted(&self) -> bool {
+        self.url.scheme() == "http" || is_loopback(&self.url)
+    }
+}
+
+pub(super) fn is_loopback(url: &Url) -> bool {
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    let is_own = |ip: IpAddr| ip.to_canonical().is_loopback() || ip.is_unspecified();
+    host.rsplit('.').next() == Some("localhost") || host.parse().is_ok_and(is_own)
+}
+
+fn is_versioned(path: &str) -> bool {
+    is_azure(path) || is_vertex(path) || path.trim_end_matches("/openai").rsplit('/').next().is_some_and(is_version)
+}
+
+fn is_version(segment: &str) -> bool {
+    segment.strip_prefix('v').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+}
+
+fn is_azure(path: &str) -> bool {
+    path.contains("/openai/deployments/")
+}
+
+fn is_vertex(path: &str) -> bool {
+    path.contains("/projects/") && path.contains("/locations/")
+}

@@ -1,0 +1,58 @@
+//! The transport layer: carries opaque frames between authenticated peers.
+//!
+//! libp2p provides TCP with Noise and Yamux, an optional pre-shared key, QUIC, identify, ping, mDNS, relay circuits
+//! with hole punching, AutoNAT and a DHT for public banks. The `/folklore/1` protocol on top carries length-prefixed
+//! frames of up to [`MAX_FRAME_BYTES`]. Peers are identified by their ed25519 key; other key types are rejected.
+//!
+//! # Contract
+//! - For each peer, [`NetworkEvent::Connected`] and [`NetworkEvent::Disconnected`] strictly alternate. Frames arrive
+//!   between them, in order and without gaps. Queued and in-flight frames may be lost when a session ends.
+//! - [`NetworkHandle::send`] never blocks. A full queue is an error.
+//! - The caller must consume events. Unread events apply backpressure to peers.
+//! - The caller decides which peers to dial and when to retry. Idle connections stay open; dead ones are closed after
+//!   [`NetworkConfig::ping_interval`] + [`NetworkConfig::ping_timeout`].
+//!
+//! # Modules
+//! - `transport` builds the swarm, `swarm` drives it, and `stall` adds socket write timeouts.
+//! - `behaviour` admits connections and opens streams.
+//! - `session` runs one task per peer, fed by the send queue in `link`.
+//! - `addr` parses addresses and `dial` tries them.
+//! - `reach` handles NAT traversal and relays, and `candidates` limits observed addresses.
+//! - `dht` finds public banks, using the records in `providers`.
+
+mod addr;
+mod behaviour;
+mod candidates;
+mod config;
+mod connection;
+mod dht;
+mod dial;
+mod event;
+mod frame;
+mod handle;
+mod identity;
+mod link;
+mod memory_limit;
+mod providers;
+mod reach;
+mod session;
+mod stall;
+mod swarm;
+#[cfg(test)]
+mod tests;
+mod traffic;
+mod transport;
+
+pub use addr::{Address, AddressError, MAX_ADDRESS_TEXT, MAX_ADDRESSES, with_peer};
+pub use behaviour::PROTOCOL;
+pub use config::{KeyFileError, NetworkConfig, NetworkLimits, RelayLimits, read_psk};
+pub use dht::{DhtKey, DhtView, MAX_PUBLISHED};
+pub use event::{DialError, DialTarget, DisconnectReason, NetworkEvent, Route, SendError, StartError};
+pub use frame::{FRAME_HEADER_BYTES, MAX_FRAME_BYTES};
+pub use handle::{Network, NetworkHandle};
+pub use identity::{PeerIdError, PeerKey, parse_peer_id, peer_id_text, peer_of_secret};
+pub use link::Queued;
+#[doc(hidden)]
+pub use reach::LimitHits;
+pub use reach::{Nat, Reach, Serving};
+pub use traffic::{Counters, TrafficCount};
