@@ -30,11 +30,7 @@ use self::{danger::Danger, errors::error_tags};
 use crate::{
     api::OtherBanks,
     ingest::Ingest,
-    recall::{
-        compact,
-        error_history::ErrorHistory,
-        network_recall::{self, BankSearch},
-    },
+    recall::{error_history::ErrorHistory, network_recall::BankSearch},
     sanitize,
 };
 
