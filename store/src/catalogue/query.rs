@@ -51,13 +51,15 @@ pub struct Query {
     error: Option<ErrorSignature>,
     /// The `error:` tags to look up, best first. Errors in unusual wording have tags too.
     tags: Vec<String>,
+    /// How many of `tags` are those of `error`.
+    main_tags: Option<usize>,
     is_output: bool,
 }
 
 impl Query {
     /// Analyses a task, raw tool output, or a task that includes tool output.
     pub fn new(raw: &str) -> Self {
-        Self::analyse(raw, |errors| {
+        Self::analyse(raw, None, |errors| {
             let text = raw.trim_start_matches(['\n', '\r']).trim_end();
             (!errors.is_empty() || text.contains('\n') || text.contains(": ")) && !is_prose(text, errors)
         })
@@ -65,23 +67,34 @@ impl Query {
 
     /// Treats `raw` as tool output, whatever it looks like.
     pub fn from_output(raw: &str) -> Self {
-        Self::analyse(raw, |_| true)
+        Self::analyse(raw, None, |_| true)
     }
 
-    fn analyse(raw: &str, is_output: impl FnOnce(&[ErrorSignature]) -> bool) -> Self {
+    /// Like [`Query::from_output`], for a caller that already has [`ErrorSignature::all`] and the causes of `raw`. They
+    /// are parsed again only if redaction changes `raw`.
+    pub fn from_parsed(raw: &str, errors: &[ErrorSignature], causes: &[Cause]) -> Self {
+        Self::analyse(raw, Some((errors, causes)), |_| true)
+    }
+
+    fn analyse(
+        raw: &str,
+        parsed: Option<(&[ErrorSignature], &[Cause])>,
+        is_output: impl FnOnce(&[ErrorSignature]) -> bool,
+    ) -> Self {
         // Lessons are extracted from redacted runs, so their signatures are those of redacted output.
         let visible = clean(raw);
         let redacted = redact(&visible, Classes::ALL).text;
-        let errors = ErrorSignature::all(&redacted);
+        let (errors, causes) = parsed.filter(|_| redacted == raw).unzip();
+        let errors = errors.map_or_else(|| ErrorSignature::all(&redacted), <[_]>::to_vec);
         let is_output = is_output(&errors);
-        let mut tags = if errors.is_empty() {
-            lookup_tags(&redacted)
-        } else {
-            errors.iter().flat_map(ErrorSignature::tags).collect()
-        };
-        let causes = if is_output || !errors.is_empty() { causes_in(&redacted) } else { Vec::new() };
-        for tag in causes.iter().flat_map(Cause::tags) {
-            tags.extend((!tags.iter().any(|known| known == tag)).then(|| tag.to_owned()));
+        let mut by_error = errors.iter().map(ErrorSignature::tags);
+        let mut tags = by_error.next().unwrap_or_else(|| lookup_tags(&redacted));
+        let main_tags = (!errors.is_empty()).then_some(tags.len());
+        tags.extend(by_error.flatten());
+        if is_output || !errors.is_empty() {
+            for tag in causes.map_or_else(|| causes_in(&redacted), <[_]>::to_vec).iter().flat_map(Cause::tags) {
+                tags.extend((!tags.iter().any(|known| known == tag)).then(|| tag.to_owned()));
+            }
         }
         let error = errors.into_iter().next();
         let bounded = |text: &str| shorten(&normalise(text, Lines::Many), MAX_SIMILARITY_BYTES);
@@ -90,7 +103,7 @@ impl Query {
             Some(error) if is_output => Passages::whole(&bounded(error.line())),
             _ => Passages::split_redacted(&bounded(&visible), &bounded(&redacted)),
         };
-        Self { passages, error, tags, is_output }
+        Self { passages, error, tags, main_tags, is_output }
     }
 
     /// The redacted form in which the query and its filters go to other nodes.
@@ -129,6 +142,7 @@ impl Query {
         let split = if is_output && search.error.is_some() { Passages::whole } else { Passages::split };
         Self {
             passages: split(&normalise(&search.text, Lines::Many)),
+            main_tags: error.as_ref().map(|error| error.tags().len()),
             error,
             tags: search.error_tags.clone(),
             is_output,
@@ -168,8 +182,7 @@ impl Query {
 
     /// The tags of the main error, and those of the other errors.
     pub(super) fn tags(&self) -> (&[String], &[String]) {
-        let main = self.error.as_ref().and_then(|error| self.tags.split_at_checked(error.tags().len()));
-        main.unwrap_or((&self.tags, &[]))
+        self.main_tags.and_then(|count| self.tags.split_at_checked(count)).unwrap_or((&self.tags, &[]))
     }
 }
 
@@ -214,4 +227,20 @@ fn is_sentence(line: &str, min_words: usize) -> bool {
     }
     let plain = words().filter(is_plain).count();
     plain >= min_words && 3 * plain >= 2 * words().count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_that_the_caller_parsed_give_the_same_query_and_never_bypass_redaction() {
+        let with_secret = format!("Error: key AKIA{} was rejected by the server", "IOSFODNN7EXAMPLF");
+        for output in ["error: no such target\nValueError: bad width", "the port is taken", &with_secret] {
+            let query = Query::from_parsed(output, &ErrorSignature::all(output), &causes_in(output));
+            let expected = Query::from_output(output);
+            assert_eq!((query.tags(), query.error_line()), (expected.tags(), expected.error_line()));
+            assert!(!query.text().contains("AKIA"));
+        }
+    }
 }
