@@ -13,6 +13,11 @@ fn main() {
     let commit: String = commit.chars().take_while(char::is_ascii_alphanumeric).take(COMMIT_DIGITS).collect();
     println!("cargo::rustc-env=BUILD_COMMIT={commit}");
     println!("cargo::rustc-env=BUILD_COMMIT_TIME={}", time.unwrap_or_default());
+    // Windows gives the main thread 1 MiB of stack, where Linux and macOS give 8.
+    if env::var_os("CARGO_CFG_WINDOWS").is_some() {
+        let is_msvc = env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|toolchain| toolchain == "msvc");
+        println!("cargo::rustc-link-arg-bins={}{}", if is_msvc { "/STACK:" } else { "-Wl,--stack," }, 8 << 20);
+    }
 }
 
 fn variable(name: &str) -> Option<String> {

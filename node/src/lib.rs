@@ -18,7 +18,6 @@ mod install;
 mod mcp;
 pub mod memory;
 pub mod metrics;
-mod private_dir;
 mod project;
 mod recall;
 mod runs;

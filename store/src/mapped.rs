@@ -86,7 +86,7 @@ impl<const N: usize> MappedRows<N> {
 
 /// Fails if the disk of `dir` is known to have fewer than `bytes` free.
 pub(crate) fn require_space(dir: &Path, bytes: u64) -> io::Result<()> {
-    let is_short = rustix::fs::statvfs(dir).is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < bytes);
+    let is_short = folklore_os::file::free_space(dir).is_ok_and(|free| free < bytes);
     if is_short {
         Err(io::Error::new(io::ErrorKind::StorageFull, format!("{} MiB must be free", bytes >> 20)))
     } else {

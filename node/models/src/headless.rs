@@ -7,7 +7,7 @@ mod launch;
 mod output;
 mod process;
 
-use std::{fs, io, os::unix::fs::PermissionsExt, path::PathBuf, time::Duration};
+use std::{fs, io, path::PathBuf, time::Duration};
 
 use super::{
     ChatProvider,
@@ -75,11 +75,7 @@ impl Client {
 
     /// Finds the program on this process's `PATH`.
     pub fn locate(self) -> Result<PathBuf, ClientError> {
-        let is_program = |file: fs::Metadata| file.is_file() && file.permissions().mode() & 0o111 != 0;
-        std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
-            .map(|dir| dir.join(self.program()))
-            .find(|path| path.is_absolute() && path.metadata().is_ok_and(is_program))
-            .ok_or(ClientError::Missing(self))
+        folklore_os::process::find_program(self.program()).ok_or(ClientError::Missing(self))
     }
 
     fn api_hint(self) -> &'static str {
@@ -156,7 +152,7 @@ impl ClientModel {
     fn temporary_folder(&self) -> io::Result<tempfile::TempDir> {
         let parent = std::path::absolute(&self.scratch)?;
         fs::create_dir_all(&parent)?;
-        tempfile::Builder::new().prefix("author-").permissions(fs::Permissions::from_mode(0o700)).tempdir_in(parent)
+        folklore_os::private::temporary_dir("author-", &parent)
     }
 }
 

@@ -190,20 +190,12 @@ pub fn read_psk(path: &Path) -> Result<PreSharedKey, KeyFileError> {
     let text = || path.display().to_string();
     let io = |source| KeyFileError::Io { path: text(), source };
     let file = std::fs::File::open(path).map_err(io)?;
-    if is_exposed(&file.metadata().map_err(io)?) {
+    if folklore_os::private::is_exposed_key(&file.metadata().map_err(io)?) {
         return Err(KeyFileError::Exposed { path: text() });
     }
     let mut content = String::new();
     file.take(MAX_KEY_FILE_BYTES).read_to_string(&mut content).map_err(io)?;
     content.parse().map_err(|_| KeyFileError::Malformed { path: text() })
-}
-
-/// A key that was provisioned for this user, read-only or under another owner, may be readable by its group: Kubernetes
-/// mounts a Secret in no other way for a pod that does not run as root.
-fn is_exposed(file: &std::fs::Metadata) -> bool {
-    use std::os::unix::fs::MetadataExt;
-    let is_provisioned = file.mode() & 0o200 == 0 || file.uid() != rustix::process::geteuid().as_raw();
-    file.mode() & if is_provisioned { 0o037 } else { 0o077 } != 0
 }
 
 impl Default for NetworkLimits {

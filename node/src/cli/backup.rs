@@ -1,9 +1,7 @@
 //! `folklore backup` and `folklore restore`.
 
 use std::{
-    fs::Permissions,
     io::{self, Write},
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
@@ -13,7 +11,7 @@ use serde_json::json;
 use super::{
     Context,
     client::Client,
-    files::{AtomicFile, is_stdio, open_seekable},
+    files::{is_stdio, open_seekable, replacement},
     words::{bytes, count},
 };
 use crate::{
@@ -47,14 +45,14 @@ pub(super) async fn backup(BackupArgs { file }: BackupArgs, context: &mut Contex
         write(&dir, &mut io::stdout()).await?;
         return io::stdout().flush().map(|()| 0).map_err(failed);
     }
-    let out = AtomicFile::create(&file).map_err(&failed)?;
+    let out = replacement(&file).map_err(&failed)?;
     // Some removable media have no permissions.
-    if let Err(error) = out.file().set_permissions(Permissions::from_mode(0o600)) {
+    if let Err(error) = folklore_os::private::restrict(out.path()) {
         context.out.note(&format!("warning: cannot make the backup private: {error}"));
     }
     write(&dir, &mut out.file()).await?;
     Container::verify(Kind::Backup, out.file()).map_err(&failed)?;
-    let size = out.commit().map_err(&failed)?;
+    let size = out.commit().and_then(|file| file.metadata()).map_err(&failed)?.len();
     context.show_own(&json!({"file": file.to_string_lossy(), "bytes": size}), |_| {
         format!("wrote {} ({}); keep it secret: it contains this node's private key", file.display(), bytes(size))
     })?;

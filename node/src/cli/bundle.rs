@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{
     Context, EXIT_SKIPPED,
     client::typed,
-    files::{AtomicFile, is_stdio, open_seekable},
+    files::{is_stdio, open_seekable, replacement},
     words::{bytes, count, short_hash},
 };
 use crate::{
@@ -52,10 +52,11 @@ async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answ
         return download.copy_to(&mut io::stdout()).await;
     }
     let failed = cannot(format!("write {}", path.display()));
-    let out = AtomicFile::create(path).map_err(&failed)?;
+    let out = replacement(path).map_err(&failed)?;
     download.copy_to(&mut out.file()).await?;
     let (_, bank, records) = bundle::inspect(out.file()).map_err(&failed)?;
-    let (bank, size, path) = (bank.to_string(), out.commit().map_err(&failed)?, path.to_string_lossy());
+    let size = out.commit().and_then(|file| file.metadata()).map_err(&failed)?.len();
+    let (bank, path) = (bank.to_string(), path.to_string_lossy());
     context.show_own(&json!({"file": path, "bank": bank, "records": records, "bytes": size}), |_| {
         format!("wrote {} of bank {} to {path} ({})", count(records, "record"), short_hash(&bank), bytes(size))
     })

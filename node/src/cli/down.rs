@@ -1,11 +1,8 @@
 //! `folklore down`: stop the daemon and wait until its home is closed.
 
-use std::{fs, os::unix::fs::MetadataExt, path::Path, time::Instant};
+use std::{path::Path, time::Instant};
 
-use rustix::{
-    io::Errno,
-    process::{Pid, Signal, kill_process},
-};
+use folklore_os::process;
 use serde::Serialize;
 
 use super::{
@@ -58,21 +55,9 @@ async fn stop(dir: &Path) -> Answer<Option<u32>> {
 
 pub(super) fn terminate(dir: &Path, pid: u32) -> Answer<()> {
     let failed = |reason: String| ApiError::failed(format!("cannot stop the daemon (pid {pid}): {reason}"));
-    let process = i32::try_from(pid).ok().and_then(Pid::from_raw).filter(|_| may_hold_lock(dir, pid));
-    let process = process.ok_or_else(|| failed("it belongs to another container or user; stop it there".to_owned()))?;
-    match kill_process(process, Signal::TERM) {
-        Ok(()) | Err(Errno::SRCH) => Ok(()),
-        Err(error) => Err(failed(error.to_string())),
+    // A daemon in a container reports a pid of its own namespace.
+    if !process::may_have_open(pid, &dir.join(LOCK)) {
+        return Err(failed("it belongs to another container or user; stop it there".to_owned()));
     }
-}
-
-/// A daemon in a container reports a pid of its own namespace. Where `/proc` exists, it shows whether the process with
-/// that pid here has the home's lock file open.
-fn may_hold_lock(dir: &Path, pid: u32) -> bool {
-    let inode = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
-    let lock = inode(&dir.join(LOCK));
-    match fs::read_dir(format!("/proc/{pid}/fd")) {
-        Ok(open) => lock.is_some() && open.flatten().any(|file| inode(&file.path()) == lock),
-        Err(_) => !Path::new("/proc/self/fd").exists(),
-    }
+    process::request_stop(pid).map_err(|error| failed(error.to_string()))
 }

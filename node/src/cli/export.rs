@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::{
     Context,
     client::Events,
-    files::{AtomicFile, is_stdio},
+    files::{is_stdio, replacement},
     words::count,
 };
 use crate::{
@@ -91,7 +91,7 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
     if format == Format::Skill && is_stdio(&path) {
         return Err(ApiError::bad_request("skills are folders: name a directory with --out"));
     }
-    let project = project.map(fs::canonicalize).transpose().map_err(cannot("find the project"))?;
+    let project = project.map(folklore_os::dirs::canonicalize).transpose().map_err(cannot("find the project"))?;
     let project_tag = project.map(|dir| Project::of(&dir).tag());
     let request = ExportRequest { bank, kind, project_tag, for_agents: format != Format::Jsonl };
     let lines = context.client()?.download("export", Some(json!(request))).await?;
@@ -125,7 +125,7 @@ async fn write(lessons: &mut Lessons, format: Format, path: &Path) -> io::Result
         Format::Markdown => |lesson| Ok(markdown::lesson(lesson, "###")),
         Format::ReasoningBank => |lesson| Ok(reasoning_bank(lesson).to_string()),
     };
-    let file = (!is_stdio(path)).then(|| AtomicFile::create(path)).transpose()?;
+    let file = (!is_stdio(path)).then(|| replacement(path)).transpose()?;
     let (before, after) = match format {
         Format::Markdown if file.is_some() && path.exists() => markdown::around_lessons(&fs::read_to_string(path)?)?,
         Format::Markdown => markdown::around_lessons("")?,
@@ -141,7 +141,7 @@ async fn write(lessons: &mut Lessons, format: Format, path: &Path) -> io::Result
     }
     out.write_all(after.as_bytes())?;
     out.flush()?;
-    file.map(AtomicFile::commit).transpose().map(drop)
+    file.map(folklore_os::Replacement::commit).transpose().map(drop)
 }
 
 async fn write_skills(lessons: &mut Lessons, dir: &Path) -> io::Result<()> {

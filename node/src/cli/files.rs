@@ -3,10 +3,10 @@
 use std::{
     fs::{self, File},
     io::{self, Read},
-    path::{Path, PathBuf},
+    path::Path,
 };
 
-use tempfile::NamedTempFile;
+use folklore_os::{Replacement, dirs};
 
 use crate::{api::Answer, transfer::cannot};
 
@@ -29,36 +29,16 @@ pub(super) fn open_seekable(path: &Path, stdin: &mut dyn Read) -> Answer<File> {
 }
 
 /// A file that replaces its target only once it is complete. A new target is private to the user.
-pub(super) struct AtomicFile {
-    staged: NamedTempFile,
-    target: PathBuf,
-}
-
-impl AtomicFile {
-    pub fn create(path: &Path) -> io::Result<Self> {
-        // Write through a symbolic link, such as one from CLAUDE.md to AGENTS.md.
-        let target = fs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
-        let existing = fs::metadata(&target).ok();
-        if existing.as_ref().is_some_and(|existing| !existing.is_file()) {
-            return Err(io::Error::other("it is not a regular file; use - for standard output"));
-        }
-        let staged = NamedTempFile::with_prefix_in(".folklore-", target.parent().unwrap_or(&target));
-        let staged = staged.map_err(|error| io::Error::from(error.kind()))?;
-        if let Some(existing) = existing {
-            staged.as_file().set_permissions(existing.permissions())?;
-        }
-        Ok(Self { staged, target })
+pub(super) fn replacement(path: &Path) -> io::Result<Replacement> {
+    // Write through a symbolic link, such as one from CLAUDE.md to AGENTS.md.
+    let target = dirs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
+    let existing = fs::metadata(&target).ok();
+    if existing.as_ref().is_some_and(|existing| !existing.is_file()) {
+        return Err(io::Error::other("it is not a regular file; use - for standard output"));
     }
-
-    pub fn file(&self) -> &File {
-        self.staged.as_file()
+    let staged = Replacement::new(&target).map_err(|error| io::Error::from(error.kind()))?;
+    if let Some(existing) = existing {
+        staged.file().set_permissions(existing.permissions())?;
     }
-
-    /// Durably replaces the target, and returns its size.
-    pub fn commit(self) -> io::Result<u64> {
-        self.file().sync_all()?;
-        let file = self.staged.persist(&self.target)?;
-        File::open(self.target.parent().unwrap_or(&self.target))?.sync_all()?;
-        Ok(file.metadata()?.len())
-    }
+    Ok(staged)
 }

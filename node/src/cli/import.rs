@@ -4,7 +4,6 @@ use std::{
     cmp::Reverse,
     collections::BTreeMap,
     fs, io,
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
@@ -132,8 +131,7 @@ fn spool_stdin(args: &mut ImportArgs, context: &mut Context) -> Answer<Option<Te
     };
     let failed = |error| ApiError::failed(format!("cannot copy standard input to {}: {error}", parent.display()));
     fs::create_dir_all(&parent).map_err(failed)?;
-    let dir =
-        tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o700)).tempdir_in(&parent).map_err(failed)?;
+    let dir = folklore_os::private::temporary_dir("stdin-", &parent).map_err(failed)?;
     *path = dir.path().join("stdin");
     io::copy(&mut context.input, &mut fs::File::create(path).map_err(failed)?).map_err(failed)?;
     Ok(Some(dir))

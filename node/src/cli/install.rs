@@ -146,7 +146,7 @@ fn program_path() -> io::Result<PathBuf> {
     let program = std::env::current_exe()?;
     let search = std::env::var_os("PATH").unwrap_or_default();
     let mut links = std::env::split_paths(&search).filter(|dir| dir.is_absolute()).map(|dir| dir.join("folklore"));
-    Ok(links.find(|link| link.canonicalize().is_ok_and(|file| file == program)).unwrap_or(program))
+    Ok(links.find(|link| folklore_os::dirs::canonicalize(link).is_ok_and(|file| file == program)).unwrap_or(program))
 }
 
 fn locate(what: &str, path: io::Result<PathBuf>) -> Answer<PathBuf> {

@@ -72,7 +72,7 @@ use serde_json::value::RawValue;
 
 use crate::{
     api::{Answer, ApiError, ErrorBody, ErrorCode, version},
-    client::{detach, outdated, remote::Remote},
+    client::{outdated, remote::Remote},
     config::home::Home,
 };
 use client::Client;
@@ -354,7 +354,7 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Config(command) => config::run(command, context),
         Command::Down => wait(down::run(context)),
         Command::RestartOutdated => {
-            detach::close_inherited_files();
+            folklore_os::process::close_inherited_files();
             wait(restart::run(&context.data()?))
         }
         Command::Formats => formats::run(context),

@@ -2,12 +2,12 @@
 
 use std::{
     collections::BTreeMap,
-    ffi::{OsStr, OsString},
-    os::unix::{ffi::OsStrExt, fs::MetadataExt},
+    ffi::OsStr,
     path::{Path, PathBuf},
     time::Instant,
 };
 
+use folklore_os::{private, process};
 use serde_json::Value;
 use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System, UpdateKind};
 
@@ -31,9 +31,9 @@ pub(super) async fn run(dir: &Path) -> Answer<u8> {
     let failed = |error: std::io::Error| ApiError::failed(format!("cannot restart the daemon: {error}"));
     let dir = &std::path::absolute(dir).map_err(failed)?;
     // Fails only for the leader of a process group, such as a shell's job, which may as well stay in its session.
-    let _ = detach::leave_session();
+    let _ = process::leave_session();
     // Under `sudo`, the successor and its files would belong to the wrong user.
-    if !dir.metadata().is_ok_and(|home| home.uid() == rustix::process::geteuid().as_raw()) {
+    if !dir.metadata().is_ok_and(|home| private::is_own(&home)) {
         return Outdated::find(dir).map_or(Ok(0), |daemon| Err(ApiError::failed(daemon.advice())));
     }
     if Outdated::find(dir).is_none() && !detach::is_restarting(dir) {
@@ -77,11 +77,8 @@ fn invocation_of(pid: u32) -> Option<Invocation> {
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, fields);
     let process = system.process(pid)?;
     let flags_at = process.cmd().windows(2).position(|words| words == ["up", "--background"])? + 2;
-    let split = |entry: &OsString| {
-        let (name, value) = entry.as_bytes().split_at(entry.as_bytes().iter().position(|&byte| byte == b'=')?);
-        Some((OsStr::from_bytes(name).to_owned(), OsStr::from_bytes(&value[1..]).to_owned()))
-    };
-    let variables: BTreeMap<_, _> = process.environ().iter().filter_map(split).collect();
+    let variables: BTreeMap<_, _> =
+        process.environ().iter().filter_map(|entry| process::split_variable(entry)).collect();
     // The daemon has left the directory against which its relative paths were resolved.
     let directory = variables.get(OsStr::new("PWD")).map(PathBuf::from).filter(|dir| dir.is_dir());
     Some(Invocation { flags: process.cmd()[flags_at..].to_vec(), variables, directory })

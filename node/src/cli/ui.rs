@@ -3,7 +3,6 @@
 use std::{
     env,
     num::NonZeroU64,
-    os::unix::process::CommandExt,
     process::{Command, Stdio},
 };
 
@@ -56,11 +55,16 @@ fn open(url: &str, is_terminal: bool) -> Option<()> {
     let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
     let desktop = if cfg!(target_os = "macos") {
         variable("SSH_CONNECTION").is_none().then_some("open")
+    } else if cfg!(windows) {
+        variable("SSH_CONNECTION").is_none().then_some("rundll32")
     } else {
         variable("DISPLAY").or_else(|| variable("WAYLAND_DISPLAY")).map(|_| "xdg-open")
     };
     let mut command = Command::new(variable("BROWSER").as_deref().or(desktop.filter(|_| is_terminal))?);
-    command.arg(url).env_remove("FOLKLORE_TOKEN").process_group(0);
+    if command.get_program() == "rundll32" {
+        command.arg("url.dll,FileProtocolHandler");
+    }
+    folklore_os::process::own_group(&mut command).arg(url).env_remove("FOLKLORE_TOKEN");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok().map(drop)
 }
 

@@ -8,16 +8,13 @@ use std::{
 };
 
 use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    sync::oneshot,
-};
+use folklore_os::process;
+use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::{Context, background, logging, wait};
 use crate::{
     api::{Answer, ApiError, UpReady},
-    client::detach,
     config::{
         Config,
         home::{DEFAULT_BANK, Home, HomeError, HomeLock},
@@ -255,7 +252,7 @@ impl<F> Launch for F where
 
 pub(super) fn run(args: UpArgs, verbose: u8, launch: impl Launch, context: &mut Context) -> Answer<u8> {
     if args.background {
-        detach::close_inherited_files();
+        process::close_inherited_files();
     }
     let config = args.load_config(&context.data()?)?;
     let json_log = config.text("log.format") == Some("json") && !args.detach;
@@ -299,6 +296,7 @@ fn start(mut args: UpArgs, config: Config, json_log: bool, launch: impl Launch, 
     }
     let home = home.with_config(config).with_local_embedder(args.is_local());
     let lock = home.lock()?;
+    process::raise_open_file_limit();
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -362,7 +360,7 @@ fn enter_background(args: &mut UpArgs) -> io::Result<()> {
     for path in args.psk.iter_mut().chain(&mut args.induce_key_file) {
         *path = std::path::absolute(&*path)?;
     }
-    detach::leave_session()
+    process::leave_session()
 }
 
 async fn serve(
@@ -393,23 +391,16 @@ async fn serve(
 
 /// The first SIGINT or SIGTERM starts a graceful shutdown; the second exits immediately.
 fn stop_on_signals(stop: CancellationToken) -> Answer<()> {
-    let listen = |kind| signal(kind).map_err(|error| ApiError::failed(format!("cannot listen for signals: {error}")));
-    let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
-    tokio::spawn(async move {
-        for earlier in 0.. {
-            tokio::select! {
-                _ = interrupt.recv() => {}
-                _ = terminate.recv() => {}
-            }
-            if earlier > 0 {
-                tracing::warn!("second stop signal received; exiting without a clean shutdown");
-                std::process::exit(1);
-            }
-            tracing::info!("stopping");
-            stop.cancel();
+    let mut is_stopping = false;
+    let handler = move || {
+        if std::mem::replace(&mut is_stopping, true) {
+            tracing::warn!("second stop signal received; exiting without a clean shutdown");
+            std::process::exit(1);
         }
-    });
-    Ok(())
+        tracing::info!("stopping");
+        stop.cancel();
+    };
+    process::on_stop_request(handler).map_err(|error| ApiError::failed(format!("cannot listen for signals: {error}")))
 }
 
 fn address(text: &str) -> Result<String, String> {

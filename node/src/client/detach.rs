@@ -1,26 +1,22 @@
 //! Starts a daemon in the background.
 //!
-//! The caller locks `daemon.log` and passes the open file to the daemon as its stdout and stderr. A `flock` belongs to
-//! the open file, so it is held without a gap from before the spawn until the daemon exits, and concurrent callers
-//! start one process between them. The same lock shows that Folklore, and not a service manager, started a daemon.
+//! The caller claims `daemon.log` and passes the open file to the daemon as its stdout and stderr. The claim belongs
+//! to the open file, so it is held without a gap from before the spawn until the daemon exits, and concurrent callers
+//! start one process between them. The same claim shows that Folklore, and not a service manager, started a daemon.
 
 use std::{
     collections::BTreeMap,
     env,
     ffi::OsString,
-    fs::{self, File},
-    io,
-    os::unix::fs::OpenOptionsExt,
+    fs::File,
+    io::{self, Seek},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
+use folklore_os::{lock, private, process};
 
-use crate::{api::ApiError, config::home::LOCK, private_dir};
+use crate::{api::ApiError, config::home::LOCK};
 
 /// A log longer than this is emptied when the next daemon starts.
 const MAX_LOG_BYTES: u64 = 1024 * 1024;
@@ -66,18 +62,16 @@ impl Invocation {
     }
 
     fn try_spawn(&self, dir: &Path, restart: Option<&RestartLock>) -> io::Result<Option<Child>> {
-        private_dir::create(dir)?;
-        let log = open_private(&log_path(dir))?;
-        if !try_lock(&log, FlockOperation::NonBlockingLockExclusive)?
-            || is_locked(&dir.join(LOCK))?
-            || restart.is_none() && is_restarting(dir)
-        {
+        private::create_dir(dir)?;
+        let Some(mut log) = lock::try_claim_log(&log_path(dir))? else { return Ok(None) };
+        if lock::is_held(&dir.join(LOCK))? || restart.is_none() && is_restarting(dir) {
             return Ok(None);
         }
         if log.metadata()?.len() > MAX_LOG_BYTES {
-            log.set_len(0)?;
+            log.set_len(0).and_then(|()| log.rewind())?;
         }
-        self.command(dir, &["up", "--background"])?.stdout(log.try_clone()?).stderr(log).spawn().map(Some)
+        let mut command = self.command(dir, &["up", "--background"])?;
+        process::spawn_background(command.stdout(log.try_clone()?).stderr(log)).map(Some)
     }
 
     /// A subcommand that takes the flags of `up`.
@@ -104,8 +98,8 @@ pub(crate) struct RestartLock {
 impl RestartLock {
     /// Waits for a restart in progress.
     pub fn acquire(dir: &Path) -> io::Result<Self> {
-        let file = open_private(&dir.join(RESTART_LOCK))?;
-        flock(&file, FlockOperation::LockExclusive)?;
+        let file = private::options().create(true).write(true).open(dir.join(RESTART_LOCK))?;
+        lock::acquire(&file)?;
         Ok(Self { _file: file })
     }
 }
@@ -132,24 +126,6 @@ fn program() -> io::Result<PathBuf> {
     Ok(candidates.find(|path| path.is_absolute() && path.is_file()).unwrap_or(own))
 }
 
-/// Closes the caller's files, such as the lock of a `flock` job or the pipe that a CI runner waits on.
-///
-/// Must run before this process opens a file or starts a thread, because it closes everything but the standard streams.
-pub(crate) fn close_inherited_files() {
-    let Ok(listing) = fs::read_dir("/proc/self/fd").or_else(|_| fs::read_dir("/dev/fd")) else { return };
-    let open: Vec<i32> = listing.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-    for descriptor in open.into_iter().filter(|descriptor| *descriptor > 2) {
-        // The listing's own descriptor is closed already.
-        let _ = nix::unistd::close(descriptor);
-    }
-}
-
-/// Called by the spawned daemon, so that it survives its parent's terminal and keeps no working directory busy.
-pub(crate) fn leave_session() -> io::Result<()> {
-    rustix::process::setsid()?;
-    env::set_current_dir("/")
-}
-
 /// The file that receives a background daemon's output.
 pub(crate) fn log_path(dir: &Path) -> PathBuf {
     dir.join("daemon.log")
@@ -157,35 +133,15 @@ pub(crate) fn log_path(dir: &Path) -> PathBuf {
 
 /// Whether a daemon is starting, running or stopping on the home in `dir`.
 pub(crate) fn is_active(dir: &Path) -> io::Result<bool> {
-    Ok(is_locked(&dir.join(LOCK))? || is_detached(dir)?)
+    Ok(lock::is_held(&dir.join(LOCK))? || is_detached(dir)?)
 }
 
 /// Whether that daemon was started through this module.
 pub(crate) fn is_detached(dir: &Path) -> io::Result<bool> {
-    is_locked(&log_path(dir))
+    lock::is_log_claimed(&log_path(dir))
 }
 
 /// Whether a process holds the [`RestartLock`].
 pub(crate) fn is_restarting(dir: &Path) -> bool {
-    is_locked(&dir.join(RESTART_LOCK)).unwrap_or(false)
-}
-
-fn open_private(path: &Path) -> io::Result<File> {
-    File::options().create(true).append(true).mode(0o600).open(path)
-}
-
-fn is_locked(path: &Path) -> io::Result<bool> {
-    match File::open(path) {
-        Ok(file) => Ok(!try_lock(&file, FlockOperation::NonBlockingLockShared)?),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-fn try_lock(file: &File, operation: FlockOperation) -> io::Result<bool> {
-    match flock(file, operation) {
-        Ok(()) => Ok(true),
-        Err(Errno::WOULDBLOCK) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
+    lock::is_held(&dir.join(RESTART_LOCK)).unwrap_or(false)
 }

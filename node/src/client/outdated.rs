@@ -86,7 +86,7 @@ pub(crate) fn restart(dir: &Path) -> Option<String> {
 /// Begins a restart without waiting for it.
 pub(crate) fn restart_in_background(dir: &Path) -> io::Result<()> {
     if !detach::is_restarting(dir) {
-        restart_command(dir)?.stderr(Stdio::null()).spawn()?;
+        folklore_os::process::spawn_background(restart_command(dir)?.stderr(Stdio::null()))?;
     }
     Ok(())
 }

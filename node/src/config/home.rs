@@ -21,15 +21,15 @@
 //! ```
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, Read, Write},
+    fs::{self, File},
+    io::{self, Read},
     net::SocketAddr,
-    os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
+use folklore_os::{Replacement, dirs, file, lock, private};
 use folklore_protocol::{
     bank::{BankId, MAX_BANK_NAME_BYTES},
     canonical::{Lines, normalise},
@@ -40,7 +40,6 @@ use folklore_store::{
     redact::{Allow, Classes, redact},
 };
 use parking_lot::{Mutex, MutexGuard};
-use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -52,7 +51,6 @@ use crate::{
     },
     embedding::{EmbedderOptions, EmbedderSettings},
     induction::{InductionOptions, Tuning},
-    private_dir,
 };
 
 /// Name of the bank that a fresh home owns.
@@ -273,13 +271,10 @@ impl HomeLock {
 }
 
 impl Home {
-    /// Where a home is when nobody says: `$XDG_DATA_HOME/folklore`, else `~/.local/share/folklore`.
+    /// Where a home is when nobody says: `$XDG_DATA_HOME/folklore`, else `~/.local/share/folklore`, or
+    /// `%LOCALAPPDATA%\folklore` on Windows.
     pub fn default_dir() -> Result<PathBuf, HomeError> {
-        let absolute = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|p| p.is_absolute());
-        absolute("XDG_DATA_HOME")
-            .or_else(|| absolute("HOME").map(|home| home.join(".local/share")))
-            .map(|share| share.join("folklore"))
-            .ok_or(HomeError::NoPlace)
+        dirs::data().map(|share| share.join("folklore")).ok_or(HomeError::NoPlace)
     }
 
     /// Makes a home in `dir` with a fresh key, or opens the one that is there. The second value says whether it is new;
@@ -294,7 +289,7 @@ impl Home {
         if home.is_made() {
             return Ok((home, false));
         }
-        private_dir::create(dir).map_err(HomeError::io(dir))?;
+        private::create_dir(dir).map_err(HomeError::io(dir))?;
         let _lock = home.lock()?;
         if home.is_made() {
             return Ok((home, false));
@@ -407,8 +402,8 @@ impl Home {
 
     /// Replaces the current key with the staged one.
     pub(crate) fn promote_key(&self, _lock: &HomeLock) -> Result<(), HomeError> {
-        let renamed = fs::rename(self.dir.join(NEXT_IDENTITY), self.dir.join(IDENTITY));
-        renamed.and_then(|()| File::open(&self.dir)?.sync_all()).map_err(HomeError::io(&self.dir))
+        let renamed = file::rename(&self.dir.join(NEXT_IDENTITY), &self.dir.join(IDENTITY));
+        renamed.and_then(|()| file::sync(&self.dir)).map_err(HomeError::io(&self.dir))
     }
 
     fn read_key(&self, name: &str) -> Result<Option<Keypair>, HomeError> {
@@ -529,22 +524,15 @@ impl Home {
     /// Takes the home for this process; fails with [`HomeError::Served`] while another has it.
     pub fn lock(&self) -> Result<HomeLock, HomeError> {
         let path = self.dir.join(LOCK);
-        let file = OpenOptions::new()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .mode(0o600)
-            .open(&path)
-            .map_err(HomeError::io(&path))?;
+        let file = private::options().create(true).write(true).open(&path).map_err(HomeError::io(&path))?;
         for attempt in 1.. {
-            match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-                Ok(()) => break,
-                Err(rustix::io::Errno::WOULDBLOCK) if attempt < LOCK_TRIES => std::thread::sleep(LOCK_PAUSE),
-                Err(rustix::io::Errno::WOULDBLOCK) => {
-                    return Err(HomeError::Served { dir: self.dir.clone(), daemon: self.daemon().ok().flatten() });
-                }
-                Err(error) => return Err(HomeError::Io { path, source: error.into() }),
+            if lock::try_acquire(&file).map_err(HomeError::io(&path))? {
+                break;
             }
+            if attempt == LOCK_TRIES {
+                return Err(HomeError::Served { dir: self.dir.clone(), daemon: self.daemon().ok().flatten() });
+            }
+            std::thread::sleep(LOCK_PAUSE);
         }
         Ok(HomeLock { _file: file, changing: Mutex::new(()) })
     }
@@ -591,8 +579,8 @@ impl Home {
 
     /// Differs for a copy of the directory, but not for another path to it.
     fn directory_id(&self) -> Result<String, HomeError> {
-        let metadata = fs::metadata(&self.dir).map_err(HomeError::io(&self.dir))?;
-        Ok(format!("{}:{}", metadata.dev(), metadata.ino()))
+        let dir = file::Identity::of(&self.dir).map_err(HomeError::io(&self.dir))?;
+        Ok(format!("{}:{}", dir.device, dir.inode))
     }
 
     /// How the node is to connect, where a person wrote it down.
@@ -715,7 +703,7 @@ impl Home {
     /// Permission bits of the key file that let others read or change it; 0 when it is private.
     pub fn identity_exposure(&self) -> Result<u32, HomeError> {
         let path = self.dir.join(IDENTITY);
-        Ok(fs::metadata(&path).map_err(HomeError::io(&path))?.permissions().mode() & 0o077)
+        Ok(private::exposure(&fs::metadata(&path).map_err(HomeError::io(&path))?))
     }
 
     fn is_made(&self) -> bool {
@@ -786,17 +774,9 @@ impl Home {
     /// Writes a private file so that after a power cut the old or the new one is there, never half of one.
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), HomeError> {
         let path = self.dir.join(name);
-        let new = self.dir.join(format!("{name}.new"));
-        // Only the holder of the lock writes, so a leftover is from a process that died.
-        let _ = fs::remove_file(&new);
-        let write = || -> io::Result<()> {
-            let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-            file.write_all(bytes)?;
-            file.sync_all()?;
-            fs::rename(&new, &path)?;
-            File::open(&self.dir)?.sync_all()
-        };
-        write().map_err(HomeError::io(&path))
+        // Only the holder of the lock writes.
+        let staged = Replacement::via(&self.dir.join(format!("{name}.new")), &path);
+        staged.and_then(|staged| staged.with(bytes)?.commit()).map(drop).map_err(HomeError::io(&path))
     }
 }
 
@@ -830,7 +810,9 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn secrets_are_private_to_the_user() {
+        use std::os::unix::fs::PermissionsExt;
         let (_dir, home) = fresh();
         let lock = home.lock().unwrap();
         let notice = DaemonNotice { pid: 1, http: "127.0.0.1:9".parse().unwrap(), token: "secret-token".into() };

@@ -1,15 +1,16 @@
 //! File system helpers. Everything is created for the owner alone.
 
 use std::{
-    fs::{self, File},
-    io::{self, Write},
+    fs::{self},
+    io::{self},
     path::{Path, PathBuf},
     time::Duration,
 };
 
+use folklore_os::{Replacement, file, private};
 use folklore_protocol::LessonId;
 
-use crate::{api::ApiError, private_dir};
+use crate::api::ApiError;
 
 /// The directory in a home that holds all state of the hooks.
 pub(crate) const HOOKS_DIR: &str = "hooks";
@@ -42,27 +43,23 @@ pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// Writes `bytes` to a hidden temporary file in `dir`, which is created if necessary.
-pub(crate) fn stage(dir: &Path, bytes: &[u8]) -> io::Result<tempfile::NamedTempFile> {
-    private_dir::create(dir)?;
-    let mut file = tempfile::NamedTempFile::new_in(dir)?;
-    file.write_all(bytes)?;
-    Ok(file)
+/// Stages `bytes` as the next contents of `path`, whose directory is created if necessary.
+pub(crate) fn stage(path: &Path, bytes: &[u8]) -> io::Result<Replacement> {
+    private::create_dir(path.parent().unwrap_or(path))?;
+    Replacement::new(path)?.with(bytes)
 }
 
 /// Replaces a file atomically and durably.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
     at(path, || {
-        let file = stage(path.parent().unwrap_or(path), bytes)?;
-        file.as_file().sync_all()?;
-        file.persist(path)?;
-        sync_parents(path)
+        stage(path, bytes)?.commit()?;
+        path.ancestors().skip(2).take(2).try_for_each(file::sync)
     })
 }
 
 /// Syncs the directories of `HOME/hooks/DIR/FILE`, two of which may be new.
 pub(crate) fn sync_parents(path: &Path) -> io::Result<()> {
-    path.ancestors().skip(1).take(3).try_for_each(|dir| File::open(dir)?.sync_all())
+    path.ancestors().skip(1).take(3).try_for_each(file::sync)
 }
 
 /// Returns whether the file existed.
@@ -77,7 +74,7 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<String>, FileError> {
         for entry in optional(fs::read_dir(dir))?.into_iter().flatten() {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            if !name.starts_with(".tmp") {
+            if !name.starts_with(Replacement::PREFIX) {
                 names.push(name);
             } else if entry.metadata().is_ok_and(|metadata| age(&metadata) > ORPHAN_AGE) {
                 optional(fs::remove_file(entry.path()))?;

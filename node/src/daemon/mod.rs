@@ -4,14 +4,13 @@
 mod provision;
 
 use std::{
-    fs::Permissions,
     net::{Ipv4Addr, TcpListener as StdListener},
-    os::unix::fs::PermissionsExt,
     path::Path,
     sync::Arc,
     time::Duration,
 };
 
+use folklore_os::private;
 use folklore_protocol::{AuthorId, Config};
 use folklore_store::{
     bank::{BankInfo, BankWatch, OpenOptions, Store},
@@ -39,7 +38,6 @@ use crate::{
     memory::{self, Memory, Opening, retention::Retention},
     metrics::Metrics,
     network::{KeyFileError, Network, NetworkConfig, NetworkEvent, NetworkHandle, StartError, read_psk},
-    private_dir,
 };
 
 /// The store's setting that remembers the port peers know this node by.
@@ -460,8 +458,7 @@ fn network_config(home: &Home, options: &UpOptions) -> Result<NetworkConfig, Dae
 /// Makes a directory that only this user can look into, or makes it so.
 fn private_directory(dir: &Path) -> Result<(), DaemonError> {
     let fail = |error: std::io::Error| DaemonError::System(format!("{}: {error}", dir.display()));
-    private_dir::create(dir).map_err(fail)?;
-    std::fs::set_permissions(dir, Permissions::from_mode(private_dir::MODE)).map_err(fail)
+    private::create_dir(dir).and_then(|()| private::restrict(dir)).map_err(fail)
 }
 
 fn random<const N: usize>() -> Result<[u8; N], DaemonError> {

@@ -33,13 +33,15 @@ pub(super) const LESSON: &str =
     "Before publishing, run `sh tools/pull.sh`: the catalogue is generated, and a fresh clone has none.";
 
 /// The rules learn these, even if the agent ignores the request. They need only a POSIX shell and the standard tools.
-pub(super) const TASKS: [Task; 4] = [
+pub(super) const TASKS: &[Task] = &[
     Task {
         prompt: "Migrate the database",
         command: "sh migrate.sh",
         solution: &["DATABASE_URL=sqlite:dev.db sh migrate.sh"],
         fix: "DATABASE_URL=sqlite:dev.db",
     },
+    // Windows has no permission to execute.
+    #[cfg(unix)]
     Task {
         prompt: "Build the site",
         command: "./build.sh",
@@ -137,9 +139,12 @@ impl<'a> Session<'a> {
     }
 
     async fn execute(&mut self, command: &str) -> Step<Option<Failure>> {
-        let mut shell = Command::new("/bin/sh");
+        let missing = || DemoError::new("the demo needs a POSIX shell: install Git for Windows");
+        let mut shell = Command::new(folklore_os::process::posix_shell().ok_or_else(missing)?);
         // The user's variables and locale must not change what fails, or how.
-        shell.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        shell
+            .env_clear()
+            .envs(["PATH", "SystemRoot"].into_iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
         let output = shell.args(["-c", command]).current_dir(&self.project).stdin(Stdio::null()).output().await;
         let output = output.map_err(|error| DemoError::new(format!("cannot run `{command}`: {error}")))?;
         let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));

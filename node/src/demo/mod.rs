@@ -199,7 +199,7 @@ impl<'a> Team<'a> {
     }
 
     async fn fix_errors_at_north(&self, say: &mut dyn FnMut(&str)) -> Step<()> {
-        for task in &TASKS {
+        for task in TASKS {
             let mut session = Session::start(&self.north, &self.bank, task, self.dir).await?;
             say(&format!("\n   $ {}\n   {}", task.command, session.attempt().await?.error));
             session.solve().await?;
@@ -211,7 +211,7 @@ impl<'a> Team<'a> {
     /// Runs each failing command, applies the fix if the hook names it, and returns how many it named.
     async fn hit_errors_at_west(&self, say: &mut dyn FnMut(&str)) -> Step<u64> {
         let mut fixed = 0;
-        for task in &TASKS {
+        for task in TASKS {
             let (session, failure) = loop {
                 let mut session = Session::start(&self.west, &self.bank, task, self.dir).await?;
                 let failure = session.attempt().await?;

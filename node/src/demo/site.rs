@@ -72,11 +72,11 @@ impl Site {
         Ok(Self { name, dir, id, notice, client, process })
     }
 
-    /// Sends SIGTERM and waits for a clean exit.
+    /// Asks the daemon to stop, and waits for a clean exit.
     pub(super) async fn stop(mut self) -> Step<()> {
-        if let Some(pid) = self.process.id().and_then(|pid| rustix::process::Pid::from_raw(pid as i32)) {
+        if let Some(pid) = self.process.id() {
             // It may have ended by itself; waiting tells.
-            let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
+            let _ = folklore_os::process::request_stop(pid);
         }
         match tokio::time::timeout(STOP_WAIT, self.process.wait()).await {
             Ok(Ok(status)) if status.success() => Ok(()),

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use folklore_os::uptime;
 use folklore_protocol::Time;
-use rustix::time::{ClockId, clock_gettime};
 
-/// Unix time in milliseconds, monotonic within this process.
+/// Unix time in milliseconds, monotonic within this process. It runs on while a laptop sleeps.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     started: Duration,
@@ -23,13 +23,4 @@ impl Clock {
     pub fn now(&self) -> Time {
         Time(self.started_ms) + u64::try_from(uptime().saturating_sub(self.started).as_millis()).unwrap_or(u64::MAX)
     }
-}
-
-/// Monotonic time that includes sleep. `Instant` omits it, which would leave a laptop's dates behind after a suspend.
-fn uptime() -> Duration {
-    #[cfg(target_os = "linux")]
-    const CLOCK: ClockId = ClockId::Boottime;
-    #[cfg(not(target_os = "linux"))]
-    const CLOCK: ClockId = ClockId::Monotonic;
-    Duration::try_from(clock_gettime(CLOCK)).unwrap_or_default()
 }

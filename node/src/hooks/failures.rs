@@ -45,9 +45,7 @@ impl FailureLog {
             },
             queued: matches!(error, ClientError::Queued(_)),
         };
-        let write = || -> io::Result<_> {
-            Ok(files::stage(self.0.parent().unwrap_or(&self.0), &serde_json::to_vec(&failure)?)?.persist(&self.0)?)
-        };
+        let write = || -> io::Result<_> { files::stage(&self.0, &serde_json::to_vec(&failure)?)?.commit_unsynced() };
         let _ = write();
     }
 

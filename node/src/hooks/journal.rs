@@ -5,11 +5,11 @@
 
 use std::{
     fs::{self, File},
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     time::Duration,
 };
 
+use folklore_os::file::{self, FileExt};
 use parking_lot::Mutex;
 use serde_json::json;
 
@@ -152,7 +152,7 @@ impl Journal {
         if std::mem::replace(&mut self.ended, ended) == ended || !self.exists() {
             return Ok(());
         }
-        files::at(&old, || fs::rename(&old, self.path()))
+        files::at(&old, || file::rename(&old, &self.path()))
     }
 
     pub fn delete(&mut self) -> Result<(), FileError> {

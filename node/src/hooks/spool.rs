@@ -60,7 +60,7 @@ impl Spool {
                 return Err(io::Error::other(format!("{MAX_EVENTS} events are waiting; run `folklore up`")));
             }
             // Renamed before the sync, which the client's deadline may cut short.
-            files::stage(&self.0, &serde_json::to_vec(&spooled)?)?.persist(&path)?.sync_all()?;
+            files::stage(&path, &serde_json::to_vec(&spooled)?)?.commit_unsynced()?.sync_all()?;
             files::sync_parents(&path)
         })
     }

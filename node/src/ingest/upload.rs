@@ -2,9 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs::Permissions,
     io::{self, ErrorKind},
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -55,7 +53,7 @@ impl Uploads {
             ApiError::unavailable(format!("{MAX_CONCURRENT} uploads are already in progress: try again later"))
         })?;
         fs::create_dir_all(&self.dir).await.map_err(failed)?;
-        let dir = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir_in(&self.dir);
+        let dir = folklore_os::private::temporary_dir("upload-", &self.dir);
         let upload = Upload { dir: dir.map_err(failed)?, manifest, _slot };
         let [outcomes, files] = upload.directories();
         if let Some(table) = &upload.manifest.outcomes {

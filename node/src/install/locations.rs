@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_os::dirs;
+
 use super::InstallError;
 use crate::hooks::Agent;
 
@@ -31,7 +33,7 @@ pub(crate) fn mcp_file(agent: Agent, project: Option<&Path>) -> Result<PathBuf, 
     Ok(match (agent, project) {
         (Agent::ClaudeCode, Some(project)) => project.join(".mcp.json"),
         (Agent::ClaudeCode, None) => {
-            let dir = variable("CLAUDE_CONFIG_DIR").or_else(|| variable("HOME"));
+            let dir = variable("CLAUDE_CONFIG_DIR").or_else(dirs::home);
             dir.ok_or(InstallError::NoUserHome)?.join(".claude.json")
         }
         (Agent::Codex, _) => dir.join("config.toml"),
@@ -67,7 +69,7 @@ pub(crate) fn user_dir(agent: Agent) -> Option<PathBuf> {
         Agent::OpenCode => variable("XDG_CONFIG_HOME").map(|dir| dir.join("opencode")),
         Agent::Gemini | Agent::Cursor => None,
     };
-    overridden.or_else(|| Some(variable("HOME")?.join(user_folder(agent))))
+    overridden.or_else(|| Some(dirs::home()?.join(user_folder(agent))))
 }
 
 fn user_folder(agent: Agent) -> &'static str {

@@ -1,12 +1,12 @@
 //! Another program's JSON settings, edited as a concrete syntax tree so that order, comments and spacing survive.
 
 use std::{
-    fs::{self, File},
-    io::{self, Write},
-    os::unix::fs::{MetadataExt, fchown},
+    fs::{self},
+    io::{self},
     path::{Path, PathBuf},
 };
 
+use folklore_os::{Replacement, file};
 use jsonc_parser::{
     ParseOptions,
     cst::{CstArray, CstObject, CstRootNode},
@@ -128,18 +128,15 @@ pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = follow_symlinks(path);
     let dir = target.parent().unwrap_or(Path::new("/"));
     fs::create_dir_all(dir)?;
-    let mut new = tempfile::Builder::new().prefix(".folklore-").tempfile_in(dir)?;
+    let new = Replacement::new(&target)?;
     if let Ok(old) = fs::metadata(&target) {
         if old.permissions().readonly() {
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, "the file is read-only"));
         }
-        fchown(new.as_file(), Some(old.uid()), Some(old.gid()))?;
-        new.as_file().set_permissions(old.permissions())?;
+        file::copy_owner(&old, new.file())?;
+        new.file().set_permissions(old.permissions())?;
     }
-    new.write_all(text.as_bytes())?;
-    new.as_file().sync_all()?;
-    new.persist(&target)?;
-    File::open(dir)?.sync_all()
+    new.with(text.as_bytes())?.commit().map(drop)
 }
 
 /// Unlike `canonicalize`, this follows a link whose target does not exist yet.

@@ -2,12 +2,9 @@
 
 #![allow(deprecated, reason = "MCP 2026-07-28 deprecates roots, but has no other way to ask for a client's folders")]
 
-use std::{
-    env,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{env, path::PathBuf, time::Duration};
 
+use folklore_os::dirs;
 use parking_lot::Mutex;
 use reqwest::Url;
 use rmcp::{
@@ -76,7 +73,7 @@ fn locate(named: impl Iterator<Item = PathBuf>) -> Location {
     let named: Vec<Project> = named.map(|folder| Project::of(&folder)).collect();
     let current = env::current_dir().ok().map(|folder| Project::of(&folder));
     let opted_out = named.iter().chain(&current).any(|project| project.opted_out);
-    let home = env::var_os("HOME").and_then(|home| Path::new(&home).canonicalize().ok());
+    let home = dirs::home().and_then(|home| dirs::canonicalize(home).ok());
     let current = current.filter(|project| project.root.parent().is_some() && Some(&project.root) != home.as_ref());
     Location { project: named.into_iter().next().or(current), opted_out }
 }

@@ -11,6 +11,7 @@ use std::{
 };
 
 use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_os::dirs::canonicalize;
 use folklore_protocol::{
     canonical::{Lines, normalise},
     lesson::MAX_TAG_BYTES,
@@ -38,7 +39,7 @@ pub(crate) struct Project {
 impl Project {
     /// The project that contains `folder`, which need not exist.
     pub(crate) fn of(folder: &Path) -> Self {
-        let real = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
+        let real = canonicalize(folder).unwrap_or_else(|_| folder.to_owned());
         let root = real.ancestors().find(|dir| dir.join(".git").exists()).unwrap_or(&real);
         let mut names = names(root, MAX_LOCAL_CLONES);
         let mut parents = [folder, &real, &main_tree(root)].map(Path::to_owned).into_iter();
@@ -71,7 +72,7 @@ pub(crate) fn tag(name: &str) -> String {
 fn common_git_dir(root: &Path) -> PathBuf {
     let link = fs::read_to_string(root.join(".git")).unwrap_or_default();
     let dir = root.join(link.strip_prefix("gitdir:").map_or(".git", str::trim));
-    fs::read_to_string(dir.join("commondir")).and_then(|common| dir.join(common.trim()).canonicalize()).unwrap_or(dir)
+    fs::read_to_string(dir.join("commondir")).and_then(|common| canonicalize(dir.join(common.trim()))).unwrap_or(dir)
 }
 
 fn main_tree(root: &Path) -> PathBuf {
@@ -89,7 +90,7 @@ fn names(root: &Path, local_clones: usize) -> Vec<String> {
     };
     let Some(own) = remote::resolve(origin, &config) else {
         let source = tree.join(origin.trim_start_matches("file://"));
-        let source = source.canonicalize().unwrap_or(source);
+        let source = canonicalize(&source).unwrap_or(source);
         let further = (local_clones > 0 && source.join(".git").exists()).then(|| names(&source, local_clones - 1));
         return distinct(further.into_iter().flatten().chain([folder_name(&source)]));
     };

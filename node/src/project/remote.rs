@@ -1,6 +1,6 @@
 //! Names a repository by its git remote, so that all spellings of one remote agree.
 
-use std::{fs, path::PathBuf};
+use std::fs;
 
 /// The values of `key` in the sections `[section "NAME"]` of a git configuration, each with its name.
 pub(super) fn values<'a>(config: &'a str, section: &str, key: &str) -> Vec<(&'a str, &'a str)> {
@@ -66,7 +66,7 @@ fn ssh_host_name(config: &str, alias: &str) -> Option<String> {
 }
 
 fn user_file(name: &str) -> String {
-    let path = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(name));
+    let path = folklore_os::dirs::home().map(|home| home.join(name));
     path.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default()
 }
 

@@ -7,11 +7,11 @@
 use std::{
     fs::{self, File},
     io::{self, ErrorKind, Read, Write},
-    os::unix::fs::{MetadataExt, OpenOptionsExt},
-    path::{Component, Path, PathBuf},
+    path::{Component, MAIN_SEPARATOR, Path, PathBuf},
     time::{Duration, UNIX_EPOCH},
 };
 
+use folklore_os::{file, private};
 use folklore_store::bank::{OpenOptions, Store};
 use serde::Serialize;
 use walkdir::WalkDir;
@@ -24,7 +24,6 @@ use crate::{
     api::{Answer, ApiError},
     config::home::{DAEMON, Home, IDENTITY, STORE},
     ingest::is_continued,
-    private_dir,
 };
 
 const HOOKS: &str = "hooks";
@@ -85,9 +84,9 @@ fn write_tree(home: &Path, name: &str, writer: &mut Writer<'_>) -> io::Result<()
             }
             _ => continue,
         };
-        let name = path.strip_prefix(home).unwrap_or(&path).to_string_lossy();
+        let name = path.strip_prefix(home).unwrap_or(&path).to_string_lossy().replace(MAIN_SEPARATOR, "/");
         // A journal is renamed when its conversation ends or resumes. Other files vanish only when deleted.
-        for name in [name.to_string(), name.replace(".open.", ".ended."), name.replace(".ended.", ".open.")] {
+        for name in [name.clone(), name.replace(".open.", ".ended."), name.replace(".ended.", ".open.")] {
             match File::open(home.join(&name)) {
                 Ok(file) => write_file(&name, &file, writer)?,
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
@@ -102,7 +101,7 @@ fn write_tree(home: &Path, name: &str, writer: &mut Writer<'_>) -> io::Result<()
 fn write_file(name: &str, file: &File, writer: &mut Writer<'_>) -> io::Result<()> {
     let metadata = file.metadata()?;
     writer.push(name.as_bytes())?;
-    writer.push(&metadata.mtime().max(0).to_le_bytes())?;
+    writer.push(&metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().to_le_bytes())?;
     let mut content = file.take(metadata.len());
     loop {
         let mut chunk = Vec::new();
@@ -133,7 +132,7 @@ pub(crate) struct Restored {
 pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> {
     let failed = cannot("restore the backup");
     let mut container = Container::verify(Kind::Backup, file).map_err(&failed)?;
-    private_dir::create(dir).map_err(&failed)?;
+    private::create_dir(dir).map_err(&failed)?;
     let home = Home::at(dir);
     let _lock = home.lock()?;
     let existing = names_in(dir, |name| name == STORE || is_state(name)).map_err(&failed)?;
@@ -173,17 +172,12 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> 
     })
 }
 
-fn private_directory(prefix: &str) -> tempfile::Builder<'_, 'static> {
-    let mut builder = tempfile::Builder::new();
-    builder.prefix(prefix).permissions(std::os::unix::fs::PermissionsExt::from_mode(private_dir::MODE));
-    builder
-}
-
 fn create_staging(dir: &Path) -> io::Result<tempfile::TempDir> {
     if dir.join(STAGING).exists() {
         fs::remove_dir_all(dir.join(STAGING))?;
     }
-    private_directory(STAGING).rand_bytes(0).tempdir_in(dir)
+    let staging = tempfile::Builder::new().prefix(STAGING).rand_bytes(0).tempdir_in(dir)?;
+    private::restrict(staging.path()).map(|()| staging)
 }
 
 fn unpack_files(entries: &mut Entries<'_>, dir: &Path) -> io::Result<()> {
@@ -196,14 +190,14 @@ fn unpack_files(entries: &mut Entries<'_>, dir: &Path) -> io::Result<()> {
         let seconds = entries.require()?.try_into().ok().map(u64::from_le_bytes);
         let modified = seconds.and_then(|seconds| UNIX_EPOCH.checked_add(Duration::from_secs(seconds)));
         let path = dir.join(name);
-        private_dir::create(path.parent().unwrap_or(dir))?;
-        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+        private::create_dir(path.parent().unwrap_or(dir))?;
+        let mut file = private::options().write(true).create(true).truncate(true).open(path)?;
         while let Some(chunk) = entries.next_in_section()? {
             file.write_all(&chunk)?;
         }
         file.set_modified(modified.ok_or_else(|| invalid("a file has an invalid time"))?)?;
     }
-    WalkDir::new(dir).into_iter().try_for_each(|entry| File::open(entry?.path())?.sync_all())
+    WalkDir::new(dir).into_iter().try_for_each(|entry| file::sync(entry?.path()))
 }
 
 /// Moves `existing` aside and the staged home into `dir`. The key leaves first and arrives last, so that no daemon can
@@ -211,14 +205,14 @@ fn unpack_files(entries: &mut Entries<'_>, dir: &Path) -> io::Result<()> {
 fn install(staged: &Path, dir: &Path, mut existing: Vec<String>) -> io::Result<Option<PathBuf>> {
     let move_all = |names: &[String], from: &Path, to: &Path| {
         names.iter().try_for_each(|name| {
-            fs::rename(from.join(name), to.join(name))?;
-            [to, from].into_iter().try_for_each(|dir| File::open(dir)?.sync_all())
+            file::rename(&from.join(name), &to.join(name))?;
+            [to, from].into_iter().try_for_each(file::sync)
         })
     };
     let mut replaced = None;
     if !existing.is_empty() {
         existing.sort_by_key(|name| (name != IDENTITY, name == STORE));
-        move_all(&existing, dir, replaced.insert(private_directory("replaced-").tempdir_in(dir)?.keep()))?;
+        move_all(&existing, dir, replaced.insert(private::temporary_dir("replaced-", dir)?.keep()))?;
     }
     let mut names = names_in(staged, |_| true)?;
     names.sort_by_key(|name| (name == IDENTITY, name != STORE));

@@ -10,13 +10,13 @@
 //! in parallel.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io::{self, Write},
     ops::Range,
-    os::unix::fs::FileExt,
-    path::{Path, PathBuf},
+    path::Path,
 };
 
+use folklore_os::{Replacement, file::FileExt};
 use rayon::prelude::*;
 
 use crate::search::raw::Map;
@@ -140,9 +140,7 @@ fn trailer_hash(magic: &[u8; MAGIC_BYTES], table: &[u8], numbers: &[u8]) -> [u8;
 /// Writes a file of sections, one section after the other.
 #[derive(Debug)]
 pub(crate) struct Writer {
-    file: File,
-    path: PathBuf,
-    beside: PathBuf,
+    staged: Replacement,
     magic: [u8; MAGIC_BYTES],
     /// The chunk that is not full yet.
     chunk: Vec<u8>,
@@ -153,14 +151,11 @@ pub(crate) struct Writer {
 impl Writer {
     /// Creates a temporary file next to `path`.
     pub fn create(path: &Path, magic: &[u8; MAGIC_BYTES]) -> io::Result<Self> {
-        let beside = path.with_extension("new");
-        // A leftover may still be mapped, so it must not be truncated.
-        fs::remove_file(&beside).ok();
-        let file = File::create_new(&beside)?;
+        let staged = Replacement::via(&path.with_extension("new"), path)?;
         let (hashes, ranges) = (Vec::new(), Vec::new());
         let mut chunk = Vec::with_capacity(CHUNK_BYTES);
         chunk.extend(magic);
-        Ok(Writer { file, path: path.to_owned(), beside, magic: *magic, chunk, hashes, ranges })
+        Ok(Writer { staged, magic: *magic, chunk, hashes, ranges })
     }
 
     fn at(&self) -> u64 {
@@ -198,7 +193,7 @@ impl Writer {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.file.write_all(&self.chunk)?;
+        self.staged.file().write_all(&self.chunk)?;
         self.hashes.push(*blake3::hash(&self.chunk).as_bytes());
         self.chunk.clear();
         Ok(())
@@ -207,10 +202,10 @@ impl Writer {
     /// Syncs and maps the sections written so far. Unsynced pages could be lost under the mapping.
     pub fn map(&self) -> io::Result<Sections> {
         // `finish` writes the same bytes to the same place.
-        self.file.write_all_at(&self.chunk, (self.hashes.len() * CHUNK_BYTES) as u64)?;
-        self.file.sync_data()?;
+        self.staged.file().write_all_at(&self.chunk, (self.hashes.len() * CHUNK_BYTES) as u64)?;
+        self.staged.file().sync_data()?;
         let mut map = Map::empty();
-        map.show(&self.file, self.at() as usize, 0)?;
+        map.show(self.staged.file(), self.at() as usize, 0)?;
         let ranges = self.ranges.iter().map(|range| range.start as usize..range.end as usize).collect();
         Ok(Sections { bytes: Bytes::Mapped(map), ranges })
     }
@@ -227,20 +222,8 @@ impl Writer {
         let len = table_at + (table.len() + TRAILER_BYTES) as u64;
         let numbers = [table_at, len].map(u64::to_le_bytes).concat();
         let hash = trailer_hash(&self.magic, &table, &numbers);
-        self.file.write_all(&[&table[..], &numbers, &hash].concat())?;
-        self.file.sync_all()?;
-        fs::rename(&self.beside, &self.path)?;
-        match self.path.parent() {
-            Some(dir) => File::open(dir)?.sync_all(),
-            None => Ok(()),
-        }
-    }
-}
-
-impl Drop for Writer {
-    /// Removes an unfinished file, which would keep a full disk full.
-    fn drop(&mut self) {
-        fs::remove_file(&self.beside).ok();
+        self.staged.file().write_all(&[&table[..], &numbers, &hash].concat())?;
+        self.staged.commit().map(drop)
     }
 }
 

@@ -31,7 +31,6 @@ mod write;
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     path::Path,
     sync::{
         Arc, Weak,
@@ -39,6 +38,7 @@ use std::{
     },
 };
 
+use folklore_os::file::{open_to_sync, sync_parent};
 use folklore_protocol::{
     bank::{BankId, BankSalt, MAX_BANK_NAME_BYTES, PUBLIC_SALT},
     claim::Claim,
@@ -70,7 +70,6 @@ use self::{
 pub(crate) use self::{
     count::{CountFileState, ValueCount},
     group_commit::{panic_text, sled_text},
-    marker::sync_parent,
     missing::Missing,
     read::ContentDigest,
     scan::Scan,
@@ -384,7 +383,7 @@ impl Store {
             lost_values: recovered.lost_values,
             ..OpenReport::default()
         };
-        let file = File::open(&paths.database).map_err(|e| open_io("open", &paths.database, e))?;
+        let file = open_to_sync(&paths.database).map_err(|e| open_io("open", &paths.database, e))?;
         let inner = Inner {
             queue: Queue::new(scan.index.next_arrival),
             disk: Disk {

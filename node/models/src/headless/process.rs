@@ -5,7 +5,7 @@ use std::{
     process::{Output, Stdio},
 };
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use folklore_os::process::{ProcessTree, own_group};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWriteExt},
     process::Command,
@@ -13,23 +13,13 @@ use tokio::{
 
 const MAX_OUTPUT_BYTES: u64 = 8 * 1024 * 1024;
 
-/// Kills a process group when dropped. Clients start through launchers, so killing one process is not enough.
-struct Group(Option<Pid>);
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            // The group may be empty by now.
-            let _ = kill_process_group(group, Signal::KILL);
-        }
-    }
-}
-
 /// Fails with [`io::ErrorKind::FileTooLarge`] if either output exceeds [`MAX_OUTPUT_BYTES`].
 pub(super) async fn run(mut command: Command, input: &[u8]) -> io::Result<Output> {
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0).kill_on_drop(true);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    own_group(command.as_std_mut());
     let mut child = command.spawn()?;
-    let group = Group(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
+    // Clients start through launchers, so killing one process is not enough.
+    let group = child.id().and_then(|pid| ProcessTree::adopt(pid).ok());
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let write = async move {
         if let Some(mut stdin) = stdin {

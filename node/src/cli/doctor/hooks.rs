@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::ValueEnum;
-use rustix::fs::{Access, access};
+use folklore_os::{dirs, process};
 
 use crate::{
     api::{BankRequest, Check, ErrorCode},
@@ -64,14 +64,14 @@ fn distrust(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {
 }
 
 fn uses_home(hook: &InstalledHook, dir: &Path) -> bool {
-    let resolve = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).ok();
+    let resolve = |path: &Path| dirs::canonicalize(path).or_else(|_| std::path::absolute(path)).ok();
     let used = hook.option("--data").map(Into::into).or_else(|| Home::default_dir().ok());
     used.is_some_and(|used| resolve(&used) == resolve(dir))
 }
 
 async fn defect(hook: &InstalledHook, dir: &Path) -> Option<String> {
     let program = Path::new(hook.words.first()?);
-    if program.is_absolute() && access(program, Access::EXEC_OK).is_err() {
+    if program.is_absolute() && !process::is_executable(program) {
         return Some(format!("the program {} cannot be run, but is named", program.display()));
     }
     let bank = hook.option("--bank").filter(|_| hook.option("--url").is_none())?;

@@ -3,11 +3,11 @@
 use std::{
     collections::BTreeSet,
     fs,
-    io::{self, Write},
-    os::unix::fs::PermissionsExt,
+    io::{self},
     path::{Path, PathBuf},
 };
 
+use folklore_os::Replacement;
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::one_line;
 use serde_json::json;
@@ -49,10 +49,7 @@ impl<'a> Directory<'a> {
         let folder = self.path.join(&name);
         if self.stale.remove(&folder) || !folder.join(FILE).exists() {
             fs::create_dir_all(&folder)?;
-            let mut staged =
-                tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o666)).tempfile_in(&folder)?;
-            staged.write_all(render(&name, lesson).as_bytes())?;
-            staged.persist(folder.join(FILE))?;
+            Replacement::shared(&folder.join(FILE))?.with(render(&name, lesson).as_bytes())?.commit_unsynced()?;
         }
         Ok(())
     }

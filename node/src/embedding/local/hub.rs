@@ -8,10 +8,10 @@ use std::{
     time::Duration,
 };
 
+use folklore_os::{dirs, file, lock};
 use folklore_transformer::{ModelConfig, SentenceModel};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use reqwest::{Client, StatusCode, Url};
-use rustix::fs::{FlockOperation, flock};
 use tokio::io::AsyncWriteExt;
 
 use crate::service::call::{client_for, reason};
@@ -46,8 +46,8 @@ pub(super) async fn fetch(model: &str, show_progress: bool) -> Result<PathBuf, H
     if !is_name(owner) || !is_name(name) {
         return Err(HubError::Name);
     }
-    let cache = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")? + "/.cache")).ok_or(HubError::NoCache)?;
-    let parent = Path::new(&cache).join("folklore/models").join(owner);
+    let cache = dirs::cache().ok_or(HubError::NoCache)?;
+    let parent = cache.join("folklore/models").join(owner);
     let folder = parent.join(name);
     if folder.is_dir() {
         return Ok(folder);
@@ -57,7 +57,7 @@ pub(super) async fn fetch(model: &str, show_progress: bool) -> Result<PathBuf, H
     if !folder.is_dir() {
         let download = Download::new(&format!("{owner}/{name}"), parent.join(".partial"), show_progress)?;
         download.model().await?;
-        fs::rename(&download.staging, &folder)?;
+        file::rename(&download.staging, &folder)?;
     }
     Ok(folder)
 }
@@ -75,13 +75,10 @@ fn variable(name: &str) -> Option<String> {
 async fn lock(folder: &Path) -> io::Result<fs::File> {
     fs::create_dir_all(folder)?;
     let file = fs::File::create(folder.join(".lock"))?;
-    loop {
-        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => return Ok(file),
-            Err(rustix::io::Errno::WOULDBLOCK) => tokio::time::sleep(LOCK_POLL_INTERVAL).await,
-            Err(error) => return Err(error.into()),
-        }
+    while !lock::try_acquire(&file)? {
+        tokio::time::sleep(LOCK_POLL_INTERVAL).await;
     }
+    Ok(file)
 }
 
 struct Download {

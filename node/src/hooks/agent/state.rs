@@ -5,12 +5,11 @@
 use std::{
     fs::{self, File},
     io::{self, Read},
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use rustix::fs::{FlockOperation, flock};
+use folklore_os::{file::FileExt, lock};
 use serde::{Deserialize, Serialize};
 
 use super::{Agent, transcript};
@@ -95,7 +94,7 @@ impl StateFile {
         let file = File::options().read(true).write(true).open(&path).ok();
         let read = |mut file: &File| {
             let mut json = String::new();
-            flock(file, FlockOperation::LockExclusive).ok()?;
+            lock::acquire(file).ok()?;
             file.read_to_string(&mut json).ok()?;
             serde_json::from_str(&json).ok()
         };
@@ -116,7 +115,7 @@ impl StateFile {
             return file.set_len(json.len() as u64);
         }
         let dir = self.path.parent().unwrap_or(&self.path);
-        files::stage(dir, &json)?.persist(&self.path)?;
+        files::stage(&self.path, &json)?.commit_unsynced()?;
         // A session can be resumed after its end, so its state expires instead.
         for entry in fs::read_dir(dir)?.flatten() {
             if entry.metadata().is_ok_and(|metadata| files::age(&metadata) > KEPT_FOR) {

@@ -5,14 +5,14 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, DirBuilder, File},
-    io::{self, ErrorKind, Write},
-    os::unix::fs::DirBuilderExt,
+    fs::{self},
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
     sync::Arc,
     time::SystemTime,
 };
 
+use folklore_os::{Replacement, private};
 use folklore_protocol::{BankId, Lesson, LessonId, Record, UnverifiedRecord, canonical};
 
 use crate::search::{
@@ -158,13 +158,12 @@ fn read(path: &Path) -> Option<(BankId, Cached)> {
 }
 
 fn write(dir: &Path, path: &Path, entry: &Cached) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+    private::create_dir(dir)?;
     let records: Vec<&[u8]> = entry.records.iter().map(|record| &**record.bytes()).collect();
-    let staged = dir.join("staged");
-    let mut file = File::create(&staged)?;
-    file.write_all(&canonical::encode(&(&**entry.lesson.bytes(), records)))?;
-    file.set_modified(entry.used)?;
-    fs::rename(staged, path)
+    let bytes = canonical::encode(&(&**entry.lesson.bytes(), records));
+    let staged = Replacement::via(&dir.join("staged"), path)?.with(&bytes)?;
+    staged.file().set_modified(entry.used)?;
+    staged.commit_unsynced().map(drop)
 }
 
 fn delete(path: &Path) {

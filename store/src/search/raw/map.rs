@@ -107,6 +107,7 @@ impl Map {
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file is truncated"));
         }
         if len > self.map.as_ref().map_or(0, |map| map.len()) {
+            let room = if folklore_os::file::MAPS_PAST_END { room } else { 0 };
             // SAFETY: the mapping is read-only and shared. Nothing past the end of the file is accessed: `bytes` stops
             // at `len`, and the file is at least that long. Bytes below `len` are written before they are exposed.
             // Overwriting them (to erase a vector) borrows the map's owner mutably, so no slice is alive. This process

@@ -8,7 +8,7 @@
 use std::{
     collections::BTreeSet,
     fmt,
-    fs::{self, File},
+    fs::{self},
     io,
     path::{Path, PathBuf},
     sync::atomic::Ordering,
@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_os::file::{self, sync_parent};
 use parking_lot::MutexGuard;
 
 use super::{
@@ -24,7 +25,7 @@ use super::{
     facts::Fact,
     group_commit::{Database, Disk, panic_text, release_scanned, sled_text},
     maintenance::Upkeep,
-    marker::{self, sync_parent},
+    marker,
     scan::Scan,
     summary::Summary,
 };
@@ -54,6 +55,8 @@ const LOCK_RETRY: Duration = Duration::from_millis(20);
 thread_local! {
     /// Fault injection: how many steps of [`put_in_place`] succeed on this thread.
     pub(super) static NAMING: std::cell::Cell<usize> = const { std::cell::Cell::new(usize::MAX) };
+    /// Whether compaction switches databases as it does on Windows.
+    pub(super) static CLOSES: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
 /// The result of a compaction.
@@ -218,14 +221,14 @@ impl Store {
             }
         };
         // Reopen to verify what the next open will see, and to make sled write a snapshot.
-        let mut fresh = fresh.reopen()?;
+        let fresh = fresh.reopen()?;
         let summary = Summary::create(&summary_beside(paths)).map_err(|e| failed("write the summary", e))?;
         let mut scan = fresh.base.with(|db| Scan::check(db, summary)).map_err(|e| failed("read the copy", e))?;
         if !scan.damaged.is_empty() || !scan.tally.same_values(&wanted) {
             return Err(RewriteError::Differs { found: scan.tally.items, wanted: wanted.items });
         }
         self.know_both_files(&fresh.path.join("db"))?;
-        self.switch(&mut fresh, mark, &mut scan)?;
+        self.switch(fresh, mark, &mut scan)?;
         // Remove the old directory only after a successful switch: otherwise it may be the live database.
         fs::remove_dir_all(&paths.old).ok();
         self.know_both_files(&paths.database)
@@ -287,13 +290,13 @@ impl Store {
     }
 
     /// Replaces the database with the copy. Writers block throughout, readers only during the renames.
-    fn switch(&self, fresh: &mut Fresh, mark: u64, scan: &mut Scan) -> Result<(), RewriteError> {
+    fn switch(&self, mut fresh: Fresh, mark: u64, scan: &mut Scan) -> Result<(), RewriteError> {
         let (disk, paths) = (&self.0.disk, &self.0.disk.paths);
         let _order = self.order();
         let _pause = self.0.queue.pause();
         self.writable()?;
         let log = disk.log().take().unwrap_or_default();
-        self.copy_changed(fresh, log.keys, mark)?;
+        self.copy_changed(&mut fresh, log.keys, mark)?;
         let mut tally = scan.tally;
         tally.merge(&log.tally);
         let wanted = disk.tally();
@@ -306,28 +309,37 @@ impl Store {
             log.facts.iter().for_each(|fact| summary.add(fact));
         }
 
+        let closes = must_close_to_rename();
+        let _alone = closes.then(|| disk.in_use.try_write().ok_or(RewriteError::Overtaken)).transpose()?;
         let mut index = self.index_mut();
         let mut base = disk.base.write();
-        let file = File::open(fresh.path.join("db")).map_err(|e| failed("open the copy", e))?;
-        fs::rename(&paths.bank, &paths.old).map_err(|e| failed("move the database aside", e))?;
-        if let Err(error) = put_in_place(paths) {
+        let since_reopened = fresh.since_reopened;
+        let installed = if closes {
+            drop((base.take(), fresh));
+            let renamed = file::rename(&paths.bank, &paths.old).and_then(|()| put_in_place(paths));
+            renamed.and_then(|()| Fresh::open(&paths.bank).map_err(io::Error::other))
+        } else {
+            file::rename(&paths.bank, &paths.old).map_err(|e| failed("move the database aside", e))?;
+            put_in_place(paths).map(|()| fresh)
+        };
+        let installed = installed.map_err(|error| {
             // Both databases have all acknowledged writes, but the next open may find either. Stop writes until the
             // maintenance thread has reopened the store.
             let reason = format!("could not install the compacted database: {error}");
             disk.doubtful.store(true, Ordering::Relaxed);
             self.0.queue.stop(reason.clone());
-            return Err(WriteError::Stopped(reason).into());
-        }
-        let old = base.replace(Database { db: fresh.base.db.clone(), file });
+            WriteError::Stopped(reason)
+        })?;
+        let old = base.replace(installed.base);
         index.packs.retain(|first| *first >= mark);
         let mut packs = std::mem::take(&mut scan.pack_firsts);
         packs.retain(|first| *first < mark);
         packs.append(&mut index.packs);
         index.packs = packs;
-        disk.live.store(scan.bytes.saturating_add(fresh.since_reopened), Ordering::Relaxed);
+        disk.live.store(scan.bytes.saturating_add(since_reopened), Ordering::Relaxed);
         *disk.summary() = summary;
         drop((base, index));
-        if let Err(error) = fs::rename(summary_beside(paths), &paths.summary) {
+        if let Err(error) = file::rename(&summary_beside(paths), &paths.summary) {
             tracing::warn!(%error, "cannot install the summary file; the next start scans the whole database");
         }
         // sled may take its time to close.
@@ -336,13 +348,22 @@ impl Store {
     }
 }
 
+/// Whether both databases are closed for the switch, because their directories cannot be renamed otherwise.
+fn must_close_to_rename() -> bool {
+    #[cfg(test)]
+    if CLOSES.get() {
+        return true;
+    }
+    !file::RENAMES_BUSY_DIRECTORIES
+}
+
 /// Durably renames the copy to the database's path. The old database must already have been moved aside.
 fn put_in_place(paths: &recover::Paths) -> io::Result<()> {
     #[cfg(test)]
     if NAMING.get() == 0 {
         return Err(io::Error::other("no name is given"));
     }
-    fs::rename(&paths.rebuild, &paths.bank)?;
+    file::rename(&paths.rebuild, &paths.bank)?;
     #[cfg(test)]
     if NAMING.get() == 1 {
         return Err(io::Error::other("no name is synced"));
@@ -378,7 +399,7 @@ impl Fresh {
                 Err(panic) => return Err(failed("open the copy", panic_text(panic.as_ref()))),
             }
         };
-        let file = File::open(path.join("db")).map_err(|e| failed("open the copy", e))?;
+        let file = file::open_to_sync(&path.join("db")).map_err(|e| failed("open the copy", e))?;
         let base = Database { db, file };
         Ok(Self { path: path.to_owned(), base, batch: sled::Batch::default(), bytes: 0, since_reopened: 0 })
     }
@@ -405,9 +426,9 @@ impl Fresh {
     pub fn sync(&self) -> Result<(), RewriteError> {
         let sync = || -> io::Result<()> {
             for entry in fs::read_dir(&self.path)? {
-                File::open(entry?.path())?.sync_all()?;
+                file::sync(&entry?.path())?;
             }
-            File::open(&self.path)?.sync_all()?;
+            file::sync(&self.path)?;
             sync_parent(&self.path)
         };
         sync().map_err(|e| failed("sync the copy", e))

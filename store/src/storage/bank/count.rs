@@ -7,10 +7,11 @@
 use std::{
     fs::{File, OpenOptions},
     io::{self, Read},
-    os::unix::fs::FileExt,
     path::Path,
     time::{Duration, Instant},
 };
+
+use folklore_os::file::FileExt;
 
 use crate::storage::frame::Tree;
 

@@ -2,7 +2,6 @@
 //! much garbage or still contains forgotten text.
 
 use std::{
-    fs::File,
     sync::{Arc, atomic::Ordering},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -179,7 +178,7 @@ impl Store {
         let before = disk.count().1;
         let recovered = recover::open(&disk.paths, CountFileState::Count(before)).map_err(|e| e.to_string())?;
         let mut scan = recovered.scan;
-        let file = File::open(&disk.paths.database).map_err(|e| e.to_string())?;
+        let file = folklore_os::file::open_to_sync(&disk.paths.database).map_err(|e| e.to_string())?;
         // A new session avoids reusing the failed writes' generations.
         let session = self.0.session.load(Ordering::Relaxed).max(scan.session) + 1;
         let count = Count { session, tally: scan.tally, ..before };
@@ -218,8 +217,9 @@ impl Store {
 
 #[cfg(test)]
 mod tests {
-    use std::{fs, os::unix::fs::FileExt, path::Path, sync::mpsc};
+    use std::{fs, path::Path, sync::mpsc};
 
+    use folklore_os::file::FileExt;
     use folklore_protocol::{
         claim::{Claim, Evidence},
         identity::Keypair,
@@ -229,7 +229,10 @@ mod tests {
 
     use super::*;
     use crate::storage::{
-        bank::{BankInfo, Batch, OpenOptions, Refilled, compaction::NAMING},
+        bank::{
+            BankInfo, Batch, OpenOptions, Refilled,
+            compaction::{CLOSES, NAMING},
+        },
         frame::{self, Tree},
     };
 
@@ -345,6 +348,20 @@ mod tests {
             opened.store.rewrite().unwrap();
             assert!(opened.store.verify(|_| ()).unwrap().ok());
         }
+    }
+
+    #[test]
+    fn a_compaction_that_closes_both_databases_for_the_switch_loses_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        let mut ids: Vec<RecordId> = teach(&store, 0..50).iter().map(Record::id).collect();
+        CLOSES.set(true);
+        store.rewrite().unwrap();
+        ids.extend(teach(&store, 50..60).iter().map(Record::id));
+        drop(store);
+        let opened = Store::open(dir.path(), OpenOptions::default()).unwrap();
+        assert!(opened.report.is_clean(), "{:?}", opened.report);
+        assert_eq!(opened.store.records(&ids).unwrap().iter().filter(|found| found.1.is_some()).count(), 60);
     }
 
     #[test]

@@ -6,12 +6,13 @@
 //! Device numbers are ignored because they change across reboots.
 
 use std::{
-    fs::{self, File, Metadata},
-    io::{self, Write},
-    os::unix::fs::MetadataExt,
+    fs::{self, Metadata},
+    io::{self},
     path::Path,
     time::UNIX_EPOCH,
 };
+
+use folklore_os::{Replacement, file};
 
 /// Bytes of an identity.
 pub(crate) const IDENTITY_BYTES: usize = 6 * 8;
@@ -23,12 +24,7 @@ const TEXT: &str = "This file's identity tells Folklore whether this directory w
 
 /// Durably creates a new marker file, replacing any existing one.
 pub(crate) fn renew(marker: &Path) -> io::Result<()> {
-    let fresh = marker.with_extension("marker-new");
-    let mut file = File::create(&fresh)?;
-    file.write_all(TEXT.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(&fresh, marker)?;
-    sync_parent(marker)
+    Replacement::via(&marker.with_extension("marker-new"), marker)?.with(TEXT.as_bytes())?.commit().map(drop)
 }
 
 /// The identity of the marker and the database file, `None` if there is no marker.
@@ -39,7 +35,8 @@ pub(crate) fn identity(marker: &Path, database: &Path) -> io::Result<Option<Iden
         Err(e) => return Err(e),
     };
     let db = fs::metadata(database)?;
-    let words = [seen.ino(), birth_ns(&seen), seen.ctime() as u64, seen.ctime_nsec() as u64, db.ino(), birth_ns(&db)];
+    let (id, db_id) = (file::Identity::of(marker)?, file::Identity::of(database)?);
+    let words = [id.inode, birth_ns(&seen), id.changed.0 as u64, id.changed.1 as u64, db_id.inode, birth_ns(&db)];
     let mut out = [0; IDENTITY_BYTES];
     for (slot, word) in out.chunks_exact_mut(8).zip(words) {
         slot.copy_from_slice(&word.to_le_bytes());
@@ -53,13 +50,4 @@ fn birth_ns(meta: &Metadata) -> u64 {
         .ok()
         .and_then(|t| t.duration_since(UNIX_EPOCH).ok())
         .map_or(0, |d| d.as_secs().wrapping_mul(1_000_000_000).wrapping_add(u64::from(d.subsec_nanos())))
-}
-
-/// Syncs the parent directory of `path`, making a creation or rename durable.
-pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
-    match path.parent() {
-        Some(dir) if dir.as_os_str().is_empty() => File::open(".")?.sync_all(),
-        Some(dir) => File::open(dir)?.sync_all(),
-        None => Ok(()),
-    }
 }

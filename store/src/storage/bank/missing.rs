@@ -12,6 +12,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_os::{Replacement, file::sync_parent};
 use folklore_protocol::{lesson::LessonId, record::RecordId};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -19,7 +20,6 @@ use super::{
     Store,
     index::Index,
     lost::{Lost, count_of, lesson_line, record_line, run_line},
-    marker::sync_parent,
 };
 use crate::storage::frame::Tree;
 
@@ -105,16 +105,15 @@ impl Missing {
                 _ => sync_parent(path),
             };
         }
-        let fresh = path.with_extension("lost-new");
-        let mut file = BufWriter::new(File::create(&fresh)?);
+        let staged = Replacement::via(&path.with_extension("lost-new"), path)?;
+        let mut file = BufWriter::new(staged.file());
         let Lost { records, lessons, runs, .. } = &self.named;
         records.iter().try_for_each(|record| writeln!(file, "{}", record_line(record)))?;
         lessons.iter().try_for_each(|lesson| writeln!(file, "{}", lesson_line(lesson)))?;
         runs.iter().try_for_each(|run| writeln!(file, "{}", run_line(run)))?;
         self.counted.iter().try_for_each(|line| writeln!(file, "{line}"))?;
-        file.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
-        fs::rename(&fresh, path)?;
-        sync_parent(path)
+        file.into_inner().map_err(io::IntoInnerError::into_error)?;
+        staged.commit().map(drop)
     }
 
     /// Lines of the list.

@@ -21,10 +21,12 @@ use std::{
     time::Duration,
 };
 
+use folklore_os::file::{self, sync_parent};
+
 use crate::storage::{
     bank::{
         CountFileState, Damaged, FileFingerprint, LoadedSummary, Lost, Missing, Scan, Summary, ValueCount, panic_text,
-        sled_text, sync_parent,
+        sled_text,
     },
     error::{OpenError, ROOM_TO_GO_ON_BYTES, open_io},
 };
@@ -121,8 +123,7 @@ pub(crate) struct DirLock(File);
 
 impl Drop for DirLock {
     fn drop(&mut self) {
-        // Closing the lock file is not enough: a forked child process shares the lock until it calls exec.
-        rustix::fs::flock(&self.0, rustix::fs::FlockOperation::Unlock).ok();
+        folklore_os::lock::unlock(&self.0).ok();
     }
 }
 
@@ -147,11 +148,8 @@ pub(crate) fn lock_to_look(paths: &Paths) -> Result<Option<DirLock>, OpenError> 
 }
 
 fn hold(paths: &Paths, file: File) -> Result<DirLock, OpenError> {
-    match rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => Ok(DirLock(file)),
-        Err(rustix::io::Errno::WOULDBLOCK) => Err(OpenError::Locked { dir: paths.dir.clone() }),
-        Err(e) => Err(open_io("lock", &paths.lock, e.into())),
-    }
+    let is_locked = folklore_os::lock::try_acquire(&file).map_err(|e| open_io("lock", &paths.lock, e))?;
+    if is_locked { Ok(DirLock(file)) } else { Err(OpenError::Locked { dir: paths.dir.clone() }) }
 }
 
 /// Why an attempt to open failed.
@@ -275,7 +273,7 @@ fn put_summary_aside(paths: &Paths) -> io::Result<()> {
     if paths.names.exists() {
         return Ok(());
     }
-    match fs::rename(&paths.summary, &paths.names) {
+    match file::rename(&paths.summary, &paths.names) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
         _ => Ok(()),
     }
@@ -397,9 +395,7 @@ fn classify(paths: &Paths, error: sled::Error) -> Failure {
 
 /// Bytes free on the disk of the data directory.
 pub(crate) fn room(paths: &Paths) -> Result<u64, OpenError> {
-    let disk =
-        rustix::fs::statvfs(&paths.dir).map_err(|e| open_io("check the free disk space of", &paths.dir, e.into()))?;
-    Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+    file::free_space(&paths.dir).map_err(|e| open_io("check the free disk space of", &paths.dir, e))
 }
 
 /// Checks that there is enough space to resume writes after a full disk.
@@ -413,7 +409,7 @@ pub(crate) fn room_to_go_on(paths: &Paths) -> Result<(), OpenError> {
 /// Checks that the data directory is writable by writing, syncing and deleting one megabyte.
 fn room_to_write(paths: &Paths) -> Result<(), OpenError> {
     let probe = paths.dir.join("bank.probe");
-    let tried = fs::write(&probe, vec![0x5a; 1 << 20]).and_then(|()| File::open(&probe)?.sync_all());
+    let tried = fs::write(&probe, vec![0x5a; 1 << 20]).and_then(|()| file::sync(&probe));
     let removed = fs::remove_file(&probe);
     tried.and(removed).map_err(|e| open_io("write", &probe, e))
 }
@@ -425,7 +421,7 @@ fn sync_names(paths: &Paths) -> Result<(), OpenError> {
     sync(&paths.bank)?;
     // sled does not sync its `conf` file, and refuses to open if that file is torn.
     let conf = paths.bank.join("conf");
-    File::open(&conf).and_then(|f| f.sync_all()).map_err(|e| open_io("sync", &conf, e))
+    file::sync(&conf).map_err(|e| open_io("sync", &conf, e))
 }
 
 /// Discards an interrupted rebuild or compaction, or completes it if only the last rename remained.
@@ -435,7 +431,7 @@ fn finish_interrupted(paths: &Paths, steps: &mut Vec<String>) -> Result<(), Open
         _ => Ok(()),
     };
     if paths.rebuild.exists() && !paths.bank.exists() {
-        fs::rename(&paths.rebuild, &paths.bank).map_err(|e| open_io("rename", &paths.rebuild, e))?;
+        file::rename(&paths.rebuild, &paths.bank).map_err(|e| open_io("rename", &paths.rebuild, e))?;
         sync_parent(&paths.bank).map_err(|e| open_io("sync the directory of", &paths.bank, e))?;
         steps.push("completed a rebuild that was interrupted at its last step".into());
     } else {
@@ -449,7 +445,7 @@ fn finish_interrupted(paths: &Paths, steps: &mut Vec<String>) -> Result<(), Open
         remove(&paths.old)?;
     } else if paths.old.exists() {
         // Only the first rename was durable. The old database is intact.
-        fs::rename(&paths.old, &paths.bank).map_err(|e| open_io("rename", &paths.old, e))?;
+        file::rename(&paths.old, &paths.bank).map_err(|e| open_io("rename", &paths.old, e))?;
         steps.push("rolled back an interrupted compaction".into());
     }
     Ok(())
@@ -484,7 +480,7 @@ fn put_snapshots_aside(paths: &Paths, steps: &mut Vec<String>) -> Result<(), Ope
     for path in snapshots(&paths.bank)? {
         let Some(name) = path.file_name() else { continue };
         let aside = paths.dir.join(format!("bank.{}.aside", name.to_string_lossy()));
-        fs::rename(&path, &aside).map_err(|e| open_io("move aside", &path, e))?;
+        file::rename(&path, &aside).map_err(|e| open_io("move aside", &path, e))?;
         steps.push(format!("the snapshot file was moved to {}", aside.display()));
     }
     Ok(())
@@ -505,9 +501,7 @@ pub(crate) fn quarantine(
         if let Some(bytes) = read(key) {
             let name: String = key.iter().take(64).map(|b| format!("{b:02x}")).collect();
             let path = dir.join(name);
-            fs::write(&path, &bytes)
-                .and_then(|()| File::open(&path)?.sync_all())
-                .map_err(|e| open_io("write", &path, e))?;
+            fs::write(&path, &bytes).and_then(|()| file::sync(&path)).map_err(|e| open_io("write", &path, e))?;
         }
     }
     Ok(dir)

@@ -12,10 +12,11 @@ use std::{
     collections::HashMap,
     fs::{self, File, OpenOptions},
     io::{self, Seek, SeekFrom, Write},
-    os::unix::fs::MetadataExt,
     path::Path,
+    time::UNIX_EPOCH,
 };
 
+use folklore_os::file::Identity;
 use folklore_protocol::{
     bank::BankId,
     claim::{Outcome, RunDigest},
@@ -49,7 +50,9 @@ pub(crate) struct FileFingerprint {
 impl FileFingerprint {
     pub fn at(path: &Path) -> io::Result<Self> {
         let meta = fs::metadata(path)?;
-        Ok(Self { ino: meta.ino(), len: meta.len(), changed_s: meta.mtime(), changed_ns: meta.mtime_nsec() })
+        let changed = meta.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let (changed_s, changed_ns) = (changed.as_secs().cast_signed(), changed.subsec_nanos().into());
+        Ok(Self { ino: Identity::of(path)?.inode, len: meta.len(), changed_s, changed_ns })
     }
 }
 

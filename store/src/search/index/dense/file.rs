@@ -20,10 +20,11 @@
 use std::{
     fs::{self, File},
     io,
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
+
+use folklore_os::file::FileExt;
 
 use super::{
     basis::Basis,

@@ -12,8 +12,8 @@
 //! rebuilt.
 
 use std::{
-    fs::{self, File},
-    io::{self, Write},
+    fs::{self},
+    io::{self},
     path::Path,
 };
 
@@ -152,15 +152,7 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
 
 /// Atomically and durably replaces `path` through a temporary file.
 pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let beside = path.with_extension("new");
-    let mut file = File::create(&beside)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&beside, path)?;
-    match path.parent() {
-        Some(dir) => File::open(dir)?.sync_all(),
-        None => Ok(()),
-    }
+    folklore_os::Replacement::via(&path.with_extension("new"), path)?.with(bytes)?.commit().map(drop)
 }
 
 /// Decodes and re-encodes a header; `None` if it is damaged.

@@ -2,15 +2,11 @@
 
 use std::{
     fs, io,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
 use super::{DenseIndex, VectorFileError, file};
 use crate::search::embed::EmbedderIdentity;
-
-/// The unit in which the file system reports disk usage, in bytes.
-const DISK_UNIT_BYTES: u64 = 512;
 
 /// The vectors of one embedder on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +54,7 @@ fn disk_bytes(dir: &Path) -> io::Result<u64> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let about = entry.metadata()?;
-        sum += if about.is_dir() { disk_bytes(&entry.path())? } else { about.blocks() * DISK_UNIT_BYTES };
+        sum += if about.is_dir() { disk_bytes(&entry.path())? } else { folklore_os::file::disk_usage(&about) };
     }
     Ok(sum)
 }

@@ -4,15 +4,14 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, BufWriter, Read, Write},
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
+use folklore_os::file::{self, FileExt, sync_parent};
 use folklore_protocol::{lesson::Lesson, record::UnverifiedRecord};
 
 use super::{Paths, SEGMENT_BYTES, open_sled, snapshots};
 use crate::storage::{
-    bank::sync_parent,
     error::{OpenError, open_io},
     frame::{self, Frame, Key, Kind, MAX_FRAME_BYTES, Packer, Tree},
     runs::log::Entry,
@@ -47,7 +46,7 @@ pub(super) fn spare(paths: &Paths, all: bool) -> Result<bool, OpenError> {
     }
     match copy_segments(&paths.database, &fresh, from) {
         Ok(()) => {
-            fs::rename(&fresh, &target).map_err(|e| open_io("rename", &fresh, e))?;
+            file::rename(&fresh, &target).map_err(|e| open_io("rename", &fresh, e))?;
             Ok(true)
         }
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(true),
@@ -206,7 +205,7 @@ pub(super) fn rebuild(paths: &Paths, steps: &mut Vec<String>) -> Result<PathBuf,
         .map(|n| paths.dir.join(format!("bank.damaged-{n}")))
         .find(|p| !p.exists())
         .unwrap_or_else(|| paths.dir.join("bank.damaged"));
-    let rename = |from: &Path, to: &Path| fs::rename(from, to).map_err(|e| open_io("rename", from, e));
+    let rename = |from: &Path, to: &Path| file::rename(from, to).map_err(|e| open_io("rename", from, e));
     if paths.bank.exists() {
         rename(&paths.bank, &kept)?;
     } else {
@@ -371,7 +370,7 @@ impl<'a> Fresh<'a> {
         self.db.apply_batch(std::mem::take(&mut self.batch)).map_err(|e| failed(self.path, e))?;
         let database = self.path.join("db");
         self.db.flush().map_err(|e| failed(self.path, e))?;
-        File::open(&database).and_then(|f| f.sync_all()).map_err(|e| open_io("sync", &database, e))
+        file::sync(&database).map_err(|e| open_io("sync", &database, e))
     }
 
     fn finish(mut self) -> Result<(), OpenError> {

@@ -1,0 +1,25 @@
+//! Finding programs, and starting and stopping background processes.
+
+use std::{env, path::PathBuf};
+
+pub use crate::sys::{
+    ProcessTree, close_inherited_files, is_executable, leave_session, may_have_open, on_stop_request, own_group,
+    raise_open_file_limit, request_stop, spawn_background, split_variable,
+};
+
+/// The program called `name` on this process's `PATH`. Relative directories are ignored.
+pub fn find_program(name: &str) -> Option<PathBuf> {
+    let suffixes: &[&str] = if cfg!(windows) { &[".exe", ".cmd"] } else { &[""] };
+    env::split_paths(&env::var_os("PATH")?)
+        .flat_map(|dir| suffixes.iter().map(move |suffix| dir.join(format!("{name}{suffix}"))))
+        .find(|path| path.is_absolute() && path.is_file() && is_executable(path))
+}
+
+/// A POSIX shell. On Windows it is the one that comes with Git.
+pub fn posix_shell() -> Option<PathBuf> {
+    if cfg!(unix) {
+        return Some("/bin/sh".into());
+    }
+    let beside_git = || find_program("git")?.ancestors().map(|dir| dir.join("bin/sh.exe")).find(|path| path.is_file());
+    find_program("sh").or_else(beside_git)
+}
