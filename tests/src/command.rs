@@ -62,12 +62,11 @@ pub fn folklore<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
     command
 }
 
-/// Leaves a command no environment but what the loader of dynamic libraries may need.
+/// Clears a command's environment, except for what the dynamic loader and Windows need.
 pub fn bare(command: &mut Command) {
     command.env_clear();
-    if let Some(path) = std::env::var_os("LD_LIBRARY_PATH") {
-        command.env("LD_LIBRARY_PATH", path);
-    }
+    let kept: &[&str] = if cfg!(windows) { &["SYSTEMROOT", "TEMP", "TMP"] } else { &["LD_LIBRARY_PATH"] };
+    command.envs(kept.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
 }
 
 /// Calls a verb on the home in `data` with `--json`.
@@ -77,11 +76,15 @@ pub fn call<S: Into<OsString>>(data: &Path, args: impl IntoIterator<Item = S>, s
     finish(folklore(all), stdin)
 }
 
-/// Runs a command to its end.
+/// Runs a command to its end. On Windows, a `HOME` that the test has set is also passed as `USERPROFILE`.
 ///
 /// # Panics
 /// When it takes longer than [`PATIENCE`]; it is killed then.
 pub fn finish(mut command: Command, stdin: Option<&str>) -> Ran {
+    let home = command.get_envs().find(|(name, _)| *name == "HOME").and_then(|(_, home)| home.map(OsStr::to_owned));
+    if let Some(home) = home.filter(|_| cfg!(windows)) {
+        command.env("USERPROFILE", home);
+    }
     let shown = format!("{command:?}");
     let input = if stdin.is_some() { Stdio::piped() } else { Stdio::null() };
     let child = command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();

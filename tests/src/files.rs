@@ -13,6 +13,39 @@ pub fn copy(from: &Path, to: &Path) {
     assert!(copied.success(), "{} could not be copied", from.display());
 }
 
+/// Creates a symbolic link. Windows allows it only to administrators and in developer mode.
+pub fn symlink(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io::Result<()> {
+    #[cfg(unix)]
+    return std::os::unix::fs::symlink(original, link);
+    #[cfg(windows)]
+    if link.as_ref().with_file_name(original.as_ref()).is_dir() {
+        std::os::windows::fs::symlink_dir(original, link)
+    } else {
+        std::os::windows::fs::symlink_file(original, link)
+    }
+}
+
+/// Sets a file's permission bits. Windows keeps only the owner's write bit.
+#[track_caller]
+pub fn set_mode(path: &Path, mode: u32) {
+    let mut permissions = fs::metadata(path).expect("the file exists").permissions();
+    #[cfg(unix)]
+    std::os::unix::fs::PermissionsExt::set_mode(&mut permissions, mode);
+    #[cfg(windows)]
+    permissions.set_readonly(mode & 0o200 == 0);
+    fs::set_permissions(path, permissions).expect("the file is ours");
+}
+
+/// Checks a file's permission bits. Windows keeps only the owner's write bit.
+#[track_caller]
+pub fn assert_mode(path: &Path, mode: u32) {
+    let permissions = fs::metadata(path).expect("the file exists").permissions();
+    #[cfg(unix)]
+    assert_eq!(std::os::unix::fs::PermissionsExt::mode(&permissions) & 0o777, mode, "{}", path.display());
+    #[cfg(windows)]
+    assert_eq!(permissions.readonly(), mode & 0o200 == 0, "{}", path.display());
+}
+
 /// Every file below a path (itself, if it is one).
 pub fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
     if !fs::symlink_metadata(path)?.is_dir() {

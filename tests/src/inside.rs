@@ -32,22 +32,18 @@ pub fn inside(kinds: &[&str], setup: &str, test: &str) {
         again.env(INSIDE, "1").env("FOLKLORE_PROGRAM", program());
         for name in ["PATH", "TMPDIR"] {
             if let Some(value) = std::env::var_os(name) {
-                again.env(name, value); // For this executable, `ip`, `kill` and `cp`; the nodes get none of it.
+                again.env(name, value); // For this executable, `ip`, `sh` and `cp`; the nodes get none of it.
             }
         }
         let executable = std::env::current_exe().expect("a test knows its own path");
         again.args(flags()).args(["sh", "-c", &format!("{setup} && exec \"$0\" --include-ignored \"$1\" --nocapture")]);
-        let ran = finish(
-            {
-                again.arg(executable).arg(test);
-                again
-            },
-            None,
-        )
-        .ok();
+        again.arg(executable).arg(test);
+        let ran = finish(again, None);
+        // The inner panic is on stderr, so that comes first.
+        assert!(ran.code == Some(0), "failed in its namespace:\n{}\nstdout:{}", ran.stderr.trim(), ran.stdout);
         assert!(ran.stdout.contains(" 1 passed"), "no test is called {test}: {}", ran.stdout);
         print!("{}", ran.stdout);
         return;
     }
-    panic!(" namespaces of the kinds {kinds:?} may not be made here");
+    panic!("namespaces of the kinds {kinds:?} may not be made here");
 }

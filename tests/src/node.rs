@@ -63,7 +63,9 @@ impl Node {
 
     /// A node whose home was never made.
     pub fn unmade(name: &str) -> Self {
-        Self::unmade_on(&std::env::temp_dir(), name)
+        // On macOS it is behind a symbolic link, and the program reports resolved paths.
+        let temp = std::env::temp_dir();
+        Self::unmade_on(&if cfg!(unix) { temp.canonicalize().expect("a temporary directory") } else { temp }, name)
     }
 
     fn unmade_on(place: &Path, name: &str) -> Self {
@@ -201,11 +203,12 @@ impl Node {
         addresses.iter().find_map(port).expect("a daemon listens on TCP")
     }
 
-    /// Sends a signal by name, such as `TERM`, to the running daemon.
+    /// Sends a signal by name, such as `TERM`, to the running daemon. Needs Unix.
     #[track_caller]
     pub fn signal(&self, name: &str) {
-        let sent = Command::new("kill").arg(format!("-{name}")).arg(self.pid().to_string()).status();
-        assert!(sent.expect("kill(1) can be started").success(), "no signal could be sent to {}", self.name);
+        // The shell's builtin, because minimal systems have no kill(1).
+        let sent = Command::new("sh").arg("-c").arg(format!("kill -s {name} {}", self.pid())).status();
+        assert!(sent.expect("a shell").success(), "no signal could be sent to {}", self.name);
     }
 
     /// Waits for the daemon's process to end.
@@ -218,7 +221,11 @@ impl Node {
     /// Stops the daemon as a user would. It must end well.
     #[track_caller]
     pub fn stop(&mut self) {
-        self.signal("TERM");
+        if cfg!(unix) {
+            self.signal("TERM");
+        } else {
+            self.run(["down"]).ok();
+        }
         let status = self.ended();
         assert!(status.success(), "{} ended with {status}\n{}", self.name, self.logged());
     }
@@ -226,7 +233,11 @@ impl Node {
     /// Ends the daemon at once, as a crash would (SIGKILL).
     #[track_caller]
     pub fn kill(&mut self) {
-        self.signal("KILL");
+        if cfg!(unix) {
+            self.signal("KILL");
+        } else {
+            self.daemon.as_mut().expect("a daemon that is up").process.0.kill().expect("it is our child");
+        }
         self.ended();
     }
 
@@ -327,7 +338,7 @@ impl Node {
         answer
     }
 
-    /// Most memory the daemon ever had resident, bytes.
+    /// Most memory the daemon ever had resident, bytes. Needs Linux.
     #[track_caller]
     pub fn peak_memory(&self) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid())).expect("the daemon's process is there");

@@ -21,9 +21,12 @@ pub fn program() -> &'static Path {
         // target/<profile>/deps/<test>-<hash>
         let test = env::current_exe().expect("a test knows its own path");
         let profile_dir = test.ancestors().nth(2).expect("a test lies in target/<profile>/deps").to_owned();
-        let program = profile_dir.join("folklore");
+        let program = profile_dir.join("folklore").with_extension(env::consts::EXE_EXTENSION);
         if !is_fresh(&program) {
             build(&profile_dir);
+            // Cargo leaves the old time if it had nothing to do, and the next test would build again.
+            let touched = fs::File::options().append(true).open(&program);
+            let _ = touched.and_then(|file| file.set_modified(SystemTime::now()));
         }
         assert!(program.is_file(), "there is no {} after building it", program.display());
         program
@@ -77,7 +80,4 @@ fn build(profile_dir: &Path) {
         .status()
         .expect("cargo can be started");
     assert!(built.success(), "the folklore program does not build");
-    // Where nothing had to be done cargo leaves an old date, and the next test would ask again.
-    let touched = fs::File::options().append(true).open(profile_dir.join("folklore"));
-    let _ = touched.and_then(|file| file.set_modified(SystemTime::now()));
 }

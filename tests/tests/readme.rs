@@ -5,14 +5,13 @@
 
 use std::{
     fs,
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::Command,
 };
 
 use folklore_tests::{
     command::{bare, finish},
-    files::copy,
+    files::{copy, symlink},
     program::{program, workspace},
 };
 
@@ -131,6 +130,7 @@ fn a_broken_reference_is_noticed() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn documented_commands_print_what_the_pages_show() {
     let mut sessions: Vec<_> = pages().into_iter().map(|(page, text)| (page, steps(&text))).collect();
     sessions.retain(|(_, steps)| !steps.is_empty());

@@ -46,13 +46,16 @@ fn options_reach_the_daemon_and_are_never_ignored() {
     finish(start, None).ok();
     let status = node.json(["status"]);
     assert_eq!(status["listening"], json!([]));
-    let pid = status["pid"].to_string();
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
-    assert_eq!(stat.split(' ').nth(5), Some(pid.as_str()), "the daemon leads its own session");
+    if cfg!(target_os = "linux") {
+        let pid = status["pid"].to_string();
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
+        assert_eq!(stat.split(' ').nth(5), Some(pid.as_str()), "the daemon leads its own session");
+    }
     assert!(node.run(["up", "--detach", "--no-quic"]).code(1).one_line().contains("folklore down"));
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn the_daemon_keeps_none_of_its_callers_files() {
     let node = Node::new("job");
     let lock = node.scratch().join("job.lock");

@@ -4,13 +4,13 @@ use std::{
     collections::BTreeMap,
     fs::File,
     io::{BufWriter, Write},
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::Command,
 };
 
 use folklore_tests::{
     Node,
+    files::symlink,
     inputs::{hotel_file, hotel_run, lesson, write},
     node::text,
 };
@@ -58,6 +58,7 @@ fn skipped(answer: &Value) -> BTreeMap<String, Vec<(Option<String>, String)>> {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn each_bad_item_gets_one_clear_error_and_all_others_are_imported() {
     let node = Node::started("a");
     let dir = node.scratch().join("in");
@@ -186,9 +187,11 @@ fn each_bad_item_gets_one_clear_error_and_all_others_are_imported() {
     assert_eq!(ran.stderr.lines().filter(|line| line.contains("skipped")).count(), expected, "{}", ran.stderr);
     assert!(!ran.stderr.contains("panicked") && !node.logged().contains("panicked"), "{}", node.logged());
 
-    let peak = node.peak_memory();
-    println!("{expected} errors, {} runs, peak memory {} MiB", answer["runs"], peak >> 20);
-    assert!(peak < MOST_RESIDENT_BYTES, "the daemon needed {} MiB", peak >> 20);
+    if cfg!(target_os = "linux") {
+        let peak = node.peak_memory();
+        println!("{expected} errors, {} runs, peak memory {} MiB", answer["runs"], peak >> 20);
+        assert!(peak < MOST_RESIDENT_BYTES, "the daemon needed {} MiB", peak >> 20);
+    }
     // It lives on.
     node.teach(&lesson("north"));
     assert_eq!(node.json(["doctor", "--verify"])["ok"], true);
@@ -204,6 +207,7 @@ fn a_directory_that_holds_no_runs_is_not_passed_over_in_silence() {
 }
 
 #[test]
+#[cfg(target_os = "linux")] // Other systems refuse to create such a file.
 fn a_name_that_is_not_utf8_is_said_and_the_other_files_come() {
     use std::os::unix::ffi::OsStringExt;
     let node = Node::started("a");

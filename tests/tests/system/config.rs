@@ -68,6 +68,7 @@ fn a_key_file_does_not_follow_a_changed_url() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn errors_name_the_file_line_and_key_but_no_secret() {
     for (toml, expected) in [
         ("[network]\n\npeer = []", "3: network.peer: unknown setting; did you mean network.peers?"),

@@ -1,9 +1,10 @@
 //! A node under the restrictions of the shipped systemd unit and Helm chart.
 
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::fs;
 
 use folklore_tests::{
     Node,
+    files::set_mode,
     inputs::lesson,
     inside::{inside, is_inside},
     node::{join, same_root},
@@ -27,6 +28,7 @@ fn nodes_connect_when_proc_shows_only_processes() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn mapped_files_do_not_count_towards_the_memory_limit() {
     let mib = |node: &Node, field: &str| {
         let status = fs::read_to_string(format!("/proc/{}/status", node.pid())).unwrap();
@@ -43,15 +45,16 @@ fn mapped_files_do_not_count_towards_the_memory_limit() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_pre_shared_key_may_be_readable_by_its_group_only_if_it_was_provisioned() {
     let node = Node::new("pod");
     let key = node.data().join("swarm.key");
     fs::write(&key, format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", "ab".repeat(32))).unwrap();
     for mode in [0o640, 0o444, 0o460] {
-        fs::set_permissions(&key, PermissionsExt::from_mode(mode)).unwrap();
+        set_mode(&key, mode);
         assert!(node.run(["up", "--detach"]).code(2).one_line().contains("chmod 600"), "{mode:o}");
     }
-    fs::set_permissions(&key, PermissionsExt::from_mode(0o440)).unwrap();
+    set_mode(&key, 0o440);
     node.run(["up", "--detach"]).ok();
     assert_eq!(node.json(["status"])["network"]["private"], true);
 }

@@ -4,21 +4,16 @@
 use std::{
     collections::BTreeSet,
     fs::{self, File},
-    os::unix::{
-        fs::{FileExt, MetadataExt},
-        process::CommandExt,
-    },
+    io::{Read, Seek, SeekFrom, Write},
     path::Path,
     process::Command,
 };
 
 use folklore_tests::{
-    Link, Node, PATIENCE, Ran,
-    command::{bare, finish},
+    Link, Node, PATIENCE,
     inputs::{hotel_file, lesson},
     inside::{inside, is_inside},
     node::{join, text},
-    program::program,
     until,
 };
 use serde_json::json;
@@ -45,15 +40,15 @@ const DAMAGES: [Damage; 6] = [
         file.set_len(length / 2).expect("it can be cut");
     }),
     ("bits flipped all over", |store| {
-        let (file, length) = database(store);
+        let (mut file, length) = database(store);
         for n in 1..20 {
             let (at, mut byte) = (length * n / 20, [0]);
-            file.read_exact_at(&mut byte, at).expect("a byte");
-            file.write_all_at(&[byte[0] ^ 0x10], at).expect("a byte");
+            file.seek(SeekFrom::Start(at)).and_then(|_| file.read_exact(&mut byte)).expect("a byte");
+            file.seek(SeekFrom::Start(at)).and_then(|_| file.write_all(&[byte[0] ^ 0x10])).expect("a byte");
         }
     }),
     ("the first page overwritten", |store| {
-        database(store).0.write_all_at(&[0xa5; 4096], 0).expect("a page");
+        database(store).0.write_all(&[0xa5; 4096]).expect("a page");
     }),
     ("the database gone", |store| fs::remove_file(store.join("bank/db")).expect("it can be removed")),
     ("the count gone", |store| fs::remove_file(store.join("bank.count")).expect("it can be removed")),
@@ -111,21 +106,30 @@ fn a_damaged_bank_says_so_uses_no_number_twice_and_gets_everything_back_from_a_p
     }
 }
 
-/// `nobody`: neither root nor who runs the tests.
-const ANOTHER: u32 = 65_534;
-
-fn sh(script: &str, on: &Path) {
-    let ran = Command::new("sh").args(["-ec", script, "sh"]).arg(on).output().expect("a shell");
-    assert!(ran.status.success(), "{script}: {ran:?}");
-}
-
 #[test]
+#[cfg(unix)]
 fn a_home_that_this_user_may_not_use_is_one_clear_error_and_loses_nothing() {
+    use std::os::unix::{fs::MetadataExt, process::CommandExt};
+
+    use folklore_tests::{
+        Ran,
+        command::{bare, finish},
+        program::program,
+    };
+
+    /// `nobody`: neither root nor the user who runs the tests.
+    const ANOTHER: u32 = 65_534;
+
+    fn sh(script: &str, on: &Path) {
+        let ran = Command::new("sh").args(["-ec", script, "sh"]).arg(on).output().expect("a shell");
+        assert!(ran.status.success(), "{script}: {ran:?}");
+    }
+
     let mut node = Node::started("denied");
     let id = node.teach(&lesson("amber"));
     let file = hotel_file(node.scratch(), "desk.json", 0..1);
     // Root may do anything, so then another user tries, with a program where that user can get at it.
-    let is_root = fs::metadata("/proc/self").expect("this process").uid() == 0;
+    let is_root = fs::metadata(node.scratch()).expect("our own directory").uid() == 0;
     let copy = node.scratch().join("folklore");
     fs::copy(program(), &copy).expect("the program can be copied");
     let data = node.data().to_owned();

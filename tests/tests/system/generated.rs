@@ -23,6 +23,7 @@ fn the_committed_openapi_description_is_the_served_one() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn bash_completes_subcommands_and_flags() {
     let script = finish(folklore(["completions", "bash"]), None).ok().stdout;
     for (subcommand, typed, expected) in [("bank", "inv", "invite"), ("recall", "--ca", "--ca-file")] {

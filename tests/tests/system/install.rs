@@ -2,7 +2,6 @@
 
 use std::{
     fs,
-    os::unix::fs::{PermissionsExt, symlink},
     path::{Path, PathBuf},
     process::Command,
 };
@@ -10,6 +9,7 @@ use std::{
 use folklore_tests::{
     Node, PATIENCE, Ran,
     command::{bare, finish},
+    files::{assert_mode, set_mode, symlink},
     folklore,
     node::{join, same_root, text},
     program::workspace,
@@ -119,17 +119,18 @@ fn an_earlier_entry_is_updated_in_place_and_its_neighbours_stay() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn symlinks_and_permissions_are_kept() {
     let node = Node::unmade("data");
     let real = write(&node, "dotfiles/claude.json", "");
-    fs::set_permissions(&real, PermissionsExt::from_mode(0o640)).unwrap();
+    set_mode(&real, 0o640);
     fs::create_dir(node.scratch().join(".claude")).unwrap();
     symlink("../dotfiles/claude.json", node.scratch().join(CLAUDE)).unwrap();
     run(&node, &["install", "claude-code"]).ok();
     assert!(node.scratch().join(CLAUDE).is_symlink() && settings(&node, CLAUDE)["hooks"].is_object());
-    assert_eq!(fs::metadata(&real).unwrap().permissions().mode() & 0o777, 0o640);
+    assert_mode(&real, 0o640);
 
-    fs::set_permissions(&real, PermissionsExt::from_mode(0o440)).unwrap();
+    set_mode(&real, 0o440);
     assert!(run(&node, &["uninstall", "claude-code"]).code(1).one_line().contains("read-only"));
     assert_eq!(fs::read_dir(real.parent().unwrap()).unwrap().count(), 1, "a temporary file was left behind");
 }
@@ -155,6 +156,7 @@ fn unusable_settings_are_left_unchanged_with_the_reason() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn the_installed_command_survives_shell_characters_in_paths() {
     let node = Node::unmade("it's a \"$home\" `x` \\ ü");
     run(&node, &["install", "claude-code"]).ok();

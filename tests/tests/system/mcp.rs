@@ -4,7 +4,6 @@ use std::{
     ffi::OsStr,
     fs,
     io::{BufRead, BufReader, Lines, Write},
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::{ChildStdout, Command, Stdio},
 };
@@ -12,7 +11,7 @@ use std::{
 use folklore_tests::{
     Node,
     command::{KilledOnDrop, bare, finish},
-    files::copy,
+    files::{copy, symlink},
     folklore,
     inputs::write,
     node::text,
@@ -123,6 +122,7 @@ fn an_excluded_folder_is_also_known_from_a_variable_a_flag_or_the_working_direct
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_server_starts_the_daemon_after_its_program_was_upgraded() {
     let node = Node::new("upgraded");
     let [old, new, link] = ["1.0", "2.0", "folklore"].map(|name| node.scratch().join(name));
@@ -161,6 +161,7 @@ fn recall_says_how_many_lessons_did_not_fit() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_daemon_that_a_server_started_gets_the_users_keys_from_the_first_command_that_has_them() {
     let node = Node::new("keyless");
     let mut client = Client::start(server(program(), &node), json!({}));

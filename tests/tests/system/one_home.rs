@@ -87,6 +87,7 @@ fn a_notice_left_by_a_killed_daemon_misleads_nobody() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_signal_ends_the_daemon_well_and_takes_its_notice_back() {
     for signal in ["TERM", "INT"] {
         let mut node = Node::started("a");
@@ -101,6 +102,7 @@ fn a_signal_ends_the_daemon_well_and_takes_its_notice_back() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_signal_during_an_import_ends_it_between_files_and_loses_nothing_reported() {
     let mut node = Node::started("a");
     let files: Vec<_> =

@@ -249,6 +249,7 @@ fn queued_events_outlast_unusable_tokens_and_reach_only_their_bank() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn installed_commands_need_only_the_token_which_is_never_saved() {
     let setup = Setup::new();
     let install = || setup.run(&["install", "claude-code", "--url", &setup.url, "--json"]).ok().json();

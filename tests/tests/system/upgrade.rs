@@ -11,7 +11,7 @@ use std::{
 use folklore_tests::{
     Node, PATIENCE, Ran,
     command::finish,
-    files::files,
+    files::{files, set_mode},
     folklore,
     inputs::{lesson, write},
     node::text,
@@ -76,7 +76,7 @@ fn concurrent_commands_restart_an_older_daemon_once_with_its_flags_and_environme
     let node = Node::new("flags");
     let key = format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", "ab".repeat(32));
     let key = write(node.scratch(), "my key", key.as_bytes());
-    fs::set_permissions(key, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
+    set_mode(&key, 0o600);
     let mut up = folklore(["up", "--detach", "--psk", "my key", "--json", "--data", "flags"]);
     up.current_dir(node.scratch()).env("PWD", node.scratch()).env("FOLKLORE_NETWORK_NO_LISTEN", "true");
     finish(up, None).ok();
@@ -174,6 +174,7 @@ fn first_release() -> (String, mpsc::Receiver<Value>) {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn an_older_daemon_gets_what_it_understands_and_its_successor_the_rest() {
     let (address, accepted) = first_release();
     let mut node = Node::started("mixed");

@@ -1,8 +1,10 @@
 //! The dashboard's login links and sessions.
 
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::fs;
 
-use folklore_tests::{Node, PATIENCE, command::finish, door::Door, folklore, inputs::lesson, node::text, until};
+use folklore_tests::{
+    Node, PATIENCE, command::finish, door::Door, files::set_mode, folklore, inputs::lesson, node::text, until,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -103,11 +105,12 @@ fn other_hosts_and_origins_get_neither_the_page_nor_a_session() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn the_command_opens_the_browser_or_explains_the_tunnel() {
     let node = Node::started("fleet");
     let browser = node.scratch().join("browser");
     fs::write(&browser, "#!/bin/sh\necho \"$1\" > \"$0.url\"\n").unwrap();
-    fs::set_permissions(&browser, fs::Permissions::from_mode(0o700)).unwrap();
+    set_mode(&browser, 0o700);
     let [opened, printed] = [&browser, &node.scratch().join("missing")].map(|browser| {
         let mut command = folklore(["ui", "--data"]);
         command.arg(node.data()).env("BROWSER", browser);

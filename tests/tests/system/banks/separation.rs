@@ -47,6 +47,7 @@ fn a_pinned_default_survives_joins_and_the_loss_of_the_store() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn join_asks_on_a_terminal_before_it_moves_the_default() {
     let [club, mut me] = ["club", "me"].map(Node::started);
     let line = format!("'{}' --data '{}' bank join {}", program().display(), me.data().display(), club.ticket());

@@ -38,6 +38,7 @@ fn hook_command<'a>(files: &[PathBuf], events: &[&'a str]) -> (&'a str, String) 
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn installed_hook_commands_still_inject_a_fix() {
     let mut node = released_home(HOOKS_RELEASE);
     node.up();

@@ -1,12 +1,6 @@
 //! Backups, restores and copies of a home.
 
-use std::{
-    fs,
-    os::unix::fs::{PermissionsExt, symlink},
-    path::Path,
-    sync::mpsc,
-    thread,
-};
+use std::{fs, path::Path, sync::mpsc, thread};
 
 use folklore_tests::{
     Node,
@@ -39,7 +33,7 @@ fn a_backup_under_writes_restores_everything_acknowledged_before_it_began() {
         live.json(["backup", &file]);
         acknowledged
     });
-    assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
+    files::assert_mode(Path::new(&file), 0o600);
     assert_eq!(restored.json(["restore", &file])["node"], live.id());
     live.stop();
     restored.up();
@@ -120,7 +114,7 @@ fn a_copy_of_a_live_home_never_reaches_its_daemon_and_warns_about_forgetting() {
     assert_eq!(copy.json(["down"])["stopped"], false);
 
     let alias = live.scratch().join("alias");
-    symlink(live.data(), &alias).unwrap();
+    files::symlink(live.data(), &alias).unwrap();
     assert_eq!(call(&alias, ["forget", &id], None).ok().json()["erased"], true);
     live.stop();
     copy.up();

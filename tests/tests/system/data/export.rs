@@ -89,7 +89,7 @@ fn a_repeated_export_replaces_only_its_own_text() {
     fs::write(&agents, document + "Footer\n").unwrap();
     let own = folklore_tests::inputs::write(&Path::new(&skills).join("own"), "SKILL.md", b"Mine");
     let link = written[0].with_file_name(".SKILL.md.new");
-    std::os::unix::fs::symlink(&own, &link).unwrap();
+    files::symlink(&own, &link).unwrap();
     export();
     assert_eq!(fs::read(&own).unwrap(), b"Mine");
     fs::remove_file(link).unwrap();

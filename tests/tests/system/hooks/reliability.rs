@@ -44,6 +44,7 @@ fn wait_for_daemon(node: &Node) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_thousand_calls_twenty_at_a_time_leave_one_daemon_and_lose_no_step() {
     const MALFORMED: [&str; 5] = ["", "{", "[1]", "\0", r#"{"hook_event_name": "PostToolUse", "session_id": 7}"#];
     let node = Node::unmade("a");
@@ -68,6 +69,7 @@ fn a_thousand_calls_twenty_at_a_time_leave_one_daemon_and_lose_no_step() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_frozen_daemon_costs_no_step_no_lesson_and_no_secret() {
     let node = Node::started("a");
     Conversation::new(&node, "app").learn("zip");
@@ -109,6 +111,7 @@ fn a_full_disk_does_not_stall_the_agent() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn bad_arguments_and_an_endless_stdin_exit_with_zero() {
     let node = Node::unmade("a");
     let agent = Conversation::new(&node, "app");

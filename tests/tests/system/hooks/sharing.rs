@@ -74,6 +74,7 @@ fn execute(agent: &Conversation<'_>, command: &str, succeeds: bool) -> Reply {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn errors_fixed_at_one_site_during_an_outage_are_answered_at_the_other() {
     const PROMPT: &str = "Prepare the marmalade acquisition";
     let (mut a, mut b) = (Node::new("a"), Node::new("b"));

@@ -15,6 +15,7 @@ fn await_fix(conversation: &Conversation<'_>, library: &str) {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_holders_fix_reaches_the_cli_http_mcp_and_hooks() {
     let [holder, laptop] = ["holder", "laptop"].map(Node::started);
     let bank = holder.default_bank();

@@ -73,6 +73,7 @@ fn compare_shards_with_a_full_node(lessons: &[u8], queries: &[String]) {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
 fn four_shards_give_the_top_hit_of_one_full_node_also_while_a_holder_is_killed() {
     let (lessons, queries) = corpus();
     compare_shards_with_a_full_node(lessons.as_bytes(), &queries);
