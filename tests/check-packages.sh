@@ -4,16 +4,18 @@ set -euo pipefail
 
 usage() {
     cat >&2 << 'END'
-usage: tests/check-packages.sh [--dev] ROUTE...
+usage: tests/check-packages.sh [--dev] [--wheel FILE] ROUTE...
 
   contents   pack the crates without compiling; check sizes, licences and embedded files
   crates     cargo package --workspace, which compiles each packed crate
   cargo-git  cargo install --git, from HEAD
   wheel      build the wheel, then install and use it in an empty environment without Rust
+  archive    make the archive from the wheel, install it with the install scripts, and use it likewise
   pip-git    pip install from a git URL, from HEAD
   all        all of the above
 
---dev builds with the dev profile. All routes share CARGO_TARGET_DIR (default: target).
+--dev builds with the dev profile, and --wheel uses a wheel that is built already. MATURIN_PEP517_ARGS adds arguments,
+such as "--features local-embedder". All routes share CARGO_TARGET_DIR (default: target).
 END
     exit 2
 }
@@ -25,10 +27,12 @@ fail() {
 
 readonly MAX_CRATE_BYTES=$((10 * 1024 * 1024)) # the limit of crates.io
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
+caller=$PWD
+CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$root/target}
+[[ $CARGO_TARGET_DIR == /* ]] || CARGO_TARGET_DIR=$caller/$CARGO_TARGET_DIR
 export CARGO_TARGET_DIR
 cd "$root"
-url=file://$(realpath "$(git rev-parse --git-common-dir)")
+url=file://$(git rev-parse --path-format=absolute --git-common-dir)
 revision=$(git rev-parse HEAD)
 work=$(mktemp -d)
 
@@ -37,10 +41,11 @@ isolated() {
     local prefix=$1
     shift
     mkdir -p "$prefix/home"
-    (cd "$prefix/home" && env -i HOME="$prefix/home" PATH="$prefix/bin:$work/system" "$@")
+    (cd "$prefix/home" && env -i POWERSHELL_TELEMETRY_OPTOUT=1 HOME="$prefix/home" PATH="$prefix/bin:$work/system" "$@")
 }
 
 clean_up() {
+    [[ -z ${server:-} ]] || kill "$server" || true
     for program in "$work"/*/bin/folklore; do
         [[ ! -x $program ]] || isolated "${program%/bin/folklore}" folklore down > /dev/null 2>&1 || true
     done
@@ -50,6 +55,7 @@ trap clean_up EXIT
 
 mkdir "$work/system"
 ln -s /usr/bin/* "$work/system"
+[[ -L /bin ]] || ln -sf /bin/* "$work/system"
 rm -f "$work"/system/{cargo,rust,folklore}*
 
 # expect TEXT COMMAND...
@@ -60,7 +66,8 @@ expect() {
 }
 
 try_programs() {
-    expect "first run \`chmod +x build.sh\`" isolated "$1" folklore demo
+    ! isolated "$1" sh -c 'command -v cargo || command -v rustc' || fail "Rust is on the PATH"
+    expect "run \`sh tools/pull.sh\`" isolated "$1" folklore demo
     expect "Usage:" isolated "$1" folklore-sim --help
 }
 
@@ -98,13 +105,68 @@ check_cargo_git() {
     try_programs "$work/cargo"
 }
 
+build_wheel() {
+    [[ -z $wheel ]] || return 0
+    python3 -m venv "$work/builder"
+    "$work/builder/bin/pip" wheel --quiet --no-deps --wheel-dir "$work/dist" .
+    wheel=$(echo "$work"/dist/*.whl)
+}
+
 check_wheel() {
+    build_wheel
+    wc -c "$wheel"
     python3 -m venv "$work/wheel"
-    "$work/wheel/bin/pip" wheel --quiet --wheel-dir "$work/dist" .
-    wc -c "$work"/dist/folklore_memory-*.whl
-    isolated "$work/wheel" pip install --quiet --no-index --find-links "$work/dist" folklore-memory
+    "$work/wheel/bin/pip" download --quiet --dest "$work/wheels" "$wheel"
+    isolated "$work/wheel" pip install --quiet --no-index --find-links "$work/wheels" folklore-memory
     try_programs "$work/wheel"
     try_readme_example "$work/wheel"
+}
+
+# Serves $work/served on loopback, at $served.
+serve() {
+    mkdir "$work/served"
+    mkfifo "$work/server.out"
+    python3 -u -m http.server --bind 127.0.0.1 --directory "$work/served" 0 > "$work/server.out" 2> /dev/null &
+    server=$!
+    exec 3< "$work/server.out"
+    local port
+    read -r _ _ _ _ _ port _ <&3
+    served=http://127.0.0.1:$port
+}
+
+# try_installer PREFIX TARGET COMMAND...: COMMAND installs TARGET's archive into PREFIX/bin.
+try_installer() {
+    local prefix=$1 archive output
+    python3 deploy/release/package.py "$wheel" --target "$2" --url "$served" --out "$work/served"
+    archive=$(echo "$work/served/folklore-$2".*.sha256)
+    archive=${archive%.sha256}
+    shift 2
+    expect Installed isolated "$prefix" "$@"
+    expect Installed isolated "$prefix" "$@" # an upgrade
+    echo >> "$archive"
+    ! output=$(isolated "$prefix" "$@" 2>&1) || fail "$* installed a damaged archive"
+    [[ $output == *"checksum mismatch"* ]] || fail "$* did not report the damaged archive: $output"
+    rm "$archive"
+    ! isolated "$prefix" "$@" &> /dev/null || fail "$* succeeded without an archive"
+    [[ $(ls -A "$prefix/bin") == $'folklore\nfolklore-sim' ]] || fail "$* left: $(ls -A "$prefix/bin")"
+}
+
+check_archive() {
+    build_wheel
+    serve
+    local target pwsh
+    target=$(uname -m | sed s/arm64/aarch64/)-$([[ $OSTYPE == darwin* ]] && echo apple-darwin || echo unknown-linux-gnu)
+    try_installer "$work/archive" "$target" sh "$work/served/install.sh" "$work/archive/bin"
+    try_programs "$work/archive"
+    if pwsh=$(command -v pwsh); then
+        # The same programs in an archive with Windows's name and format.
+        try_installer "$work/pwsh" x86_64-pc-windows-msvc \
+            "$pwsh" -NoProfile -File "$work/served/install.ps1" -Directory "$work/pwsh/bin"
+        cmp "$work"/{archive,pwsh}/bin/folklore
+        echo "ok: install.ps1"
+    else
+        echo "skipped: install.ps1 needs pwsh"
+    fi
 }
 
 check_pip_git() {
@@ -115,17 +177,23 @@ check_pip_git() {
 }
 
 profile=release
+wheel=
 routes=()
-for argument; do
-    case $argument in
+while (($#)); do
+    case $1 in
         --dev) profile=dev ;;
-        all) routes+=(contents crates cargo-git wheel pip-git) ;;
-        contents | crates | cargo-git | wheel | pip-git) routes+=("$argument") ;;
+        --wheel)
+            shift
+            wheel=$(cd "$caller" && realpath "${1:-}") && [[ -f $wheel ]] || usage
+            ;;
+        all) routes+=(contents crates cargo-git wheel archive pip-git) ;;
+        contents | crates | cargo-git | wheel | archive | pip-git) routes+=("$1") ;;
         *) usage ;;
     esac
+    shift
 done
 ((${#routes[@]})) || usage
-export MATURIN_PEP517_ARGS="--profile $profile"
+export MATURIN_PEP517_ARGS="--profile $profile ${MATURIN_PEP517_ARGS:-}"
 
 for route in "${routes[@]}"; do
     "check_${route//-/_}"

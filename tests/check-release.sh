@@ -6,21 +6,71 @@ cd "$(dirname "$0")/.."
 
 # The first release speaks protocol 6 without any of the later capabilities.
 first_release=7ebee13
+part=${1:-all}
+[[ $part =~ ^(sync|upgrade|api|all)$ ]] || { echo "usage: $0 [sync|upgrade|api|all] [RELEASE]" >&2; exit 2; }
+target=${CARGO_TARGET_DIR:-target}
+# The releases share one target directory, so the dependencies that they have in common are built once. It is not the
+# checkout's, because cargo would take one version's crates for another's.
+shared=$(mkdir -p "$target/releases" && cd "$target/releases" && pwd)
+
+# cargo_on REVISION ARGUMENT...: runs cargo on a copy of a commit, or of the working tree if REVISION is "current".
+cargo_on() {
+    rm -rf "$shared/source"
+    mkdir "$shared/source"
+    # Cargo detects changes by file time, so -m must set it to now.
+    if [[ $1 == current ]]; then
+        git ls-files -co --exclude-standard | grep -vxFf <(git ls-files -d; echo) | tar -cT -
+    else
+        git archive "$1"
+    fi | tar -xm -C "$shared/source"
+    # With the same profiles, which end the manifest, equal dependencies are equal builds.
+    local manifest
+    manifest=$(sed '/^\[profile/,$d' "$shared/source/Cargo.toml" && sed -n '/^\[profile/,$p' Cargo.toml)
+    echo "$manifest" > "$shared/source/Cargo.toml"
+    (cd "$shared/source" && CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$shared/target cargo "${@:2}" --locked)
+}
+
+# Builds the release's program, unless an earlier run has.
+build_release() {
+    FOLKLORE_RELEASED_PROGRAM=$shared/folklore-$release
+    [[ ! -x $FOLKLORE_RELEASED_PROGRAM ]] || return 0
+    cargo_on "$release" build
+    mv "$shared/target/debug/folklore" "$FOLKLORE_RELEASED_PROGRAM"
+}
+
+# document REVISION DIRECTORY: writes the rustdoc JSON of every library.
+document() {
+    # JSON is unstable. A wrapper allows it for rustdoc alone, because build scripts watch RUSTC_BOOTSTRAP.
+    printf '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@"\n' > "$shared/rustdoc"
+    chmod +x "$shared/rustdoc"
+    rm -rf "$shared/target/doc" "$2"
+    RUSTDOC=$shared/rustdoc RUSTDOCFLAGS="-Zunstable-options --output-format=json --document-hidden-items --cap-lints=allow" \
+        cargo_on "$1" doc --workspace --exclude folklore-tests --lib --no-deps --all-features --document-private-items
+    mv "$shared/target/doc" "$2"
+}
+
+check_api() {
+    PATH=$PATH:$shared/tools/bin
+    command -v cargo-semver-checks > /dev/null || cargo install --locked --root "$shared/tools" cargo-semver-checks
+    # Another compiler may write another JSON format.
+    local released
+    released=$shared/api-$release-$(rustc -V | cut -d ' ' -f 2)
+    [[ -d $released ]] || document "$release" "$released"
+    [[ -n ${CURRENT_IS_DOCUMENTED:-} ]] || document current "$shared/api-current"
+    python3 tests/public_api.py "$released" "$shared/api-current"
+    echo "ok: the public API of $release is kept"
+}
+
 if (($# < 2)); then
     [[ -z ${FOLKLORE_RELEASED_PROGRAM:-} ]] || { echo "name the release of FOLKLORE_RELEASED_PROGRAM" >&2; exit 2; }
-    for release in "$first_release" e15f5ba; do tests/check-release.sh "${1:-all}" "$release"; done
-    exit
+    [[ $part != api && $part != all ]] || document current "$shared/api-current"
+    status=0
+    for release in "$first_release" e15f5ba; do
+        CURRENT_IS_DOCUMENTED=1 tests/check-release.sh "$part" "$release" || status=1
+    done
+    exit $status
 fi
 release=$2
-target=${CARGO_TARGET_DIR:-target}
-
-build_release() {
-    local source=$target/release-$release
-    mkdir -p "$source"
-    git archive "$release" | tar -x -C "$source"
-    (cd "$source" && cargo build --locked --target-dir target)
-    FOLKLORE_RELEASED_PROGRAM=$source/target/debug/folklore
-}
 
 old() { "$FOLKLORE_RELEASED_PROGRAM" --json --data "$scratch/old" "$@"; }
 new() { "$FOLKLORE_PROGRAM" --json --data "$scratch/new" "$@"; }
@@ -222,17 +272,4 @@ check_upgrade() {
     echo "ok: three nodes upgraded from $release with no ban; each has all $(cat "$scratch"/*.taught | wc -l) lessons"
 }
 
-check_api() {
-    # Named one by one, because cargo-semver-checks otherwise skips unpublished crates.
-    local crates=(-p folklore-protocol -p folklore-store -p folklore-node -p folklore-sim)
-    [[ $release == "$first_release" ]] || crates+=(-p folklore-fixes -p folklore-transformer)
-    cargo semver-checks --baseline-rev "$release" --release-type minor "${crates[@]}"
-}
-
-case $1 in
-    sync) check_sync ;;
-    upgrade) check_upgrade ;;
-    api) check_api ;;
-    all) check_sync; check_upgrade; check_api ;;
-    *) echo "usage: $0 [sync|upgrade|api|all] [RELEASE]" >&2; exit 2 ;;
-esac
+if [[ $part == all ]]; then check_sync; check_upgrade; check_api; else "check_$part"; fi

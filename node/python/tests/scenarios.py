@@ -1,11 +1,14 @@
 """Lessons and checks that the tests of the client and the adapters share."""
 
+import os
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from folklore_memory import Memory
+
+needs_unix = pytest.mark.skipif(os.name != "posix", reason="needs Unix")
 
 TASK = "Refund an order that was paid with two cards"
 ADVICE = {

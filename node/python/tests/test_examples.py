@@ -25,7 +25,9 @@ LOOPBACK_ONLY = "import pytest_socket; pytest_socket.socket_allow_hosts(['127.0.
 
 @pytest.mark.parametrize("source", SOURCES, ids=lambda source: source.name)
 def test_example_prints_its_lesson(source: Path, new_daemon: Callable[[], Daemon], tmp_path: Path) -> None:
-    code = source.read_text()
+    if source.name == "mini_agent.py" and os.name != "posix":
+        pytest.skip("needs Unix")
+    code = source.read_text(encoding="utf-8")
     if source.suffix == ".md":
         code = "\n".join(re.findall(r"```python\n(.*?)```", code, re.DOTALL))
     env = os.environ | {"FOLKLORE_DATA": str(new_daemon().home)}

@@ -16,7 +16,7 @@ import pytest
 
 from daemons import Daemon
 from folklore_memory import Memory, Recorder, RefusedError, Step, UnavailableError
-from scenarios import BUILD, ERROR, FIX, TASK, learn_fix, runs, warnings
+from scenarios import BUILD, ERROR, FIX, TASK, learn_fix, needs_unix, runs, warnings
 
 CRASH = """
 import os, signal, sys
@@ -28,6 +28,7 @@ with Memory(home=sys.argv[1]).run(sys.argv[2]) as run:
 """
 
 
+@needs_unix
 def test_a_killed_agent_resumes_once(daemon: Daemon, memory: Memory) -> None:
     assert subprocess.call([sys.executable, "-c", CRASH, daemon.home, TASK], timeout=120) == -signal.SIGKILL
     with memory.run(TASK) as run:
@@ -59,6 +60,7 @@ def test_resuming_by_name_fences_off_the_first_agent(memory: Memory) -> None:
     assert runs(memory) == [("unknown", 0)]
 
 
+@needs_unix
 def test_a_killed_daemon_is_restarted_and_the_run_goes_on(daemon: Daemon, memory: Memory) -> None:
     with Memory(home=daemon.home).run(TASK) as run:
         run.step("get_order 7", "paid")

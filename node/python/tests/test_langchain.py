@@ -21,7 +21,7 @@ from pydantic import Field
 from daemons import Daemon
 from folklore_memory import Memory
 from folklore_memory.langchain import FolkloreMiddleware, FolkloreRetriever
-from scenarios import BUILD, FIX, TASK, broken_project, runs, teach_refunds, warnings
+from scenarios import BUILD, FIX, TASK, broken_project, needs_unix, runs, teach_refunds, warnings
 
 Invoke = Callable[[Any, str], Any]
 THREAD = {"configurable": {"thread_id": "1"}}
@@ -62,6 +62,7 @@ def invoke(request: pytest.FixtureRequest) -> Invoke:
     return lambda agent, task: asyncio.run(agent.ainvoke({"messages": [task]}))
 
 
+@needs_unix
 def test_a_fix_learned_at_one_node_reaches_another(
     daemon: Daemon, peer: Daemon, tmp_path: Path, invoke: Invoke
 ) -> None:

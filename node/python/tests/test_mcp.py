@@ -20,6 +20,7 @@ from mcp.client.streamable_http import streamable_http_client
 from mcp.types import ListRootsResult, Root, TextContent, TextResourceContents
 
 from daemons import PROGRAM, Daemon, wait_for
+from scenarios import needs_unix
 
 ERROR = "ModuleNotFoundError: No module named 'tabulate'"
 TITLE = "Rotate the staging database password"
@@ -171,6 +172,7 @@ async def test_many_servers_start_one_daemon(new_daemon: Callable[[], Daemon]) -
     assert daemon.cli("list")["total"] == 10
 
 
+@needs_unix
 async def test_a_server_outlives_its_daemons(new_daemon: Callable[[], Daemon]) -> None:
     daemon = new_daemon()
     async with stdio(daemon) as client:

@@ -14,7 +14,10 @@ from minisweagent.models.test_models import DeterministicModel, make_output
 
 from daemons import Daemon, wait_for
 from folklore_memory import Memory
-from scenarios import BUILD, FIX, TASK, broken_project, runs, warnings
+from scenarios import BUILD, FIX, TASK, broken_project, needs_unix, runs, warnings
+
+# The agent runs POSIX shell commands.
+pytestmark = needs_unix
 
 SUBMIT = "echo COMPLETE_TASK_AND_SUBMIT_FINAL_OUTPUT"
 # The third command's parent process is the agent.

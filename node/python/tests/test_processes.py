@@ -8,7 +8,7 @@ import pytest
 
 from daemons import TIMEOUT, Daemon
 from folklore_memory import BadRequestError, Memory
-from scenarios import warnings
+from scenarios import needs_unix, warnings
 
 TITLES = ["Rotate nginx logs", "Vacuum postgres tables", "Renew the TLS certificate", "Drain a kubernetes node"]
 
@@ -20,6 +20,7 @@ def recall_repeatedly(memory: Memory, title: str, start: Barrier) -> None:
     memory.close()
 
 
+@needs_unix
 def test_forked_workers_get_their_own_answers(memory: Memory) -> None:
     for title in TITLES:
         memory.teach(title, "Follow the runbook.", task=title)
