@@ -13,6 +13,9 @@ RULES = {
     "store/.*": f"{ASYNC_IO}|(node|sim)/.*",
     "sim/.*": f"{ASYNC_IO}|node/.*",
     "node/.+": "node/",
+    "node/formats/": ASYNC_IO,
+    "node/models/": "libp2p.*",
+    "node/net/": "axum|reqwest|store/",
 }
 # The simulator's tests must be deterministic too.
 WITH_DEV_DEPENDENCIES = "sim/"

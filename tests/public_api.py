@@ -31,7 +31,7 @@ class Workspace:
 
     def inlined(self, root: str) -> Json:
         """A crate with every item that it refers to, transitively, as its own. All ids are renumbered."""
-        merged = self.crates[root] | {"index": {}, "paths": {}, "external_crates": {}}
+        merged: Json = self.crates[root] | {"index": {}, "paths": {}, "external_crates": {}}
         ids: dict[Hashable, int] = {}
         crate_ids: dict[str, int] = {}
         pending: list[tuple[str, int, int]] = []
