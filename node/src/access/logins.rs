@@ -7,7 +7,7 @@ use std::{collections::HashMap, sync::Arc};
 use parking_lot::Mutex;
 
 use super::policy::{Grant, Holder};
-use crate::api::{Answer, ApiError, DashboardSession, LoginLink, LoginLinkRequest, TimeMs};
+use crate::api::{Answer, ApiError, DashboardSession, Empty, LoginLink, LoginLinkRequest, TimeMs};
 
 const LINK_SECONDS: u64 = 5 * 60;
 const DEFAULT_SESSION_SECONDS: u64 = 12 * 3600;
@@ -22,7 +22,7 @@ struct Login {
 
 /// By the hash of their secret.
 #[derive(Default)]
-pub(super) struct Logins(Mutex<HashMap<blake3::Hash, Login>>);
+pub(crate) struct Logins(Mutex<HashMap<blake3::Hash, Login>>);
 
 impl Logins {
     pub fn create_link(&self, token: &Grant, request: &LoginLinkRequest) -> Answer<LoginLink> {
@@ -48,12 +48,17 @@ impl Logins {
         }
     }
 
+    pub fn log_out(&self, session: &Arc<Grant>) -> Answer<Empty> {
+        let refused = || ApiError::refused("not a session: use 'folklore token revoke'");
+        self.remove(session).then_some(Empty {}).ok_or_else(refused)
+    }
+
     /// Ends a login, and returns whether it existed.
-    pub fn remove(&self, grant: &Arc<Grant>) -> bool {
+    fn remove(&self, grant: &Arc<Grant>) -> bool {
         self.0.lock().extract_if(|_, login| Arc::ptr_eq(&login.grant, grant)).count() > 0
     }
 
-    pub fn grant(&self, secret: &[u8]) -> Option<Arc<Grant>> {
+    pub(super) fn grant(&self, secret: &[u8]) -> Option<Arc<Grant>> {
         self.0.lock().get(&blake3::hash(secret)).filter(|login| login.is_valid()).map(|login| login.grant.clone())
     }
 

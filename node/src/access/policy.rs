@@ -82,7 +82,7 @@ impl Action {
     }
 
     /// Whether the action reads stored lessons or runs and changes nothing.
-    pub(super) fn only_reads(self) -> bool {
+    pub(crate) fn only_reads(self) -> bool {
         matches!(self, Self::ReadBank | Self::Explain | Self::ReadSteps | Self::ReadConversations)
     }
 
@@ -158,10 +158,10 @@ impl Holder {
 
 /// The rights of a token, shared with its requests in flight so that revocation reaches them.
 #[derive(Debug)]
-pub(super) struct Grant {
-    pub scope: TokenScope,
-    pub holder: Holder,
-    pub is_local: bool,
+pub(crate) struct Grant {
+    pub(super) scope: TokenScope,
+    pub(super) holder: Holder,
+    pub(super) is_local: bool,
     bank: Option<BankId>,
     /// Shared by all holders.
     revoked: Arc<AtomicBool>,
@@ -169,36 +169,36 @@ pub(super) struct Grant {
 
 impl Grant {
     /// The rights of the per-start token.
-    pub fn local() -> Self {
+    pub(super) fn local() -> Self {
         Self { is_local: true, ..Self::lasting(TokenScope::Admin, None) }
     }
 
-    pub fn lasting(scope: TokenScope, bank: Option<BankId>) -> Self {
+    pub(super) fn lasting(scope: TokenScope, bank: Option<BankId>) -> Self {
         Self { scope, bank, holder: Holder::Token, is_local: false, revoked: Arc::default() }
     }
 
-    pub fn delegate(&self, holder: Holder) -> Self {
+    pub(super) fn delegate(&self, holder: Holder) -> Self {
         Self { holder, revoked: self.revoked.clone(), ..*self }
     }
 
-    pub fn has_same_token(&self, other: &Self) -> bool {
+    pub(super) fn has_same_token(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.revoked, &other.revoked)
     }
 
-    pub fn is_revoked(&self) -> bool {
+    pub(super) fn is_revoked(&self) -> bool {
         self.revoked.load(Ordering::SeqCst)
     }
 
-    pub fn revoke(&self) {
+    pub(super) fn revoke(&self) {
         self.revoked.store(true, Ordering::SeqCst);
     }
 
-    pub fn view(&self) -> View {
+    pub(super) fn view(&self) -> View {
         let short_ids = self.scope < TokenScope::Admin || !matches!(self.holder, Holder::Token);
         View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids }
     }
 
-    pub fn require(&self, action: Action) -> Answer<()> {
+    pub(super) fn require(&self, action: Action) -> Answer<()> {
         if self.is_revoked() {
             return Err(ApiError::refused("the token was revoked"));
         }

@@ -7,7 +7,7 @@ use crate::api::{Answer, ApiError};
 
 /// Pairs of a text and its replacement, both JSON-escaped.
 #[derive(Default)]
-pub(super) struct Substitutions(Vec<[String; 2]>);
+pub(crate) struct Substitutions(Vec<[String; 2]>);
 
 impl Substitutions {
     pub fn add(&mut self, from: &str, to: &str) {

@@ -10,8 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use super::policy::Grant;
 use crate::{
-    api::{Answer, ApiError, Check, CreatedToken, ErrorCode, TokenInfo},
+    api::{
+        Answer, ApiError, Check, CreatedToken, ErrorCode, TimeMs, TokenCreateRequest, TokenInfo, TokenRevokeRequest,
+    },
     config::home::{Home, HomeError},
+    memory::Services,
     sanitize::brief,
 };
 
@@ -67,7 +70,11 @@ impl Tokens {
         self.grants.read().get(&hash(secret)).cloned()
     }
 
-    pub(super) fn create(&self, info: TokenInfo, bank_id: Option<BankId>) -> Answer<CreatedToken> {
+    pub(crate) fn create(&self, services: &Services, request: TokenCreateRequest) -> Answer<CreatedToken> {
+        let bank = request.bank.map(|name| services.banks.resolve(Some(&name))).transpose()?;
+        let (bank, bank_id) = bank.map(|bank| (bank.name, bank.id)).unzip();
+        let created = TimeMs(services.ingest.now_ms());
+        let info = TokenInfo { name: request.name, scope: request.scope, bank, created };
         let mut stored = self.stored.lock();
         self.check_new_name(&stored, &info.name)?;
         if stored.len() >= MAX_TOKENS {
@@ -98,7 +105,7 @@ impl Tokens {
         self.problems.lock().push(Check::new("tokens", false, reason));
     }
 
-    pub(super) fn problems(&self) -> Vec<Check> {
+    pub(crate) fn problems(&self) -> Vec<Check> {
         self.problems.lock().clone()
     }
 
@@ -111,13 +118,13 @@ impl Tokens {
         Ok(())
     }
 
-    pub(super) fn list(&self) -> Vec<TokenInfo> {
+    pub(crate) fn list(&self) -> Vec<TokenInfo> {
         self.stored.lock().iter().chain(&*self.configured.lock()).map(|token| token.info.clone()).collect()
     }
 
     /// Disables the token first, so that a full disk cannot keep it alive.
-    pub(super) fn revoke(&self, name: &str) -> Answer<TokenInfo> {
-        let mut stored = self.stored.lock();
+    pub(crate) fn revoke(&self, request: &TokenRevokeRequest) -> Answer<TokenInfo> {
+        let (name, mut stored) = (request.name.as_str(), self.stored.lock());
         if let Some(token) = self.configured.lock().iter().find(|token| token.info.name == name) {
             self.disable(token);
             let message =

@@ -103,6 +103,11 @@ impl RecallRequest {
             run: None,
         }
     }
+
+    /// A caller who spells out the scope `local` reaches no peer, not even for a query-only bank.
+    pub(crate) fn with_explicit_scope(self) -> Self {
+        Self { deadline_ms: if self.scope == Scope::Local { Some(0) } else { self.deadline_ms }, ..self }
+    }
 }
 
 fn default_k() -> usize {

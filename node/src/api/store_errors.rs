@@ -1,6 +1,7 @@
 //! Maps storage errors to API error codes.
 
 use folklore_store::{
+    catalogue::FindError,
     error::{ReadError, WriteError},
     runs::log::RunError,
 };
@@ -10,6 +11,14 @@ use super::{ApiError, ErrorCode};
 impl From<ReadError> for ApiError {
     fn from(error: ReadError) -> Self {
         Self::failed(error.to_string())
+    }
+}
+
+/// The error for a lesson id prefix that matches no lesson, or several.
+pub(crate) fn unresolved(error: FindError) -> ApiError {
+    match error {
+        FindError::None(_) => ApiError::not_found(error.to_string()),
+        FindError::Several(..) => ApiError::bad_request(error.to_string()),
     }
 }
 

@@ -1,14 +1,10 @@
-//! `teach` with `supersedes`: stores a correction and retires the lesson that it replaces.
+//! Types and messages of `teach`, which may replace an earlier lesson.
 
-use folklore_protocol::Verdict;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::Error};
 use serde_json::{Map, Value};
 
-use super::{
-    Answer, ApiError, ErrorCode, LessonState, MemoryApi, RateRequest, ShowRequest, TeachRequest, TeachResponse,
-    WithdrawRequest,
-};
+use super::{ApiError, LessonState, TeachRequest, TeachResponse, WithdrawRequest};
 
 /// Request body of `teach`: a lesson, and the lesson that it replaces, if any.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -91,6 +87,12 @@ pub struct SupersedeResponse {
     pub warning: Option<String>,
 }
 
+impl SupersedeResponse {
+    pub(crate) fn of(taught: TeachResponse) -> Self {
+        Self { taught, superseded: None, bank: None, bank_name: None, warning: None }
+    }
+}
+
 /// The lesson that a `teach` request replaced.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -114,58 +116,22 @@ pub enum SupersedeEffect {
     Unchanged,
 }
 
-/// The correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
-pub(crate) async fn teach(memory: &impl MemoryApi, request: SupersedeRequest) -> Answer<SupersedeResponse> {
-    let SupersedeRequest { mut lesson, supersedes, episode: None } = request else {
-        return Err(ApiError::not_found("this memory keeps no episodes: give a title instead"));
-    };
-    let Some(prefix) = supersedes else {
-        return Ok(SupersedeResponse {
-            taught: memory.teach(lesson).await?,
-            superseded: None,
-            bank: None,
-            bank_name: None,
-            warning: None,
-        });
-    };
-    let old = memory.show(ShowRequest { limit: 0, ..ShowRequest::new(prefix) }).await?;
-    if lesson.bank.is_none() {
-        // As for any other write, a public bank is never chosen implicitly.
-        let banks = memory.bank_list().await?.banks;
-        if let Some(bank) = banks.iter().find(|bank| bank.public && bank.id == old.bank) {
-            return Err(ApiError::refused(format!(
-                "the old lesson is in the public bank '{}': name the bank for the correction with --bank",
-                bank.name
-            )));
-        }
-        lesson.bank = Some(old.bank);
-    }
-    let taught = memory.teach(lesson).await?;
-    let (id, new_id) = (old.lesson.id, taught.merged_into.as_ref().unwrap_or(&taught.id));
-    let effect = if id == *new_id || matches!(taught.state, Some(LessonState::Withdrawn | LessonState::Quarantined)) {
-        SupersedeEffect::Unchanged
-    } else {
-        retire(memory, &id, new_id).await.map_err(|error| {
-            ApiError::new(error.code, format!("lesson {new_id} was stored, but {id} was not superseded: {error}"))
-        })?
-    };
-    Ok(SupersedeResponse {
-        taught,
-        superseded: Some(SupersededLesson { id, effect }),
-        bank: None,
-        bank_name: None,
-        warning: None,
-    })
+/// The id of the lesson that takes the place of `old`. `None` if that is `old` itself, or cannot be recalled.
+pub(crate) fn successor<'a>(taught: &'a TeachResponse, old: &str) -> Option<&'a str> {
+    let id = taught.merged_into.as_ref().unwrap_or(&taught.id).as_str();
+    (id != old && !matches!(taught.state, Some(LessonState::Withdrawn | LessonState::Quarantined))).then_some(id)
 }
 
-async fn retire(memory: &impl MemoryApi, id: &str, successor: &str) -> Answer<SupersedeEffect> {
-    let reason = Some(format!("superseded by {successor}"));
-    match memory.withdraw(WithdrawRequest { id: id.into(), reason }).await {
-        Ok(response) if response.standing.state == LessonState::Withdrawn => Ok(SupersedeEffect::Withdrawn),
-        Err(error) if error.code != ErrorCode::Refused => Err(error),
-        _ => {
-            memory.rate(RateRequest { id: id.into(), verdict: Verdict::Hurt, run: None }).await?;
-            Ok(SupersedeEffect::RatedHurt)
-        }
-    }
+pub(crate) fn withdrawal(old: &str, successor: &str) -> WithdrawRequest {
+    WithdrawRequest { id: old.into(), reason: Some(format!("superseded by {successor}")) }
+}
+
+/// As for any other write, a public bank is never chosen implicitly.
+pub(crate) fn implicit_public_bank(name: &str) -> ApiError {
+    let remedy = "name the bank for the correction with --bank";
+    ApiError::refused(format!("the old lesson is in the public bank '{name}': {remedy}"))
+}
+
+pub(crate) fn not_retired(old: &str, successor: &str, error: &ApiError) -> ApiError {
+    ApiError::new(error.code, format!("lesson {successor} was stored, but {old} was not superseded: {error}"))
 }

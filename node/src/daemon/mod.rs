@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::provision::Provision;
 use crate::{
-    access::{Authority, Authorized, Tokens},
+    access::{Authority, Tokens},
     api::{Answer, ApiError, UpReady},
     config::{
         home::{DaemonNotice, Home, HomeError, HomeLock},
@@ -259,7 +259,7 @@ impl Daemon {
         let retention = tokio::spawn(retention.maintain(stop.clone()));
         let usage = tokio::spawn(memory.ingest().usage().clone().maintain(home.clone(), stop.clone()));
         let authority = Authority::new(memory.clone(), hooks, tokens, uploads);
-        let extra = crate::mcp::router::<Authorized<Memory>>();
+        let extra = crate::mcp::router();
         let server = tokio::spawn(http::Server { local, remote, token, authority, extra }.run(stop.clone()));
         home.write_daemon(&lock, &notice)?;
         let listening = handle.listening();

@@ -21,8 +21,12 @@ const MIN_BYTES_PER_SECOND: u32 = 8 * 1024;
 const MAX_LAG: Duration = Duration::from_secs(5);
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
+pub(super) type Reply = Result<Response, RequestError>;
+
 #[derive(Debug, thiserror::Error)]
-pub(super) enum BodyError {
+pub(super) enum RequestError {
+    #[error(transparent)]
+    Api(#[from] ApiError),
     #[error("the request is longer than {0} bytes, the limit: make it shorter")]
     TooLarge(usize),
     #[error("timed out reading the request body: send at least {MIN_BYTES_PER_SECOND} bytes per second")]
@@ -31,12 +35,13 @@ pub(super) enum BodyError {
     Broken(#[from] axum::Error),
 }
 
-impl From<BodyError> for Response {
-    fn from(error: BodyError) -> Self {
+impl From<RequestError> for Response {
+    fn from(error: RequestError) -> Self {
         let status = match error {
-            BodyError::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
-            BodyError::TooSlow => StatusCode::REQUEST_TIMEOUT,
-            BodyError::Broken(_) => StatusCode::BAD_REQUEST,
+            RequestError::Api(error) => return error_response(error),
+            RequestError::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
+            RequestError::TooSlow => StatusCode::REQUEST_TIMEOUT,
+            RequestError::Broken(_) => StatusCode::BAD_REQUEST,
         };
         reply_error(status, &ApiError::bad_request(error.to_string()))
     }
@@ -60,10 +65,10 @@ impl LimitedBody {
         Self { chunks, limit, declared, received: 0, patience: MAX_LAG }
     }
 
-    pub async fn chunk(&mut self) -> Result<Option<Bytes>, BodyError> {
+    pub async fn chunk(&mut self) -> Result<Option<Bytes>, RequestError> {
         self.check_size()?;
         let (Some(mut chunks), began) = (self.chunks.take(), Instant::now()) else { return Ok(None) };
-        let next = time::timeout(self.patience, chunks.next()).await.map_err(|_| BodyError::TooSlow)?;
+        let next = time::timeout(self.patience, chunks.next()).await.map_err(|_| RequestError::TooSlow)?;
         let Some(chunk) = next.transpose()? else { return Ok(None) };
         let earned = Duration::from_secs(chunk.len() as u64) / MIN_BYTES_PER_SECOND;
         self.patience = MAX_LAG.min(self.patience.saturating_sub(began.elapsed()) + earned);
@@ -72,7 +77,7 @@ impl LimitedBody {
         self.check_size().map(|()| Some(chunk))
     }
 
-    pub async fn read_all(mut self) -> Result<Vec<u8>, BodyError> {
+    pub async fn read_all(mut self) -> Result<Vec<u8>, RequestError> {
         let mut bytes = Vec::new();
         while let Some(chunk) = self.chunk().await? {
             bytes.extend_from_slice(&chunk);
@@ -80,9 +85,9 @@ impl LimitedBody {
         Ok(bytes)
     }
 
-    fn check_size(&self) -> Result<(), BodyError> {
+    fn check_size(&self) -> Result<(), RequestError> {
         let fits = self.declared <= self.limit as u64 && self.received <= self.limit;
-        if fits { Ok(()) } else { Err(BodyError::TooLarge(self.limit)) }
+        if fits { Ok(()) } else { Err(RequestError::TooLarge(self.limit)) }
     }
 }
 
@@ -114,6 +119,15 @@ fn json_object(bytes: &[u8]) -> Answer<&[u8]> {
     }
 }
 
+pub(super) fn to_json<R: Serialize>(response: &R) -> Answer<String> {
+    serde_json::to_string(response).map_err(|error| ApiError::failed(format!("cannot serialise the response: {error}")))
+}
+
+/// A successful response with this JSON text.
+pub(super) fn json_response(text: String) -> Response {
+    with_type(StatusCode::OK, "application/json", Body::from(text))
+}
+
 /// A successful JSON response.
 pub(super) fn reply<R: Serialize>(response: &R) -> Response {
     json(StatusCode::OK, response)
@@ -130,12 +144,9 @@ pub(super) fn reply_error(status: StatusCode, error: &ApiError) -> Response {
 }
 
 fn json<T: Serialize>(status: StatusCode, value: &T) -> Response {
-    match serde_json::to_vec(value) {
-        Ok(bytes) => with_type(status, "application/json", Body::from(bytes)),
-        Err(error) => {
-            tracing::error!(%error, "cannot serialise a response as JSON");
-            with_type(StatusCode::INTERNAL_SERVER_ERROR, "text/plain", Body::from("cannot serialise the response"))
-        }
+    match to_json(value) {
+        Ok(text) => with_type(status, "application/json", Body::from(text)),
+        Err(error) => with_type(StatusCode::INTERNAL_SERVER_ERROR, "text/plain", Body::from(error.message)),
     }
 }
 

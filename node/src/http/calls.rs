@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use axum::response::Response;
 use futures::future::BoxFuture;
 use tokio::sync::Semaphore;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tracing::Instrument;
 
-use super::body::error_response;
 use crate::api::{Answer, ApiError};
 
 /// Maximum number of concurrent calls per listener. Further calls get status 503.
@@ -35,13 +34,9 @@ impl Calls {
             let _slot = slot;
             call.await
         };
-        self.tasks.spawn(call).await.unwrap_or_else(|error| {
+        self.tasks.spawn(call.in_current_span()).await.unwrap_or_else(|error| {
             tracing::error!(%error, "a request handler panicked or was cancelled");
             Err(ApiError::failed("internal error; see the daemon's log"))
         })
-    }
-
-    pub async fn respond(&self, call: BoxFuture<'static, Answer<Response>>) -> Response {
-        self.run(call).await.unwrap_or_else(error_response)
     }
 }

@@ -1,4 +1,4 @@
-//! The dashboard's files, which are built in `node/dashboard`, and the routes that exist for it.
+//! The dashboard's files, which are built in `node/dashboard`.
 
 use axum::{
     body::Body,
@@ -7,11 +7,7 @@ use axum::{
     routing::{MethodRouter, get},
 };
 
-use super::{MAX_RECALL_BODY_BYTES, body::with_type, operation::Route};
-use crate::{
-    access::Action::{CreateLoginLink, LogIn, ReadBank, ReadSteps},
-    api::{Empty, MemoryApi},
-};
+use super::body::with_type;
 
 /// Path, media type and content.
 const FILES: [(&str, &str, &str); 5] = [
@@ -43,27 +39,4 @@ pub(super) fn files() -> impl Iterator<Item = (&'static str, MethodRouter)> {
     });
     // Relative, because a proxy may add a path prefix.
     files.into_iter().chain([("/ui", get(|| async { Redirect::temporary("ui/") }))])
-}
-
-pub(super) fn routes<M: MemoryApi>() -> Vec<Route<M>> {
-    vec![
-        Route::post("/v1/ui/link", CreateLoginLink, "Create a login code", |m, q| async move { m.login_link(&q) }),
-        Route::post(
-            "/v1/ui/login",
-            LogIn,
-            "Exchange a login code, sent as the token, for a session",
-            |m, _: Empty| async move { m.log_in() },
-        ),
-        Route::post("/v1/ui/logout", ReadBank, "End the calling session", |m, _: Empty| async move { m.log_out() }),
-        Route::post("/v1/stats", ReadBank, "Show usage statistics", |m, q| async move { m.stats(q).await }),
-        Route::post("/v1/search", ReadBank, "Recall without counting the hits as given", |m, q| async move {
-            m.search(q).await
-        })
-        .body_limit(MAX_RECALL_BODY_BYTES),
-        Route::post("/v1/list/recent", ReadBank, "List lessons, newest first", |m, q| async move {
-            m.recent_lessons(q).await
-        }),
-        Route::post("/v1/runs/recent", ReadBank, "List a page of runs", |m, q| async move { m.recent_runs(q).await }),
-        Route::post("/v1/runs/show", ReadSteps, "Show a run's steps", |m, q| async move { m.show_run(q).await }),
-    ]
 }

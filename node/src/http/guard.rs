@@ -13,19 +13,16 @@ use axum::{
 };
 
 use super::body::{discard, reply_error};
-use crate::{
-    access::Authorized,
-    api::{ApiError, MemoryApi},
-};
+use crate::api::ApiError;
 
-/// Returns the service for a valid token.
-pub(super) type Authenticate<M> = Arc<dyn Fn(&[u8]) -> Option<Authorized<M>> + Send + Sync>;
+/// Returns the caller that a valid token stands for.
+pub(super) type Authenticate<C> = Arc<dyn Fn(&[u8]) -> Option<C> + Send + Sync>;
 
-pub(super) struct Guard<M> {
+pub(super) struct Guard<C> {
     pub hosts: Hosts,
     /// Every other path needs a token, whether or not it has a route.
     pub public_paths: Vec<&'static str>,
-    pub authenticate: Authenticate<M>,
+    pub authenticate: Authenticate<C>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -56,8 +53,8 @@ impl From<Rejection> for Response {
     }
 }
 
-pub(super) async fn guard<M: MemoryApi>(
-    State(guard): State<Arc<Guard<M>>>,
+pub(super) async fn guard<C: Clone + Send + Sync + 'static>(
+    State(guard): State<Arc<Guard<C>>>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -70,8 +67,8 @@ pub(super) async fn guard<M: MemoryApi>(
     }
 }
 
-impl<M: MemoryApi> Guard<M> {
-    /// Adds the caller's service to the request's extensions.
+impl<C: Clone + Send + Sync + 'static> Guard<C> {
+    /// Adds the caller to the request's extensions.
     fn admit(&self, request: &mut Request) -> Result<(), Rejection> {
         self.hosts.check(request.headers())?;
         if !self.public_paths.contains(&request.uri().path()) {

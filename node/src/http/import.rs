@@ -3,6 +3,7 @@
 use std::{
     convert::Infallible,
     io,
+    path::MAIN_SEPARATOR,
     pin::pin,
     sync::{Arc, OnceLock},
 };
@@ -10,64 +11,104 @@ use std::{
 use axum::{
     body::{Body, Bytes},
     http::StatusCode,
-    response::Response,
 };
-use futures::{FutureExt, Stream, TryStreamExt, future::BoxFuture, stream};
-use tokio::sync::mpsc;
+use futures::{FutureExt, Stream, TryStreamExt, stream};
+use tokio::{io::AsyncBufRead, sync::mpsc};
 use tokio_util::{io::StreamReader, sync::CancellationToken};
+use tracing::Instrument;
 
 use super::{
-    body::{BodyError, LimitedBody, error_response, parse_json, with_type},
+    body::{Reply, RequestError, parse_json, with_type},
     calls::Calls,
     operation::Call,
 };
-use crate::api::{
-    Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, ImportResponse, MemoryApi,
-    PrivateImportRequest, ShardedImportRequest,
+use crate::{
+    access::Authorized,
+    api::{
+        Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, ImportResponse,
+        PrivateImportRequest, ShardedImportRequest,
+    },
+    ingest::upload::{Upload, read_manifest},
+    memory::ImportOptions,
 };
+
+type Events = mpsc::Sender<ImportEvent>;
 
 pub(super) const NDJSON: &str = "application/x-ndjson";
 /// Number of events buffered before a slow client applies backpressure to the import.
 const MAX_WAITING_EVENTS: usize = 16;
 
 /// Imports files that the daemon can read.
-pub(super) async fn paths<M: MemoryApi>(Call { caller, body, .. }: Call<M, LimitedBody>, calls: Calls) -> Response {
-    let request = match body.read_all().await {
-        Ok(body) => {
-            parse_json(&body).and_then(|request: ShardedImportRequest| check(&request.request).map(|()| request))
-        }
-        Err(error) => return error.into(),
-    };
-    start(calls, |events| async move { caller.import_paths(request?, events).await }.boxed()).await
+pub(super) async fn paths(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+    let request = parse(&body.read_all().await?)?;
+    start(calls, |events| async move { s.call(false, import(&s, request, events)).await }).await
 }
 
 /// Imports the files in the request body, once all of them have arrived.
-pub(super) async fn upload<M: MemoryApi>(Call { caller, body, .. }: Call<M, LimitedBody>, calls: Calls) -> Response {
+pub(super) async fn upload(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let mut body_error = None;
     let chunks = stream::try_unfold(body, |mut body| async { Ok(body.chunk().await?.map(|chunk| (chunk, body))) });
-    let chunks = chunks.map_err(|error: BodyError| {
+    let chunks = chunks.map_err(|error: RequestError| {
         body_error = Some(error);
         io::Error::from(io::ErrorKind::ConnectionAborted)
     });
-    let received = caller.receive_upload(pin!(StreamReader::new(chunks))).await;
-    match received {
-        Ok(upload) => start(calls, |events| async move { caller.import_upload(upload, events).await }.boxed()).await,
-        Err(error) => body_error.map_or_else(|| error_response(error), Response::from),
-    }
+    let staged = stage(&s, pin!(StreamReader::new(chunks))).await;
+    let upload = staged.map_err(|error| body_error.unwrap_or(error.into()))?;
+    start(calls, |events| import_staged(s, upload, events)).await
+}
+
+/// Runs a private import and returns its report without streaming.
+pub(super) fn private(s: &Authorized, request: PrivateImportRequest) -> Answer<ImportResponse> {
+    check(&request.to_import())?;
+    s.importer.import_private(&request)
+}
+
+/// Stages an upload, unless its bank is out of the caller's reach.
+async fn stage(s: &Authorized, mut body: impl AsyncBufRead + Unpin) -> Answer<Upload> {
+    let manifest = read_manifest(&mut body).await?;
+    let bank = manifest.bank.clone();
+    s.call(false, s.blocking(move |s| s.banks.resolve(bank.as_deref()).map(drop))).await?;
+    s.uploads.stage(manifest, body).await
+}
+
+/// Imports staged files, and reports them under the caller's names.
+async fn import_staged(s: Authorized, upload: Upload, events: Events) -> Answer<ImportReport> {
+    s.recheck()?;
+    let mut substitutions = s.substitutions();
+    upload.directories().iter().for_each(|dir| substitutions.add(&format!("{}{MAIN_SEPARATOR}", dir.display()), ""));
+    let (s, substitutions, (sender, mut received)) = (&s, &substitutions, mpsc::channel(1));
+    // Ending this loop drops the receiver, which cancels the import.
+    let forward = async move {
+        while let Some(event) = received.recv().await {
+            s.recheck()?;
+            if events.send(substitutions.apply(Ok(event))?).await.is_err() {
+                break;
+            }
+        }
+        Answer::Ok(())
+    };
+    let (imported, forwarded) = tokio::join!(import(s, upload.request(), sender), forward);
+    upload.remove().await;
+    substitutions.apply(forwarded.and(imported))
+}
+
+async fn import(s: &Authorized, request: ShardedImportRequest, events: Events) -> Answer<ImportReport> {
+    let options = ImportOptions { shard: request.shard, ..Default::default() };
+    s.blocking(move |s| s.importer.import(&request.request, &options, Some(&events))).await
 }
 
 /// Starts an import and streams its events. A failure before the first event is an ordinary error response; after that,
 /// the last line carries the result. A client disconnect or daemon shutdown closes the channel, which stops the import
 /// at the current file.
-async fn start(
-    calls: Calls,
-    import: impl FnOnce(mpsc::Sender<ImportEvent>) -> BoxFuture<'static, Answer<ImportReport>>,
-) -> Response {
+pub(super) async fn start<F>(calls: Calls, import: impl FnOnce(Events) -> F) -> Reply
+where
+    F: Future<Output = Answer<ImportReport>> + Send + 'static,
+{
     let (events, mut received) = mpsc::channel(MAX_WAITING_EVENTS);
-    let (import, stop) = (import(events.clone()), calls.stop.clone());
+    let (import, stop, tasks) = (import(events.clone()).boxed(), calls.stop.clone(), calls.tasks.clone());
     let notes = Arc::new(OnceLock::new());
     let final_notes = notes.clone();
-    calls.tasks.clone().spawn(async move {
+    let finish = async move {
         let ended = calls.run(import).await;
         let last = ended.map_or_else(ImportEvent::Error, |report| {
             final_notes.get_or_init(|| report.notes);
@@ -75,21 +116,21 @@ async fn start(
         });
         // The client may have disconnected.
         let _ = events.send(last).await;
-    });
+    };
+    tasks.spawn(finish.in_current_span());
     match received.recv().await {
-        Some(ImportEvent::Error(error)) => error_response(error),
-        Some(first) => with_type(StatusCode::OK, NDJSON, Body::from_stream(lines(first, received, stop, notes))),
-        None => error_response(ApiError::failed("the import ended without a result; see the daemon's log")),
+        Some(ImportEvent::Error(error)) => Err(error.into()),
+        Some(first) => Ok(with_type(StatusCode::OK, NDJSON, Body::from_stream(lines(first, received, stop, notes)))),
+        None => Err(ApiError::failed("the import ended without a result; see the daemon's log").into()),
     }
 }
 
-/// Runs a private import and returns its report without streaming.
-pub(super) async fn private<M: MemoryApi>(memory: M, request: PrivateImportRequest) -> Answer<ImportResponse> {
-    check(&request.to_import())?;
-    memory.import_private(request).await
+pub(super) fn parse(body: &[u8]) -> Answer<ShardedImportRequest> {
+    let request: ShardedImportRequest = parse_json(body)?;
+    check(&request.request).map(|()| request)
 }
 
-fn check(request: &ImportRequest) -> Result<(), ApiError> {
+pub(super) fn check(request: &ImportRequest) -> Answer<()> {
     if request.paths.is_empty() {
         return Err(ApiError::bad_request("no paths: name at least one file or directory"));
     }

@@ -4,11 +4,12 @@
 //! without parameters use `GET`, and imports stream one JSON event per line. Errors are
 //! `{"error":{"code":…,"message":…}}` with the matching HTTP status.
 //!
-//! A request passes through `connections`, then `guard`, which exchanges its token for an authorised service, and then
-//! its row of the table in `routes`.
+//! A request passes through `connections`, then `guard`, which exchanges its token for a caller, and then its row of
+//! the table in `routes`, which checks the caller's permission and calls a service.
 
 mod body;
 mod calls;
+mod compat;
 mod connections;
 mod dashboard;
 #[cfg(test)]
@@ -25,21 +26,18 @@ mod tests;
 mod token;
 mod transfer;
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, time::Duration};
 
-use axum::Router;
 use folklore_store::runs::log::MAX_STEP_BYTES;
 use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
 
+pub use compat::serve;
 pub(crate) use remote::RemoteListener;
+pub(crate) use routes::call;
 pub(crate) use server::Server;
 pub use token::Token;
 
-use crate::{
-    access::Authorized,
-    api::{ApiError, MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES, MemoryApi},
-};
+use crate::api::{ApiError, MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES};
 
 /// Body limit of `teach`. Fits the largest lesson with every character escaped.
 pub const MAX_TEACH_BYTES: usize = 64 * 1024;
@@ -85,17 +83,4 @@ pub async fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
         return Err(BindError::NotLoopback(address));
     }
     TcpListener::bind(address).await.map_err(|source| BindError::Io { address, source })
-}
-
-/// Serves requests until `stop` is cancelled, then gives in-flight calls a grace period to finish.
-pub async fn serve<M: MemoryApi>(
-    listener: TcpListener,
-    memory: M,
-    token: Token,
-    stop: CancellationToken,
-) -> io::Result<()> {
-    let owner = Authorized::standalone(memory);
-    let authenticate = move |secret: &[u8]| token.matches(secret).then(|| owner.clone());
-    server::Endpoint::loopback(listener, Arc::new(authenticate))?.serve(Router::new(), stop).await;
-    Ok(())
 }

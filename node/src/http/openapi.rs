@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     import::NDJSON,
-    operation::{Content, Operation},
+    operation::{Content, Operation, Route},
 };
 use crate::{access::Access, api::ErrorBody};
 
@@ -27,7 +27,7 @@ const ERRORS: [(u16, &str, &str); 9] = [
 
 const BINARY: &str = "application/octet-stream";
 
-pub(super) fn document(operations: &[Operation]) -> Value {
+pub(super) fn document(routes: &[Route]) -> Value {
     let settings = SchemaSettings::draft2020_12()
         .with(|settings| settings.definitions_path = "/components/schemas".into())
         .with_transform(RecursiveTransform(plain_description));
@@ -35,7 +35,7 @@ pub(super) fn document(operations: &[Operation]) -> Value {
     let mut requests = settings.clone().for_deserialize().into_generator();
     let mut responses = settings.for_serialize().into_generator();
     let mut paths = json!({});
-    for operation in operations {
+    for Route { operation, .. } in routes {
         let method = operation.method.as_str().to_lowercase();
         paths[operation.path][method] = describe(operation, &mut requests, &mut responses);
     }

@@ -1,215 +1,265 @@
-//! The route table, from which both the router and the OpenAPI description are built.
+//! The route table, from which the router, the OpenAPI description and the MCP tools' calls are all served.
+//!
+//! A row names the action that a caller must be permitted, and the service method that it calls. The functions below
+//! the table are for rows that read a header, or whose options need a further permission.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use axum::{
     body::Body,
-    http::{StatusCode, header},
+    http::{Extensions, HeaderMap, StatusCode, header},
     response::Response,
 };
 use futures::FutureExt;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
     MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
-    body::{error_response, parse_json, reply, with_type},
-    dashboard, import, openapi,
-    operation::{Call, Content, Handler, Operation, Route},
+    body::{Reply, error_response, parse_json, reply, with_type},
+    import, openapi,
+    operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
     transfer,
 };
 use crate::{
-    access::Action::{
-        self, Approve, Endorse, InspectNode, Invite, JoinBank, ManageBank, ManageJobs, ManageNode, ReadBank,
-        ReadServerPath, RecordRuns, WriteLessons,
+    access::{
+        Action::{
+            self, Approve, ChooseModel, CreateLoginLink, Endorse, EraseRuns, Explain, InspectNode, Invite, JoinBank,
+            LogIn, ManageBank, ManageJobs, ManageNode, ReadBank, ReadConversations, ReadServerPath, ReadSteps,
+            RecordRuns, WriteLessons,
+        },
+        Authorized, Caller,
     },
-    api::{self, Answer, ApiError, MemoryApi},
-    hooks::MAX_EVENT_BYTES,
-    memory::Memory,
+    api::{self, Answer, ApiError, Empty},
+    hooks::{self, MAX_EVENT_BYTES},
+    memory::retention::Retention,
     metrics::to_prometheus_text,
+    usage::Source,
 };
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-pub(super) fn table<M: MemoryApi>() -> Vec<Route<M>> {
-    [lessons(), runs(), learning(), transfer::routes(), sharing(), membership(), dashboard::routes(), administration()]
-        .into_iter()
-        .flatten()
-        .collect()
+pub(super) static TABLE: LazyLock<Vec<Route>> = LazyLock::new(|| {
+    let groups = [lessons, runs, learning, transfer::routes, sharing, membership, dashboard, administration];
+    groups.into_iter().flat_map(|group| group()).collect()
+});
+
+/// Calls the JSON route `/v1/{operation}` from within the daemon, and returns the body of its response.
+pub(crate) async fn call(caller: Caller, operation: &str, body: Vec<u8>) -> Answer<String> {
+    let route = TABLE.iter().find(|route| route.operation.path.strip_prefix("/v1/") == Some(operation));
+    route.ok_or_else(|| ApiError::not_found(format!("no operation {operation}")))?.call(caller, body).await
 }
 
-pub(super) fn operations() -> Vec<Operation> {
-    table::<Memory>().into_iter().map(|route| route.operation).collect()
-}
-
-fn lessons<M: MemoryApi>() -> Vec<Route<M>> {
+fn lessons() -> Vec<Route> {
     vec![
-        Route::new(
-            "/v1/recall",
-            "Find lessons for a task or an error",
-            Some(Content::json::<api::RecallRequest>()),
-            Content::json::<api::DetailedRecall>(),
-            Handler::Buffered(ReadBank, Box::new(|call| recall(call).boxed())),
-        )
-        .body_limit(MAX_RECALL_BODY_BYTES),
-        Route::post("/v1/context", ReadBank, "Select lessons for a prompt", |m, q| async move { m.context(q).await })
+        post_input::<api::RecallRequest, _, _>("/v1/recall", ReadBank, "Find lessons for a task or an error", recall)
             .body_limit(MAX_RECALL_BODY_BYTES),
-        Route::post("/v1/teach", WriteLessons, "Store a lesson", |m, q| async move { m.teach_superseding(q).await })
-            .body_limit(MAX_TEACH_BYTES),
-        Route::post(
-            "/v1/show",
-            ReadBank,
-            "Show a lesson and its claims",
-            |m, q| async move { m.show_detailed(q).await },
-        ),
-        Route::post("/v1/list", ReadBank, "List lessons", |m, q| async move { m.list(q).await }),
-        Route::post("/v1/rate", WriteLessons, "Rate a lesson", |m, q| async move { m.rate_in_bank(q).await }),
-        Route::post(
-            "/v1/withdraw",
-            WriteLessons,
-            "Retract a lesson",
-            |m, q| async move { m.withdraw_in_bank(q).await },
-        ),
-        Route::post(
-            "/v1/forget",
-            ManageNode,
-            "Erase a lesson's text",
-            |m, q| async move { m.forget_detailed(q).await },
-        ),
+        post("/v1/context", ReadBank, "Select lessons for a prompt", context).body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(q)).body_limit(MAX_TEACH_BYTES),
+        post("/v1/show", ReadBank, "Show a lesson and its claims", |s, q| s.lessons.show(q)),
+        post("/v1/list", ReadBank, "List lessons", |s, q| s.lessons.list(q)),
+        post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
+        post("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
+        post("/v1/forget", ManageNode, "Erase a lesson's text", |s, q| s.lessons.forget(&q)),
     ]
 }
 
-fn runs<M: MemoryApi>() -> Vec<Route<M>> {
+fn runs() -> Vec<Route> {
     vec![
-        Route::new(
-            "/v1/begin",
-            "Begin a run",
-            Some(Content::json::<api::BeginRequest>()),
-            Content::json::<api::BeginResponse>(),
-            Handler::Buffered(RecordRuns, Box::new(|call| begin(call).boxed())),
+        post_input::<api::BeginRequest, _, _>("/v1/begin", RecordRuns, "Begin a run", begin)
+            .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
+        post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
+        post("/v1/end", RecordRuns, "End a run and learn from it", |s, q| s.runs.end(q)),
+        post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
+        post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.hooks, &q)),
+        post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
+            s.history.erase(&s.hooks, q, s.require(EraseRuns))
+        }),
+        post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
+            Retention { ingest: s.ingest.clone(), hooks: s.hooks.clone() }.configure(&q)
+        }),
+        post_async("/v1/attempts", ReadBank, "List the runs of a task", |s, q| async move { s.attempts.list(q).await }),
+        post_async(
+            "/v1/refine",
+            RecordRuns,
+            "Build a self-review prompt",
+            |s, q| async move { s.attempts.refine(q).await },
         )
-        .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
-        Route::post("/v1/step", RecordRuns, "Record a step", |m, q| async move { m.step(q).await })
-            .body_limit(MAX_STEP_BODY_BYTES),
-        Route::post("/v1/end", RecordRuns, "End a run and learn from it", |m, q| async move { m.end_in_bank(q).await }),
-        Route::post("/v1/resume", RecordRuns, "Resume or take over a run", |m, q| async move { m.resume(q).await }),
-        Route::post("/v1/runs", ReadBank, "List runs", |m, q| async move { m.runs(q).await }),
-        Route::post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |m, q| async move {
-            m.drop_any_run(q).await
+        .watch_reads(true),
+        post("/v1/episodes/request", RecordRuns, "Ask a run's agent for a lesson", |s, q| {
+            s.attempts.lesson_request(&q)
         }),
-        Route::post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |m, q| async move {
-            m.retention(q).await
-        }),
-        Route::post("/v1/attempts", ReadBank, "List the runs of a task", |m, q| async move { m.attempts(q).await }),
-        Route::post("/v1/refine", RecordRuns, "Build a self-review prompt", |m, q| async move { m.refine(q).await }),
-        Route::post("/v1/episodes/request", RecordRuns, "Ask a run's agent for a lesson", |m, q| async move {
-            m.lesson_request(q).await
-        }),
-        Route::post("/v1/hook", RecordRuns, "Record a coding agent's event", |m, q| async move { m.hook(q).await })
-            .body_limit(MAX_EVENT_BYTES),
-        Route::get("/v1/hook/held", InspectNode, "List dangerous lessons", |m| async move { m.held_lessons().await }),
-        Route::post("/v1/hook/approve", Approve, "Approve a held lesson", |m, q| async move { m.approve(q).await }),
+        post("/v1/hook", RecordRuns, "Record a coding agent's event", hook).body_limit(MAX_EVENT_BYTES),
+        get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.hooks.approvals().list()).watch_reads(true),
+        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.hooks.approvals().set(&q)),
     ]
 }
 
-fn learning<M: MemoryApi>() -> Vec<Route<M>> {
+fn learning() -> Vec<Route> {
+    let events = Content::of::<api::ImportLine>(import::NDJSON);
     vec![
-        Route::new(
-            "/v1/import",
-            "Import files from the daemon's file system",
-            Some(Content::json::<api::ShardedImportRequest>()),
-            Content::of::<api::ImportLine>(import::NDJSON),
-            Handler::Streamed(ReadServerPath, |call, calls| import::paths(call, calls).boxed()),
-        ),
-        Route::new(
-            "/v1/import/upload",
-            "Import files from the request body",
-            Some(Content::of::<api::UploadManifest>("application/octet-stream")),
-            Content::of::<api::ImportLine>(import::NDJSON),
-            Handler::Streamed(WriteLessons, |call, calls| import::upload(call, calls).boxed()),
-        )
+        streamed("/v1/import", ReadServerPath, "Import files from the daemon's file system", events, |s, call| {
+            import::paths(s, call).boxed()
+        })
+        .request(Content::json::<api::ShardedImportRequest>()),
+        streamed("/v1/import/upload", WriteLessons, "Import files from the request body", events, |s, call| {
+            import::upload(s, call).boxed()
+        })
+        .request(Content::of::<api::UploadManifest>("application/octet-stream"))
         .body_limit(api::MAX_UPLOAD_BYTES),
-        Route::post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
-        Route::post("/v1/induce", WriteLessons, "Extract lessons from runs", |m, q| async move { m.induce(q).await }),
-        Route::post(
-            "/v1/induce/answer",
-            WriteLessons,
-            "Submit a model's answer to an induction prompt",
-            |m, q| async move { m.induce_answer(q).await },
-        )
-        .body_limit(MAX_ANSWER_BODY_BYTES),
-        Route::get("/v1/jobs", ReadBank, "List model jobs", |m| async move { m.jobs().await }),
-        Route::post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |m, q| async move { m.retry_jobs(q).await }),
-        Route::post("/v1/jobs/drop", ManageJobs, "Drop model jobs", |m, q| async move { m.drop_jobs(q).await }),
+        post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
+        post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce),
+        post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
+            .body_limit(MAX_ANSWER_BODY_BYTES),
+        get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.list())),
+        post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)),
+        post("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)),
     ]
 }
 
-fn sharing<M: MemoryApi>() -> Vec<Route<M>> {
+fn sharing() -> Vec<Route> {
     vec![
-        Route::get("/v1/banks", ReadBank, "List banks", |m| async move { m.bank_list_detailed().await }),
-        Route::post("/v1/bank/create", ManageNode, "Create a bank", |m, q: api::BankCreateRequest| async move {
-            m.bank_create(q.name, q.public).await
+        get("/v1/banks", ReadBank, "List banks", |s| s.banks.list()).watch_reads(false),
+        post("/v1/bank/create", ManageNode, "Create a bank", |s, q| s.banks.create(&q)),
+        post("/v1/bank/invite", Invite, "Create a ticket for a bank", |s, q| s.invitations.invite(&q)),
+        post("/v1/bank/join", JoinBank, "Join a bank", |s, q| s.joining.join(&q)),
+        post("/v1/bank/use", ManageNode, "Pin the default bank", |s, q| s.banks.pin(&q)),
+        post("/v1/bank/resolve", ReadBank, "Look up a bank", |s, q| s.banks.describe(&q)),
+        get("/v1/peers", InspectNode, "List peers", |s| s.peers.list()),
+        get("/v1/health", InspectNode, "Show each bank's peers and lag", |s| s.admin.health()),
+        post_async("/v1/sync", Action::Sync, "Sync with peers now", |s, q| async move { s.peers.sync(q).await }),
+        post("/v1/block", ManageNode, "Block or unblock a peer", |s, q| s.peers.block(&q)),
+    ]
+}
+
+fn membership() -> Vec<Route> {
+    vec![
+        post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| Ok(s.governance.members(&q)?.list())),
+        post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| Ok(s.governance.members(&q)?.policy())),
+        post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q| s.governance.set_policy(&q)),
+        post("/v1/bank/remove", ManageBank, "Remove a member", |s, q| s.governance.remove(&q)),
+        post("/v1/bank/admit", ManageBank, "Admit a node", |s, q| s.governance.admit(&q)),
+        post("/v1/bank/revoke", ManageBank, "Revoke an invitation", |s, q| s.governance.revoke(&q)),
+        post("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.joining.leave(&q)),
+        post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),
+        post("/v1/review", ReadBank, "List lessons to review", |s, q| s.review.queue(&q)),
+        post("/v1/endorse", Endorse, "Vouch for a lesson", |s, q| s.lessons.endorse(&q)),
+        post("/v1/dispute", WriteLessons, "Mark a lesson as wrong", |s, q| s.lessons.dispute(q)),
+    ]
+}
+
+fn dashboard() -> Vec<Route> {
+    vec![
+        post("/v1/ui/link", CreateLoginLink, "Create a login code", |s, q| s.logins.create_link(&s.grant, &q)),
+        post("/v1/ui/login", LogIn, "Exchange a login code, sent as the token, for a session", |s, _: Empty| {
+            s.logins.redeem(&s.grant)
         }),
-        Route::post("/v1/bank/invite", Invite, "Create a ticket for a bank", |m, q| async move { m.invite(q).await }),
-        Route::post("/v1/bank/join", JoinBank, "Join a bank", |m, q| async move { m.join(q).await }),
-        Route::post("/v1/bank/use", ManageNode, "Pin the default bank", |m, q| async move { m.bank_use(q).await }),
-        Route::post("/v1/bank/resolve", ReadBank, "Look up a bank", |m, q| async move { m.bank_resolve(q).await }),
-        Route::get("/v1/peers", InspectNode, "List peers", |m| async move { m.peers().await }),
-        Route::get("/v1/health", InspectNode, "Show each bank's peers and lag", |m| async move { m.health().await }),
-        Route::post("/v1/sync", Action::Sync, "Sync with peers now", |m, q| async move { m.sync(q).await }),
-        Route::post("/v1/block", ManageNode, "Block or unblock a peer", |m, q: api::BlockRequest| async move {
-            m.block(q.peer, q.blocked).await
+        post("/v1/ui/logout", ReadBank, "End the calling session", |s, _: Empty| s.logins.log_out(&s.grant))
+            .watch_reads(false),
+        post("/v1/stats", ReadBank, "Show usage statistics", stats),
+        post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
+            .body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/list/recent", ReadBank, "List lessons, newest first", |s, q| s.lessons.newest(q)),
+        post("/v1/runs/recent", ReadBank, "List a page of runs", |s, q| s.history.recent(&s.hooks, &q)),
+        post("/v1/runs/show", ReadSteps, "Show a run's steps", |s, q| {
+            s.history.show(&s.hooks, &q, s.require(ReadConversations))
         }),
     ]
 }
 
-fn membership<M: MemoryApi>() -> Vec<Route<M>> {
+fn administration() -> Vec<Route> {
+    let export = "Export Prometheus metrics, as OpenMetrics if the Accept header asks for it";
     vec![
-        Route::post("/v1/bank/members", ReadBank, "List members and invitations", |m, q| async move {
-            m.bank_members(q).await
+        public::<Health>("/healthz", "Check that the daemon is alive", |_| reply(&Health { ok: true })),
+        public::<Health>("/readyz", "Check that writes are accepted", ready),
+        public::<Map<String, Value>>("/openapi.json", "Describe this API", description),
+        streamed("/metrics", InspectNode, export, Content::of::<String>(PROMETHEUS_TEXT), |s, call| {
+            metrics(call, async move { s.call(false, s.blocking(|s| s.admin.metrics())).await }).boxed()
         }),
-        Route::post("/v1/bank/policy", ReadBank, "Show a bank's policy", |m, q| async move { m.bank_policy(q).await }),
-        Route::post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |m, q| async move {
-            m.bank_policy_set(q).await
-        }),
-        Route::post("/v1/bank/remove", ManageBank, "Remove a member", |m, q| async move { m.bank_remove(q).await }),
-        Route::post("/v1/bank/admit", ManageBank, "Admit a node", |m, q| async move { m.bank_admit(q).await }),
-        Route::post(
-            "/v1/bank/revoke",
-            ManageBank,
-            "Revoke an invitation",
-            |m, q| async move { m.bank_revoke(q).await },
-        ),
-        Route::post("/v1/bank/leave", ManageNode, "Leave a bank", |m, q| async move { m.bank_leave(q).await }),
-        Route::post("/v1/peers/drop", ManageNode, "Forget a peer", |m, q| async move { m.peers_drop(q).await }),
-        Route::post("/v1/review", ReadBank, "List lessons to review", |m, q| async move { m.review(q).await }),
-        Route::post("/v1/endorse", Endorse, "Vouch for a lesson", |m, q| async move { m.endorse(q).await }),
-        Route::post("/v1/dispute", WriteLessons, "Mark a lesson as wrong", |m, q| async move { m.dispute(q).await }),
+        get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status().map(api::StatusResponse::from))
+            .watch_reads(false),
+        post("/v1/doctor", ManageNode, "Run health checks", |s, q| s.admin.doctor(q, s.tokens.problems())),
+        get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
+        post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),
+        post("/v1/token/revoke", ManageNode, "Revoke a token", |s, q| s.tokens.revoke(&q)),
     ]
 }
 
-fn administration<M: MemoryApi>() -> Vec<Route<M>> {
-    vec![
-        Route::public::<Health>("/healthz", "Check that the daemon is alive", || reply(&Health { ok: true })),
-        Route::new("/readyz", "Check that writes are accepted", None, Content::json::<Health>(), Handler::Probe(ready)),
-        Route::public::<Map<String, Value>>("/openapi.json", "Describe this API", description),
-        Route::new(
-            "/metrics",
-            "Export Prometheus metrics, as OpenMetrics if the Accept header asks for it",
-            None,
-            Content::of::<String>(PROMETHEUS_TEXT),
-            Handler::Buffered(InspectNode, Box::new(|call| metrics(call).boxed())),
-        ),
-        Route::get("/v1/status", ReadBank, "Show the node's status", |m| async move {
-            m.status().await.map(api::StatusResponse::from)
-        }),
-        Route::post("/v1/doctor", ManageNode, "Run health checks", |m, q| async move { m.doctor(q).await }),
-        Route::get("/v1/tokens", ManageNode, "List tokens", |m| async move { m.token_list().await }),
-        Route::post("/v1/token/create", ManageNode, "Create a token", |m, q| async move { m.token_create(q).await }),
-        Route::post("/v1/token/revoke", ManageNode, "Revoke a token", |m, q| async move { m.token_revoke(q).await }),
-    ]
+/// A query that names a run records its results in that run.
+fn require_query(s: &Authorized, explain: bool, run: Option<&String>) -> Answer<()> {
+    explain.then_some(Explain).into_iter().chain(run.map(|_| RecordRuns)).try_for_each(|action| s.require(action))
+}
+
+async fn recall(s: Authorized, input: Input) -> Answer<api::DetailedRecall> {
+    #[derive(Deserialize)]
+    struct Explicit {
+        scope: Option<api::Scope>,
+    }
+    let request: api::RecallRequest = parse_json(&input.body)?;
+    require_query(&s, request.explain, request.run.as_ref())?;
+    let has_scope = parse_json::<Explicit>(&input.body)?.scope.is_some();
+    s.recall.answer(if has_scope { request.with_explicit_scope() } else { request }).await
+}
+
+async fn search(s: Authorized, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    require_query(&s, request.explain, request.run.as_ref())?;
+    s.memory.search(request).await
+}
+
+fn context(s: &Authorized, request: api::ContextRequest) -> Answer<api::ContextResponse> {
+    require_query(s, false, request.run.as_ref())?;
+    s.contexts.select(&request)
+}
+
+fn hook(s: &Authorized, event: hooks::Event) -> Answer<hooks::Reply> {
+    s.hooks.handle(s.confine(event)?)
+}
+
+async fn begin(s: Authorized, input: Input) -> Answer<api::BeginResponse> {
+    let (request, key) = (parse_json(&input.body)?, idempotency_key(&input.headers)?);
+    s.blocking(move |s| s.runs.begin(request, key.as_deref())).await
+}
+
+pub(super) fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {
+    match headers.get("idempotency-key").map(|key| key.to_str()) {
+        None => Ok(None),
+        Some(Ok(key)) if !key.is_empty() => Ok(Some(key.into())),
+        Some(_) => Err(ApiError::bad_request("the Idempotency-Key header must be non-empty ASCII text")),
+    }
+}
+
+async fn induce(s: Authorized, request: api::InduceRequest) -> Answer<api::InduceResponse> {
+    // Exhaustive, so that a new option must be classified here.
+    let api::ModelRequest { model, base_url, judge: _, procedures: _, prompt_bytes: _ } = &request.model;
+    if model.is_some() || base_url.is_some() {
+        s.require(ChooseModel)?;
+    }
+    s.inducer.induce(request).await
+}
+
+async fn induce_answer(s: Authorized, request: api::InduceAnswerRequest) -> Answer<api::InduceAnswerResponse> {
+    s.inducer.induce_answer(request).await
+}
+
+fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
+    // An error line is part of a step, and needs the same permission.
+    let sources = [(Source::Query, ReadSteps), (Source::Run, ReadSteps), (Source::Conversation, ReadConversations)];
+    let sources: Vec<_> = sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect();
+    let bank = s.banks.search_filter(request.bank.as_deref())?;
+    s.ingest.usage().report(s.ingest.catalogue(), bank, request.days.unwrap_or(api::DEFAULT_STATS_DAYS), &sources)
+}
+
+/// Responds with the OpenMetrics text that `encode` returns, in the format that the client accepts.
+pub(super) async fn metrics(call: Call, encode: impl Future<Output = Answer<String>> + Send + 'static) -> Reply {
+    let text = call.calls.run(encode.boxed()).await?;
+    let mut accepted = call.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    Ok(if accepted.any(|types| types.contains("application/openmetrics-text")) {
+        with_type(StatusCode::OK, OPEN_METRICS, text.into())
+    } else {
+        with_type(StatusCode::OK, PROMETHEUS_TEXT, to_prometheus_text(&text).into())
+    })
 }
 
 /// Response of `/healthz` and `/readyz`.
@@ -219,47 +269,19 @@ struct Health {
     ok: bool,
 }
 
-/// A request that spells out the scope `local` reaches no peer, not even for a query-only bank.
-async fn recall<M: MemoryApi>(Call { caller, body, .. }: Call<M, Vec<u8>>) -> Answer<Response> {
-    #[derive(serde::Deserialize)]
-    struct Explicit {
-        scope: Option<api::Scope>,
-    }
-    let request = parse_json(&body)?;
-    Ok(reply(&match parse_json::<Explicit>(&body)?.scope {
-        Some(_) => caller.recall_detailed(request).await?,
-        None => caller.recall_unscoped(request).await?,
-    }))
-}
+/// A request extension that tells whether the node should be sent traffic. Without it, the node always should.
+#[derive(Clone)]
+pub(super) struct Readiness(pub Arc<dyn Fn() -> bool + Send + Sync>);
 
-async fn begin<M: MemoryApi>(Call { caller, headers, body }: Call<M, Vec<u8>>) -> Answer<Response> {
-    let request = parse_json(&body)?;
-    Ok(reply(&match headers.get("idempotency-key").map(|key| key.to_str()) {
-        None => caller.begin(request).await?,
-        Some(Ok(key)) if !key.is_empty() => caller.begin_idempotent(request, key.into()).await?,
-        Some(_) => return Err(ApiError::bad_request("the Idempotency-Key header must be non-empty ASCII text")),
-    }))
-}
-
-fn description() -> Response {
-    static JSON: LazyLock<String> = LazyLock::new(|| openapi::document(&operations()).to_string());
-    with_type(StatusCode::OK, "application/json", Body::from(JSON.as_str()))
-}
-
-fn ready(is_ready: bool) -> Response {
-    if is_ready {
+fn ready(extensions: &Extensions) -> Response {
+    if extensions.get::<Readiness>().is_none_or(|is_ready| is_ready.0()) {
         reply(&Health { ok: true })
     } else {
         error_response(ApiError::unavailable("writes are suspended: run 'folklore doctor'"))
     }
 }
 
-async fn metrics<M: MemoryApi>(Call { caller, headers, .. }: Call<M, Vec<u8>>) -> Answer<Response> {
-    let text = caller.metrics().await?;
-    let mut accepted = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    Ok(if accepted.any(|types| types.contains("application/openmetrics-text")) {
-        with_type(StatusCode::OK, OPEN_METRICS, text.into())
-    } else {
-        with_type(StatusCode::OK, PROMETHEUS_TEXT, to_prometheus_text(&text).into())
-    })
+fn description(_: &Extensions) -> Response {
+    static JSON: LazyLock<String> = LazyLock::new(|| openapi::document(&TABLE).to_string());
+    with_type(StatusCode::OK, "application/json", Body::from(JSON.as_str()))
 }

@@ -13,20 +13,21 @@ use axum::{
 use tokio::{net::TcpListener, time};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
 
 use super::{
     MAX_RECALL_BODY_BYTES, RemoteListener, STOP_GRACE, Token,
-    body::{LimitedBody, error_response, reply_error},
+    body::{LimitedBody, Reply, error_response, reply_error},
     calls::Calls,
     connections::{self, Limits},
     dashboard,
     guard::{self, Authenticate, Guard, Hosts},
-    operation::Readiness,
-    routes,
+    operation::Route,
+    routes::{Readiness, TABLE},
 };
 use crate::{
     access::{Access, Authority},
-    api::{ApiError, MemoryApi},
+    api::ApiError,
 };
 
 /// The daemon's HTTP server.
@@ -36,7 +37,7 @@ pub(crate) struct Server {
     /// The per-start token.
     pub token: Token,
     pub authority: Authority,
-    /// Routes of other protocols. They find the caller's `Authorized<Memory>` in the request's extensions.
+    /// Routes of other protocols. They find the `Caller` in the request's extensions.
     pub extra: Router,
 }
 
@@ -44,49 +45,52 @@ impl Server {
     /// Serves until `stop` is cancelled, then gives in-flight calls a grace period to finish.
     pub(crate) async fn run(self, stop: CancellationToken) -> io::Result<()> {
         let Self { local, remote, token, authority, extra } = self;
-        let owner = authority.owner();
-        let probed = authority.clone();
-        let readiness = Readiness(Arc::new(move || probed.is_ready()));
+        let (owner, probed) = (authority.owner(), authority.clone());
+        let readiness = Extension(Readiness(Arc::new(move || probed.is_ready())));
+        let router = router(Route::handle).layer(readiness).merge(extra.layer(middleware::from_fn(buffer_body)));
         let lasting: Authenticate<_> = Arc::new(move |secret| authority.authenticate(secret));
         let remote = remote.map(|RemoteListener { listener, tls, hosts }| {
             let (hosts, lasting) = (Hosts::Remote { names: hosts, tls: tls.is_some() }, lasting.clone());
             let authenticate: Authenticate<_> = Arc::new(move |secret| lasting(secret).filter(|it| !it.is_local()));
-            Endpoint { listener, tls, hosts, limits: Limits::remote(), authenticate, readiness: readiness.clone() }
-                .serve(extra.clone(), stop.clone())
+            Endpoint { listener, tls, hosts, limits: Limits::remote(), authenticate }
+                .serve(router.clone(), stop.clone())
         });
         let any_token = move |secret: &[u8]| if token.matches(secret) { Some(owner.clone()) } else { lasting(secret) };
-        let local = Endpoint { readiness, ..Endpoint::loopback(local, Arc::new(any_token))? }.serve(extra, stop);
+        let local = Endpoint::loopback(local, Arc::new(any_token))?.serve(router, stop);
         futures::future::join_all(remote.into_iter().chain([local])).await;
         Ok(())
     }
 }
 
-/// One listener and its rules.
-pub(super) struct Endpoint<M> {
+/// One listener and its rules. Requests reach their route with the caller `C` in their extensions.
+pub(super) struct Endpoint<C> {
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
     hosts: Hosts,
     limits: Limits,
-    authenticate: Authenticate<M>,
-    readiness: Readiness,
+    authenticate: Authenticate<C>,
 }
 
-impl<M: MemoryApi> Endpoint<M> {
-    pub fn loopback(listener: TcpListener, authenticate: Authenticate<M>) -> io::Result<Self> {
+impl<C: Clone + Send + Sync + 'static> Endpoint<C> {
+    pub fn loopback(listener: TcpListener, authenticate: Authenticate<C>) -> io::Result<Self> {
         let hosts = Hosts::Loopback { port: listener.local_addr()?.port() };
-        Ok(Self {
-            listener,
-            tls: None,
-            hosts,
-            limits: Limits::default(),
-            authenticate,
-            readiness: Readiness(Arc::new(|| true)),
-        })
+        Ok(Self { listener, tls: None, hosts, limits: Limits::default(), authenticate })
     }
 
-    pub async fn serve(self, extra: Router, stop: CancellationToken) {
+    pub async fn serve(self, mut router: Router, stop: CancellationToken) {
+        let public = TABLE.iter().filter(|route| route.operation.access == Access::Public);
+        let mut public_paths: Vec<_> = public.map(|route| route.operation.path).collect();
+        for (path, file) in dashboard::files() {
+            public_paths.push(path);
+            router = router.route(path, file);
+        }
+        let guard = Arc::new(Guard { hosts: self.hosts, public_paths, authenticate: self.authenticate });
         let calls = Calls::new(stop.clone());
-        let router = router(self.hosts, self.authenticate, &calls, extra).layer(Extension(self.readiness));
+        let router = router
+            .fallback(unknown_route)
+            .method_not_allowed_fallback(wrong_method)
+            .layer(middleware::from_fn_with_state(guard, guard::guard::<C>))
+            .layer(Extension(calls.clone()));
         connections::serve(self.listener, self.tls, router, stop, self.limits).await;
         calls.tasks.close();
         if time::timeout(STOP_GRACE, calls.tasks.wait()).await.is_err() {
@@ -95,24 +99,18 @@ impl<M: MemoryApi> Endpoint<M> {
     }
 }
 
-fn router<M: MemoryApi>(hosts: Hosts, authenticate: Authenticate<M>, calls: &Calls, extra: Router) -> Router {
-    let (mut router, mut public_paths) = (extra.layer(middleware::from_fn(buffer_body)), Vec::new());
-    for route in routes::table::<M>() {
-        let path = route.operation.path;
-        public_paths.extend((route.operation.access == Access::Public).then_some(path));
+/// Routes each row of the table to `handle`.
+pub(super) fn router<F>(handle: fn(&'static Route, Request, Calls) -> F) -> Router
+where
+    F: Future<Output = Reply> + Send + 'static,
+{
+    TABLE.iter().fold(Router::new(), |router, route| {
         let method = if route.operation.method == Method::GET { MethodFilter::GET } else { MethodFilter::POST };
-        let (route, calls) = (Arc::new(route), calls.clone());
-        router = router.route(path, routing::on(method, move |request: Request| route.handle(request, calls)));
-    }
-    for (path, file) in dashboard::files() {
-        public_paths.push(path);
-        router = router.route(path, file);
-    }
-    let guard = Arc::new(Guard { hosts, public_paths, authenticate });
-    router
-        .fallback(unknown_route)
-        .method_not_allowed_fallback(wrong_method)
-        .layer(middleware::from_fn_with_state(guard, guard::guard::<M>))
+        let respond = move |Extension(calls): Extension<Calls>, request: Request| async move {
+            handle(route, request, calls).instrument(route.span()).await.unwrap_or_else(Response::from)
+        };
+        router.route(route.operation.path, routing::on(method, respond))
+    })
 }
 
 /// Applies the size and time limits to routes outside the table.

@@ -6,6 +6,7 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     task::JoinHandle,
 };
+use tokio_util::sync::CancellationToken;
 
 use super::{double::*, *};
 use crate::api::ImportEvent;

@@ -6,22 +6,25 @@ use std::{
     time::Duration,
 };
 
-use axum::{body::Body, http::StatusCode, response::Response};
+use axum::{body::Body, http::StatusCode};
 use futures::{FutureExt, StreamExt, stream};
-use serde::de::DeserializeOwned;
 use tokio::{io::AsyncWriteExt, runtime::Handle, sync::mpsc};
 use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
 
 use super::{
-    body::{LimitedBody, error_response, parse_json, reply, with_type},
+    body::{Reply, parse_json, reply, with_type},
     calls::Calls,
     import::NDJSON,
-    operation::{Call, Content, Handler, Route},
+    operation::{Call, Content, Route, streamed},
 };
 use crate::{
-    access::{Action, Authorized, Download},
-    api::{self, Answer, MemoryApi},
-    transfer::cannot,
+    access::{
+        Action::{BackUp, ReadBank, UseBundles},
+        Authorized,
+    },
+    api::{self, Answer},
+    transfer::{backup, bundle, cannot, export::Export},
 };
 
 const BUNDLE: &str = "application/vnd.folklore.bundle";
@@ -31,41 +34,24 @@ const QUEUED_CHUNKS: usize = 4;
 /// A client that reads nothing for this long is dropped: it holds a thread, and a backup delays compaction.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
-pub(super) fn routes<M: MemoryApi>() -> Vec<Route<M>> {
+pub(super) fn routes() -> Vec<Route> {
+    let back_up = "Download a backup of the home, including its private key";
+    let (lines, report) = (Content::of::<api::ExportLine>(NDJSON), Content::json::<api::BundleReport>());
     vec![
-        Route::new(
-            "/v1/export",
-            "Export lessons",
-            Some(Content::json::<api::ExportRequest>()),
-            Content::of::<api::ExportLine>(NDJSON),
-            Handler::Streamed(Action::ReadBank, |call, calls| requested(call, calls, Download::Export, NDJSON).boxed()),
-        ),
-        Route::new(
-            "/v1/bundle/write",
-            "Download a bank's signed records",
-            Some(Content::json::<api::BundleRequest>()),
-            binary(BUNDLE),
-            Handler::Streamed(Action::UseBundles, |call, calls| {
-                requested(call, calls, Download::Bundle, BUNDLE).boxed()
-            }),
-        ),
-        Route::new(
-            "/v1/bundle/read",
-            "Admit the records of a bundle",
-            Some(binary(BUNDLE)),
-            Content::json::<api::BundleReport>(),
-            Handler::Streamed(Action::UseBundles, |call, calls| {
-                read_bundle(call, calls).map(|result| result.unwrap_or_else(error_response)).boxed()
-            }),
-        )
+        streamed("/v1/export", ReadBank, "Export lessons", lines, |s, call| export(s, call).boxed())
+            .request(Content::json::<api::ExportRequest>()),
+        streamed("/v1/bundle/write", UseBundles, "Download a bank's signed records", binary(BUNDLE), |s, call| {
+            write_bundle(s, call).boxed()
+        })
+        .request(Content::json::<api::BundleRequest>()),
+        streamed("/v1/bundle/read", UseBundles, "Admit the records of a bundle", report, |s, call| {
+            read_bundle(s, call).boxed()
+        })
+        .request(binary(BUNDLE))
         .body_limit(api::MAX_BUNDLE_BYTES),
-        Route::new(
-            "/v1/backup",
-            "Download a backup of the home, including its private key",
-            None,
-            binary(BACKUP),
-            Handler::Streamed(Action::BackUp, |call, calls| send(call.caller, calls, Download::Backup, BACKUP).boxed()),
-        ),
+        streamed("/v1/backup", BackUp, back_up, binary(BACKUP), |s, call| {
+            send(s, call.calls, BACKUP, false, |s, out| backup::write(&s.banks.home, s.ingest.store(), out)).boxed()
+        }),
     ]
 }
 
@@ -73,46 +59,49 @@ fn binary(media_type: &'static str) -> Content {
     Content { media_type, schema: |_| schemars::json_schema!({"type": "string", "format": "binary"}) }
 }
 
-async fn requested<M: MemoryApi, Q: DeserializeOwned>(
-    call: Call<M, LimitedBody>,
-    calls: Calls,
-    download: fn(Q) -> Download,
-    media_type: &'static str,
-) -> Response {
-    match call.body.read_all().await.map(|body| parse_json(&body).map(download)) {
-        Ok(Ok(download)) => send(call.caller, calls, download, media_type).await,
-        Ok(Err(error)) => error_response(error),
-        Err(error) => error.into(),
-    }
+async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+    let request: api::ExportRequest = parse_json(&body.read_all().await?)?;
+    let write = move |s: &Authorized, out: &mut dyn Write| {
+        let bank = s.banks.resolve(request.bank.as_deref())?;
+        let (trusted, banks) = (bank.id, if request.bank.is_some() { vec![bank] } else { s.banks.all() });
+        Export { ingest: &s.ingest, approvals: s.hooks.approvals(), request: &request, banks, trusted }.write(out)
+    };
+    send(s, calls, NDJSON, true, write).await
 }
 
-/// A failure before the first chunk is an ordinary error response. A later one aborts the response, so that no client
-/// can take a partial download for a whole one.
-async fn send<M: MemoryApi>(
-    caller: Authorized<M>,
+async fn write_bundle(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+    let api::BundleRequest { bank } = parse_json(&body.read_all().await?)?;
+    send(s, calls, BUNDLE, false, move |s, out| bundle::write(&s.ingest, &s.banks.resolve(bank.as_deref())?, out)).await
+}
+
+/// Streams what `write` writes on a blocking thread. A failure before the first chunk is an ordinary error response. A
+/// later one aborts the response, so that no client can take a partial download for a whole one.
+async fn send(
+    s: Authorized,
     calls: Calls,
-    download: Download,
     media_type: &'static str,
-) -> Response {
+    watch_reads: bool,
+    write: impl FnOnce(&Authorized, &mut dyn Write) -> Answer<()> + Send + 'static,
+) -> Reply {
     let (chunks, mut received) = mpsc::channel(QUEUED_CHUNKS);
-    let sink =
+    let mut sink =
         Sink { buffer: Vec::new(), chunks: chunks.clone(), runtime: Handle::current(), stop: calls.stop.clone() };
-    let (action, producer) = (download.action(), caller.clone());
-    calls.tasks.clone().spawn(async move {
-        if let Err(error) = calls.run(async move { producer.download(download, sink).await }.boxed()).await {
+    let write =
+        move |s: &Authorized| write(s, &mut sink).and_then(|()| sink.flush().map_err(cannot("send the response")));
+    let (producer, tasks) = (s.clone(), calls.tasks.clone());
+    let download = async move { producer.call(watch_reads, producer.blocking(write)).await }.boxed();
+    let finish = async move {
+        if let Err(error) = calls.run(download).await {
             // The client may have disconnected.
             let _ = chunks.send(Err(error)).await;
         }
-    });
-    let first = received.recv().await;
-    if let Some(Err(error)) = first {
-        return error_response(error);
-    }
-    let chunks = stream::iter(first).chain(stream::poll_fn(move |cx| received.poll_recv(cx))).map(move |chunk| {
-        // The token may have been revoked since.
-        caller.require(action).and(chunk).inspect_err(|error| tracing::warn!(%error, "a download failed"))
-    });
-    with_type(StatusCode::OK, media_type, Body::from_stream(chunks))
+    };
+    tasks.spawn(finish.in_current_span());
+    let first = received.recv().await.transpose()?.map(Ok);
+    let chunks = stream::iter(first).chain(stream::poll_fn(move |cx| received.poll_recv(cx)));
+    let chunks = chunks
+        .map(move |chunk| s.recheck().and(chunk).inspect_err(|error| tracing::warn!(%error, "a download failed")));
+    Ok(with_type(StatusCode::OK, media_type, Body::from_stream(chunks)))
 }
 
 /// Feeds a response from a blocking thread, with backpressure.
@@ -141,19 +130,14 @@ impl Write for Sink {
 }
 
 /// The bundle is spooled to disk, so that its checksum is verified before any record is admitted.
-async fn read_bundle<M: MemoryApi>(
-    Call { caller, mut body, .. }: Call<M, LimitedBody>,
-    calls: Calls,
-) -> Answer<Response> {
-    let (mut file, failed) = (tokio::fs::File::from_std(caller.bundle_file()?), cannot("receive the bundle"));
-    loop {
-        match body.chunk().await {
-            Ok(Some(chunk)) => file.write_all(&chunk).await.map_err(&failed)?,
-            Ok(None) => break,
-            Err(error) => return Ok(error.into()),
-        }
+async fn read_bundle(s: Authorized, Call { mut body, calls, .. }: Call) -> Reply {
+    let failed = cannot("receive the bundle");
+    let mut file = tokio::fs::File::from_std(tempfile::tempfile_in(s.banks.home.dir()).map_err(&failed)?);
+    while let Some(chunk) = body.chunk().await? {
+        file.write_all(&chunk).await.map_err(&failed)?;
     }
     file.flush().await.map_err(&failed)?;
     let file = file.into_std().await;
-    calls.run(async move { Ok(reply(&caller.read_bundle(file).await?)) }.boxed()).await
+    let read = move |s: &Authorized| bundle::read(&s.ingest, &file, |id| s.banks.resolve(Some(id)));
+    Ok(reply(&calls.run(async move { s.call(false, s.blocking(read)).await }.boxed()).await?))
 }

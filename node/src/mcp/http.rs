@@ -13,8 +13,20 @@ use rmcp::transport::streamable_http_server::{
 };
 use serde::Deserialize;
 
-use super::Server;
-use crate::api::MemoryApi;
+use super::{Backend, Operation, Server};
+use crate::{
+    access::Caller,
+    api::{Answer, ApiError},
+};
+
+/// A tool has exactly the rights of the routes that it calls.
+impl Backend for Caller {
+    async fn execute<Q: Operation>(&self, request: Q) -> Answer<Q::Response> {
+        let failed = |error| ApiError::failed(format!("cannot convert the JSON of {}: {error}", Q::PATH));
+        let body = serde_json::to_vec(&request).map_err(failed)?;
+        serde_json::from_str(&crate::http::call(self.clone(), Q::PATH, body).await?).map_err(failed)
+    }
+}
 
 // A misspelt parameter must not send lessons to the default bank.
 #[derive(Deserialize)]
@@ -23,13 +35,13 @@ struct Options {
     bank: Option<String>,
 }
 
-/// The `/mcp` route. A middleware must check Host, Origin and token, and add the caller's `M` to the request.
-pub(crate) fn router<M: MemoryApi>() -> Router {
-    Router::new().route("/mcp", any(handle::<M>))
+/// The `/mcp` route. A middleware must check Host, Origin and token, and add the [`Caller`] to the request.
+pub(crate) fn router() -> Router {
+    Router::new().route("/mcp", any(handle))
 }
 
-async fn handle<M: MemoryApi>(
-    Extension(memory): Extension<M>,
+async fn handle(
+    Extension(caller): Extension<Caller>,
     Query(Options { bank }): Query<Options>,
     request: Request,
 ) -> Response {
@@ -37,7 +49,7 @@ async fn handle<M: MemoryApi>(
         .with_legacy_session_mode(false)
         .with_json_response(true)
         .disable_allowed_hosts();
-    let server = move || Ok(Server::new(memory.clone(), bank.clone()));
+    let server = move || Ok(Server::new(caller.clone(), bank.clone()));
     let service = StreamableHttpService::new(server, Arc::new(NeverSessionManager::default()), config);
     service.handle(request).await.into_response()
 }

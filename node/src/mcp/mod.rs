@@ -1,7 +1,7 @@
 //! The Model Context Protocol server. See `docs/mcp.md`.
 //!
 //! The tools (`lessons`, `runs`) turn arguments into API requests, and responses into short text. They keep no state
-//! and reach the API through a [`Backend`]: directly in the daemon, and over HTTP in `folklore mcp`.
+//! and reach the API through a [`Backend`]: the route table in the daemon, and HTTP in `folklore mcp`.
 
 mod backend;
 mod http;

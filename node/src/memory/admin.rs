@@ -7,47 +7,45 @@ mod secrets;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
-use folklore_protocol::AuthorId;
-use folklore_store::{bank::Store, catalogue::Catalogue, redact::RULES_VERSION};
-use parking_lot::{Mutex, MutexGuard};
+use folklore_store::redact::RULES_VERSION;
+use parking_lot::Mutex;
 
 pub use self::recovery::Opening;
-use super::{banks::Banks, embedders::Embedders, jobs::Jobs, peers::Peers};
+use super::{banks::Banks, blocking::wait, embedders::Embedders, jobs::Jobs, peers::Peers};
 use crate::{
     api::{self, Answer, ApiError},
-    config::home::Home,
     engine::Snapshot,
     induction::Induction,
     metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
     network::{NetworkHandle, Route},
 };
 
-pub(super) struct Admin {
-    pub me: AuthorId,
-    pub home: Home,
-    pub store: Store,
-    pub catalogue: Arc<Catalogue>,
-    pub network: NetworkHandle,
-    pub metrics: Arc<Metrics>,
-    pub induction: Arc<Induction>,
-    pub banks: Arc<Banks>,
-    pub peers: Arc<Peers>,
-    pub embedders: Arc<Embedders>,
-    pub jobs: Arc<Jobs>,
-    pub http: SocketAddr,
-    pub opening: Opening,
-    pub verifying: Mutex<Option<api::Verifying>>,
+pub(crate) struct Admin {
+    pub(super) network: NetworkHandle,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) induction: Arc<Induction>,
+    pub(super) banks: Arc<Banks>,
+    pub(super) peers: Arc<Peers>,
+    pub(super) embedders: Arc<Embedders>,
+    pub(super) jobs: Arc<Jobs>,
+    pub(super) http: SocketAddr,
+    pub(super) opening: Opening,
+    pub(super) verifying: Arc<Mutex<Option<api::Verifying>>>,
 }
 
 impl Admin {
-    pub fn status(&self, snapshot: &Snapshot) -> api::Status {
-        let status = self.node_status(snapshot);
+    fn snapshot(&self) -> Answer<Snapshot> {
+        Ok(wait(self.banks.engine.snapshot())?)
+    }
+
+    pub fn status(&self) -> Answer<api::Status> {
+        let status = self.node_status(&self.snapshot()?);
         if self.banks.view.bank.is_none() {
-            return status;
+            return Ok(status);
         }
         // Every field is listed, so that a new one is not revealed by default.
         let api::JobsResponse { waiting, failed, .. } = self.jobs.list();
-        api::Status {
+        Ok(api::Status {
             node: status.node,
             version: status.version,
             pid: status.pid,
@@ -65,25 +63,25 @@ impl Admin {
             storage: api::StorageInfo::default(),
             traffic: api::Traffic::default(),
             network: api::NetworkInfo::default(),
-        }
+        })
     }
 
     fn node_status(&self, snapshot: &Snapshot) -> api::Status {
         let counters = self.network.counters();
         api::Status {
-            node: self.me.to_string(),
+            node: self.banks.me.to_string(),
             version: env!("CARGO_PKG_VERSION").into(),
-            data: self.home.dir().display().to_string(),
+            data: self.banks.home.dir().display().to_string(),
             pid: std::process::id(),
             http: self.http.to_string(),
             listening: self.network.listening(),
-            banks: self.banks.list(snapshot),
+            banks: self.banks.infos(snapshot),
             peers: self.peers.peer_infos(snapshot, &counters),
             embedder: self.embedders.active(),
             jobs: self.job_counts(),
             embedding: self.embedders.external(),
             induction: self.jobs.induction_info(),
-            recovery: recovery::report(&self.store, &self.opening, snapshot).map(|recovery| recovery.lines),
+            recovery: recovery::report(&self.banks.store, &self.opening, snapshot).map(|recovery| recovery.lines),
             storage: self.storage(),
             redaction: api::RedactionInfo { rules_version: RULES_VERSION },
             traffic: api::Traffic { bytes_in: counters.total.bytes_in, bytes_out: counters.total.bytes_out },
@@ -102,13 +100,9 @@ impl Admin {
         }
     }
 
-    fn verifying(&self) -> MutexGuard<'_, Option<api::Verifying>> {
-        self.verifying.lock()
-    }
-
     fn storage(&self) -> api::StorageInfo {
-        let upkeep = self.store.upkeep();
-        let stopped = self.store.writable().err().map(|error| match &upkeep.resume_failed {
+        let upkeep = self.banks.store.upkeep();
+        let stopped = self.banks.store.writable().err().map(|error| match &upkeep.resume_failed {
             Some(again) => format!("{error} (tried again: {again})"),
             None => error.to_string(),
         });
@@ -120,29 +114,30 @@ impl Admin {
             rewrite_failed: upkeep.rewrite_failed,
             stopped,
             resumed: upkeep.resumed,
-            unreadable: self.store.unreadable(),
-            verifying: *self.verifying(),
+            unreadable: self.banks.store.unreadable(),
+            verifying: *self.verifying.lock(),
         }
     }
 
     fn health_sample(&self, snapshot: &Snapshot) -> Answer<HealthSample> {
-        let api::NetworkHealth { mut banks, duplicate_identities, .. } = self.health(snapshot)?;
+        let api::NetworkHealth { mut banks, duplicate_identities, .. } = self.health_at(snapshot)?;
         // Labels are limited, and alerts need the banks in trouble.
         banks.sort_by_key(|bank| (bank.problem.is_none(), bank.known_peers == 0));
         let sample = |health: api::BankHealth| {
             let id = health.id.parse().ok()?;
-            let lessons = self.catalogue.lesson_count(&id) as u64;
+            let lessons = self.banks.catalogue.lesson_count(&id) as u64;
             Some(BankSample { label: bank_label(&health.name, &id), lessons, health })
         };
         Ok(HealthSample {
             banks: banks.into_iter().filter_map(sample).take(MAX_BANK_LABELS).collect(),
             duplicate_identities: duplicate_identities.len() as u64,
-            writable: self.store.writable().is_ok(),
-            store_bytes: self.store.upkeep().file_bytes,
+            writable: self.banks.store.writable().is_ok(),
+            store_bytes: self.banks.store.upkeep().file_bytes,
         })
     }
 
-    pub fn metrics(&self, snapshot: &Snapshot) -> Answer<String> {
+    pub fn metrics(&self) -> Answer<String> {
+        let snapshot = &self.snapshot()?;
         self.metrics.health.set(self.health_sample(snapshot)?);
         let mut peers = BTreeMap::from([("connected", 0), ("away", 0), ("barred", 0)]);
         for peer in &snapshot.peers {
@@ -167,7 +162,7 @@ impl Admin {
         }
         let mut banks: Vec<(String, u64, u64)> = Vec::new();
         let mut others = (0, 0);
-        for bank in self.store.banks() {
+        for bank in self.banks.store.banks() {
             let Some(view) = snapshot.banks.get(&bank.id) else { continue };
             let (records, missing) = (view.records as u64, view.missing as u64);
             if banks.len() < MAX_BANK_LABELS {

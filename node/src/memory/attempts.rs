@@ -1,14 +1,13 @@
-//! The attempt service: lists local and remote runs of a task, and builds the self-review prompt of `refine`.
+//! The attempt service: lists local and remote runs of a task, and asks an agent to review its own run.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{
-    AuthorId, BankId, Claim, LessonKind, Outcome, RunDigest,
+    BankId, Claim, LessonKind, Outcome, RunDigest,
     canonical::{Lines, normalise},
 };
 use folklore_store::{
-    bank::Store,
-    catalogue::{Catalogue, Wish},
+    catalogue::Wish,
     learn::task,
     redact::is_all_redacted,
     run::{Run, Step, digest_hex},
@@ -26,7 +25,9 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
-    induction::prompt,
+    episodes::Episodes,
+    induction::{Induction, prompt},
+    project,
     sanitize::{redact_run, redacted},
     service::chat::Prompt,
 };
@@ -39,16 +40,14 @@ const NEAR_LESSONS: usize = 64;
 const READ_CLAIMS: usize = 64;
 const MAX_REFINE_LESSONS: usize = 5;
 
-pub(super) struct Attempts {
-    pub me: AuthorId,
-    pub store: Store,
-    pub catalogue: Arc<Catalogue>,
-    pub banks: Arc<Banks>,
-    pub finder: Arc<RunFinder>,
-    pub remote: Arc<RemoteRuns>,
-    pub recall: Arc<Recall>,
-    pub pool: BlockingPool,
-    pub prompt_bytes: usize,
+pub(crate) struct Attempts {
+    pub(super) banks: Arc<Banks>,
+    pub(super) finder: Arc<RunFinder>,
+    pub(super) remote: Arc<RemoteRuns>,
+    pub(super) recall: Arc<Recall>,
+    pub(super) pool: BlockingPool,
+    pub(super) induction: Arc<Induction>,
+    pub(super) episodes: Episodes,
 }
 
 impl Attempts {
@@ -93,7 +92,7 @@ impl Attempts {
             tasks = self.attempts_by_lessons(request)?;
         }
         if tasks.is_empty() {
-            return Err(if open_runs_of_task(&self.store, self.banks.view, &request.task).is_empty() {
+            return Err(if open_runs_of_task(&self.banks.store, self.banks.view, &request.task).is_empty() {
                 found.not_found(&peers)
             } else {
                 ApiError::not_found(
@@ -134,7 +133,7 @@ impl Attempts {
             key: redacted(key.split_once('/').map_or(key, |(_, key)| key)),
             task: redacted(&remote.task),
             bank: self.banks.of_task(key)?.id.to_string(),
-            mixed: !remote.contrast_group(&self.store, key).is_empty(),
+            mixed: !remote.contrast_group(&self.banks.store, key).is_empty(),
             ..api::TaskAttempts::default()
         };
         // Attempts may word the task differently, and each lesson uses one wording.
@@ -149,7 +148,8 @@ impl Attempts {
             }
             out.runs.push(attempt(digest, &stored.run));
         }
-        let elsewhere = remote.runs.values().filter(|remote| self.store.run_outcome(&remote.attempt.run).is_none());
+        let elsewhere =
+            remote.runs.values().filter(|remote| self.banks.store.run_outcome(&remote.attempt.run).is_none());
         out.runs.extend(elsewhere.map(remote_attempt));
         out.runs.sort_by_key(|run| match run.outcome {
             Outcome::Success => 0,
@@ -171,16 +171,16 @@ impl Attempts {
 
     /// Adds a task's contrast lessons, and the attempts that peers cite as evidence.
     fn lessons_of_task(&self, words: &str, wordings: &BTreeSet<String>, out: &mut api::TaskAttempts) -> Answer<()> {
-        let me = self.me;
+        let me = self.banks.me;
         let bank = self.banks.resolve(Some(&out.bank))?;
         let options = Wish { k: NEAR_LESSONS, min_score: Some(0.0), bank: Some(bank.id), ..Wish::default() };
-        let recalled = self.catalogue.recall(words, &options, &[])?;
+        let recalled = self.banks.catalogue.recall(words, &options, &[])?;
         for hit in recalled.hits.iter().filter(|hit| wordings.contains(&hit.lesson.task)) {
             let id = hit.lesson.id();
             if hit.lesson.kind == LessonKind::Contrast {
                 out.contrasts.push(id.to_string());
             }
-            let (claims, _) = self.catalogue.claims_page(&bank.id, &id, 0, READ_CLAIMS)?;
+            let (claims, _) = self.banks.catalogue.claims_page(&bank.id, &id, 0, READ_CLAIMS)?;
             for record in claims.iter().filter(|record| record.author() != me) {
                 let Claim::Taught { evidence, .. } = record.claim() else { continue };
                 if evidence.attempts > 0 {
@@ -199,9 +199,9 @@ impl Attempts {
     }
 
     /// Resolves a name, lease or run id. An open run is returned with its lease.
-    pub(super) fn run_to_refine(&self, text: &str) -> Answer<(Run, BankId, Option<Lease>)> {
+    fn run_to_refine(&self, text: &str) -> Answer<(Run, BankId, Option<Lease>)> {
         let name = text.rsplit_once('@').map_or(text, |(name, _)| name);
-        let info = match self.banks.view.run(&self.store, name) {
+        let info = match self.banks.view.run(&self.banks.store, name) {
             Ok(info) => info,
             Err(error @ RunError::Unknown(_)) if name != text || !is_id(text) => return Err(error.into()),
             Err(_) => return self.finder.by_id(text).map(|found| (found.run, found.bank.id, None)),
@@ -214,8 +214,8 @@ impl Attempts {
             false => text.parse()?,
         };
         // Fails if another agent has taken the lease.
-        self.store.note_given(&lease, &[])?;
-        let stored = self.store.checkpoint(name)?;
+        self.banks.store.note_given(&lease, &[])?;
+        let stored = self.banks.store.checkpoint(name)?;
         let started = stored.uncertain.iter().map(|uncertain| Step {
             observation: "It was started, and nobody recorded what came of it: find out before you do it again.".into(),
             ..uncertain.what.clone()
@@ -226,6 +226,16 @@ impl Attempts {
         // Redact before the prompt is truncated: the rules would miss half an address.
         redact_run(&mut run);
         Ok((run, info.bank, Some(lease)))
+    }
+
+    /// The request for a lesson that the last step of an open run calls for.
+    pub fn lesson_request(&self, request: &api::LessonRequest) -> Answer<api::LessonRequestResponse> {
+        let (mut run, bank, lease) = self.run_to_refine(&request.run)?;
+        let Some(lease) = lease else { return Ok(api::LessonRequestResponse::default()) };
+        self.finder.ingest.check_may_write(&bank)?;
+        run.tags = request.project.as_ref().map(|name| project::tags(name, &[])).unwrap_or(run.tags);
+        let found = self.episodes.request_for_run(bank, &lease.name, &run)?;
+        Ok(found.map(|it| api::LessonRequestResponse { episode: Some(it.episode), text: it.note }).unwrap_or_default())
     }
 
     pub async fn refine(self: &Arc<Self>, request: api::RefineRequest) -> Answer<api::RefineResponse> {
@@ -252,7 +262,7 @@ impl Attempts {
                 ids.push(hit.lesson.id);
             }
         }
-        let text = prompt::refine(&run, request.round, &texts, self.prompt_bytes);
+        let text = prompt::refine(&run, request.round, &texts, self.induction.configured.prompt_bytes());
         let prompt = Prompt { system: String::new(), user: text }.outgoing();
         Ok(api::RefineResponse { estimated_tokens: prompt.tokens(), prompt: prompt.user, lessons: ids })
     }

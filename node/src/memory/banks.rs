@@ -13,7 +13,7 @@ use folklore_store::{
     runs::log::Lease,
 };
 
-use super::visibility::View;
+use super::{blocking::wait, visibility::View};
 use crate::{
     api::{self, Answer, ApiError},
     config::home::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret},
@@ -39,11 +39,6 @@ impl Banks {
     /// The visible banks that this node has not left.
     pub fn all(&self) -> Vec<BankInfo> {
         self.view.banks(&self.store).into_iter().filter(|bank| !self.catalogue.has_left(&bank.id)).collect()
-    }
-
-    pub fn query_only_ids(&self) -> Vec<String> {
-        let queried = self.all().into_iter().filter(|bank| self.catalogue.query_only(&bank.id).is_some());
-        queried.map(|bank| bank.id.to_string()).collect()
     }
 
     pub fn roster(&self, bank: &BankInfo) -> Arc<Roster> {
@@ -133,22 +128,29 @@ impl Banks {
         set.filter(held).map_or_else(|| Ok(self.home.bank()?.id), Ok)
     }
 
-    pub fn describe(&self, name: Option<&str>) -> Answer<api::ResolvedBank> {
-        let bank = self.resolve(name)?;
+    pub fn describe(&self, request: &api::BankRequest) -> Answer<api::ResolvedBank> {
+        let bank = self.resolve(request.bank.as_deref())?;
         Ok(api::ResolvedBank { bank: (&bank).into(), pinned: self.home.pinned_bank()? == Some(bank.id) })
     }
 
     /// Makes a bank the default, whatever is joined later.
-    pub fn pin(&self, name: &str) -> Answer<api::ResolvedBank> {
-        let bank = self.resolve(Some(name))?;
+    pub fn pin(&self, request: &api::NamedBankRequest) -> Answer<api::ResolvedBank> {
+        let bank = self.resolve(Some(&request.bank))?;
         if bank.is_public() {
             return Err(ApiError::refused("a public bank cannot be the default: name it with --bank in each write"));
         }
         self.home.pin_bank(&self.lock, bank.id)?;
-        self.describe(None)
+        self.describe(&api::BankRequest { bank: None })
     }
 
-    pub fn list(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {
+    pub fn list(&self) -> Answer<api::DetailedBankList> {
+        let banks = self.infos(&wait(self.engine.snapshot())?);
+        let queried = self.all().into_iter().filter(|bank| self.catalogue.query_only(&bank.id).is_some());
+        let query_only = queried.map(|bank| bank.id.to_string()).collect();
+        Ok(api::DetailedBankList { list: api::BankListResponse { banks }, query_only })
+    }
+
+    pub(super) fn infos(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {
         let default = self.default_bank().ok();
         let info = |bank: BankInfo| {
             let view = snapshot.banks.get(&bank.id)?;
@@ -168,7 +170,14 @@ impl Banks {
         self.all().into_iter().filter_map(info).collect()
     }
 
-    pub fn create(&self, name: &str, public: bool) -> Answer<BankId> {
+    /// Idempotent: returns this node's own bank of that name, if there is one.
+    pub fn create(&self, request: &api::BankCreateRequest) -> Answer<api::BankInfo> {
+        let id = self.find_or_add(&request.name, request.public)?.to_string();
+        let found = self.infos(&wait(self.engine.snapshot())?).into_iter().find(|bank| bank.id == id);
+        found.ok_or_else(|| ApiError::failed("the bank was made but is not open yet: see 'folklore bank list'"))
+    }
+
+    fn find_or_add(&self, name: &str, public: bool) -> Answer<BankId> {
         let name = normalise(name, Lines::One);
         if name.is_empty() || name.len() > MAX_BANK_NAME_BYTES {
             return Err(ApiError::bad_request(format!("a bank's name has 1 to {MAX_BANK_NAME_BYTES} bytes")));

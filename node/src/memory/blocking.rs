@@ -18,9 +18,10 @@ impl BlockingPool {
         work: impl FnOnce(&S) -> Answer<T> + Send + 'static,
     ) -> Answer<T> {
         let (service, running) = (service.clone(), self.0.clone().read_owned().await);
+        let span = tracing::Span::current();
         let task = tokio::task::spawn_blocking(move || {
             let _running = running;
-            work(&service)
+            span.in_scope(|| work(&service))
         });
         task.await.map_err(Self::panicked)?
     }

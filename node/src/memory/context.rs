@@ -1,6 +1,6 @@
 //! The context service: applies the hooks' selection rules for callers that keep their own conversation state.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use folklore_protocol::LessonId;
 
@@ -10,6 +10,7 @@ use crate::{
     engine::local_bank,
     episodes::Episodes,
     ingest::Ingest,
+    metrics::Metrics,
     project,
     recall::{self, Audience, Errors, Seen, compact},
     sanitize::brief,
@@ -17,15 +18,17 @@ use crate::{
 
 const MAX_EXCLUDED: usize = 4_096;
 
-pub(super) struct Contexts {
-    pub ingest: Ingest,
-    pub episodes: Episodes,
-    pub banks: Arc<Banks>,
-    pub deliveries: Arc<Deliveries>,
+pub(crate) struct Contexts {
+    pub(super) ingest: Ingest,
+    pub(super) episodes: Episodes,
+    pub(super) banks: Arc<Banks>,
+    pub(super) deliveries: Arc<Deliveries>,
+    pub(super) metrics: Arc<Metrics>,
 }
 
 impl Contexts {
     pub fn select(&self, request: &ContextRequest) -> Answer<ContextResponse> {
+        let began = Instant::now();
         validate(request)?;
         let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
         let bank = match &request.run {
@@ -67,6 +70,7 @@ impl Contexts {
         if lease.is_none() {
             self.ingest.usage().asked(bank.id, &request.query);
         }
+        self.metrics.recalled(false, began.elapsed());
         Ok(ContextResponse {
             text,
             lessons: shown.iter().map(ToString::to_string).collect(),

@@ -41,7 +41,7 @@ impl Deliveries {
         let changed = self.store.note_given(lease, ids)?;
         self.add(lease, ids);
         // A peer that takes over the run needs the list, to avoid relearning these lessons.
-        if changed { announce_run(&self.store, &self.engine, &lease.name) } else { Ok(()) }
+        if changed { self.announce(&lease.name) } else { Ok(()) }
     }
 
     /// Remembers lessons for a lease, discarding those of earlier leases.
@@ -72,12 +72,12 @@ impl Deliveries {
     pub fn forget(&self, name: &str) {
         self.by_run.lock().remove(name);
     }
-}
 
-/// Announces a run's progress to the readers of its bank, if the run is shared.
-pub(super) fn announce_run(store: &Store, engine: &EngineHandle, name: &str) -> Answer<()> {
-    if let Some((bank, head, about)) = store.told_run(name) {
-        engine.event_blocking(Event::RunShared { bank, head, about })?;
+    /// Announces a run's progress to the readers of its bank, if the run is shared.
+    pub fn announce(&self, name: &str) -> Answer<()> {
+        if let Some((bank, head, about)) = self.store.told_run(name) {
+            self.engine.event_blocking(Event::RunShared { bank, head, about })?;
+        }
+        Ok(())
     }
-    Ok(())
 }

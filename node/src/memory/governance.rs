@@ -28,6 +28,10 @@ pub(crate) struct Governance {
 }
 
 impl Governance {
+    pub fn members(&self, request: &api::BankRequest) -> Answer<Members> {
+        Members::of(&self.banks, self.banks.resolve(request.bank.as_deref())?)
+    }
+
     pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(update.bank.as_deref())?;

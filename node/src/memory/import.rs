@@ -10,12 +10,11 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::BankId;
 use folklore_store::run::Run;
 use tokio::sync::mpsc;
 
 use self::episodes::ImportedEpisodes;
-use super::{induce::check_client, jobs::Jobs};
+use super::{induce::check_client, jobs::Jobs, visibility::short_bank_id};
 use crate::{
     api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile},
     formats::{self, FileError, Item, Outcomes, ReadOptions},
@@ -50,21 +49,22 @@ impl ImportOptions {
     }
 }
 
-pub(super) struct Importer {
-    pub ingest: Ingest,
-    pub induction: Arc<Induction>,
-    pub jobs: Arc<Jobs>,
+pub(crate) struct Importer {
+    pub(super) ingest: Ingest,
+    pub(super) induction: Arc<Induction>,
+    pub(super) jobs: Arc<Jobs>,
 }
 
 impl Importer {
     /// Stops early if the receiver of `events` is dropped. Everything committed until then stays.
     pub fn import(
         &self,
-        bank: BankId,
         request: &api::ImportRequest,
         options: &ImportOptions,
-        events: &mpsc::Sender<ImportEvent>,
+        events: Option<&mpsc::Sender<ImportEvent>>,
     ) -> Answer<api::ImportReport> {
+        let bank = self.jobs.banks.resolve(request.bank.as_deref())?.id;
+        let _span = tracing::info_span!("import", bank = %short_bank_id(&bank)).entered();
         let mut backend = Backend::named(&request.induce, &request.model, &self.induction.configured)?;
         check_client(&backend, &self.induction, self.jobs.banks.view, request.dry_run)?;
         check_paths(request)?;
@@ -109,6 +109,12 @@ impl Importer {
             reader.publish(together);
         }
         Ok(api::ImportReport { totals: reader.response, notes: reader.notes })
+    }
+
+    /// Imports runs that no peer may list or fetch.
+    pub fn import_private(&self, request: &api::PrivateImportRequest) -> Answer<api::ImportResponse> {
+        let options = ImportOptions { private: true, tags: request.tags.clone(), shard: None };
+        Ok(self.import(&request.to_import(), &options, None)?.totals)
     }
 
     /// Opens the import's own model budget, if the request sets one, and charges the backend's jobs to it.
@@ -165,7 +171,7 @@ fn check_paths(request: &api::ImportRequest) -> Answer<()> {
 struct Reader<'a> {
     read: ReadOptions<'a>,
     options: &'a ImportOptions,
-    events: &'a mpsc::Sender<ImportEvent>,
+    events: Option<&'a mpsc::Sender<ImportEvent>>,
     /// Present if a model is asked.
     episodes: Option<ImportedEpisodes<'a>>,
     total_bytes: u64,
@@ -246,7 +252,7 @@ impl Reader<'_> {
                     return ControlFlow::Break(());
                 }
                 let position = read.position.map_or(0, Cell::get);
-                if position >= reported + PROGRESS_BYTES || self.events.is_closed() {
+                if position >= reported + PROGRESS_BYTES || self.events.is_some_and(mpsc::Sender::is_closed) {
                     reported = position;
                     return self.progress(file, position);
                 }
@@ -321,11 +327,14 @@ impl Reader<'_> {
         extend_up_to(&mut self.response.replaced, &report.replaced, api::MAX_REPLACED);
     }
 
-    /// Breaks if the client has disconnected.
     fn progress(&self, file: &ImportedFile, position: u64) -> ControlFlow<()> {
         let (done_bytes, total_bytes) = (self.done_bytes + position, self.total_bytes);
-        let sent =
-            self.events.blocking_send(ImportEvent::Progress { path: file.path.clone(), done_bytes, total_bytes });
+        self.send(ImportEvent::Progress { path: file.path.clone(), done_bytes, total_bytes })
+    }
+
+    /// Breaks if the client has disconnected.
+    fn send(&self, event: ImportEvent) -> ControlFlow<()> {
+        let sent = self.events.map_or(Ok(()), |events| events.blocking_send(event).map_err(drop));
         sent.map_or(ControlFlow::Break(()), ControlFlow::Continue)
     }
 
@@ -339,7 +348,7 @@ impl Reader<'_> {
         extend_up_to(&mut total.skipped, &file.skipped, MAX_REPORTED);
         extend_up_to(&mut total.no_lesson, &file.no_lesson, MAX_REPORTED);
         // A disconnected client is noticed at the next progress event.
-        let _ = self.events.blocking_send(ImportEvent::File(file));
+        let _ = self.send(ImportEvent::File(file));
     }
 }
 

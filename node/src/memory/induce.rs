@@ -25,11 +25,11 @@ use crate::{
     sanitize::Redactions,
 };
 
-pub(super) struct Inducer {
-    pub ingest: Ingest,
-    pub induction: Arc<Induction>,
-    pub finder: Arc<RunFinder>,
-    pub pool: BlockingPool,
+pub(crate) struct Inducer {
+    pub(super) ingest: Ingest,
+    pub(super) induction: Arc<Induction>,
+    pub(super) finder: Arc<RunFinder>,
+    pub(super) pool: BlockingPool,
 }
 
 impl Inducer {

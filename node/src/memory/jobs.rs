@@ -6,7 +6,6 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use folklore_protocol::{BankId, LessonDraft, RunDigest};
 use folklore_store::{
-    bank::Store,
     jobs::{Job, JobId},
     run::{Run, digest_hex},
 };
@@ -29,14 +28,13 @@ use crate::{
     sanitize::brief,
 };
 
-pub(super) struct Jobs {
-    pub store: Store,
-    pub ingest: Ingest,
-    pub induction: Arc<Induction>,
-    pub episodes: Episodes,
-    pub banks: Arc<Banks>,
-    pub remote: Arc<RemoteRuns>,
-    pub pool: BlockingPool,
+pub(crate) struct Jobs {
+    pub(super) ingest: Ingest,
+    pub(super) induction: Arc<Induction>,
+    pub(super) episodes: Episodes,
+    pub(super) banks: Arc<Banks>,
+    pub(super) remote: Arc<RemoteRuns>,
+    pub(super) pool: BlockingPool,
 }
 
 impl Jobs {
@@ -133,7 +131,7 @@ impl Jobs {
 
     fn extract_by_rules(&self, work: &Work, runs: &[Run]) -> Answer<usize> {
         let relabelled = |(digest, run): (_, &Run)| {
-            self.store.run_outcome(digest).is_some_and(|now| now != run.outcome.status.into())
+            self.banks.store.run_outcome(digest).is_some_and(|now| now != run.outcome.status.into())
         };
         let mut pipeline = self.ingest.pipeline(work.bank);
         match work.ask {
@@ -171,7 +169,7 @@ impl JobHost for Arc<Jobs> {
             .pool
             .run(self, move |this| {
                 let load = |digest: &RunDigest| {
-                    this.store.run_outcome(digest).map(|_| Ok(archive::load(&this.store, digest)?.0))
+                    this.banks.store.run_outcome(digest).map(|_| Ok(archive::load(&this.banks.store, digest)?.0))
                 };
                 digests.iter().map(|digest| load(digest).transpose()).collect()
             })

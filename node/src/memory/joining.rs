@@ -191,8 +191,8 @@ impl Joining {
     }
 
     /// Stops syncing a bank and hides its lessons. Its records stay on disk.
-    pub fn leave(&self, name: &str) -> Answer<api::LeftBank> {
-        let (bank, Banks { home, lock, store, engine, .. }) = (self.resolve_joined(name)?, &*self.banks);
+    pub fn leave(&self, request: &api::NamedBankRequest) -> Answer<api::LeftBank> {
+        let (bank, Banks { home, lock, store, engine, .. }) = (self.resolve_joined(&request.bank)?, &*self.banks);
         if self.banks.owns(&bank) {
             return Err(ApiError::refused("the owner cannot leave a bank; 'folklore bank remove' removes members"));
         }
@@ -229,8 +229,8 @@ impl Joining {
     }
 
     /// Disconnects a peer and forgets its addresses, including those in saved tickets.
-    pub fn drop_peer(&self, text: &str) -> Answer<api::DropPeer> {
-        let (peer, Banks { home, lock, engine, .. }) = (parse_node_id(text)?, &*self.banks);
+    pub fn drop_peer(&self, request: &api::DropPeer) -> Answer<api::DropPeer> {
+        let (peer, Banks { home, lock, engine, .. }) = (parse_node_id(&request.peer)?, &*self.banks);
         home.edit_tickets(lock, |ticket| Some(ticket.without_peer(&peer)))?;
         if !wait(engine.drop_peer(peer))? {
             return Err(ApiError::not_found(format!("unknown peer {peer}: see 'folklore peers'")));

@@ -1,24 +1,24 @@
 //! The lesson service: teach, rate, withdraw, forget, show and list.
 
 mod erasure;
+mod teach;
 
 use std::sync::Arc;
 
-use folklore_protocol::{
-    AuthorId, BankId, Claim, Evidence, LessonDraft, LessonId, LessonKind, Outcome, canonical::Lines,
-    claim::MAX_REASON_BYTES,
-};
+use folklore_protocol::{BankId, Claim, LessonDraft, LessonId, LessonKind, canonical::Lines, claim::MAX_REASON_BYTES};
 use folklore_store::{
-    bank::{BankInfo, Store},
-    catalogue::{Catalogue, FindError, Listed, Wish},
+    bank::BankInfo,
+    catalogue::{FindError, Listed, Wish},
 };
 
 use super::{
     banks::Banks,
+    review::Review,
     views::{to_claim, to_standing, to_view},
 };
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
+    episodes::Episodes,
     ingest::Ingest,
     runs::archive,
     sanitize::{Redactions, redacted},
@@ -30,11 +30,10 @@ const RECENT_CLAIMS: usize = 64;
 type NewStanding = InBank<api::StandingResponse>;
 
 pub(crate) struct Lessons {
-    pub me: AuthorId,
-    pub store: Store,
-    pub catalogue: Arc<Catalogue>,
-    pub ingest: Ingest,
-    pub banks: Arc<Banks>,
+    pub(super) ingest: Ingest,
+    pub(super) banks: Arc<Banks>,
+    pub(super) episodes: Episodes,
+    pub(super) review: Arc<Review>,
 }
 
 impl Lessons {
@@ -44,24 +43,21 @@ impl Lessons {
                 "'{text}' is too short for a lesson id: give at least {MIN_ID_PREFIX} characters of it"
             )));
         }
-        let found = match (self.catalogue.find(text), self.banks.view.bank) {
-            (Ok(id), Some(bank)) if self.catalogue.standing(&id, Some(&bank)).is_none() => {
+        let found = match (self.banks.catalogue.find(text), self.banks.view.bank) {
+            (Ok(id), Some(bank)) if self.banks.catalogue.standing(&id, Some(&bank)).is_none() => {
                 Err(FindError::None(text.into()))
             }
             (Err(FindError::Several(..)), Some(bank)) => return self.resolve_in(bank, text),
             (found, _) => found,
         };
-        found.map_err(|error| match error {
-            FindError::None(_) => ApiError::not_found(error.to_string()),
-            FindError::Several(..) => ApiError::bad_request(error.to_string()),
-        })
+        found.map_err(api::unresolved)
     }
 
     /// Resolves a prefix that is ambiguous among all banks within one of them.
     fn resolve_in(&self, bank: BankId, prefix: &str) -> Answer<LessonId> {
         let (options, mut found) = (Wish { bank: Some(bank), ..Wish::default() }, Vec::new());
         for offset in (0..).step_by(api::MAX_LIST_LIMIT) {
-            let (page, total) = self.catalogue.list(&options, offset, api::MAX_LIST_LIMIT)?;
+            let (page, total) = self.banks.catalogue.list(&options, offset, api::MAX_LIST_LIMIT)?;
             found.extend(page.iter().map(|item| item.lesson.id()).filter(|id| id.to_string().starts_with(prefix)));
             if found.len() > 1 || offset + api::MAX_LIST_LIMIT >= total {
                 break;
@@ -71,29 +67,6 @@ impl Lessons {
             [] => Err(ApiError::not_found(FindError::None(prefix.into()).to_string())),
             [id] => Ok(id),
             _ => Err(ApiError::bad_request(format!("several lesson ids start with {prefix}: use a longer prefix"))),
-        }
-    }
-
-    pub fn teach(&self, request: api::TeachRequest) -> Answer<api::TeachResponse> {
-        let bank = self.banks.resolve(request.bank.as_deref())?;
-        self.ingest.check_may_write(&bank.id)?;
-        let draft = request.draft();
-        let mut evidence = Evidence::told("person");
-        if let Some(given) = request.evidence {
-            evidence.outcome = given.outcome.unwrap_or(Outcome::Unknown);
-            evidence.attempts = u32::from(evidence.outcome != Outcome::Unknown);
-            evidence.reward_milli = given.reward_milli;
-            evidence.agent = given.agent;
-            evidence.judged_by = given.judged_by;
-        }
-        Ok(self.ingest.teach(&bank.id, draft, evidence)?)
-    }
-
-    /// The bank that a `teach` request writes to.
-    pub fn target_of(&self, request: &api::SupersedeRequest) -> Answer<BankInfo> {
-        match (&request.lesson.bank, &request.supersedes) {
-            (None, Some(old)) => self.banks.of_lesson(&self.resolve(old)?, None),
-            (name, _) => self.banks.resolve(name.as_deref()),
         }
     }
 
@@ -117,21 +90,22 @@ impl Lessons {
 
     /// Recognises the retry of a run's rating. A missed retry costs a record, but does not change the standing.
     fn last_own_claim(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Claim>> {
-        let (_, total) = self.catalogue.claims_page(bank, id, 0, 0)?;
-        let (records, _) = self.catalogue.claims_page(bank, id, total.saturating_sub(RECENT_CLAIMS), RECENT_CLAIMS)?;
-        Ok(records.iter().rfind(|record| record.author() == self.me).map(|record| record.claim().clone()))
+        let (_, total) = self.banks.catalogue.claims_page(bank, id, 0, 0)?;
+        let (records, _) =
+            self.banks.catalogue.claims_page(bank, id, total.saturating_sub(RECENT_CLAIMS), RECENT_CLAIMS)?;
+        Ok(records.iter().rfind(|record| record.author() == self.banks.me).map(|record| record.claim().clone()))
     }
 
     pub fn withdraw(&self, ForBank { request, bank }: ForBank<api::WithdrawRequest>) -> Answer<NewStanding> {
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, bank.as_deref())?;
         let (_, _, standing) =
-            self.catalogue.standing(&id, Some(&bank.id)).ok_or_else(|| ApiError::not_found("no such lesson"))?;
+            self.banks.catalogue.standing(&id, Some(&bank.id)).ok_or_else(|| ApiError::not_found("no such lesson"))?;
         let roster = self.banks.roster(&bank);
-        let is_author = standing.authors.contains(&self.me);
+        let is_author = standing.authors.contains(&self.banks.me);
         // A lesson retracted by relabelling could be learned again; an explicit withdrawal prevents that.
         let retracted = self.ingest.was_retracted(&bank.id, &id);
-        let allowed = retracted || is_author || roster.role(&self.me).curator;
+        let allowed = retracted || is_author || roster.role(&self.banks.me).curator;
         if standing.withdrawn && !is_author && !retracted {
             // A former writer's lesson only looks withdrawn, and returns with the right to write.
             self.ingest.check_may_write(&bank.id)?;
@@ -185,17 +159,24 @@ impl Lessons {
         Ok(standing)
     }
 
+    pub fn forget(&self, request: &api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
+        if request.everywhere {
+            return self.forget_everywhere(&request.id);
+        }
+        Ok(api::DetailedForget { forgotten: self.forget_here(&request.id)?, banks: Vec::new() })
+    }
+
     /// Erases a lesson's text. Its records stay, so the bank still converges with peers.
-    pub fn forget(&self, request: &api::ForgetRequest) -> Answer<api::ForgetResponse> {
-        let id = self.resolve(&request.id)?;
-        let again = self.store.is_forgotten(&id);
-        let was_cached = self.catalogue.lesson(&id).is_ok_and(|lesson| lesson.is_some());
-        let forgotten = self.store.forget(&[id])?;
+    pub(super) fn forget_here(&self, text: &str) -> Answer<api::ForgetResponse> {
+        let id = self.resolve(text)?;
+        let again = self.banks.store.is_forgotten(&id);
+        let was_cached = self.banks.catalogue.lesson(&id).is_ok_and(|lesson| lesson.is_some());
+        let forgotten = self.banks.store.forget(&[id])?;
         let mut left = Vec::new();
         if let Some(error) = forgotten.not_rewritten {
             left.push(format!("the text stays in the database file until the next compaction: {error}"));
         }
-        if let Err(traces) = self.catalogue.forget(&[id]) {
+        if let Err(traces) = self.banks.catalogue.forget(&[id]) {
             left.extend(traces.lines());
         }
         let aside = |name: String| {
@@ -207,6 +188,7 @@ impl Lessons {
 
     fn standing_of(&self, id: LessonId, bank: &BankInfo) -> Answer<NewStanding> {
         let (_, state, standing) = self
+            .banks
             .catalogue
             .standing(&id, Some(&bank.id))
             .ok_or_else(|| ApiError::not_found(format!("no lesson {id} in bank '{}'", bank.name)))?;
@@ -215,30 +197,39 @@ impl Lessons {
         Ok(InBank { response, bank: Some(bank.into()) })
     }
 
-    pub fn show(&self, request: &api::ShowRequest, bank: Option<&str>) -> Answer<api::ShowResponse> {
+    pub fn show(&self, request: api::DetailedShowRequest) -> Answer<api::DetailedShow> {
+        let api::DetailedShowRequest { request, bank, why } = request;
+        let shown = self.read(&request, bank.as_deref())?;
+        let why = why.then(|| self.review.explain(&self.resolve(&shown.lesson.id)?, &shown.bank, request.limit));
+        Ok(api::DetailedShow { shown, why: why.transpose()? })
+    }
+
+    /// A lesson and one page of its claims.
+    pub(super) fn read(&self, request: &api::ShowRequest, bank: Option<&str>) -> Answer<api::ShowResponse> {
         if request.limit > api::MAX_CLAIMS_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 0 to {}", api::MAX_CLAIMS_LIMIT)));
         }
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, bank)?;
-        if let Some(rule) = self.catalogue.kept_back_by(&id) {
+        if let Some(rule) = self.banks.catalogue.kept_back_by(&id) {
             return Err(ApiError::refused(format!(
                 "lesson {id} is quarantined: part of it looks like a secret ({rule}). Its author can withdraw it"
             )));
         }
-        if self.store.is_erased(&id) && !self.catalogue.teaches(&bank.id, &id) {
+        if self.banks.store.is_erased(&id) && !self.banks.catalogue.teaches(&bank.id, &id) {
             return Err(ApiError::not_found(format!("lesson {id} was withdrawn, and its text is erased")));
         }
-        if self.store.is_forgotten(&id) && !self.store.is_erased(&id) {
+        if self.banks.store.is_forgotten(&id) && !self.banks.store.is_erased(&id) {
             return Err(ApiError::not_found(format!(
                 "lesson {id} was forgotten here; 'folklore teach' would bring it back"
             )));
         }
         let (_, state, standing) = self
+            .banks
             .catalogue
             .standing(&id, Some(&bank.id))
             .ok_or_else(|| ApiError::not_found(format!("no bank has a record of lesson {id}")))?;
-        let lesson = match self.catalogue.lesson(&id)? {
+        let lesson = match self.banks.catalogue.lesson(&id)? {
             Some(lesson) => to_view(&lesson),
             None if standing.withdrawn => withheld_view(&id),
             None => {
@@ -247,7 +238,7 @@ impl Lessons {
                 )));
             }
         };
-        let (claims, total) = self.catalogue.claims_page(&bank.id, &id, request.offset, request.limit)?;
+        let (claims, total) = self.banks.catalogue.claims_page(&bank.id, &id, request.offset, request.limit)?;
         let end = request.offset.saturating_add(claims.len());
         Ok(api::ShowResponse {
             lesson,
@@ -261,11 +252,11 @@ impl Lessons {
     }
 
     pub fn list(&self, request: api::ListRequest) -> Answer<api::ListResponse> {
-        self.page(request, |options, offset, limit| Ok(self.catalogue.list(options, offset, limit)?))
+        self.page(request, |options, offset, limit| Ok(self.banks.catalogue.list(options, offset, limit)?))
     }
 
     pub fn newest(&self, request: api::ListRequest) -> Answer<api::ListResponse> {
-        self.page(request, |options, offset, limit| Ok(self.catalogue.newest(options, offset, limit)))
+        self.page(request, |options, offset, limit| Ok(self.banks.catalogue.newest(options, offset, limit)))
     }
 
     fn page(

@@ -1,15 +1,9 @@
 //! Helpers for requests that fan out to the peers of several banks.
 
-use std::collections::BTreeSet;
-
-use folklore_protocol::{
-    AuthorId, BankId,
-    canonical::{Lines, normalise, shorten},
-};
+use folklore_protocol::canonical::{Lines, normalise, shorten};
 use folklore_store::redact::{Classes, redact};
 
-use super::blocking::BlockingPool;
-use crate::api::{self, Answer};
+use crate::api;
 pub(super) use crate::recall::network_recall::DEFAULT_DEADLINE_MS;
 
 const MAX_DEADLINE_MS: u64 = 60_000;
@@ -19,24 +13,6 @@ const MAX_NAMED_NODES: usize = 4;
 /// The time that peers get to answer.
 pub(super) fn deadline_ms(requested: Option<u64>) -> u64 {
     requested.unwrap_or(DEFAULT_DEADLINE_MS).min(MAX_DEADLINE_MS)
-}
-
-/// A query in one bank. It yields the answers and the silent peers.
-type BankQuery<A> = tokio::task::JoinHandle<Result<(Vec<A>, Vec<AuthorId>), crate::engine::Stopped>>;
-
-/// Awaits concurrent queries. A peer that answered in any bank does not count as silent.
-pub(super) async fn gather<A>(
-    queries: Vec<(BankId, BankQuery<A>)>,
-    peer_of: fn(&A) -> AuthorId,
-) -> Answer<(Vec<(BankId, A)>, api::AskedPeers)> {
-    let (mut all, mut answered, mut silent) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-    for (bank, query) in queries {
-        let (answers, silent_here) = query.await.map_err(BlockingPool::panicked)??;
-        silent.extend(silent_here);
-        answered.extend(answers.iter().map(peer_of));
-        all.extend(answers.into_iter().map(|answer| (bank, answer)));
-    }
-    Ok((all, api::AskedPeers::of(&answered, &silent)))
 }
 
 /// Normalises, redacts and truncates a task before it is sent to peers.

@@ -9,6 +9,7 @@ use std::{
 use folklore_protocol::{AuthorId, BankId, Event, Status, Time};
 use folklore_store::catalogue::Catalogue;
 
+use super::blocking::wait;
 use crate::{
     api::{self, Answer, ApiError},
     engine::{DialView, EngineHandle, Snapshot},
@@ -25,15 +26,15 @@ const MAX_SYNC_MS: u64 = 600_000;
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-pub(super) struct Peers {
-    pub engine: EngineHandle,
-    pub network: NetworkHandle,
-    pub catalogue: Arc<Catalogue>,
+pub(crate) struct Peers {
+    pub(super) engine: EngineHandle,
+    pub(super) network: NetworkHandle,
+    pub(super) catalogue: Arc<Catalogue>,
 }
 
 impl Peers {
-    pub async fn list(&self) -> Answer<api::PeersResponse> {
-        let snapshot = self.engine.snapshot().await?;
+    pub fn list(&self) -> Answer<api::PeersResponse> {
+        let snapshot = wait(self.engine.snapshot())?;
         Ok(api::PeersResponse {
             peers: self.peer_infos(&snapshot, &self.network.counters()),
             dialing: self.dial_infos(&snapshot),
@@ -156,11 +157,11 @@ impl Peers {
         shared.iter().all(has_gone) && self.catalogue.banks().iter().any(|bank| has_gone(&bank.id))
     }
 
-    pub async fn block(&self, text: &str, blocked: bool) -> Answer<api::BlockResponse> {
-        let peer = parse_node_id(text)?;
+    pub fn block(&self, request: &api::BlockRequest) -> Answer<api::BlockResponse> {
+        let (peer, blocked) = (parse_node_id(&request.peer)?, request.blocked);
         self.network.block(peer.0, blocked);
         if !blocked {
-            self.engine.event(Event::Sync { peer: Some(peer) }).await?;
+            self.engine.event_blocking(Event::Sync { peer: Some(peer) })?;
         }
         Ok(api::BlockResponse { peer: peer.to_string(), blocked })
     }

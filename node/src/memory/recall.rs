@@ -1,6 +1,6 @@
 //! The recall service: searches local banks and the holders of query-only banks, or of all banks.
 
-use std::{cell::LazyCell, collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use folklore_protocol::{
     LessonId, LessonKind,
@@ -8,7 +8,7 @@ use folklore_protocol::{
     message::MAX_NEAR_BYTES,
 };
 use folklore_store::{
-    catalogue::{Catalogue, Explained, Query, Recalled, Wish},
+    catalogue::{Explained, Query, Recalled, Wish},
     recall::TASK_KINDS,
     redact::{Classes, redact},
     runs::log::Lease,
@@ -24,19 +24,13 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
-    engine::EngineHandle,
-    recall::network_recall::{self, BankSearch, Gathered},
+    metrics::Metrics,
+    recall::network_recall::{Gathered, Plan, Policy, Responses},
     sanitize::redacted,
-    usage::Usage,
 };
 
 /// Default diversity when recalling for several attempts.
 const ATTEMPTS_DIVERSITY: f32 = 0.5;
-
-/// Groups of lesson kinds that are ranked separately. For a step, procedures do not compete with task lessons.
-fn kind_groups(step: bool) -> &'static [Option<&'static [LessonKind]>] {
-    if step { &[Some(&[LessonKind::Procedure]), Some(TASK_KINDS)] } else { &[None] }
-}
 
 /// The forms in which a task may be stored: verbatim, without credentials, and fully redacted.
 pub(super) fn stored_forms(task: &str) -> BTreeSet<String> {
@@ -45,19 +39,35 @@ pub(super) fn stored_forms(task: &str) -> BTreeSet<String> {
     clean.into_iter().chain([task]).collect()
 }
 
-pub(super) struct Recall {
-    pub catalogue: Arc<Catalogue>,
-    pub engine: EngineHandle,
-    pub banks: Arc<Banks>,
-    pub embedders: Arc<Embedders>,
-    pub deliveries: Arc<Deliveries>,
-    pub usage: Arc<Usage>,
-    pub pool: BlockingPool,
+/// A validated request.
+struct Lookup {
+    query: Query,
+    options: Wish,
+    /// Whether procedures are ranked apart, so that they do not compete with task lessons.
+    is_step: bool,
+    /// The run that the hits are recorded in.
+    lease: Option<Lease>,
+}
+
+pub(crate) struct Recall {
+    pub(super) banks: Arc<Banks>,
+    pub(super) embedders: Arc<Embedders>,
+    pub(super) deliveries: Arc<Deliveries>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) pool: BlockingPool,
 }
 
 impl Recall {
+    /// Serves a `recall` request, and measures its latency.
+    pub async fn answer(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+        let (is_network, began) = (request.scope == api::Scope::Network, Instant::now());
+        let response = self.deliver(request).await?;
+        self.metrics.recalled(is_network || !response.peers.asked.is_empty(), began.elapsed());
+        Ok(response)
+    }
+
     /// Recalls for an agent, and updates the usage statistics. A request for explanations comes from a person.
-    pub async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    pub(super) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
         let response = self.recall(request.clone()).await?;
         if request.explain {
             return Ok(response);
@@ -65,26 +75,45 @@ impl Recall {
         let count = move |this: &Self| {
             for hit in &response.hits {
                 if let Some(bank) = hit.bank.as_ref().and_then(|id| id.parse().ok()) {
-                    this.usage.gave_lesson(bank, &hit.hit.lesson.fields);
+                    this.metrics.usage.gave_lesson(bank, &hit.hit.lesson.fields);
                 }
             }
             if let (None, Ok(bank)) = (&request.run, this.banks.resolve(request.bank.as_deref())) {
-                this.usage.asked(bank.id, &request.task);
+                this.metrics.usage.asked(bank.id, &request.task);
             }
             Ok(response)
         };
         self.pool.run(self, count).await
     }
 
-    pub async fn recall(self: &Arc<Self>, mut request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    pub(super) async fn recall(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+        let attempts = request.attempts;
+        let (plan, lookup) = self.pool.run(self, move |this| this.prepare(request)).await?;
+        let responses = plan.ask(&self.banks.engine).await;
+        let mut response = self.pool.run(self, move |this| this.rank(lookup, responses)).await?;
+        let found = response.hits.len();
+        if let Some(attempts) = attempts.filter(|attempts| (1..*attempts).contains(&found)) {
+            let note = format!("{found} different lessons for {attempts} attempts: the others go without one");
+            response.note.get_or_insert(note);
+        }
+        Ok(response)
+    }
+
+    /// The lessons for a resumed run's task.
+    pub(super) fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::RecallResponse> {
+        let lookup = Lookup { query: Query::new(task), options, is_step: false, lease: Some(lease.clone()) };
+        let responses = wait(self.plan(&lookup, api::Scope::Local, None).ask(&self.banks.engine));
+        self.rank(lookup, responses).map(Into::into)
+    }
+
+    fn prepare(&self, mut request: api::RecallRequest) -> Answer<(Plan, Lookup)> {
         if let Some(attempts) = request.attempts {
             // Each attempt gets a different lesson.
             request.k = attempts;
             request.diverse = request.diverse.or(Some(ATTEMPTS_DIVERSITY));
         }
         validate(&request)?;
-        let task = request.task;
-        let query = self.pool.run(self, move |_| Ok(Query::new(&task))).await?;
+        let query = Query::new(&request.task);
         if query.text().is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
@@ -93,18 +122,13 @@ impl Recall {
             (name, _) => self.banks.search_filter(name.as_deref())?,
         };
         // These hints go to the peers of every bank.
-        if bank.is_none() && self.engine.shows_work() && self.banks.view.may_affect_node() {
-            self.engine.working_on(outgoing(query.text(), MAX_NEAR_BYTES)).await?;
+        if bank.is_none() && self.banks.engine.shows_work() && self.banks.view.may_affect_node() {
+            wait(self.banks.engine.working_on(outgoing(query.text(), MAX_NEAR_BYTES)))?;
         }
-        let explain = request.explain;
         let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
-        let exclude = match lease.clone() {
-            Some(lease) => self.pool.run(self, move |this| this.deliveries.delivered(&lease)).await?,
-            None => Vec::new(),
-        };
-        let rankings = kind_groups(request.step && request.kinds.is_empty());
+        let is_step = request.step && request.kinds.is_empty();
         let options = Wish {
-            exclude,
+            exclude: lease.as_ref().map(|lease| self.deliveries.delivered(lease)).transpose()?.unwrap_or_default(),
             k: request.k,
             min_score: request.min_score,
             bank,
@@ -112,89 +136,53 @@ impl Recall {
             domain: request.domain,
             diversity: request.diverse.unwrap_or(0.0),
             exclude_tasks: request.exclude_tasks.iter().flat_map(|task| stored_forms(task)).collect(),
-            explain,
+            explain: request.explain,
         };
-        let (scope, within_ms) = (request.scope, deadline_ms(request.deadline_ms));
-        let plan = move |this: &Self| Ok((this.searches(&query, &options, scope, within_ms), query, options));
-        let (searches, query, options) = self.pool.run(self, plan).await?;
-        let responses = network_recall::ask(&self.engine, searches).await;
-        let recall = move |this: &Self| {
-            let gathered = responses.judge(&this.catalogue, &query);
-            let of_kinds = |kinds: &Option<&[LessonKind]>| {
-                let kinds = kinds.map_or_else(|| options.kinds.clone(), <[LessonKind]>::to_vec);
-                Wish { kinds, ..options.clone() }
-            };
-            let rankings: Vec<Wish> = rankings.iter().map(of_kinds).collect();
-            let mut answer: Option<Recalled> = None;
-            for mut recalled in this.catalogue.recall_query(&query, &rankings, &gathered.hits) {
-                if let Some(before) = answer.take().filter(|before| !before.hits.is_empty()) {
-                    recalled.hits.splice(0..0, before.hits);
-                    recalled.reason = None;
-                }
-                answer = Some(recalled);
-            }
-            let recalled = answer.ok_or_else(|| ApiError::failed("nothing was asked for"))?;
-            if let Some(lease) = &lease {
-                this.deliveries.record(lease, &recalled)?;
-            }
-            let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
-            let mut response = api::DetailedRecall::from(this.respond(recalled, &gathered, explain));
-            let unanswered = gathered.unanswered.into_iter();
-            response.unanswered = unanswered
-                .map(|bank| api::UnansweredBank { bank: bank.id.to_string(), bank_name: bank.name })
-                .collect();
-            let banks = this.catalogue.banks();
-            for (hit, id) in response.hits.iter_mut().zip(ids) {
-                hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
-                let from_peer =
-                    || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
-                if let Some(record) = this.catalogue.teaching(&id, bank.as_ref()).or_else(from_peer) {
-                    hit.bank = Some(record.bank().to_string());
-                    hit.bank_name = banks.iter().find(|bank| bank.id == record.bank()).map(|bank| bank.name.clone());
-                    hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
-                }
-            }
-            Ok(response)
+        let lookup = Lookup { query, options, is_step, lease };
+        Ok((self.plan(&lookup, request.scope, request.deadline_ms), lookup))
+    }
+
+    fn plan(&self, Lookup { query, options, .. }: &Lookup, scope: api::Scope, within_ms: Option<u64>) -> Plan {
+        let (mut banks, policy) = (self.banks.all(), Policy::Explicit { scope, within_ms: deadline_ms(within_ms) });
+        banks.retain(|bank| options.bank.is_none_or(|only| only == bank.id));
+        Plan::new(&self.banks.catalogue, banks, query, options, policy)
+    }
+
+    /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
+    fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::DetailedRecall> {
+        let (Lookup { query, options, is_step, lease }, catalogue) = (lookup, &self.banks.catalogue);
+        let gathered = responses.judge(catalogue, &query);
+        let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
+        let rankings = if is_step {
+            vec![of_kinds(&[LessonKind::Procedure]), of_kinds(TASK_KINDS)]
+        } else {
+            vec![options.clone()]
         };
-        let mut response = self.pool.run(self, recall).await?;
-        let short = request.attempts.filter(|attempts| (1..*attempts).contains(&response.hits.len()));
-        if let (Some(attempts), None) = (short, &response.note) {
-            let found = response.hits.len();
-            response.note =
-                Some(format!("{found} different lessons for {attempts} attempts: the others go without one"));
+        let mut ranked = catalogue.recall_query(&query, &rankings, &gathered.hits);
+        let mut recalled = ranked.pop().unwrap_or_default();
+        if let Some(procedures) = ranked.pop().filter(|procedures| !procedures.hits.is_empty()) {
+            recalled.hits.splice(0..0, procedures.hits);
+            recalled.reason = None;
+        }
+        if let Some(lease) = &lease {
+            self.deliveries.record(lease, &recalled)?;
+        }
+        let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
+        catalogue.cache_used(&gathered.hits, &ids);
+        let (mut response, banks) = (self.to_response(recalled, &gathered, options.explain), catalogue.banks());
+        for (hit, id) in response.hits.iter_mut().zip(ids) {
+            hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
+            let from_peer = || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
+            if let Some(record) = catalogue.teaching(&id, options.bank.as_ref()).or_else(from_peer) {
+                hit.bank = Some(record.bank().to_string());
+                hit.bank_name = banks.iter().find(|bank| bank.id == record.bank()).map(|bank| bank.name.clone());
+                hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
+            }
         }
         Ok(response)
     }
 
-    /// The lessons for a resumed run's task. Blocks.
-    pub fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::RecallResponse> {
-        let query = Query::new(task);
-        let searches = self.searches(&query, &options, api::Scope::Local, deadline_ms(None));
-        let gathered = wait(network_recall::ask(&self.engine, searches)).judge(&self.catalogue, &query);
-        let recalled = self.catalogue.recall_query(&query, &[options], &gathered.hits).pop().unwrap_or_default();
-        self.deliveries.record(lease, &recalled)?;
-        Ok(self.respond(recalled, &gathered, false))
-    }
-
-    /// A search for each query-only bank in scope, and with scope `network` for the others too.
-    fn searches(&self, query: &Query, options: &Wish, scope: api::Scope, within_ms: u64) -> Vec<BankSearch> {
-        let mut banks = self.banks.all();
-        banks.retain(|bank| options.bank.is_none_or(|only| only == bank.id));
-        banks.retain(|bank| scope == api::Scope::Network || self.catalogue.query_only(&bank.id).is_some());
-        let search = LazyCell::new(|| query.to_search(options));
-        banks.into_iter().map(|bank| BankSearch { bank, search: search.clone(), within_ms }).collect()
-    }
-
-    /// Caches the remote hits, so that the caller can show and rate them, and builds the response.
-    fn respond(&self, recalled: Recalled, gathered: &Gathered, explain: bool) -> api::RecallResponse {
-        let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
-        self.catalogue.cache_used(&gathered.hits, &ids);
-        let mut response = self.to_response(recalled, gathered.peers.clone(), explain);
-        response.note = gathered.note().into_iter().chain(response.note).reduce(|a, b| format!("{a}; {b}"));
-        response
-    }
-
-    pub fn to_response(&self, recalled: Recalled, peers: api::AskedPeers, explain: bool) -> api::RecallResponse {
+    fn to_response(&self, recalled: Recalled, gathered: &Gathered, explain: bool) -> api::DetailedRecall {
         let query = &recalled.query;
         let explanation = explain.then(|| api::RecallExplanation {
             lessons: query.lessons as u64,
@@ -228,8 +216,11 @@ impl Recall {
         let note = by_words.or_else(|| self.embedders.fallback_note(recalled.fallback.as_ref()));
         // Report the embedder that ranked this query; the active one may have changed since.
         let embedder = recalled.query.embedder.as_ref().map_or_else(|| self.embedders.active(), to_embedder);
-        api::RecallResponse {
-            hits: hits.collect(),
+        let unanswered = gathered.unanswered.iter();
+        let unanswered =
+            unanswered.map(|it| api::UnansweredBank { bank: it.id.to_string(), bank_name: it.name.clone() });
+        api::DetailedRecall {
+            hits: hits.map(Into::into).collect(),
             reason: match recalled.reason {
                 // Reporting `Filtered` to a single-bank token would reveal that another bank has a match.
                 Some(api::EmptyReason::Filtered) if self.banks.view.bank.is_some() => {
@@ -238,9 +229,10 @@ impl Recall {
                 reason => reason,
             },
             embedder: Some(embedder),
-            peers,
-            note,
+            peers: gathered.peers.clone(),
+            note: gathered.note().into_iter().chain(note).reduce(|a, b| format!("{a}; {b}")),
             explain: explanation,
+            unanswered: unanswered.collect(),
         }
     }
 }

@@ -14,20 +14,15 @@ use folklore_protocol::{
 };
 use folklore_store::{
     bank::{BankInfo, Store},
-    catalogue::Catalogue,
     redact::is_all_redacted,
     run::{self, Run, digest_hex},
     runs::log::MAX_STEP_BYTES,
 };
+use futures::future::try_join_all;
 
-use super::{
-    blocking::BlockingPool,
-    peer_query::{gather, outgoing},
-    visibility::View,
-};
+use super::{banks::Banks, blocking::BlockingPool, peer_query::outgoing};
 use crate::{
     api::{self, Answer},
-    engine::EngineHandle,
     induction::prompt,
     runs::archive::{self, run_in_bank, task_in_bank},
     sanitize::redact_run,
@@ -84,23 +79,15 @@ pub(super) struct BankRun {
 }
 
 pub(super) struct RemoteRuns {
-    pub view: View,
-    pub store: Store,
-    pub catalogue: Arc<Catalogue>,
-    pub engine: EngineHandle,
     pub pool: BlockingPool,
+    pub banks: Arc<Banks>,
 }
 
 impl RemoteRuns {
     /// The banks in which runs are exchanged, optionally restricted to one.
     pub fn private_banks(&self, only: Option<BankId>) -> Vec<BankInfo> {
         let wanted = |bank: &BankInfo| !bank.is_public() && only.is_none_or(|only| only == bank.id);
-        self.view
-            .banks(&self.store)
-            .into_iter()
-            .filter(wanted)
-            .filter(|bank| !self.catalogue.has_left(&bank.id))
-            .collect()
+        self.banks.all().into_iter().filter(wanted).collect()
     }
 
     /// Asks the peers of each private bank to list their runs of a task.
@@ -115,19 +102,22 @@ impl RemoteRuns {
         let named = [Run::key_from_task(&words), words];
         let named: BTreeSet<TaskName> =
             named.iter().filter(|name| !is_all_redacted(name)).map(|name| TaskName::of(name)).collect();
-        let mut asked = Vec::new();
-        for bank in self.pool.run(self, move |this| Ok(this.private_banks(only))).await? {
+        let banks = self.pool.run(self, move |this| Ok(this.private_banks(only))).await?;
+        let ask = |bank: &BankInfo| {
             let prefix = task_in_bank(&bank.id, "");
             let keys = groups.iter().filter_map(|(key, _)| key.strip_prefix(&prefix)).map(TaskName::of);
             let names: BTreeSet<TaskName> = named.iter().copied().chain(keys).collect();
-            let (engine, names) = (self.engine.clone(), names.into_iter().collect());
-            let ask =
-                async move { engine.ask_attempts(bank.id, names, within_ms).await.map(|it| (it.answers, it.silent)) };
-            asked.push((bank.id, tokio::spawn(ask)));
+            self.banks.engine.ask_attempts(bank.id, names.into_iter().collect(), within_ms)
+        };
+        let asking: Vec<_> = banks.iter().map(ask).collect();
+        let (mut raw, mut answered, mut silent) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        for (bank, outcome) in banks.iter().zip(try_join_all(asking).await?) {
+            silent.extend(outcome.silent);
+            answered.extend(outcome.answers.iter().map(|answer| answer.peer));
+            raw.extend(outcome.answers.into_iter().map(|answer| (bank.id, answer)));
         }
-        let (raw, peers) = gather(asked, |answer| answer.peer).await?;
         let listed = self.pool.run(self, move |this| this.merge_answers(raw)).await?;
-        Ok((listed, peers))
+        Ok((listed, api::AskedPeers::of(&answered, &silent)))
     }
 
     /// Merges the valid listings by task.
@@ -159,7 +149,7 @@ impl RemoteRuns {
 
     /// Whether a peer has write access to a bank and is not revoked.
     fn is_writer(&self, bank: &BankId, peer: &AuthorId) -> bool {
-        self.catalogue.roster(bank).is_some_and(|roster| roster.may_write(peer))
+        self.banks.catalogue.roster(bank).is_some_and(|roster| roster.may_write(peer))
     }
 
     /// Fetches each run from the first listed peer that serves it, or from any peer of the bank if none is listed.
@@ -172,20 +162,15 @@ impl RemoteRuns {
         if runs.is_empty() {
             return Ok(Vec::new());
         }
-        let peers = self.engine.snapshot().await?.peers.into_iter();
+        let peers = self.banks.engine.snapshot().await?.peers.into_iter();
         let sharing: Vec<AuthorId> =
             peers.filter(|peer| peer.greeted && peer.banks.contains(&bank.id)).map(|peer| peer.id).collect();
-        let mut fetched = Vec::new();
+        let mut fetching = Vec::new();
         for (digest, nodes) in runs {
             let nodes = if nodes.is_empty() { sharing.clone() } else { nodes };
-            let (this, bank) = (self.clone(), bank.clone());
-            fetched.push(tokio::spawn(async move { this.fetch_run(bank, digest, nodes).await }));
+            fetching.push(self.fetch_run(bank.clone(), digest, nodes));
         }
-        let mut received = Vec::new();
-        for run in fetched {
-            received.extend(run.await.map_err(BlockingPool::panicked)??);
-        }
-        Ok(received)
+        Ok(try_join_all(fetching).await?.into_iter().flatten().collect())
     }
 
     async fn fetch_run(
@@ -194,19 +179,15 @@ impl RemoteRuns {
         digest: RunDigest,
         nodes: Vec<AuthorId>,
     ) -> Answer<Option<BankRun>> {
-        let end_ms = self.engine.clock.now().0.saturating_add(FETCH_TIMEOUT_MS);
+        let end_ms = self.banks.engine.clock.now().0.saturating_add(FETCH_TIMEOUT_MS);
         for node in nodes {
-            let (bank_id, engine) = (bank.id, &self.engine);
-            let within_ms = end_ms.saturating_sub(self.engine.clock.now().0);
+            let (bank_id, engine) = (bank.id, &self.banks.engine);
+            let within_ms = end_ms.saturating_sub(self.banks.engine.clock.now().0);
             let fetched = engine.fetch_attempt(node, bank_id, digest, within_ms).await?;
             let Some(bytes) = fetched else { continue };
-            match self
-                .pool
-                .run(self, move |this| {
-                    Ok(this.is_writer(&bank_id, &node).then(|| verify_run(&bank_id, &digest, &bytes)))
-                })
-                .await?
-            {
+            let verify =
+                move |this: &Self| Ok(this.is_writer(&bank_id, &node).then(|| verify_run(&bank_id, &digest, &bytes)));
+            match self.pool.run(self, verify).await? {
                 Some(Ok(mut run)) => {
                     let (id, owner) = (digest_hex(&digest), node.to_string());
                     run.source = format!("run {} of {owner}", id.get(..16).unwrap_or(&id));

@@ -8,7 +8,7 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{
-    bank::{BankInfo, Store},
+    bank::BankInfo,
     redact::is_all_redacted,
     run::{Run, RunStatus, digest_hex},
 };
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
-    engine::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames},
+    engine::{MAX_READ_TASKS, MIN_KEY_PART_BYTES},
     induction::{Ask, prompt},
     ingest::Ingest,
     runs::archive::{self, MAX_COMPARED_BYTES, task_in_bank},
@@ -56,8 +56,6 @@ impl TaskMatches {
 }
 
 pub(super) struct RunFinder {
-    pub store: Store,
-    pub task_names: Arc<TaskNames>,
     pub ingest: Ingest,
     pub banks: Arc<Banks>,
     pub remote: Arc<RemoteRuns>,
@@ -88,7 +86,7 @@ impl RunFinder {
         let mut keys: Vec<String> = prefixes
             .iter()
             .flat_map(|prefix| named.iter().map(move |name| format!("{prefix}{name}")))
-            .filter(|key| !self.store.run_digests_of_task(key).is_empty())
+            .filter(|key| !self.banks.store.run_digests_of_task(key).is_empty())
             .collect();
         let mut incomplete = false;
         if keys.is_empty() {
@@ -98,14 +96,15 @@ impl RunFinder {
             let names = forms.iter().map(|form| TaskName::of(form)).collect();
             for bank in &banks {
                 // Local requests have no read budget.
-                let (found, some) = self.task_names.in_words(&self.store, &bank.id, &names, u64::MAX);
+                let (found, some) =
+                    self.banks.engine.task_names.in_words(&self.banks.store, &bank.id, &names, u64::MAX);
                 keys.extend(found);
                 incomplete |= some;
             }
         }
         let more = keys.len().saturating_sub(api::MAX_SHOWN_TASKS) as u64;
         let group = |key: String| {
-            let digests = self.store.run_digests_of_task(&key);
+            let digests = self.banks.store.run_digests_of_task(&key);
             (key, digests)
         };
         let incomplete = incomplete && keys.is_empty();
@@ -118,7 +117,7 @@ impl RunFinder {
             let rest = prefixes.iter().find_map(|prefix| key.strip_prefix(prefix.as_str()));
             rest.is_some_and(|rest| parts.iter().any(|part| rest.contains(part.as_str())))
         };
-        let mut keys: Vec<String> = self.store.tasks().into_iter().filter(fits).collect();
+        let mut keys: Vec<String> = self.banks.store.tasks().into_iter().filter(fits).collect();
         keys.sort_unstable();
         keys
     }
@@ -134,9 +133,9 @@ impl RunFinder {
         if !is_id(text) {
             return Err(short());
         }
-        let mut found = self.store.find_runs(&text.to_ascii_lowercase());
+        let mut found = self.banks.store.find_runs(&text.to_ascii_lowercase());
         if self.banks.view.bank.is_some() {
-            let row = |digest: &RunDigest| self.store.run(digest).ok().flatten();
+            let row = |digest: &RunDigest| self.banks.store.run(digest).ok().flatten();
             found.retain(|digest| row(digest).is_some_and(|row| self.banks.of_task(&row.task_key).is_ok()));
         }
         let digest = match found[..] {
@@ -148,7 +147,7 @@ impl RunFinder {
     }
 
     pub fn load(&self, digest: RunDigest) -> Answer<BankRun> {
-        let (run, task_key) = archive::load(&self.store, &digest)?;
+        let (run, task_key) = archive::load(&self.banks.store, &digest)?;
         Ok(BankRun { digest, bank: self.banks.of_task(&task_key)?, run })
     }
 
@@ -157,7 +156,7 @@ impl RunFinder {
         let (mut gathered, mut bytes) = (Vec::new(), 0);
         for selected in runs {
             let selected = selected?;
-            bytes += self.store.run_bytes(&selected.digest).unwrap_or_default();
+            bytes += self.banks.store.run_bytes(&selected.digest).unwrap_or_default();
             // Stored sizes are rounded up, so always allow two runs.
             if bytes > MAX_COMPARED_BYTES && gathered.len() > 1 {
                 return Err(ApiError::bad_request(format!(
@@ -224,12 +223,12 @@ impl RunFinder {
             .run(self, move |this| {
                 let bank = this.banks.of_task(&key)?;
                 if ask != Ask::Contrast {
-                    let digests = this.store.run_digests_of_task(&key).into_iter().take(api::MAX_INDUCED_RUNS);
+                    let digests = this.banks.store.run_digests_of_task(&key).into_iter().take(api::MAX_INDUCED_RUNS);
                     return Ok((bank, this.load_bounded(digests.map(|digest| this.load(digest)))?, Vec::new()));
                 }
-                let group = listed.contrast_group(&this.store, &key);
+                let group = listed.contrast_group(&this.banks.store, &key);
                 let (local, remote): (Vec<_>, Vec<_>) =
-                    group.into_iter().partition(|digest| this.store.run_outcome(digest).is_some());
+                    group.into_iter().partition(|digest| this.banks.store.run_outcome(digest).is_some());
                 let selected = this.load_bounded(local.into_iter().map(|digest| this.load(digest)))?;
                 let nodes = |digest| listed.runs.get(&digest).map(|listed| (digest, listed.nodes.clone()));
                 Ok((bank, selected, remote.into_iter().filter_map(nodes).collect()))

@@ -10,8 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{AuthorId, BankId, Lesson, Outcome, State, canonical::shorten};
 use folklore_store::{
-    bank::Store,
-    catalogue::{Catalogue, Wish},
+    catalogue::Wish,
     run::{self, Run, Step, digest_hex},
     runs::log::{Branch, Checkpoint, Ending, Lease, MAX_RUN_NAME_BYTES, NewRun, RunError, RunId, RunInfo},
 };
@@ -24,16 +23,10 @@ pub(super) use self::{
     convert::{to_run, to_summary},
     lookup::open_runs_of_task,
 };
-use super::{
-    banks::Banks,
-    deliveries::{Deliveries, announce_run},
-    recall::Recall,
-    views::to_view,
-};
+use super::{banks::Banks, deliveries::Deliveries, recall::Recall, views::to_view};
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
     config::home::refuse_secret,
-    engine::EngineHandle,
     ingest::Ingest,
     runs::archive::run_in_bank,
     sanitize::{Redactions, redacted},
@@ -43,15 +36,11 @@ use crate::{
 /// Earlier lessons that `resume` delivers again.
 const MAX_REDELIVERED: usize = 16;
 
-pub(super) struct Runs {
-    pub me: AuthorId,
-    pub store: Store,
-    pub catalogue: Arc<Catalogue>,
-    pub engine: EngineHandle,
-    pub ingest: Ingest,
-    pub banks: Arc<Banks>,
-    pub recall: Arc<Recall>,
-    pub deliveries: Arc<Deliveries>,
+pub(crate) struct Runs {
+    pub(super) ingest: Ingest,
+    pub(super) banks: Arc<Banks>,
+    pub(super) recall: Arc<Recall>,
+    pub(super) deliveries: Arc<Deliveries>,
 }
 
 impl Runs {
@@ -60,7 +49,7 @@ impl Runs {
         let shared = request.bank.is_some();
         let bank = self.banks.resolve(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
-        let id = key.map_or_else(run_id, |key| Ok(derived_run_id(self.me, bank.id, key, &request)))?;
+        let id = key.map_or_else(run_id, |key| Ok(derived_run_id(self.banks.me, bank.id, key, &request)))?;
         let mut run = Run {
             task_key: request.task_key.unwrap_or_default(),
             task: request.task,
@@ -91,15 +80,15 @@ impl Runs {
         let (task_key, task, tags) = (run.task_key, run.task, run.tags);
         let new =
             NewRun { id, name, bank: bank.id, shared, task_key, task, domain: run.domain, agent: run.agent, tags };
-        let lease = match self.store.begin_run(new, self.ingest.now_ms()) {
+        let lease = match self.banks.store.begin_run(new, self.ingest.now_ms()) {
             // Always the first lease: a late retry must not undo a takeover.
-            Err(RunError::Taken { name, .. }) if self.store.run_info(&name).is_ok_and(|run| run.id == id) => {
+            Err(RunError::Taken { name, .. }) if self.banks.store.run_info(&name).is_ok_and(|run| run.id == id) => {
                 Lease { name, number: 1 }
             }
             result => result.map_err(|error| self.begin_error(error))?,
         };
-        announce_run(&self.store, &self.engine, &lease.name)?;
-        let info = self.store.run_info(&lease.name)?;
+        self.deliveries.announce(&lease.name)?;
+        let info = self.banks.store.run_info(&lease.name)?;
         Ok(api::BeginResponse {
             run: lease.to_string(),
             name: lease.name,
@@ -113,7 +102,7 @@ impl Runs {
 
     /// Run names and the limit on open runs are node-wide, so the store's errors may describe an invisible run.
     fn begin_error(&self, error: RunError) -> ApiError {
-        let is_hidden = |name: &str| self.banks.view.run(&self.store, name).is_err();
+        let is_hidden = |name: &str| self.banks.view.run(&self.banks.store, name).is_err();
         match &error {
             RunError::Taken { name, .. } if is_hidden(name) => {
                 ApiError::new(api::ErrorCode::Conflict, "that run name is not available: choose another")
@@ -128,7 +117,7 @@ impl Runs {
     pub fn step(&self, request: api::StepRequest) -> Answer<api::StepResponse> {
         let lease = self.banks.lease(&request.run)?;
         // An ended run is rejected by the store below.
-        let info = self.store.run_info(&lease.name).ok();
+        let info = self.banks.store.run_info(&lease.name).ok();
         let shared = info.as_ref().is_some_and(|info| info.shared);
         let mut redactions = Redactions::default();
         let mut clean = |text: String| {
@@ -152,7 +141,7 @@ impl Runs {
             ));
         }
         let n = request.n;
-        let store = &self.store;
+        let store = &self.banks.store;
         let (known, next, state) = if request.started {
             store.mark_started(&lease, n, &step, self.ingest.now_ms())?;
             let info = store.run_info(&lease.name)?;
@@ -165,7 +154,7 @@ impl Runs {
             (done.known, n.saturating_add(1), done.state)
         };
         if !known {
-            announce_run(&self.store, &self.engine, &lease.name)?;
+            self.deliveries.announce(&lease.name)?;
         }
         Ok(api::StepResponse {
             run: lease.to_string(),
@@ -178,9 +167,10 @@ impl Runs {
         })
     }
 
-    pub fn end(&self, request: api::EndRequest) -> Answer<api::EndResponse> {
+    pub fn end(&self, request: api::EndRequest) -> Answer<api::InBank<api::EndResponse>> {
+        let label = self.banks.of_run(&request.run).ok().as_ref().map(Into::into);
         let lease = self.banks.lease(&request.run)?;
-        let checkpoint = self.store.checkpoint(&lease.name)?;
+        let checkpoint = self.banks.store.checkpoint(&lease.name)?;
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
         let mut response = match checkpoint.info.ended {
             Some(_) => repeated_end(&checkpoint.info, &lease, request.outcome)?,
@@ -194,7 +184,7 @@ impl Runs {
             response.no_lesson.extend(report.no_lesson);
             response.queued += report.jobs.len() as u64;
         }
-        Ok(response)
+        Ok(api::InBank { response, bank: label })
     }
 
     fn end_open_run(
@@ -207,7 +197,7 @@ impl Runs {
         let (run, redactions) = finished(checkpoint, request);
         let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
         let report = self.ingest.end_run(&bank, &run, &ending)?;
-        announce_run(&self.store, &self.engine, &ending.lease.name)?;
+        self.deliveries.announce(&ending.lease.name)?;
         self.deliveries.forget(&ending.lease.name);
         Ok(api::EndResponse {
             name: ending.lease.name,
@@ -230,19 +220,19 @@ impl Runs {
         }
         let found = match (&request.run, &request.task) {
             (Some(run), None) => run_named(
-                &self.store,
+                &self.banks.store,
                 self.banks.view,
-                self.me,
+                self.banks.me,
                 run.rsplit_once('@').map_or(run.as_str(), |(name, _)| name),
             )?,
-            (None, Some(task)) => run_of_task(&self.store, self.banks.view, task)?,
+            (None, Some(task)) => run_of_task(&self.banks.store, self.banks.view, task)?,
             _ => return Err(ApiError::bad_request("name either a run or its task")),
         };
         let lease = match found.copy_of {
-            None => self.store.take_lease(&found.name, self.ingest.now_ms())?,
+            None => self.banks.store.take_lease(&found.name, self.ingest.now_ms())?,
             Some(from) => self.take_over(&found, from)?,
         };
-        let Checkpoint { info, steps, uncertain, beyond } = self.store.checkpoint(&lease.name)?;
+        let Checkpoint { info, steps, uncertain, beyond } = self.banks.store.checkpoint(&lease.name)?;
         let answer = if request.k == 0 {
             None
         } else {
@@ -295,7 +285,7 @@ impl Runs {
         let hits = answer.iter().flat_map(|answer| &answer.hits);
         let in_answer: BTreeSet<&str> =
             hits.flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
-        let catalogue = &self.catalogue;
+        let catalogue = &self.banks.catalogue;
         let mut given = Vec::new();
         for id in info.given.iter().rev() {
             let is_live =
@@ -304,7 +294,7 @@ impl Runs {
                 continue;
             }
             if catalogue.kept_back_by(id).is_none() {
-                given.extend(self.catalogue.lesson(id)?);
+                given.extend(self.banks.catalogue.lesson(id)?);
             }
         }
         self.deliveries.add(lease, &given.iter().map(Lesson::id).collect::<Vec<_>>());
@@ -317,7 +307,7 @@ impl Runs {
         let bank = self.banks.resolve(Some(&copy.bank.to_string()))?;
         self.ingest.check_may_write(&bank.id)?;
         let shared = !bank.is_public();
-        let checkpoint = self.store.checkpoint_of(&copy.id)?;
+        let checkpoint = self.banks.store.checkpoint_of(&copy.id)?;
         let RunInfo { name, bank, task_key, task, domain, agent, tags, steps, state, .. } = checkpoint.info.clone();
         // Idempotent: a repeated takeover reuses the branch, so the remaining work is not done twice.
         let branch = Some(Branch { from, steps, state });
@@ -328,33 +318,33 @@ impl Runs {
             let has_name = run.name == name || run.name == branch_name(&run.id);
             run.copy_of.is_none() && run.branch == branch && has_name
         };
-        let branches = self.banks.view.runs(&self.store).into_iter().filter(is_same_branch);
+        let branches = self.banks.view.runs(&self.banks.store).into_iter().filter(is_same_branch);
         if let Some(run) = branches.max_by_key(|run| run.ended.is_none()) {
-            return self.store.take_lease(&run.name, self.ingest.now_ms()).map_err(ApiError::from);
+            return self.banks.store.take_lease(&run.name, self.ingest.now_ms()).map_err(ApiError::from);
         }
         let id = run_id()?;
-        let is_free = |name: &str| matches!(self.store.run_info(name), Err(RunError::Unknown(_)));
+        let is_free = |name: &str| matches!(self.banks.store.run_info(name), Err(RunError::Unknown(_)));
         let name = match is_free(&name) {
             true => name,
             false => branch_name(&id),
         };
         let new = NewRun { id, name, bank, shared, task_key, task, domain, agent, tags };
-        let lease = self.store.begin_branch(new, from, &checkpoint, self.ingest.now_ms());
+        let lease = self.banks.store.begin_branch(new, from, &checkpoint, self.ingest.now_ms());
         let lease = lease.map_err(|error| self.begin_error(error))?;
-        announce_run(&self.store, &self.engine, &lease.name)?;
+        self.deliveries.announce(&lease.name)?;
         Ok(lease)
     }
 
     /// Drops the copy of a peer's run and prevents it from being copied again.
-    pub fn drop_copy(&self, request: &api::DropRunRequest) -> Answer<api::DropRunResponse> {
-        let named = copies_named(&self.store, self.banks.view, &request.run);
+    pub fn drop_copy(&self, name: &str) -> Answer<api::DropRunResponse> {
+        let named = copies_named(&self.banks.store, self.banks.view, name);
         let named = if named.is_empty() {
-            vec![run_named(&self.store, self.banks.view, self.me, &request.run)?]
+            vec![run_named(&self.banks.store, self.banks.view, self.banks.me, name)?]
         } else {
             named
         };
         let run = only_one(named, "with that name")?;
-        self.store.drop_copy(&run.id)?;
+        self.banks.store.drop_copy(&run.id)?;
         Ok(api::DropRunResponse {
             name: run.name,
             id: run.id.to_string(),
@@ -364,7 +354,7 @@ impl Runs {
     }
 
     pub fn list(&self, request: &api::RunsRequest) -> api::RunsResponse {
-        let runs = self.banks.view.runs(&self.store).into_iter().filter(|run| request.all || run.ended.is_none());
+        let runs = self.banks.view.runs(&self.banks.store).into_iter().filter(|run| request.all || run.ended.is_none());
         api::RunsResponse { runs: runs.map(to_summary).collect() }
     }
 }

@@ -15,6 +15,7 @@ use super::{
     deliveries::Deliveries,
     embedders::Embedders,
     governance::Governance,
+    history::History,
     import::Importer,
     induce::Inducer,
     invitations::Invitations,
@@ -71,7 +72,6 @@ pub struct Parts {
 }
 
 /// The state that all views of a memory have in common.
-#[derive(Clone)]
 pub(super) struct Shared {
     parts: Parts,
     ingest: Ingest,
@@ -93,161 +93,74 @@ impl Shared {
     }
 }
 
-pub(super) struct Services {
-    pub shared: Arc<Shared>,
+/// The internal API: a node's services, as seen through one [`View`]. Unless they are `async`, their methods block.
+pub(crate) struct Services {
+    pub(super) shared: Arc<Shared>,
+    pub(super) pool: BlockingPool,
     pub banks: Arc<Banks>,
     pub peers: Arc<Peers>,
     pub joining: Joining,
     pub invitations: Invitations,
     pub governance: Governance,
-    pub review: Review,
+    pub review: Arc<Review>,
     pub recall: Arc<Recall>,
     pub attempts: Arc<Attempts>,
     pub inducer: Arc<Inducer>,
     pub jobs: Arc<Jobs>,
     pub lessons: Lessons,
     pub contexts: Contexts,
-    pub runs: Runs,
+    pub runs: Arc<Runs>,
+    pub history: History,
     pub importer: Importer,
     pub admin: Admin,
     pub episodes: Episodes,
     pub ingest: Ingest,
-    pub engine: EngineHandle,
-    pub metrics: Arc<Metrics>,
-    pub pool: BlockingPool,
+}
+
+/// Constructs a service from clones of the variables that are named like its fields.
+macro_rules! wire {
+    ($service:ident: $($handle:ident),*) => {
+        $service { $($handle: $handle.clone()),* }
+    };
 }
 
 impl Services {
     /// Only clones handles, so it is cheap enough to call for each request.
-    pub fn new(shared: Arc<Shared>, view: View) -> Self {
-        let Shared { parts, ingest, approvals, episodes, deliveries, pool, deciding } = Shared::clone(&shared);
+    pub(super) fn new(shared: Arc<Shared>, view: View) -> Self {
+        let Shared { parts, ingest, approvals, episodes, deliveries, pool, deciding } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
-        let me = key.author();
-        let banks = Arc::new(Banks {
-            view,
-            me,
-            home: home.clone(),
-            lock,
-            store: store.clone(),
-            catalogue: catalogue.clone(),
-            engine: engine.clone(),
-            key: key.clone(),
-        });
-        let peers = Arc::new(Peers { engine: engine.clone(), network: network.clone(), catalogue: catalogue.clone() });
-        let joining = Joining { banks: banks.clone(), peers: peers.clone(), ingest: ingest.clone() };
-        let invitations = Invitations { banks: banks.clone(), network: network.clone(), ingest: ingest.clone() };
-        let governance = Governance { banks: banks.clone(), ingest: ingest.clone(), deciding };
-        let review = Review { banks: banks.clone(), approvals: approvals.clone() };
-        let embedders = Arc::new(Embedders { catalogue: catalogue.clone(), embedding });
-        let recall = Arc::new(Recall {
-            catalogue: catalogue.clone(),
-            engine: engine.clone(),
-            banks: banks.clone(),
-            embedders: embedders.clone(),
-            deliveries: deliveries.clone(),
-            usage: metrics.usage.clone(),
-            pool: pool.clone(),
-        });
-        let remote = Arc::new(RemoteRuns {
-            view,
-            store: store.clone(),
-            catalogue: catalogue.clone(),
-            engine: engine.clone(),
-            pool: pool.clone(),
-        });
-        let finder = Arc::new(RunFinder {
-            store: store.clone(),
-            task_names: engine.task_names.clone(),
-            ingest: ingest.clone(),
-            banks: banks.clone(),
-            remote: remote.clone(),
-            pool: pool.clone(),
-        });
-        let attempts = Arc::new(Attempts {
-            me,
-            store: store.clone(),
-            catalogue: catalogue.clone(),
-            banks: banks.clone(),
-            finder: finder.clone(),
-            remote: remote.clone(),
-            recall: recall.clone(),
-            pool: pool.clone(),
-            prompt_bytes: induction.configured.prompt_bytes(),
-        });
-        let inducer = Arc::new(Inducer {
-            ingest: ingest.clone(),
-            induction: induction.clone(),
-            finder: finder.clone(),
-            pool: pool.clone(),
-        });
-        let jobs = Arc::new(Jobs {
-            store: store.clone(),
-            ingest: ingest.clone(),
-            induction: induction.clone(),
-            episodes: episodes.clone(),
-            banks: banks.clone(),
-            remote: remote.clone(),
-            pool: pool.clone(),
-        });
-        let lessons = Lessons {
-            me,
-            store: store.clone(),
-            catalogue: catalogue.clone(),
-            ingest: ingest.clone(),
-            banks: banks.clone(),
-        };
-        let runs = Runs {
-            me,
-            store: store.clone(),
-            catalogue: catalogue.clone(),
-            engine: engine.clone(),
-            ingest: ingest.clone(),
-            banks: banks.clone(),
-            recall: recall.clone(),
-            deliveries: deliveries.clone(),
-        };
-        let contexts =
-            Contexts { ingest: ingest.clone(), episodes: episodes.clone(), banks: banks.clone(), deliveries };
-        let importer = Importer { ingest: ingest.clone(), induction: induction.clone(), jobs: jobs.clone() };
-        let admin = Admin {
-            me,
-            home: home.clone(),
-            store: store.clone(),
-            catalogue: catalogue.clone(),
-            network: network.clone(),
-            metrics: metrics.clone(),
-            induction: induction.clone(),
-            banks: banks.clone(),
-            peers: peers.clone(),
-            embedders: embedders.clone(),
-            jobs: jobs.clone(),
-            http,
-            opening,
-            verifying: Mutex::default(),
-        };
+        let (me, verifying) = (key.author(), Arc::<Mutex<_>>::default());
+        let banks = Arc::new(wire!(Banks: view, me, home, lock, store, catalogue, engine, key));
+        let peers = Arc::new(wire!(Peers: engine, network, catalogue));
+        let review = Arc::new(wire!(Review: banks, approvals));
+        let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
+        let recall = Arc::new(wire!(Recall: banks, embedders, deliveries, metrics, pool));
+        let remote = Arc::new(wire!(RemoteRuns: banks, pool));
+        let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
+        let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, banks, remote, pool));
+        let runs = Arc::new(wire!(Runs: ingest, banks, recall, deliveries));
         Self {
-            shared,
+            joining: wire!(Joining: banks, peers, ingest),
+            invitations: wire!(Invitations: banks, network, ingest),
+            governance: wire!(Governance: banks, ingest, deciding),
+            attempts: Arc::new(wire!(Attempts: banks, finder, remote, recall, induction, episodes, pool)),
+            inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),
+            lessons: wire!(Lessons: ingest, banks, episodes, review),
+            contexts: wire!(Contexts: ingest, episodes, banks, deliveries, metrics),
+            history: wire!(History: banks, runs, finder, episodes),
+            importer: wire!(Importer: ingest, induction, jobs),
+            admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, http, opening, verifying),
+            episodes: episodes.clone(),
+            ingest: ingest.clone(),
+            pool: pool.clone(),
             banks,
             peers,
-            joining,
-            invitations,
-            governance,
             review,
             recall,
-            attempts,
-            inducer,
             jobs,
-            lessons,
-            contexts,
             runs,
-            importer,
-            admin,
-            episodes,
-            ingest,
-            engine,
-            metrics,
-            pool,
+            shared,
         }
     }
 }

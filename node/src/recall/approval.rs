@@ -12,7 +12,6 @@ use std::{
 use folklore_protocol::{Lesson, LessonDraft, LessonId, State};
 use folklore_store::{
     bank::BankInfo,
-    catalogue::FindError,
     redact::{Classes, redact},
 };
 use parking_lot::Mutex;
@@ -21,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::danger::Danger;
 use crate::{
-    api::{Answer, ApiError, MIN_ID_PREFIX},
+    api::{Answer, ApiError, MIN_ID_PREFIX, unresolved},
     config::private_files::{HOOKS_DIR, LessonSet},
     ingest::Ingest,
 };
@@ -99,7 +98,7 @@ impl Approvals {
             if !matches!(state, None | Some(State::Withdrawn | State::Quarantined))
                 && catalogue.kept_back_by(&id).is_none()
             {
-                let lesson = catalogue.lesson(&id).map_err(failed)?;
+                let lesson = catalogue.lesson(&id)?;
                 found.extend(lesson.and_then(|lesson| Some((id, self.describe(&lesson)?))));
             }
         }
@@ -128,11 +127,8 @@ impl Approvals {
         if request.id.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!("give at least {MIN_ID_PREFIX} characters of the lesson id")));
         }
-        let id = self.ingest.catalogue().find(&request.id).map_err(|error| match error {
-            FindError::None(_) => ApiError::not_found(error.to_string()),
-            FindError::Several(..) => ApiError::bad_request(error.to_string()),
-        })?;
-        let held = self.ingest.catalogue().lesson(&id).map_err(failed)?.and_then(|lesson| self.describe(&lesson));
+        let id = self.ingest.catalogue().find(&request.id).map_err(unresolved)?;
+        let held = self.ingest.catalogue().lesson(&id)?.and_then(|lesson| self.describe(&lesson));
         let held = held.ok_or_else(|| {
             ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what waits, and why"))
         })?;
@@ -176,8 +172,4 @@ fn danger(lesson: &Lesson) -> Option<Danger> {
 fn text(lesson: &LessonDraft) -> String {
     let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when];
     fields.into_iter().map(String::as_str).filter(|field| !field.is_empty()).collect::<Vec<_>>().join("\n")
-}
-
-fn failed(error: folklore_store::error::ReadError) -> ApiError {
-    ApiError::failed(error.to_string())
 }

@@ -13,26 +13,21 @@ mod validity;
 use std::collections::BTreeMap;
 
 use folklore_fixes::tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
-use folklore_protocol::{
-    BankId, Lesson, LessonDraft, LessonId, LessonKind, Search, Standing, State, canonical::shorten,
-};
-use folklore_store::{
-    bank::BankInfo,
-    catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish},
-};
+use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, LessonKind, Standing, State};
+use folklore_store::catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish};
 
 pub(crate) use self::{
-    approval::{Approvals, ApproveRequest, HeldLesson, HeldLessons, redacted, shown_text},
+    approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
     errors::Errors,
     validity::{expiry_tag, needs, supersedes_tag},
 };
-use self::{danger::Danger, errors::error_tags};
-use crate::{
-    api::OtherBanks,
-    ingest::Ingest,
-    recall::{error_history::ErrorHistory, network_recall::BankSearch},
-    sanitize,
+use self::{
+    danger::Danger,
+    error_history::ErrorHistory,
+    errors::error_tags,
+    network_recall::{Plan, Policy},
 };
+use crate::{api::OtherBanks, ingest::Ingest};
 
 /// The default size of a block in characters.
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
@@ -42,8 +37,6 @@ const MAX_CAUSES: usize = 3;
 const CANDIDATES: usize = 24;
 /// The size of a second search, if the first was filled by lessons that may not be injected.
 const CROWDED_CANDIDATES: usize = 512;
-/// Half of the time that a hook waits for the daemon.
-const HOOK_DEADLINE_MS: u64 = 400;
 
 /// A lesson from a trusted source.
 pub(crate) struct Candidate {
@@ -245,24 +238,13 @@ impl<'a> Selector<'a> {
 
     /// Gathers candidates from the query-only banks whose lessons could be selected.
     fn ask_holders(&mut self, query: &Query, with_project: bool) {
-        let catalogue = self.ingest.catalogue();
-        let plan = |bank: BankInfo| {
-            let settings = catalogue.query_only(&bank.id).filter(|_| !catalogue.has_left(&bank.id))?;
-            let mut search = query.to_search(&Wish { k: self.audience.matches, ..Wish::default() });
-            search.injectable_only = true;
-            let project = self.audience.projects.first().filter(|_| with_project && !bank.is_public());
-            search.project = project.map(|tag| shorten(&sanitize::redacted(tag), Search::MAX_LABEL_BYTES));
-            let within_ms = match (self.audience.is_hook, bank.is_public() && !settings.hook_queries) {
-                (true, true) => 0,
-                (true, false) => HOOK_DEADLINE_MS,
-                (false, _) => network_recall::DEFAULT_DEADLINE_MS,
-            };
-            Some(BankSearch { bank, search, within_ms })
-        };
-        let mut banks = self.ingest.store().banks();
+        let (catalogue, mut banks) = (self.ingest.catalogue(), self.ingest.store().banks());
         banks.retain(|bank| self.banks.contains(&bank.id) && (bank.is_public() || self.trusted.contains(&bank.id)));
-        let asking = network_recall::ask(self.ingest.engine(), banks.into_iter().filter_map(plan).collect());
-        let gathered = tokio::runtime::Handle::current().block_on(asking).judge(catalogue, query);
+        let project = self.audience.projects.first().filter(|_| with_project);
+        let policy = Policy::Injection { project, is_hook: self.audience.is_hook };
+        let plan = Plan::new(catalogue, banks, query, &Wish { k: self.audience.matches, ..Wish::default() }, policy);
+        let gathered =
+            tokio::runtime::Handle::current().block_on(plan.ask(self.ingest.engine())).judge(catalogue, query);
         (self.selection.note, self.remote) = (gathered.note(), gathered.hits);
     }
 

@@ -1,26 +1,48 @@
-//! Gathers candidates for a query from the holders of several banks, with the cache for banks that do not answer.
+//! The steps that every recall shares: plan the searches, ask the holders, judge their answers, and cache what was used.
+//!
+//! Explicit recall and automatic injection differ only in their [`Policy`]. The cache stands in for silent banks.
 
-use std::collections::BTreeSet;
+use std::{cell::LazyCell, collections::BTreeSet};
 
-use folklore_protocol::{BankId, Search, SearchOutcome};
+use folklore_protocol::{BankId, Search, SearchOutcome, canonical::shorten};
 use folklore_store::{
     bank::BankInfo,
-    catalogue::{Catalogue, Query, RemoteHits},
+    catalogue::{Catalogue, Query, RemoteHits, Wish},
 };
 use futures::future::join_all;
+use tracing::Instrument;
 
-use crate::{api::AskedPeers, engine::EngineHandle, sanitize::redacted};
+use crate::{
+    api::{AskedPeers, Scope},
+    engine::EngineHandle,
+    sanitize::redacted,
+};
 
 /// The time that holders get to answer, unless the caller sets one.
 pub(crate) const DEFAULT_DEADLINE_MS: u64 = 2_000;
+/// Half of the time that a hook waits for the daemon.
+const HOOK_DEADLINE_MS: u64 = 400;
+
+/// What a query is for. This decides which holders are asked, for what, and for how long.
+#[derive(Clone, Copy)]
+pub(crate) enum Policy<'a> {
+    /// Any match, held lessons included. Asks for query-only banks, and with scope `network` for the others too.
+    Explicit { scope: Scope, within_ms: u64 },
+    /// Only lessons that may be injected, and only for query-only banks. A public bank never learns the project's tag,
+    /// and gets a hook's queries only if the user opted in.
+    Injection { project: Option<&'a String>, is_hook: bool },
+}
 
 /// One bank's part in a query.
-pub(crate) struct BankSearch {
-    pub bank: BankInfo,
-    pub search: Search,
+struct BankSearch {
+    bank: BankInfo,
+    search: Search,
     /// With 0, nothing is sent and only the cache is searched.
-    pub within_ms: u64,
+    within_ms: u64,
 }
+
+/// The searches of one query.
+pub(crate) struct Plan(Vec<BankSearch>);
 
 /// The responses to a query, before they are judged.
 pub(crate) struct Responses(Vec<(BankSearch, SearchOutcome)>);
@@ -36,14 +58,40 @@ pub(crate) struct Gathered {
     cached: BTreeSet<BankId>,
 }
 
-/// Runs the searches concurrently.
-pub(crate) async fn ask(engine: &EngineHandle, searches: Vec<BankSearch>) -> Responses {
-    let one = |part: BankSearch| async move {
-        // A stopping daemon is offline too.
-        let outcome = engine.search(part.bank.id, part.search.clone(), part.within_ms).await.unwrap_or_default();
-        (part, outcome)
-    };
-    Responses(join_all(searches.into_iter().map(one)).await)
+impl Plan {
+    /// A search for each of `banks` that `policy` asks for. Blocks on the disk.
+    pub fn new(catalogue: &Catalogue, banks: Vec<BankInfo>, query: &Query, options: &Wish, policy: Policy<'_>) -> Self {
+        let search = LazyCell::new(|| query.to_search(options));
+        let plan = |bank: BankInfo| match (policy, catalogue.query_only(&bank.id)) {
+            (Policy::Explicit { scope: Scope::Local, .. } | Policy::Injection { .. }, None) => None,
+            (Policy::Explicit { within_ms, .. }, _) => Some(BankSearch { bank, search: search.clone(), within_ms }),
+            (Policy::Injection { project, is_hook }, Some(settings)) => {
+                let mut search = search.clone();
+                search.injectable_only = true;
+                let project = project.filter(|_| !bank.is_public());
+                search.project = project.map(|tag| shorten(&redacted(tag), Search::MAX_LABEL_BYTES));
+                let within_ms = match (is_hook, bank.is_public() && !settings.hook_queries) {
+                    (true, true) => 0,
+                    (true, false) => HOOK_DEADLINE_MS,
+                    (false, _) => DEFAULT_DEADLINE_MS,
+                };
+                Some(BankSearch { bank, search, within_ms })
+            }
+        };
+        Self(banks.into_iter().filter(|bank| !catalogue.has_left(&bank.id)).filter_map(plan).collect())
+    }
+
+    /// Runs the searches concurrently.
+    pub async fn ask(self, engine: &EngineHandle) -> Responses {
+        let one = |part: BankSearch| async move {
+            // A bank's full id grants access to it.
+            let span = tracing::info_span!("search", bank = %format!("{:.16}", part.bank.id.to_string()));
+            let outcome = engine.search(part.bank.id, part.search.clone(), part.within_ms).instrument(span).await;
+            // A stopping daemon is offline too.
+            (part, outcome.unwrap_or_default())
+        };
+        Responses(join_all(self.0.into_iter().map(one)).await)
+    }
 }
 
 impl Responses {

@@ -15,16 +15,18 @@ use crate::{
 };
 
 impl Admin {
-    pub fn doctor(&self, request: api::DoctorRequest, snapshot: &Snapshot) -> Answer<api::DoctorResponse> {
+    /// The report ends with `others`, the checks of parts outside the memory.
+    pub fn doctor(&self, request: api::DoctorRequest, others: Vec<Check>) -> Answer<api::DoctorResponse> {
+        let snapshot = &self.snapshot()?;
         let mut checks = Vec::new();
         if request.secrets {
-            checks.extend(secrets::scan(&self.store, self.home.dir())?);
+            checks.extend(secrets::scan(&self.banks.store, self.banks.home.dir())?);
         }
         checks.push(self.check_identity()?);
         checks.extend(self.check_storage(snapshot));
         checks.extend(self.check_banks());
         let info = self.peers.network_info(snapshot);
-        if self.home.config().is_on("network.no_listen") {
+        if self.banks.home.config().is_on("network.no_listen") {
             let relays = format!("no direct connections are accepted; reachable through {} relays", info.relays.len());
             checks.push(Check::new("listening", true, "off, as configured: this node dials its peers"));
             checks.push(Check::new("reachable", true, relays));
@@ -37,20 +39,21 @@ impl Admin {
         checks.push(self.check_vectors());
         checks.extend(self.check_jobs());
         checks.extend(self.check_open_runs());
-        let health = self.health(snapshot)?;
+        let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));
         checks.extend(health.banks.iter().filter_map(check_replication));
         checks.extend(health.duplicate_identities.iter().map(|id| check_duplicate(id, &health.node)));
         if request.verify {
             checks.push(self.check_hashes()?);
         }
+        checks.extend(others);
         Ok(api::DoctorResponse { ok: checks.iter().all(|c| c.ok), checks })
     }
 
     fn check_identity(&self) -> Answer<Check> {
-        let private = self.home.identity_exposure()? == 0;
+        let private = self.banks.home.identity_exposure()? == 0;
         let detail = if private {
-            format!("node {}, key private", self.me)
+            format!("node {}, key private", self.banks.me)
         } else {
             "others on this machine can read the key: chmod 600 identity.key".into()
         };
@@ -67,7 +70,7 @@ impl Admin {
             let detail = format!("{}: restart the daemon to attempt recovery", storage.unreadable.join("; "));
             checks.push(Check::new("unreadable", false, detail));
         }
-        let recovery = recovery::report(&self.store, &self.opening, snapshot);
+        let recovery = recovery::report(&self.banks.store, &self.opening, snapshot);
         let opened = recovery.as_ref().map_or_else(|| "opened cleanly".to_owned(), |r| r.lines.join("; "));
         checks.push(Check::new("bank", recovery.is_none_or(|r| r.complete), opened));
         checks
@@ -75,8 +78,8 @@ impl Admin {
 
     fn check_banks(&self) -> Vec<Check> {
         let check = |bank: BankInfo| {
-            let missing = self.catalogue.awaited_bodies(&bank.id).len();
-            let records = self.store.record_count(&bank.id);
+            let missing = self.banks.catalogue.awaited_bodies(&bank.id).len();
+            let records = self.banks.store.record_count(&bank.id);
             let detail = if missing == 0 {
                 format!("{records} records, no lesson bodies missing")
             } else {
@@ -89,7 +92,7 @@ impl Admin {
 
     /// Fails when so many runs are open that `begin` is refused.
     fn check_open_runs(&self) -> Option<Check> {
-        let mut open = self.store.runs_here();
+        let mut open = self.banks.store.runs_here();
         open.retain(|run| run.ended.is_none() && run.copy_of.is_none());
         let idlest = open.iter().min_by_key(|run| run.touched_ms).filter(|_| open.len() >= MAX_OPEN_RUNS)?;
         let detail = format!(
@@ -127,11 +130,11 @@ impl Admin {
 
     /// Disk usage of each embedder's vectors.
     fn check_vectors(&self) -> Check {
-        let spaces = match self.catalogue.vectors_on_disk() {
+        let spaces = match self.banks.catalogue.vectors_on_disk() {
             Ok(spaces) => spaces,
             Err(error) => return Check::new("vectors", false, error.to_string()),
         };
-        let used = self.catalogue.embedders();
+        let used = self.banks.catalogue.embedders();
         let awaited = self.awaited_embedder();
         let line = |space: &SpaceOnDisk| {
             let of = space.embedder.as_ref().map_or("an unknown embedder", |embedder| &embedder.name);
@@ -154,7 +157,7 @@ impl Admin {
         match &self.embedders.embedding {
             Some(embedding) => Some(embedding.progress()).filter(|p| !p.has_taken_over).map(|p| p.service),
             // The daemon may have been started without the configured embedder.
-            None if self.home.embedder_settings().is_ok_and(|named| named == EmbedderSettings::default()) => None,
+            None if self.banks.home.embedder_settings().is_ok_and(|named| named == EmbedderSettings::default()) => None,
             None => Some("the embedding service that the home names".into()),
         }
     }
@@ -162,8 +165,8 @@ impl Admin {
     /// Verifies all stored data. `status` shows the progress.
     fn check_hashes(&self) -> Answer<Check> {
         let _guard = ProgressGuard(self);
-        let report = self.store.verify(|at| {
-            *self.verifying() = Some(api::Verifying { done: at.done as u64, total: at.total as u64 });
+        let report = self.banks.store.verify(|at| {
+            *self.verifying.lock() = Some(api::Verifying { done: at.done as u64, total: at.total as u64 });
         });
         let report = report?;
         Ok(Check::new("hashes and signatures", report.ok(), report.to_string()))
@@ -247,7 +250,7 @@ struct ProgressGuard<'a>(&'a Admin);
 
 impl Drop for ProgressGuard<'_> {
     fn drop(&mut self) {
-        *self.0.verifying() = None;
+        *self.0.verifying.lock() = None;
     }
 }
 

@@ -16,10 +16,13 @@ const IN_SYNC_SECONDS: u64 = 90;
 const BEHIND_SECONDS: u64 = 300;
 
 impl Admin {
-    /// Blocks.
-    pub fn health(&self, snapshot: &Snapshot) -> Answer<NetworkHealth> {
+    pub fn health(&self) -> Answer<NetworkHealth> {
+        self.health_at(&self.snapshot()?)
+    }
+
+    pub(super) fn health_at(&self, snapshot: &Snapshot) -> Answer<NetworkHealth> {
         let observed = wait(self.peers.engine.observations())?;
-        let (now, tickets) = (self.peers.engine.clock.now(), self.home.tickets()?);
+        let (now, tickets) = (self.peers.engine.clock.now(), self.banks.home.tickets()?);
         let mut banks = Vec::new();
         for bank in self.banks.all().into_iter().filter(|bank| !is_local(bank)) {
             let opened = observed.opened_at(&bank.id).unwrap_or(now);
@@ -32,9 +35,10 @@ impl Admin {
         }
         // A stranger must not be able to raise an alarm.
         let members = snapshot.peers.iter().filter(|peer| !peer.banks.is_empty());
-        let duplicates: BTreeSet<_> = members.filter_map(|peer| observed.duplicate(peer.id, self.me, now)).collect();
+        let duplicates: BTreeSet<_> =
+            members.filter_map(|peer| observed.duplicate(peer.id, self.banks.me, now)).collect();
         let duplicate_identities = duplicates.iter().map(ToString::to_string).collect();
-        Ok(NetworkHealth { node: self.me.to_string(), banks, duplicate_identities })
+        Ok(NetworkHealth { node: self.banks.me.to_string(), banks, duplicate_identities })
     }
 
     fn peer_health(&self, members: &Members, ids: &[AuthorId], snapshot: &Snapshot, opened: Time) -> Vec<PeerHealth> {
@@ -54,7 +58,7 @@ impl Admin {
                 route: routes.get(&id.0).filter(|_| connected).map(|route| route_info(route).0),
             }
         };
-        let all = ids.iter().chain(&members.peers.query_only).filter(|id| **id != self.me).map(health);
+        let all = ids.iter().chain(&members.peers.query_only).filter(|id| **id != self.banks.me).map(health);
         // An absent query-only member is not missed.
         all.filter(|peer| peer.connected || !peer.query_only).collect()
     }

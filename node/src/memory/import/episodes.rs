@@ -120,7 +120,7 @@ impl<'a> ImportedEpisodes<'a> {
         if self.batch.is_empty() {
             return Ok(());
         }
-        let Jobs { store, episodes, .. } = self.jobs;
+        let (store, episodes) = (&self.jobs.banks.store, &self.jobs.episodes);
         let mut recorded = Compared::from_bytes(store.setting(RECORDED).as_deref());
         for run in self.batch.drain(..) {
             let digest = digest_hex(&run.digest());

@@ -63,7 +63,7 @@ impl Jobs {
     pub(super) fn queue(&self, bank: BankId, jobs: Vec<Vec<u8>>) -> Answer<()> {
         let now_ms = self.ingest.now_ms();
         let queued = self.induction.jobs.queue(jobs, now_ms).map_err(IngestError::from)?;
-        self.store.write_with(bank, &self.banks.key, now_ms, Batch::default(), &queued.settings())?;
+        self.banks.store.write_with(bank, &self.banks.key, now_ms, Batch::default(), &queued.settings())?;
         queued.keep();
         self.induction.wake();
         Ok(())
@@ -123,7 +123,7 @@ impl Jobs {
         self.episodes.save()?;
         self.induction.keep_spending()?;
         let clear = |slots: Vec<(String, Vec<u8>)>| {
-            slots.iter().try_for_each(|(name, value)| self.store.set_setting(name, value))
+            slots.iter().try_for_each(|(name, value)| self.banks.store.set_setting(name, value))
         };
         self.induction.jobs.done(job, clear)?;
         Ok(Completion::Done)

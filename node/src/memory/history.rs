@@ -1,0 +1,154 @@
+//! The history service: lists, shows and erases recorded runs and hook conversations alike. It takes no leases.
+
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
+
+use folklore_fixes::failure;
+use folklore_protocol::{Claim, RunDigest};
+use folklore_store::{
+    run::{Run, Step, digest_hex, elide},
+    runs::log::Lease,
+};
+
+use super::{
+    banks::Banks,
+    jobs::episodes::imported_conversation,
+    run_finder::{RunFinder, is_id},
+    runs::{Runs, to_run, to_summary},
+};
+use crate::{
+    api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
+    episodes::Episodes,
+    hooks::Hooks,
+    runs::archive,
+    sanitize::{brief, redacted},
+};
+
+const MAX_SHOWN_BYTES: usize = 8 * 1024;
+
+pub(crate) struct History {
+    pub(super) banks: Arc<Banks>,
+    pub(super) runs: Arc<Runs>,
+    pub(super) finder: Arc<RunFinder>,
+    pub(super) episodes: Episodes,
+}
+
+impl History {
+    pub fn list(&self, hooks: &Hooks, request: &api::RunsRequest) -> Answer<api::RunsResponse> {
+        let mut runs = self.runs.list(request).runs;
+        runs.extend(hooks.runs(request.all, self.banks.view.bank)?);
+        runs.sort_by_key(|run| (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched)));
+        Ok(api::RunsResponse { runs })
+    }
+
+    /// One page of the open or of the finished runs, latest first.
+    pub fn recent(&self, hooks: &Hooks, request: &api::RecentRunsRequest) -> Answer<api::RecentRuns> {
+        let (only, store) = (self.banks.search_filter(request.bank.as_deref())?, &self.banks.store);
+        let conversations = hooks.runs(request.finished, only)?.into_iter().map(|run| (None, run));
+        let stored = self.banks.view.runs(store).into_iter().filter(|run| only.is_none_or(|only| only == run.bank));
+        let stored = stored.map(|run| (run.ended.map(|ended| ended.digest), to_summary(run)));
+        let mut runs: Vec<_> = stored.chain(conversations).collect();
+        runs.retain(|(_, run)| run.outcome.is_some() == request.finished);
+        runs.sort_by_key(|(_, run)| Reverse(run.touched));
+        let (total, page) = (runs.len(), runs.into_iter().skip(request.offset).take(api::RUN_PAGE));
+        // Only the archive has a finished run's task.
+        let runs = page.map(|(digest, summary)| match digest.and_then(|digest| archive::load(store, &digest).ok()) {
+            Some((run, _)) => RunSummary { task: brief(&redacted(&run.task)), ..summary },
+            None => summary,
+        });
+        Ok(api::RecentRuns { runs: runs.collect(), total })
+    }
+
+    /// One page of a run's steps. A hook conversation is shown only if `may_read_conversations` is no refusal.
+    pub fn show(
+        &self,
+        hooks: &Hooks,
+        request: &api::ShowRunRequest,
+        may_read_conversations: Answer<()>,
+    ) -> Answer<api::RunDetail> {
+        let Banks { view, store, .. } = &*self.banks;
+        let Some(info) = view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) else {
+            let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
+            let (summary, run) = hooks.conversation(&request.id, view.bank)?.ok_or_else(missing)?;
+            return may_read_conversations.map(|()| page(summary, run, request.offset));
+        };
+        let run = match info.ended {
+            Some(ended) => archive::load(store, &ended.digest)?.0,
+            None => to_run(store.checkpoint_of(&info.id)?),
+        };
+        Ok(page(to_summary(info), run, request.offset))
+    }
+
+    /// Drops the copy of a peer's run. Also erases a finished run or a conversation, if `may_erase` is no refusal.
+    pub fn erase(&self, hooks: &Hooks, request: api::DropRunRequest, may_erase: Answer<()>) -> Answer<DroppedRun> {
+        let name = request.run.parse::<Lease>().map_or(request.run, |lease| lease.name);
+        let not_a_copy = match self.runs.drop_copy(&name) {
+            Err(error) if matches!(error.code, ErrorCode::NotFound | ErrorCode::BadRequest) => error,
+            result => return result.map(|run| DroppedRun { run, ..Default::default() }),
+        };
+        if let Some(digest) = self.find_finished(&name)? {
+            return may_erase.and_then(|()| self.erase_finished(name, digest));
+        }
+        let mut conversations = hooks.runs(true, self.banks.view.bank)?.into_iter();
+        let run = conversations.find(|run| run.name == name || run.id == name).ok_or(not_a_copy)?;
+        may_erase.and_then(|()| hooks.delete_run(&run.id))?;
+        let unsaved = self.finder.ingest.usage().erase_errors(&self.banks.home, &run.task_key);
+        let run = DropRunResponse { name: run.name, id: run.id, copy_of: String::new(), steps: run.steps };
+        Ok(DroppedRun { run, left: Vec::from_iter(unsaved), ..Default::default() })
+    }
+
+    /// Finds a finished run by its name, its id or a prefix of its digest. An open run of that name hides it.
+    fn find_finished(&self, text: &str) -> Answer<Option<RunDigest>> {
+        let mut named = self.banks.view.runs(&self.banks.store);
+        named.retain(|run| run.name == text || run.id.to_string() == text);
+        match &named[..] {
+            [run] => Ok(run.ended.map(|ended| ended.digest)),
+            [] if is_id(text) => match self.finder.by_id(text) {
+                Err(error) if error.code == ErrorCode::NotFound => Ok(None),
+                found => Ok(Some(found?.digest)),
+            },
+            _ => Ok(None),
+        }
+    }
+
+    fn erase_finished(&self, name: String, digest: RunDigest) -> Answer<DroppedRun> {
+        let (Banks { view, store, home, .. }, found) = (&*self.banks, self.finder.load(digest)?);
+        let (source, mut lessons) = (Some(found.run.digest()), BTreeSet::new());
+        store.for_each_record(&found.bank.id, |record| {
+            if let Claim::Taught { lesson_id, evidence } = record.claim()
+                && evidence.run_digest == source
+            {
+                lessons.insert(*lesson_id);
+            }
+        })?;
+        let steps = u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX);
+        let runs = view.runs(store).into_iter().filter(|run| run.ended.is_some_and(|it| it.digest == digest));
+        let imported = imported_conversation(&found.run, &digest_hex(&found.run.digest()));
+        runs.map(|run| run.name).chain([imported]).try_for_each(|name| self.episodes.erase_conversation(&name))?;
+        let mut left = archive::erase(store, &[digest])?;
+        left.extend(self.finder.ingest.usage().erase_errors(home, &found.run.task_key));
+        Ok(DroppedRun {
+            run: DropRunResponse { name, id: digest_hex(&digest), copy_of: String::new(), steps },
+            lessons: lessons.iter().filter(|id| store.has_lesson(id)).map(ToString::to_string).collect(),
+            left,
+        })
+    }
+}
+
+/// One page of steps. `run` may hold only the latest of the steps that `summary` counts.
+fn page(summary: RunSummary, run: Run, offset: usize) -> api::RunDetail {
+    let first = (summary.steps as usize).saturating_sub(run.steps.len()) + 1;
+    let steps = run.steps.iter().enumerate().skip(offset).take(api::RUN_PAGE);
+    api::RunDetail {
+        run: RunSummary { task: redacted(&run.task), ..summary },
+        steps: steps.map(|(position, step)| to_detail(first + position, step)).collect(),
+        total: run.steps.len(),
+        given: run.injected,
+    }
+}
+
+fn to_detail(n: usize, step: &Step) -> api::StepDetail {
+    let [think, action, observation] = [&step.think, &step.action, &step.observation].map(|text| redacted(text));
+    let error = failure(&action, &observation).map(|error| error.line().to_owned());
+    let [think, action, observation] = [think, action, observation].map(|text| elide(&text, MAX_SHOWN_BYTES));
+    api::StepDetail { n, think, action, observation, error }
+}
