@@ -81,7 +81,17 @@ fn an_answer_on_a_small_disk() {
         node.run(["jobs", "retry", "all"]);
         (jobs(&node)["jobs"] == json!([])).then_some(())
     });
-    assert_eq!((model.asked(), node.lesson_ids().len()), (1, acknowledged + 1));
+    assert_eq!((model.asked(), held_besides_refused(&node, acknowledged).len()), (1, acknowledged + 1));
+}
+
+/// The sorted ids of all lessons but the one that was refused, which may have reached the disk before the error.
+fn held_besides_refused(node: &Node, acknowledged: usize) -> Vec<String> {
+    let refused = lesson(&format!("word{acknowledged}"));
+    let lessons = node.lessons();
+    let mut ids: Vec<String> =
+        lessons.iter().filter(|held| held["title"] != refused["title"]).map(|held| text(&held["id"])).collect();
+    ids.sort();
+    ids
 }
 
 fn on_a_small_disk() {
@@ -120,7 +130,7 @@ fn on_a_small_disk() {
     let made_room = Command::new("mount").args(["-o", &options, DISK]).status().expect("mount(8) can be started");
     assert!(made_room.success());
     node.up();
-    assert_eq!(held(&node), acknowledged);
+    assert_eq!(held_besides_refused(&node, acknowledged.len()), acknowledged);
     node.teach(&lesson("north"));
     assert_eq!(node.json(["doctor", "--verify"])["ok"], true);
     assert!(fs::read_to_string(node.log()).is_ok_and(|log| !log.contains("panicked")));

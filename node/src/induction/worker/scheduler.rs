@@ -32,7 +32,7 @@ use crate::{
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
 const INITIAL_COMMIT_BACKOFF: Duration = Duration::from_secs(10);
-/// After this many failed commits the job itself is suspected and marked as failed.
+/// After this many commits have failed on a writable store, the job itself is suspected and marked as failed.
 const MAX_COMMIT_ATTEMPTS: u32 = 3;
 /// How long a job waits for remote runs before it fails.
 const MAX_REMOTE_WAIT: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -182,6 +182,7 @@ impl<H: JobHost> Scheduler<H> {
         loop {
             let mut error = None;
             if let Some(pending) = &output {
+                let was_writable = self.induction.store.writable().is_ok();
                 let completion = match pending {
                     Output::Runs(output) => self.host.complete(id, JobOutput::clone(output)).await,
                     Output::Episode(output) => self.host.complete_episode(id, output.clone()).await,
@@ -198,7 +199,8 @@ impl<H: JobHost> Scheduler<H> {
                     Ok(Completion::Fail(refused)) => (output, reason) = (None, Some(refused)),
                     Err(failed) => error = Some(failed.message),
                 }
-                writes = writes.saturating_add(1);
+                // A full disk says nothing about the job, which must not be given up just as writing resumes.
+                writes = writes.saturating_add((was_writable && self.induction.store.writable().is_ok()).into());
                 if writes >= MAX_COMMIT_ATTEMPTS {
                     let commit_error =
                         error.as_deref().map(|error| format!("the job's output cannot be written: {error}"));
