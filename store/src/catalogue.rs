@@ -4,75 +4,95 @@
 //! that the next open maps, replaying only newer values. Lesson bodies and most claims stay on disk and are read per
 //! hit. A peer's lesson that contains a credential stays in the bank but is quarantined.
 
-mod arrivals;
+mod bank_state;
+mod claim_keys;
 mod claims;
 mod command_match;
 mod disclosure;
 mod duplicates;
 mod embedders;
 mod entries;
+mod erasure;
 mod error_match;
 mod governance;
+mod index;
 mod indexing;
 mod keys;
 mod lifecycle;
+mod listing;
 mod maintenance;
 mod query;
 mod recall;
 mod refresh;
 mod remote;
 mod rescan;
+mod saving;
 mod search;
 pub(crate) mod snapshot;
+mod spaces;
 mod state;
+mod summaries;
 mod tags;
 mod types;
 mod versions;
 
 use std::{
-    collections::{BTreeSet, HashSet},
-    io::ErrorKind,
-    path::PathBuf,
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::Path,
+    sync::Arc,
 };
 
-use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Policy, Record, RecordId, Standing, State};
-use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use folklore_protocol::{
+    Assessment, AuthorId, AuthorUsage, BankId, Claim, Denial, Lesson, LessonId, Policy, Record, RecordId, Roster,
+    Search, SearchHits, Standing, State, Statement,
+};
+use parking_lot::RwLockReadGuard;
 
 pub use self::{
     embedders::{Embedding, Unembedded},
+    erasure::TracesLeft,
     keys::text_hash,
     lifecycle::{Opening, Preparation},
     query::Query,
-    remote::{QueryOnly, RemoteHits, RemoteLesson},
+    remote::{
+        merge::{RemoteHits, RemoteLesson},
+        query_only::QueryOnly,
+    },
     types::{Explained, FindError, Hit, Listed, Offered, Recalled, Wish},
 };
-use self::{maintenance::Maintenance, state::Inner};
+use self::{
+    erasure::Erasure,
+    governance::Screening,
+    index::Index,
+    maintenance::Maintenance,
+    remote::{query_only, serve},
+    saving::CatalogueFile,
+    spaces::VectorSpaces,
+};
 use crate::{
     learn,
     redact::{Classes, fires},
     run::Run,
-    search::{embed::EmbedderIdentity, index::SlotSet, recall::erase_in_closed_spaces},
+    search::{
+        embed::{Embedder, EmbedderIdentity},
+        index::dense::{DenseError, SpaceOnDisk, VectorFileError},
+        recall::gate::Gate,
+    },
     storage::{
-        bank::{BankInfo, Store},
-        error::ReadError,
+        bank::{BankInfo, Incoming},
+        error::{ReadError, WriteError},
     },
 };
 
-/// The name of the catalogue file in the vector directory.
-const FILE: &str = "catalogue";
-
 /// The searchable view of one store. Thread-safe; readers do not block each other.
 pub struct Catalogue {
-    store: Store,
-    me: AuthorId,
-    embedder: EmbedderIdentity,
-    /// The directory of the vectors and the catalogue file; `None` keeps everything in memory.
-    vectors: Option<PathBuf>,
-    inner: RwLock<Inner>,
-    /// Serialises opening and erasing vector spaces. Lock order: before `inner`.
-    spaces: Mutex<()>,
-    erasure: disclosure::ErasureLocks,
+    // Each part owns its locks. They are taken in the order of these fields.
+    erasure: Erasure,
     maintenance: Maintenance,
+    spaces: Arc<VectorSpaces>,
+    file: Arc<CatalogueFile>,
+    index: Arc<Index>,
     opening: Opening,
 }
 
@@ -80,154 +100,138 @@ pub struct Catalogue {
 impl std::panic::UnwindSafe for Catalogue {}
 impl std::panic::RefUnwindSafe for Catalogue {}
 
-/// The error of an incomplete erasure: the forgotten lessons are no longer searchable, but their vectors or index terms
-/// may remain on disk.
-#[derive(Debug, Clone, Default, PartialEq, Eq, thiserror::Error)]
-#[error("{}", self.lines().join("; "))]
-pub struct TracesLeft {
-    /// One error message per embedder whose files may still contain the forgotten lessons' vectors.
-    vectors: Vec<String>,
-    /// The error message if the catalogue file, which has the lessons' index terms, could be neither rewritten nor
-    /// removed.
-    words: Option<String>,
-}
-
-impl TracesLeft {
-    /// One user-facing warning per location that could not be erased.
-    pub fn lines(&self) -> Vec<String> {
-        let vectors = self.vectors.iter().map(|why| format!("the lesson's vectors may still be on disk: {why}"));
-        let words = self.words.iter().map(|why| {
-            format!("the catalogue file could not be rewritten ({why}) and may still contain the lesson's words")
-        });
-        vectors.chain(words).collect()
-    }
-}
-
+/// Banks and their members.
 impl Catalogue {
-    /// The identity of the built-in embedder.
-    pub fn embedder(&self) -> &EmbedderIdentity {
-        &self.embedder
-    }
-
     /// Adds an empty bank.
     pub fn open_bank(&self, info: BankInfo) {
-        self.write().open_bank(info);
+        self.index.write().open_bank(info);
     }
 
     /// The banks, ascending by id.
     pub fn banks(&self) -> Vec<BankInfo> {
-        self.read().banks().map(|(_, bank_state)| bank_state.info.clone()).collect()
-    }
-
-    /// Indexes durable records of one bank and their lessons. Returns true if the bank's policy may have changed.
-    pub fn learn(&self, bank: &BankId, records: &[Record], lessons: &[Lesson]) -> bool {
-        let mut analyses = indexing::analyse(lessons);
-        let mut inner = self.write();
-        // The store refuses forgotten lessons too.
-        analyses.retain(|analysis| !self.store.is_forgotten(&analysis.lesson.id()));
-        let new = inner.add_lessons(&analyses);
-        let mut touched: BTreeSet<LessonId> = lessons.iter().map(Lesson::id).collect();
-        let policy_changed = records.iter().any(|record| record.claim().is_control());
-        for record in records {
-            touched.extend(inner.apply(&self.store, record));
-        }
-        if policy_changed {
-            let number = inner.number(bank);
-            if let Some(bank_state) = number.and_then(|number| inner.bank_states.get_mut(usize::from(number))) {
-                bank_state.edition += 1;
-            }
-        }
-        inner.refresh(&self.store, bank, touched);
-        // Lesson bodies are shared between banks, so records in other banks may refer to the new ones.
-        if !new.is_empty() {
-            let others: Vec<BankId> = inner.banks().map(|(_, s)| s.info.id).filter(|other| other != bank).collect();
-            for other in &others {
-                let is_awaited =
-                    |id: &LessonId| inner.bank_state(other).is_some_and(|state| state.claims.speaks_of(id));
-                let awaited = new.iter().copied().filter(is_awaited).collect();
-                inner.refresh(&self.store, other, awaited);
-            }
-        }
-        self.vectors.iter().for_each(|dir| inner.entries.spill(dir));
-        drop(inner);
-        self.save_if_far_behind();
-        policy_changed
-    }
-
-    /// Removes lessons that the store has forgotten: drops them from all indexes, overwrites their vectors (also those
-    /// of unused embedders) and saves the catalogue file without their terms. Their claims stay. Also finishes
-    /// interrupted erasures.
-    ///
-    /// # Errors
-    /// Lists the files that could not be cleaned. The next open retries.
-    pub fn forget(&self, lessons: &[LessonId]) -> Result<(), TracesLeft> {
-        let _alone = self.lock_spaces();
-        let owed = self.store.traces_owed();
-        let mut left = TracesLeft::default();
-        let mut inner = self.write();
-        // Read under the lock, so that a lesson that is taught again concurrently is not removed.
-        let forgotten = self.store.forgotten();
-        // A snapshot from before a crash may still have lessons of an earlier erasure.
-        lessons.iter().filter(|id| forgotten.contains(id)).chain(&forgotten).for_each(|id| {
-            inner.forget(id);
-            inner.cache.forget(id);
-        });
-        let ids: HashSet<[u8; 32]> = forgotten.into_iter().map(|id| id.0).collect();
-        left.vectors.extend(inner.ranker.erase(&ids).err().map(|error| error.to_string()));
-        let open: Vec<EmbedderIdentity> = inner.ranker.spaces_on_disk().cloned().collect();
-        drop(inner);
-        if let Some(vectors) = &self.vectors {
-            left.vectors.extend(erase_in_closed_spaces(vectors, &open, &ids));
-            if let Err(error) = self.save() {
-                tracing::warn!(%error, "cannot save the catalogue file; removing it to erase forgotten words");
-                let removed = std::fs::remove_file(vectors.join(FILE));
-                left.words = removed.err().filter(|e| e.kind() != ErrorKind::NotFound).map(|_| error.to_string());
-            }
-        }
-        if !left.vectors.is_empty() || left.words.is_some() {
-            return Err(left);
-        }
-        if let Some(owed) = owed.filter(|_| self.vectors.is_some()) {
-            self.store.traces_gone(owed);
-        }
-        Ok(())
-    }
-
-    /// Whether the lesson's body is stored.
-    pub fn holds(&self, id: &LessonId) -> bool {
-        self.read().slot(id).is_some()
+        self.index.read().banks().map(|(_, bank_state)| bank_state.info.clone()).collect()
     }
 
     /// The bank's policy epoch, which increases whenever its roster may have changed.
     pub fn edition(&self, bank: &BankId) -> u64 {
-        self.read().bank_state(bank).map_or(0, |s| s.edition)
-    }
-
-    /// Whether `author` has ever taught or withdrawn the lesson in `bank`.
-    pub fn has_spoken(&self, bank: &BankId, id: &LessonId, author: &AuthorId) -> bool {
-        let inner = self.read();
-        inner.number(bank).is_some_and(|number| inner.has_spoken(&self.store, number, id, author))
+        self.index.read().bank_state(bank).map_or(0, |s| s.edition)
     }
 
     /// The policy in force in a bank.
     pub fn policy(&self, bank: &BankId) -> Policy {
-        self.read().bank_state(bank).map(|s| s.tally.policy()).unwrap_or_default()
+        self.index.read().bank_state(bank).map(|s| s.tally.policy()).unwrap_or_default()
     }
 
     /// The last valid sequence number of `author`, if the bank's owner revoked that author.
     pub fn revoked_after(&self, bank: &BankId, author: &AuthorId) -> Option<u64> {
-        self.read().bank_state(bank)?.tally.revoked_after(author)
+        self.index.read().bank_state(bank)?.tally.revoked_after(author)
     }
 
     /// The number of stored lessons in a bank that are not withdrawn.
     pub fn lesson_count(&self, bank: &BankId) -> usize {
-        self.read().bank_state(bank).map_or(0, |state| state.live.len())
+        self.index.read().bank_state(bank).map_or(0, |state| state.live.len())
+    }
+
+    /// Every key with a stored record in the bank.
+    pub fn authors(&self, bank: &BankId) -> BTreeMap<AuthorId, AuthorUsage> {
+        self.index.read().bank_state(bank).map(|state| state.usage.authors().clone()).unwrap_or_default()
+    }
+
+    /// A bank's members and their rights.
+    pub fn roster(&self, bank: &BankId) -> Option<Arc<Roster>> {
+        self.index.roster(bank)
+    }
+
+    /// Whether this node has left the bank. Its records stay on disk, but its lessons are not listed or recalled.
+    pub fn has_left(&self, bank: &BankId) -> bool {
+        self.index.has_left(bank)
+    }
+
+    /// Checks that peers would accept one more lesson from this node.
+    pub fn check_write(&self, bank: &BankId) -> Result<(), Denial> {
+        self.index.read().bank_state(bank).ok_or(Denial::NotMember)?.check_write(&self.index.me, None)
+    }
+
+    /// Checks that peers would accept `claim` from this node.
+    pub fn check_claim(&self, bank: &BankId, claim: &Claim) -> Result<(), Denial> {
+        // These take effect locally, so a flood that exhausts the quota must not prevent them.
+        if matches!(Statement::of(claim), Some(Statement::Left | Statement::Returned)) {
+            return Ok(());
+        }
+        self.index.read().bank_state(bank).ok_or(Denial::NotMember)?.check_write(&self.index.me, Some(claim))
+    }
+
+    /// A lower bound on the number of records that this node can add to a bank before it reaches a quota.
+    pub fn quota_headroom(&self, bank: &BankId) -> usize {
+        self.index.read().bank_state(bank).map_or(0, |state| state.quota_headroom(&self.index.me))
+    }
+
+    /// Applies the admission rule to a peer's records, or returns `None` for an unknown bank. A stored record always
+    /// passes, because it may bring a missing body.
+    pub(crate) fn screen(&self, bank: &BankId, records: &[&Record]) -> Option<Screening<'_>> {
+        governance::screen(&self.index, bank, records)
+    }
+
+    /// The lessons that [need a curator's review](Assessment::needs_review), ascending by id.
+    pub fn review_queue(&self, bank: &BankId) -> Vec<(LessonId, Assessment)> {
+        governance::review_queue(&self.index, bank)
+    }
+}
+
+/// Lessons and their claims.
+impl Catalogue {
+    /// Indexes durable records of one bank and their lessons. Returns true if the bank's policy may have changed.
+    pub fn learn(&self, bank: &BankId, records: &[Record], lessons: &[Lesson]) -> bool {
+        let policy_changed = self.index.learn(bank, records, lessons);
+        self.file.save_if_far_behind();
+        policy_changed
+    }
+
+    /// Whether the lesson's body is stored.
+    pub fn holds(&self, id: &LessonId) -> bool {
+        self.index.read().slot(id).is_some()
+    }
+
+    /// A stored or cached lesson.
+    pub fn lesson(&self, id: &LessonId) -> Result<Option<Lesson>, ReadError> {
+        Ok(self.index.store.lesson(id)?.or_else(|| self.index.read().cache.lesson(id).cloned()))
+    }
+
+    /// Whether `author` has ever taught or withdrawn the lesson in `bank`.
+    pub fn has_spoken(&self, bank: &BankId, id: &LessonId, author: &AuthorId) -> bool {
+        let inner = self.index.read();
+        inner.number(bank).is_some_and(|number| inner.has_spoken(&self.index.store, number, id, author))
     }
 
     /// Whether a lesson has a `Taught` claim in the bank that is still in effect.
     pub fn teaches(&self, bank: &BankId, id: &LessonId) -> bool {
-        let inner = self.read();
-        inner.number(bank).and_then(|number| inner.is_withdrawn_in(&self.store, number, id)) == Some(false)
+        let inner = self.index.read();
+        inner.number(bank).and_then(|number| inner.is_withdrawn_in(&self.index.store, number, id)) == Some(false)
+    }
+
+    /// A lesson's state and standing in `bank`, or else in the bank with the lowest id that has records about it.
+    pub fn standing(&self, id: &LessonId, bank: Option<&BankId>) -> Option<(BankId, State, Standing)> {
+        let inner = self.index.read();
+        inner.banks().filter(|(_, s)| bank.is_none_or(|b| *b == s.info.id)).find_map(|(number, bank_state)| {
+            let (state, standing) = inner.state_and_standing(&self.index.store, number, id)?;
+            Some((bank_state.info.id, state, standing))
+        })
+    }
+
+    /// The redaction rule that quarantines a lesson, if any.
+    pub fn kept_back_by(&self, id: &LessonId) -> Option<&'static str> {
+        let inner = self.index.read();
+        inner.slot(id).and_then(|slot| rescan::matching_rule(&self.index, &inner, slot))
+    }
+
+    /// A lesson's trust level in a bank with the reasons. `None` if it has no records there, or one is unreadable.
+    pub fn assess(&self, bank: &BankId, id: &LessonId) -> Option<Assessment> {
+        self.index.assess(bank, id)
+    }
+
+    /// A live `Taught` record of a stored lesson, from `bank` or else from the bank that gives it the highest weight.
+    pub fn teaching(&self, id: &LessonId, bank: Option<&BankId>) -> Option<Record> {
+        recall::teaching(&self.index, id, bank)
     }
 
     /// All records about a lesson in a bank, ordered by author and sequence number. Cached ones come last.
@@ -243,111 +247,348 @@ impl Catalogue {
         offset: usize,
         limit: usize,
     ) -> Result<(Vec<Record>, usize), ReadError> {
-        let (page, cached, total) = {
-            let inner = self.read();
-            let claims = inner.number(bank).map(|number| inner.claims_of(number, id)).unwrap_or_default();
-            let page: Vec<RecordId> = claims.iter().skip(offset).take(limit).map(|(.., id)| *id).collect();
-            let cached = inner.cache.get(bank, id).into_iter().flat_map(|entry| &entry.records);
-            let cached: Vec<_> = cached.filter(|it| claims.iter().all(|(.., stored)| *stored != it.id())).collect();
-            let rest = cached.iter().skip(offset.saturating_sub(claims.len())).take(limit - page.len());
-            (page, rest.map(|record| Record::clone(record)).collect::<Vec<_>>(), claims.len() + cached.len())
-        };
-        let read: Result<Vec<Record>, ReadError> =
-            page.iter().filter_map(|id| self.store.record(id).transpose()).chain(cached.into_iter().map(Ok)).collect();
-        Ok((read?, total))
-    }
-
-    /// A lesson's state and standing in `bank`, or else in the bank with the lowest id that has records about it.
-    pub fn standing(&self, id: &LessonId, bank: Option<&BankId>) -> Option<(BankId, State, Standing)> {
-        let inner = self.read();
-        inner.banks().filter(|(_, s)| bank.is_none_or(|b| *b == s.info.id)).find_map(|(number, bank_state)| {
-            let (state, standing) = inner.state_and_standing(&self.store, number, id)?;
-            Some((bank_state.info.id, state, standing))
-        })
-    }
-
-    /// The redaction rule that quarantines a lesson, if any.
-    pub fn kept_back_by(&self, id: &LessonId) -> Option<&'static str> {
-        let inner = self.read();
-        inner.slot(id).and_then(|slot| self.matching_rule(&inner, slot))
+        listing::claims_page(&self.index, bank, id, offset, limit)
     }
 
     /// The lesson whose id is or begins with `prefix`.
     pub fn find(&self, prefix: &str) -> Result<LessonId, FindError> {
-        let mut cached: Vec<_> = self.read().cache.ids().filter(|id| id.to_string().starts_with(prefix)).collect();
-        match self.find_stored(prefix) {
-            Ok(id) => cached.push(id),
-            Err(FindError::None(_)) if !cached.is_empty() => {}
-            error => return error,
-        }
-        cached.sort_unstable();
-        cached.dedup();
-        if let [id] = cached[..] { Ok(id) } else { Err(FindError::Several(prefix.into(), cached.len())) }
-    }
-
-    fn find_stored(&self, prefix: &str) -> Result<LessonId, FindError> {
-        if let Ok(id) = prefix.parse::<LessonId>() {
-            return if self.read().is_known(&id) { Ok(id) } else { Err(FindError::None(prefix.into())) };
-        }
-        // Padding with zero bits gives the lowest id with this prefix.
-        let zeros = LessonId([0; 32]).to_string();
-        let lowest = format!("{prefix}{}", zeros.get(prefix.len()..).unwrap_or_default());
-        let lowest = lowest.parse().map_err(|_| FindError::None(prefix.into()))?;
-        let inner = self.read();
-        let ids = inner.entries.ascending(lowest, |_| true).filter_map(|slot| inner.entries.id(slot));
-        let has_prefix = |id: &LessonId| id.to_string().starts_with(prefix);
-        let mut matching: Vec<LessonId> = ids.take_while(has_prefix).collect();
-        if matching.is_empty() {
-            // Lessons whose body is withheld or erased.
-            let claimed = inner.banks().flat_map(|(_, bank)| bank.claims.lessons_from(lowest).take_while(has_prefix));
-            matching.extend(claimed.collect::<BTreeSet<_>>());
-        }
-        match matching[..] {
-            [] => Err(FindError::None(prefix.into())),
-            [id] => Ok(id),
-            _ => Err(FindError::Several(prefix.into(), matching.len())),
-        }
+        listing::find(&self.index, prefix)
     }
 
     /// One page of lessons in id order, without withdrawn and quarantined ones, and the total count.
     pub fn list(&self, options: &Wish, offset: usize, limit: usize) -> Result<(Vec<Listed>, usize), ReadError> {
-        let (inner, reads) = (self.read(), self.store.watch_reads());
-        let only = options.bank.as_ref().map(|bank| inner.number(bank).unwrap_or(u16::MAX));
-        let mut listed = SlotSet::default();
-        inner
-            .banks()
-            .filter(|(number, _)| only.is_none_or(|only| only == *number))
-            .for_each(|(_, bank)| listed.add(&bank.listed));
-        let matching = inner.filtered(&listed, &Wish { exclude: Vec::new(), ..options.clone() }, &BTreeSet::new());
-        let slots = inner.entries.ascending(LessonId([0; 32]), |slot| matching.contains(*slot));
-        let mut page = Vec::new();
-        for slot in slots.take(matching.len()).skip(offset).take(limit) {
-            let Some(entry) = inner.entries.get(slot as usize) else { continue };
-            let Some((state, standing)) = inner.best_view(&self.store, &entry, only) else { continue };
-            let broken = self.matching_rule(&inner, slot);
-            if let Some(lesson) = self.read_lesson(&entry.id).filter(|_| broken.is_none()) {
-                page.push(Listed { lesson, state, standing });
-            }
+        listing::list(&self.index, options, offset, limit)
+    }
+
+    /// Like [`Catalogue::list`], with the most recently indexed lessons first.
+    pub fn newest(&self, options: &Wish, offset: usize, limit: usize) -> (Vec<Listed>, usize) {
+        listing::newest(&self.index, options, offset, limit)
+    }
+
+    /// Up to `limit` ids after the first `skip`, in any bank and state. While the catalogue is open, this sequence only
+    /// grows at its end, so a caller can process each lesson once. A forgotten lesson's id is all zeros.
+    pub fn ids_from(&self, skip: usize, limit: usize) -> Vec<LessonId> {
+        let inner = self.index.read();
+        (skip..inner.entries.len()).take(limit).filter_map(|slot| Some(inner.entries.get(slot)?.id)).collect()
+    }
+
+    /// Up to `options.k` recallable lessons that carry all of `tags` and pass the filters of `options`, best supported
+    /// first. Fastest with the rarest tag first. No tags match no lesson.
+    pub fn tagged(&self, tags: &[&str], options: &Wish) -> Vec<Listed> {
+        tags::tagged(&self.index, &self.index.read(), tags, options)
+    }
+
+    /// The ids of all stored lessons that carry all of `tags`, in any bank and state. Reads no lesson from disk.
+    pub fn tagged_ids(&self, tags: &[&str]) -> Vec<LessonId> {
+        let inner = self.index.read();
+        tags::slots_with(&inner, tags).into_iter().filter_map(|slot| inner.entries.id(slot)).collect()
+    }
+
+    /// A recallable lesson of `bank` that equals `lesson` after trivial normalisation; `lesson` itself if it is there.
+    pub fn equal_to(&self, bank: &BankId, lesson: &Lesson) -> Option<Lesson> {
+        self.equal_by_hash(bank, lesson, &text_hash(lesson))
+    }
+
+    /// Like [`Catalogue::equal_to`], given the lesson's [`text_hash`].
+    pub fn equal_by_hash(&self, bank: &BankId, lesson: &Lesson, hash: &[u8; 32]) -> Option<Lesson> {
+        duplicates::equal_by_hash(&self.index, bank, lesson, hash)
+    }
+
+    /// A recallable near-duplicate of `lesson` in `bank` that can be taught instead, or `lesson` itself if it is there.
+    /// Teaching signs the whole text, so a longer lesson qualifies only if this node already trusts it.
+    ///
+    /// The match is approximate and can miss a negation. Use [`Catalogue::equal_to`] for text that a person wrote.
+    pub fn same_as(&self, bank: &BankId, lesson: &Lesson) -> Option<Lesson> {
+        duplicates::same_as(&self.index, bank, lesson)
+    }
+
+    /// Whether this node taught another live lesson with the same title and task in `bank` after `lesson`. If so,
+    /// teaching `lesson` again needs a new record to make it the latest version.
+    pub fn has_later_version(&self, bank: &BankId, lesson: &Lesson) -> bool {
+        versions::has_later_version(&self.index, bank, lesson)
+    }
+}
+
+/// Recall.
+impl Catalogue {
+    /// The best lessons for a task or for error output, among the local banks and `offered`.
+    pub fn recall(&self, query: &str, options: &Wish, offered: &[Offered]) -> Result<Recalled, ReadError> {
+        let reads = self.index.store.watch_reads();
+        let recalled = self.recall_each(query, std::slice::from_ref(options), offered).pop().unwrap_or_default();
+        reads.check().map(|()| recalled)
+    }
+
+    /// Like [`Catalogue::recall`], with one result per set of options. An external embedder is called only once.
+    pub fn recall_each(&self, query: &str, options: &[Wish], offered: &[Offered]) -> Vec<Recalled> {
+        recall::recall_each(&self.index, query, options, offered)
+    }
+
+    /// The local lessons for the error in a tool's `output`; empty if it has none. Never calls an external embedder.
+    pub fn recall_error(&self, output: &str, options: &Wish) -> Vec<Hit> {
+        self.recall_output(&Query::from_output(output), options, &RemoteHits::default())
+    }
+
+    /// Like [`Catalogue::recall_error`] for an analysed query, among the local banks and `remote`.
+    pub fn recall_output(&self, query: &Query, options: &Wish, remote: &RemoteHits) -> Vec<Hit> {
+        recall::recall_output(&self.index, query, options, remote)
+    }
+
+    /// Like [`Catalogue::recall_each`] for an analysed query, among the local banks and `remote`.
+    pub fn recall_query(&self, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
+        recall::recall_query(&self.index, query, options, remote)
+    }
+
+    /// Answers a peer's query: the best lessons of `bank`, each with a record that teaches it.
+    ///
+    /// The request does not say whether it is for a task or a step, so task lessons and procedures alternate.
+    pub fn search(&self, bank: &BankId, query: &str, hits: usize) -> Result<Vec<(Record, Lesson)>, ReadError> {
+        recall::search(&self.index, bank, query, hits)
+    }
+
+    /// Answers a peer's search of `bank`.
+    pub fn serve_search(&self, bank: &BankId, search: &Search) -> SearchHits {
+        serve::serve_search(&self.index, bank, search)
+    }
+
+    /// The number of records and the most important ones, for each of `lessons` whose number differs from the given one.
+    pub fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)> {
+        serve::changed_claims(&self.index, bank, lessons)
+    }
+}
+
+/// Query-only banks.
+impl Catalogue {
+    /// `None` unless this node is a query-only member of the bank.
+    pub fn query_only(&self, bank: &BankId) -> Option<QueryOnly> {
+        query_only::query_only(&self.index, bank)
+    }
+
+    /// Durably makes this node a query-only member of a bank, or with `None` a full one.
+    pub fn set_query_only(&self, bank: &BankId, settings: Option<QueryOnly>) -> Result<(), WriteError> {
+        query_only::set_query_only(&self.index, bank, settings)
+    }
+
+    /// Shrinks a bank's cache to its capacity, which is 0 for a full member and after leaving.
+    pub fn trim_cache(&self, bank: &BankId) {
+        query_only::trim_cache(&self.index, bank)
+    }
+
+    /// Loads the cache from `dir`, which the caller must own exclusively, and keeps it there.
+    pub fn open_cache(&self, dir: &Path) {
+        query_only::open_cache(&self.index, dir)
+    }
+
+    /// Adds the verified answers of a bank's holders to `hits`. Claims from all of them count for each lesson.
+    pub fn add_answers(&self, hits: &mut RemoteHits, bank: &BankId, answers: Vec<(AuthorId, SearchHits)>) {
+        query_only::add_answers(&self.index, hits, bank, answers);
+        self.file.save_if_far_behind();
+    }
+
+    /// Caches those of the `used` lessons that came from a query-only bank. The first is evicted last.
+    pub fn cache_used(&self, hits: &RemoteHits, used: &[LessonId]) {
+        query_only::cache_used(&self.index, hits, used)
+    }
+
+    /// Adds the cached lessons that may answer a search to `hits`, in place of a holder's answer.
+    pub fn add_cached(&self, hits: &mut RemoteHits, bank: &BankId, query: &Query, search: &Search) {
+        query_only::add_cached(&self.index, hits, bank, query, search)
+    }
+
+    /// Keeps those of a holder's records that are about a cached or stored lesson. Returns false if a write failed.
+    pub fn update_cached(&self, bank: &BankId, records: Vec<Record>) -> bool {
+        let is_stored = query_only::update_cached(&self.index, bank, records);
+        self.file.save_if_far_behind();
+        is_stored
+    }
+
+    /// The cached lessons of a bank.
+    pub fn cached_ids(&self, bank: &BankId) -> Vec<LessonId> {
+        query_only::cached_ids(&self.index, bank)
+    }
+
+    /// The cached and stored lessons of a query-only bank, whose claims must be kept current.
+    pub fn watched_ids(&self, bank: &BankId) -> Result<Vec<LessonId>, ReadError> {
+        let mut ids = self.cached_ids(bank);
+        self.index.store.for_each_record(bank, |record| ids.extend(record.claim().body()))?;
+        Ok(ids)
+    }
+}
+
+/// Disclosure and erasure.
+impl Catalogue {
+    /// Whether a lesson's body may be sent to the members of a bank.
+    pub fn may_share(&self, bank: &BankId, id: &LessonId) -> bool {
+        disclosure::may_share(&self.index, bank, id)
+    }
+
+    /// Drops the bodies that a bank refuses from a peer's admitted records. Returns the bodies that were erased here
+    /// and that the bank shares again.
+    pub(crate) fn screen_bodies<'a>(
+        &self,
+        bank: &BankId,
+        items: impl Iterator<Item = &'a mut Incoming>,
+    ) -> Vec<Lesson> {
+        disclosure::screen_bodies(&self.index, bank, items)
+    }
+
+    /// The lessons that are taught in a bank and whose body peers should supply, ascending.
+    pub fn awaited_bodies(&self, bank: &BankId) -> Vec<LessonId> {
+        let absent: BTreeSet<LessonId> =
+            self.index.store.missing_bodies(bank).into_iter().chain(self.index.store.erased()).collect();
+        absent.into_iter().filter(|id| self.teaches(bank, id)).collect()
+    }
+
+    /// The changes since the previous call, as input to [`folklore_protocol::Node::set_bodies_wanted`].
+    pub fn take_wanted_bodies(&self) -> BTreeMap<BankId, Vec<(RecordId, bool)>> {
+        self.erasure.take_wanted_bodies()
+    }
+
+    /// Erases the bodies whose erasure is in force, with their index entries, and compacts the store. Waits for a
+    /// concurrent call. Call it regularly: it is cheap while there is nothing to erase.
+    ///
+    /// # Errors
+    /// If the store cannot be read or written. The next call tries again.
+    pub fn erase_requested(&self) -> Result<(), WriteError> {
+        self.erasure.erase_requested()
+    }
+
+    /// Hold this from before a write to the store until it is indexed.
+    pub(crate) fn pause_erasure(&self) -> RwLockReadGuard<'_, ()> {
+        self.erasure.pause()
+    }
+
+    /// Removes lessons that the store has forgotten: drops them from all indexes, overwrites their vectors (also those
+    /// of unused embedders) and saves the catalogue file without their terms. Their claims stay. The store says
+    /// which lessons these are, so this also finishes interrupted erasures.
+    ///
+    /// # Errors
+    /// Lists the files that could not be cleaned. The next open retries.
+    pub fn forget(&self, _lessons: &[LessonId]) -> Result<(), TracesLeft> {
+        self.erasure.remove_forgotten()
+    }
+}
+
+/// Embedders.
+impl Catalogue {
+    /// The identity of the built-in embedder.
+    pub fn embedder(&self) -> &EmbedderIdentity {
+        &self.spaces.builtin
+    }
+
+    /// The embedder that serves queries while it is reachable.
+    pub fn answers_by(&self) -> EmbedderIdentity {
+        self.index.active_embedder().map_or_else(|| self.embedder().clone(), |other| other.identity().clone())
+    }
+
+    /// Configures an external embedder and reuses its vectors on disk. It serves queries once its
+    /// [backlog](Catalogue::unembedded) is small. Returns messages about damaged files.
+    pub fn use_embedder(&self, embedder: Arc<dyn Embedder>, gate: Gate) -> Vec<String> {
+        self.spaces.use_embedder(embedder, gate)
+    }
+
+    /// Lets the previously configured embedder serve queries until the current one is ready. It embeds no new lessons.
+    /// Does nothing if it has no vectors on disk or is the current one. Returns messages about damaged files.
+    pub fn use_former_embedder(&self, embedder: Arc<dyn Embedder>, gate: Gate) -> Vec<String> {
+        self.spaces.use_former_embedder(embedder, gate)
+    }
+
+    /// Completes a change of embedder: drops the previous one and deletes all vectors except those of the current and
+    /// the built-in one. Returns deletion errors, or `None` if the current embedder is not ready.
+    pub fn retire_embedders(&self) -> Option<Vec<String>> {
+        self.spaces.retire_embedders()
+    }
+
+    /// The vector spaces on disk, including those of unused embedders.
+    ///
+    /// # Errors
+    /// On an I/O error.
+    pub fn vectors_on_disk(&self) -> Result<Vec<SpaceOnDisk>, VectorFileError> {
+        self.spaces.vectors_on_disk()
+    }
+
+    /// The embedders in use, including the built-in one.
+    pub fn embedders(&self) -> Vec<EmbedderIdentity> {
+        self.spaces.embedders()
+    }
+
+    /// The progress of the external embedder, if one is configured.
+    pub fn embedding(&self) -> Option<Embedding> {
+        self.spaces.embedding()
+    }
+
+    /// Up to `limit` lessons of the external embedder's backlog after the cursor `after`, in arrival order and without
+    /// those that `skip` selects. Also returns the next cursor.
+    pub fn unembedded(
+        &self,
+        after: Option<u32>,
+        limit: usize,
+        skip: impl Fn(&LessonId) -> bool,
+    ) -> (Vec<Unembedded>, Option<u32>) {
+        self.spaces.unembedded(after, limit, skip)
+    }
+
+    /// Stores vectors from the embedder `identity` and returns the number of lessons updated. Ignores them unless it is
+    /// the configured embedder.
+    ///
+    /// # Errors
+    /// If the index rejects a vector. Earlier lessons keep theirs.
+    pub fn embedded(
+        &self,
+        identity: &EmbedderIdentity,
+        made: &[(LessonId, Vec<Vec<f32>>)],
+    ) -> Result<usize, DenseError> {
+        self.spaces.embedded(identity, made)
+    }
+}
+
+/// Background work.
+impl Catalogue {
+    /// Writes the catalogue file, so that the next open need not read every lesson. Also happens on drop and after many
+    /// changes. Does nothing for an in-memory catalogue.
+    ///
+    /// Updates wait until the sections are on disk, but queries do not.
+    ///
+    /// # Errors
+    /// On an I/O error, which leaves the previous file intact.
+    pub fn save(&self) -> io::Result<()> {
+        self.file.save()
+    }
+
+    /// Saves if many items are unsaved and none were added since the previous call, whose result is `before`. This
+    /// shortens the replay after a crash. Returns the number of items that were unsaved.
+    pub fn save_if_quiet(&self, before: usize) -> usize {
+        self.file.save_if_quiet(before)
+    }
+
+    /// Saves if that noticeably speeds up the next open. Call at shutdown.
+    pub fn close(&self) {
+        self.file.close()
+    }
+
+    /// Once a burst of writes has ended, saves the catalogue, and compacts and partitions vector indexes that have
+    /// grown. Call it every few seconds in the background. It may take minutes, and stops if `proceed` returns false.
+    /// A large catalogue also makes the process's allocator return freed memory sooner.
+    pub fn maintain(&self, proceed: impl Fn() -> bool + Sync) {
+        self.maintenance.run(proceed)
+    }
+
+    /// The number of lessons that await a [rescan](Catalogue::judge_again).
+    pub fn unjudged(&self) -> usize {
+        self.index.read().unjudged.len()
+    }
+
+    /// Rescans all lessons if the redaction rules have changed, then saves the catalogue file. Run it in the
+    /// background. Stops when `goes_on` returns false, in which case the next open starts over.
+    pub fn judge_again(&self, goes_on: impl Fn() -> bool) {
+        if self.unjudged() > 0 && rescan::rescan_all(&self.index, goes_on) {
+            self.file.save_or_warn();
         }
-        reads.check().map(|()| (page, matching.len()))
     }
+}
 
-    /// Reads a lesson from disk. Damage is logged and costs one hit instead of failing the query. Callers detect other
-    /// failures with [`Store::watch_reads`].
-    fn read_lesson(&self, id: &LessonId) -> Option<Lesson> {
-        self.store.lesson(id).unwrap_or_else(|error| {
-            tracing::error!(%error, lesson = %id, "cannot read a lesson");
-            None
-        })
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, Inner> {
-        // The lock does not poison: a panicking writer at worst leaves one lesson unindexed.
-        self.inner.read()
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, Inner> {
-        self.inner.write()
+impl Drop for Catalogue {
+    fn drop(&mut self) {
+        self.close();
     }
 }
 

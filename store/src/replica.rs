@@ -42,6 +42,7 @@ impl<'a> Replica<'a> {
         batch: Batch,
         write: impl FnOnce(&Store, Batch) -> Result<Written, E>,
     ) -> Result<Commit<Written>, E> {
+        let _span = tracing::info_span!("commit", ?bank).entered();
         let _paused = self.catalogue.pause_erasure();
         let bodies: Vec<Option<Lesson>> = batch.claims.iter().map(|(_, body)| body.clone()).collect();
         let written = write(self.store, batch)?;
@@ -64,6 +65,7 @@ impl<'a> Replica<'a> {
 
     /// Verifies a peer's records and commits those that pass [`folklore_protocol::Usage::screen`].
     pub fn commit_remote(self, bank: BankId, items: Vec<Incoming>) -> Commit<Vec<Admission>> {
+        let _span = tracing::info_span!("commit", ?bank).entered();
         let unchanged = |outcome| Commit { outcome, records: Vec::new(), policy_changed: false };
         let mut results = vec![Admission::Failed; items.len()];
         let items: Vec<_> = items.into_iter().map(|item| (item.record, item.body)).collect();

@@ -4,83 +4,20 @@
 //! unreadable, the lesson keeps its previous state. Most lessons have one record and are not kept in the tally: that
 //! would take ten times the memory of their entry, and the record is read as fast as the body.
 
-use std::collections::BTreeMap;
-
 use folklore_protocol::{
-    Assessment, AuthorId, Claim, Disclosure, Fingerprint, Lesson, LessonId, Record, RecordId, Standing, State, Tally,
-    Viewer,
+    Assessment, AuthorId, Claim, Fingerprint, Lesson, LessonId, Record, Standing, State, Tally, Viewer,
 };
-use parking_lot::Mutex;
 
-use super::state::{ClaimKey, Entry, Inner, author_prefix};
+use super::{
+    claim_keys::{ClaimKey, author_prefix},
+    entries::Entry,
+    state::Inner,
+    summaries::ClaimSummary,
+};
 use crate::storage::bank::Store;
 
 /// Lessons with at least this many records have their standing cached. Fewer are read about as fast as a body.
 const CACHE_MIN_RECORDS: usize = 16;
-/// Cache capacity in authors, about 100 bytes each. A larger standing is cached alone.
-const CACHE_MAX_AUTHORS: usize = 100_000;
-
-/// The combined claims about a lesson in one bank.
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct ClaimSummary {
-    /// Computed from the readable records; `None` if there are none.
-    pub standing: Option<Standing>,
-    /// Present together with `standing`.
-    pub state: Option<State>,
-    /// A live `Taught` record.
-    pub teaching: Option<RecordId>,
-    /// Present together with `standing`.
-    pub disclosure: Option<Disclosure>,
-    /// Whether every record was readable.
-    pub complete: bool,
-}
-
-/// Caches the summaries of lessons with many records, so that flooding a lesson with claims does not slow down every
-/// query. Invalidated whenever the lesson is refreshed.
-#[derive(Debug, Default)]
-pub(super) struct SummaryCache(Mutex<Standings>);
-
-#[derive(Debug, Default)]
-struct Standings {
-    summaries: BTreeMap<(u16, LessonId), ClaimSummary>,
-    authors: usize,
-}
-
-impl ClaimSummary {
-    fn authors(&self) -> usize {
-        1 + self.standing.as_ref().map_or(0, |standing| standing.authors.len())
-    }
-}
-
-impl SummaryCache {
-    fn get(&self, number: u16, id: &LessonId) -> Option<ClaimSummary> {
-        self.0.lock().summaries.get(&(number, *id)).cloned()
-    }
-
-    fn put(&self, number: u16, id: &LessonId, summary: &ClaimSummary) {
-        let mut cache = self.0.lock();
-        if cache.authors + summary.authors() > CACHE_MAX_AUTHORS {
-            *cache = Standings::default();
-        }
-        // Two readers may have computed the same summary concurrently.
-        if cache.summaries.insert((number, *id), summary.clone()).is_none() {
-            cache.authors += summary.authors();
-        }
-    }
-
-    /// Invalidates one lesson.
-    pub fn invalidate(&mut self, number: u16, id: &LessonId) {
-        let cache = self.0.get_mut();
-        if let Some(summary) = cache.summaries.remove(&(number, *id)) {
-            cache.authors = cache.authors.saturating_sub(summary.authors());
-        }
-    }
-
-    #[cfg(test)]
-    pub fn clear(&mut self) {
-        *self.0.get_mut() = Standings::default();
-    }
-}
 
 impl Inner {
     /// Loads a lesson's records into the tally if necessary. Returns false, and loads none, if one is unreadable.

@@ -58,7 +58,7 @@ impl Inner {
             let entry = Entry {
                 id: lesson.id(),
                 task: *task,
-                domain: self.domain_number(&lesson.domain),
+                domain: self.domains.number(&lesson.domain),
                 secret: secret.map_or(0, |rule| self.rule_number(rule)),
                 kind: lesson.kind,
                 fingerprint: *fingerprint,

@@ -10,13 +10,17 @@ use std::{
 };
 
 use folklore_protocol::{AuthorId, Lesson};
-use parking_lot::{Mutex, RwLock};
 
 use super::{
-    Catalogue, FILE,
+    Catalogue,
+    erasure::Erasure,
+    index::Index,
     indexing::analyse,
-    maintenance::{Maintenance, unsaved_limit},
-    snapshot::Snapshot,
+    maintenance::Maintenance,
+    rescan::rescan_quarantined,
+    saving::{CatalogueFile, unsaved_limit},
+    snapshot::{FILE, Snapshot},
+    spaces::VectorSpaces,
     state::Inner,
 };
 use crate::{
@@ -101,7 +105,6 @@ impl Catalogue {
     ) -> Result<Self, ReadError> {
         let mut begin = Instant::now();
         let mut lap = || std::mem::replace(&mut begin, Instant::now()).elapsed();
-        let embedder = ranker.identity().clone();
         let mut inner = Inner::new(ranker, me);
         for info in store.banks() {
             inner.open_bank(info);
@@ -121,33 +124,27 @@ impl Catalogue {
             }
         }
         opening.file += lap();
-        let maintenance = Maintenance::new(inner.replay_in_steps(&store, first, vectors.as_deref(), unsaved_limit)?);
+        let saved = inner.replay_in_steps(&store, first, vectors.as_deref(), unsaved_limit)?;
         opening.later = lap();
         if let Err(error) = inner.ranker.settle() {
             tracing::warn!(%error, "cannot persist vectors; keeping them in memory");
         }
         opening.settling = lap();
-        let catalogue = Self {
-            store,
-            me,
-            embedder,
-            vectors,
-            inner: RwLock::new(inner),
-            spaces: Mutex::default(),
-            erasure: Default::default(),
-            maintenance,
-            opening,
-        };
-        catalogue.rescan_quarantined();
+        let index = Arc::new(Index { store, me, dir: vectors, inner: inner.into() });
+        let file = Arc::new(CatalogueFile::new(index.clone(), saved));
+        let spaces = Arc::new(VectorSpaces::new(index.clone()));
+        let erasure = Erasure::new(index.clone(), file.clone(), spaces.clone());
+        let maintenance = Maintenance::new(index.clone(), file.clone(), spaces.clone());
+        rescan_quarantined(&index);
         // Finish an interrupted erasure. An in-memory catalogue leaves it pending for one that has files.
-        if catalogue.vectors.is_some()
-            && catalogue.store.traces_owed().is_some()
-            && let Err(error) = catalogue.forget(&[])
+        if index.dir.is_some()
+            && index.store.traces_owed().is_some()
+            && let Err(error) = erasure.remove_forgotten()
         {
             tracing::warn!(%error, "data of forgotten lessons is still on disk; the next start retries the erasure");
         }
-        catalogue.save_if_far_behind();
-        Ok(catalogue)
+        file.save_if_far_behind();
+        Ok(Self { erasure, maintenance, spaces, file, index, opening })
     }
 
     /// How long each phase of opening took.
@@ -213,6 +210,7 @@ impl Inner {
         })?;
         index(&mut batch);
         for info in store.banks() {
+            let _span = tracing::info_span!("replay", bank = ?info.id).entered();
             let mut touched = bodies.clone();
             store.for_each_record_in(&info.id, arrivals.clone(), |record| {
                 touched.extend(self.apply(store, record));

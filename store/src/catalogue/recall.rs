@@ -9,11 +9,13 @@ use folklore_fixes::ErrorSignature;
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, State};
 
 use super::{
-    Catalogue, Explained, Hit, Offered, Query, Recalled, RemoteHits, Wish,
+    Explained, Hit, Offered, Query, Recalled, RemoteHits, Wish,
     embedders::prepare,
     error_match::ErrorMatcher,
     excluded_tasks,
+    index::Index,
     keys::Key,
+    rescan::{apply_scan_results, find_secrets},
     search::{MAX_HITS_PER_AUTHOR_SET, RemoteLessons, Search},
     secret_in,
     versions::{is_taught_directly, latest_first},
@@ -29,192 +31,169 @@ use crate::{
 /// The minimum number of similar lessons that are checked against an error line.
 const ERROR_CANDIDATES: usize = 16;
 
-impl Catalogue {
-    /// The best lessons for a task or for error output, among the local banks and `offered`.
-    pub fn recall(&self, query: &str, options: &Wish, offered: &[Offered]) -> Result<Recalled, ReadError> {
-        let reads = self.store.watch_reads();
-        let recalled = self.recall_each(query, std::slice::from_ref(options), offered).pop().unwrap_or_default();
-        reads.check().map(|()| recalled)
-    }
+pub(super) fn recall_each(index: &Index, query: &str, options: &[Wish], offered: &[Offered]) -> Vec<Recalled> {
+    let mut offers: Vec<&Offered> = offered.iter().collect();
+    offers.retain(|offer| !index.read().is_withdrawn(&index.store, &offer.lesson.id()));
+    recall_among(index, &Query::new(query), options, &remote_lessons(index, offers))
+}
 
-    /// Like [`Catalogue::recall`], with one result per set of options. An external embedder is called only once.
-    pub fn recall_each(&self, query: &str, options: &[Wish], offered: &[Offered]) -> Vec<Recalled> {
-        let mut offers: Vec<&Offered> = offered.iter().collect();
-        offers.retain(|offer| !self.read().is_withdrawn(&self.store, &offer.lesson.id()));
-        self.recall_among(&Query::new(query), options, &self.remote_lessons(offers))
-    }
+pub(super) fn recall_output(index: &Index, query: &Query, options: &Wish, remote: &RemoteHits) -> Vec<Hit> {
+    let mut hits = answer(index, query, options, &judged_lessons(index, query, remote), None).hits;
+    hits.retain(|hit| query.output_error().is_some() || query.matches_signature(&hit.lesson));
+    hits
+}
 
-    /// The local lessons for the error in a tool's `output`; empty if it has none. Never calls an external embedder.
-    pub fn recall_error(&self, output: &str, options: &Wish) -> Vec<Hit> {
-        self.recall_output(&Query::from_output(output), options, &RemoteHits::default())
-    }
+pub(super) fn recall_query(index: &Index, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
+    recall_among(index, query, options, &judged_lessons(index, query, remote))
+}
 
-    /// Like [`Catalogue::recall_error`] for an analysed query, among the local banks and `remote`.
-    pub fn recall_output(&self, query: &Query, options: &Wish, remote: &RemoteHits) -> Vec<Hit> {
-        let mut hits = self.answer(query, options, &self.judged_lessons(query, remote), None).hits;
-        hits.retain(|hit| query.output_error().is_some() || query.matches_signature(&hit.lesson));
-        hits
-    }
-
-    /// Like [`Catalogue::recall_each`] for an analysed query, among the local banks and `remote`.
-    pub fn recall_query(&self, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
-        self.recall_among(query, options, &self.judged_lessons(query, remote))
-    }
-
-    fn recall_among(&self, query: &Query, options: &[Wish], remote: &RemoteLessons<'_>) -> Vec<Recalled> {
-        let external = self.active_embedder();
-        let prepared = external.as_deref().map(|embedder| {
-            let pairs = remote.offers.iter().zip(&remote.texts);
-            let keys: Vec<_> = pairs.map(|(offer, text)| (offer.lesson.task.as_str(), text.as_str())).collect();
-            prepare(embedder, &query.passages, &keys)
-        });
-        let (prepared, fallback) = match prepared.transpose() {
-            Ok(prepared) => (prepared, None),
-            Err(error) => (None, Some(error)),
-        };
-        let answer = |options: &Wish| {
-            let mut recalled = self.answer(query, options, remote, prepared.as_ref());
-            if remote.statistics.iter().any(|group| group.documents > 0) {
-                let local = self.answer(query, options, &RemoteLessons::default(), prepared.as_ref());
-                restore_local(&mut recalled, local.hits, options.k.max(1));
-            }
-            recalled.fallback.clone_from(&fallback);
-            if fallback.is_some() && recalled.reason == Some(EmptyReason::BelowThreshold) {
-                // The configured embedder might have found a lesson.
-                recalled.reason = Some(EmptyReason::EmbedderUnavailable);
-            }
-            if options.explain {
-                self.explain(&mut recalled, query, remote, external.as_deref().filter(|_| prepared.is_some()));
-            }
-            recalled
-        };
-        options.iter().map(answer).collect()
-    }
-
-    /// Answers a peer's query: the best lessons of `bank`, each with a record that teaches it.
-    ///
-    /// The request does not say whether it is for a task or a step, so task lessons and procedures alternate.
-    pub fn search(&self, bank: &BankId, query: &str, hits: usize) -> Result<Vec<(Record, Lesson)>, ReadError> {
-        let found = self.search_for_peer(&Query::new(query), &Wish { k: hits, bank: Some(*bank), ..Wish::default() });
-        let with_record = |lesson: Lesson| Some((self.teaching(&lesson.id(), Some(bank))?, lesson));
-        Ok(found.into_iter().take(hits).filter_map(with_record).collect())
-    }
-
-    /// Up to `k` task lessons and `k` procedures, alternating, unless `options` names the kinds.
-    pub(super) fn search_for_peer(&self, query: &Query, options: &Wish) -> Vec<Lesson> {
-        // Members of a public bank must not cause calls to a paid embedding service.
-        let is_private = self.banks().iter().any(|info| Some(info.id) == options.bank && !info.is_public());
-        let external = self.active_embedder().filter(|_| is_private);
-        let prepared = external.and_then(|embedder| prepare(&*embedder, &query.passages, &[]).ok());
-        let mut groups = if options.kinds.is_empty() {
-            vec![TASK_KINDS, &[LessonKind::Procedure]]
-        } else {
-            vec![&options.kinds[..]]
-        };
-        groups.retain(|kinds| kinds.iter().any(|kind| self.read().has(*kind)));
-        let mut ranked = Vec::new();
-        for kinds in groups {
-            let options = Wish { kinds: kinds.to_vec(), ..options.clone() };
-            let recalled = self.answer(query, &options, &RemoteLessons::default(), prepared.as_ref());
-            ranked.extend(recalled.hits.into_iter().enumerate());
+fn recall_among(index: &Index, query: &Query, options: &[Wish], remote: &RemoteLessons<'_>) -> Vec<Recalled> {
+    let external = index.active_embedder();
+    let prepared = external.as_deref().map(|embedder| {
+        let pairs = remote.offers.iter().zip(&remote.texts);
+        let keys: Vec<_> = pairs.map(|(offer, text)| (offer.lesson.task.as_str(), text.as_str())).collect();
+        prepare(embedder, &query.passages, &keys)
+    });
+    let (prepared, fallback) = match prepared.transpose() {
+        Ok(prepared) => (prepared, None),
+        Err(error) => (None, Some(error)),
+    };
+    let answer_one = |options: &Wish| {
+        let mut recalled = answer(index, query, options, remote, prepared.as_ref());
+        if remote.statistics.iter().any(|group| group.documents > 0) {
+            let local = answer(index, query, options, &RemoteLessons::default(), prepared.as_ref());
+            restore_local(&mut recalled, local.hits, options.k.max(1));
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
-        ranked.into_iter().map(|(_, hit)| hit.lesson).collect()
-    }
+        recalled.fallback.clone_from(&fallback);
+        if fallback.is_some() && recalled.reason == Some(EmptyReason::BelowThreshold) {
+            // The configured embedder might have found a lesson.
+            recalled.reason = Some(EmptyReason::EmbedderUnavailable);
+        }
+        if options.explain {
+            explain(index, &mut recalled, query, remote, external.as_deref().filter(|_| prepared.is_some()));
+        }
+        recalled
+    };
+    options.iter().map(answer_one).collect()
+}
 
-    /// A live `Taught` record of a stored lesson, from `bank` or else from the bank that gives it the highest weight.
-    pub fn teaching(&self, id: &LessonId, bank: Option<&BankId>) -> Option<Record> {
-        let inner = self.read();
-        let number = match bank {
-            Some(bank) => inner.number(bank)?,
-            None => inner.entry(id)?.best_view(None)?.bank_number,
+pub(super) fn search(
+    index: &Index,
+    bank: &BankId,
+    query: &str,
+    hits: usize,
+) -> Result<Vec<(Record, Lesson)>, ReadError> {
+    let found = search_for_peer(index, &Query::new(query), &Wish { k: hits, bank: Some(*bank), ..Wish::default() });
+    let with_record = |lesson: Lesson| Some((teaching(index, &lesson.id(), Some(bank))?, lesson));
+    Ok(found.into_iter().take(hits).filter_map(with_record).collect())
+}
+
+/// Up to `k` task lessons and `k` procedures, alternating, unless `options` names the kinds.
+pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> Vec<Lesson> {
+    // Members of a public bank must not cause calls to a paid embedding service.
+    let is_private = options.bank.and_then(|bank| index.is_public(&bank)) == Some(false);
+    let external = index.active_embedder().filter(|_| is_private);
+    let prepared = external.and_then(|embedder| prepare(&*embedder, &query.passages, &[]).ok());
+    let mut groups =
+        if options.kinds.is_empty() { vec![TASK_KINDS, &[LessonKind::Procedure]] } else { vec![&options.kinds[..]] };
+    groups.retain(|kinds| kinds.iter().any(|kind| index.read().has(*kind)));
+    let mut ranked = Vec::new();
+    for kinds in groups {
+        let options = Wish { kinds: kinds.to_vec(), ..options.clone() };
+        let recalled = answer(index, query, &options, &RemoteLessons::default(), prepared.as_ref());
+        ranked.extend(recalled.hits.into_iter().enumerate());
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, hit)| hit.lesson).collect()
+}
+
+pub(super) fn teaching(index: &Index, id: &LessonId, bank: Option<&BankId>) -> Option<Record> {
+    let inner = index.read();
+    let number = match bank {
+        Some(bank) => inner.number(bank)?,
+        None => inner.entry(id)?.best_view(None)?.bank_number,
+    };
+    index.store.record(&inner.claim_summary(&index.store, number, id).teaching?).unwrap_or_else(|error| {
+        tracing::error!(%error, lesson = %id, "cannot read the record that teaches a lesson");
+        None
+    })
+}
+
+/// Drops duplicates and lessons that have a secret or were forgotten here.
+fn remote_lessons<'a>(index: &Index, mut offers: Vec<&'a Offered>) -> RemoteLessons<'a> {
+    let mut seen = BTreeSet::new();
+    offers.retain(|offer| {
+        let id = offer.lesson.id();
+        !index.store.is_forgotten(&id) && secret_in(&offer.lesson).is_none() && seen.insert(id)
+    });
+    RemoteLessons { texts: offers.iter().map(|offer| offer.lesson.text()).collect(), offers, ..Default::default() }
+}
+
+fn judged_lessons<'a>(index: &Index, query: &Query, hits: &'a RemoteHits) -> RemoteLessons<'a> {
+    let lessons = remote_lessons(index, hits.iter().map(|hit| &hit.offer).collect());
+    RemoteLessons { judged: Some(hits), statistics: hits.statistics(query), ..lessons }
+}
+
+/// Searches, and searches again if the current redaction rules quarantine a lesson in the result.
+fn answer(
+    index: &Index,
+    query: &Query,
+    options: &Wish,
+    remote: &RemoteLessons<'_>,
+    prepared: Option<&ExternalVectors>,
+) -> Recalled {
+    let required_error = query.output_error().filter(|_| is_gated(options.min_score));
+    // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
+    let widened =
+        required_error.map(|_| Wish { k: options.k.max(ERROR_CANDIDATES), min_score: Some(0.0), ..options.clone() });
+    loop {
+        let inner = index.read();
+        let search = Search {
+            index,
+            inner: &inner,
+            query,
+            options,
+            remote,
+            only: inner.only(options),
+            excluded_tasks: excluded_tasks(&options.exclude_tasks),
+            prepared,
         };
-        self.store.record(&inner.claim_summary(&self.store, number, id).teaching?).unwrap_or_else(|error| {
-            tracing::error!(%error, lesson = %id, "cannot read the record that teaches a lesson");
-            None
-        })
-    }
-
-    /// Drops duplicates and lessons that have a secret or were forgotten here.
-    fn remote_lessons<'a>(&self, mut offers: Vec<&'a Offered>) -> RemoteLessons<'a> {
-        let mut seen = BTreeSet::new();
-        offers.retain(|offer| {
-            let id = offer.lesson.id();
-            !self.store.is_forgotten(&id) && secret_in(&offer.lesson).is_none() && seen.insert(id)
-        });
-        RemoteLessons { texts: offers.iter().map(|offer| offer.lesson.text()).collect(), offers, ..Default::default() }
-    }
-
-    fn judged_lessons<'a>(&self, query: &Query, hits: &'a RemoteHits) -> RemoteLessons<'a> {
-        let lessons = self.remote_lessons(hits.iter().map(|hit| &hit.offer).collect());
-        RemoteLessons { judged: Some(hits), statistics: hits.statistics(query), ..lessons }
-    }
-
-    /// Searches, and searches again if the current redaction rules quarantine a lesson in the result.
-    fn answer(
-        &self,
-        query: &Query,
-        options: &Wish,
-        remote: &RemoteLessons<'_>,
-        prepared: Option<&ExternalVectors>,
-    ) -> Recalled {
-        let required_error = query.output_error().filter(|_| is_gated(options.min_score));
-        // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
-        let widened = required_error.map(|_| Wish {
-            k: options.k.max(ERROR_CANDIDATES),
-            min_score: Some(0.0),
-            ..options.clone()
-        });
-        loop {
-            let inner = self.read();
-            let search = Search {
-                catalogue: self,
-                inner: &inner,
-                query,
-                options,
-                remote,
-                // An unknown bank gets a number that no lesson has.
-                only: options.bank.as_ref().map(|bank| inner.number(bank).unwrap_or(u16::MAX)),
-                excluded_tasks: excluded_tasks(&options.exclude_tasks),
-                prepared,
-            };
-            if let Some(recalled) = by_signature_alone(&search) {
-                return recalled;
-            }
-            let ranked = search.rank(widened.as_ref().unwrap_or(options));
-            let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
-            let mut to_hide = self.to_hide(&inner, chosen);
-            if to_hide.is_empty() {
-                return assemble(&search, ranked, required_error);
-            }
-            // Rescan the whole candidate pool now, instead of one replacement per iteration.
-            let pool = inner.pending_rescan(ranked.pool.into_iter());
-            drop(inner);
-            to_hide.extend(self.find_secrets(&pool));
-            self.apply_scan_results(&to_hide);
+        if let Some(recalled) = by_signature_alone(&search) {
+            return recalled;
         }
-    }
-
-    /// Adds per-field scores to the explained lessons. The external embedder is called with no lock held.
-    fn explain(
-        &self,
-        recalled: &mut Recalled,
-        query: &Query,
-        remote: &RemoteLessons<'_>,
-        external: Option<&dyn Embedder>,
-    ) {
-        let hits = recalled.hits.iter_mut().filter_map(|hit| Some((&hit.lesson, hit.explained.as_mut()?)));
-        let nearest = recalled.nearest.iter_mut().map(|(lesson, explained)| (&*lesson, explained));
-        let (lessons, explanations): (Vec<&Lesson>, Vec<&mut Explained>) = hits.chain(nearest).unzip();
-        let texts: Vec<String> = lessons.iter().map(|lesson| lesson.text()).collect();
-        let keys: Vec<_> = lessons.iter().zip(&texts).map(|(l, text)| (l.task.as_str(), text.as_str())).collect();
-        // If the embedder fails now, explain without cosines.
-        let vectors = external.map(|embedder| prepare(embedder, &query.passages, &keys).unwrap_or_default());
-        let externals = remote.externals(|_| true);
-        let scores = self.read().ranker.passage_keys(&query.passages, &keys, &externals, vectors);
-        for (explained, keys) in explanations.into_iter().zip(scores) {
-            explained.keys = keys;
+        let ranked = search.rank(widened.as_ref().unwrap_or(options));
+        let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
+        let mut to_hide = find_secrets(index, &inner.pending_rescan(chosen));
+        if to_hide.is_empty() {
+            return assemble(&search, ranked, required_error);
         }
+        // Rescan the whole candidate pool now, instead of one replacement per iteration.
+        let pool = inner.pending_rescan(ranked.pool.into_iter());
+        drop(inner);
+        to_hide.extend(find_secrets(index, &pool));
+        apply_scan_results(index, &to_hide);
+    }
+}
+
+/// Adds per-field scores to the explained lessons. The external embedder is called with no lock held.
+fn explain(
+    index: &Index,
+    recalled: &mut Recalled,
+    query: &Query,
+    remote: &RemoteLessons<'_>,
+    external: Option<&dyn Embedder>,
+) {
+    let hits = recalled.hits.iter_mut().filter_map(|hit| Some((&hit.lesson, hit.explained.as_mut()?)));
+    let nearest = recalled.nearest.iter_mut().map(|(lesson, explained)| (&*lesson, explained));
+    let (lessons, explanations): (Vec<&Lesson>, Vec<&mut Explained>) = hits.chain(nearest).unzip();
+    let texts: Vec<String> = lessons.iter().map(|lesson| lesson.text()).collect();
+    let keys: Vec<_> = lessons.iter().zip(&texts).map(|(l, text)| (l.task.as_str(), text.as_str())).collect();
+    // If the embedder fails now, explain without cosines.
+    let vectors = external.map(|embedder| prepare(embedder, &query.passages, &keys).unwrap_or_default());
+    let externals = remote.externals(|_| true);
+    let scores = index.read().ranker.passage_keys(&query.passages, &keys, &externals, vectors);
+    for (explained, keys) in explanations.into_iter().zip(scores) {
+        explained.keys = keys;
     }
 }
 

@@ -3,73 +3,12 @@
 //! A view depends on the lesson's claims and on three things that span lessons: the roster, the voices that this node
 //! distrusts, and the lessons that curators withdrew. A change to one of these refreshes only the lessons it affects.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::BTreeSet;
 
-use folklore_protocol::{AuthorId, BankId, Basis, Credibility, Fingerprint, LessonId, Roster, Voice};
+use folklore_protocol::{BankId, Basis, Fingerprint, LessonId};
 
-use super::state::{BankState, Inner, View, author_prefix};
+use super::{entries::View, state::Inner};
 use crate::storage::bank::Store;
-
-/// The bank-wide inputs from which the views were computed.
-pub(super) struct TrustState {
-    pub roster: Arc<Roster>,
-    pub credibility: Credibility,
-    pub distrusted: BTreeSet<Voice>,
-    /// Lessons that a curator withdrew. No set is empty.
-    pub overruled: BTreeMap<Fingerprint, BTreeSet<LessonId>>,
-}
-
-impl TrustState {
-    pub fn new(roster: Arc<Roster>, credibility: Credibility) -> Self {
-        Self { roster, distrusted: credibility.distrusted(), credibility, overruled: BTreeMap::new() }
-    }
-
-    /// Returns whether anything changed.
-    pub fn set_overruled(&mut self, fingerprint: Fingerprint, id: LessonId, overruled: bool) -> bool {
-        if overruled {
-            return self.overruled.entry(fingerprint).or_default().insert(id);
-        }
-        let Some(lessons) = self.overruled.get_mut(&fingerprint) else { return false };
-        let changed = lessons.remove(&id);
-        if lessons.is_empty() {
-            self.overruled.remove(&fingerprint);
-        }
-        changed
-    }
-}
-
-impl BankState {
-    /// The prefixes of the authors that pass `test`.
-    fn authors_where(&self, test: impl Fn(&AuthorId) -> bool) -> BTreeSet<u64> {
-        self.usage.authors().keys().filter(|author| test(author)).map(author_prefix).collect()
-    }
-
-    /// Adopts the tally's roster and returns the authors whose claims now count differently.
-    fn adopt_roster(&mut self, me: &AuthorId) -> BTreeSet<u64> {
-        let new = Arc::clone(self.tally.roster());
-        let old = std::mem::replace(&mut self.trust.roster, Arc::clone(&new));
-        if Arc::ptr_eq(&old, &new) {
-            return BTreeSet::new();
-        }
-        let shared_inputs =
-            |roster: &Roster| (roster.policy().endorsed_only, roster.role(me).left, roster.role(me).voice);
-        let affects_all = shared_inputs(&old) != shared_inputs(&new);
-        self.authors_where(|author| affects_all || old.role(author) != new.role(author))
-    }
-
-    /// Adopts the current credibility and returns the authors that gained or lost this node's trust.
-    fn adopt_credibility(&mut self) -> BTreeSet<u64> {
-        let old = std::mem::replace(&mut self.trust.distrusted, self.trust.credibility.distrusted());
-        let changed = &old ^ &self.trust.distrusted;
-        if changed.is_empty() {
-            return BTreeSet::new();
-        }
-        self.authors_where(|author| changed.contains(&self.trust.roster.role(author).voice))
-    }
-}
 
 impl Inner {
     /// Recomputes the views of `lessons` in a bank, and of all lessons that depend on them or on a changed roster.

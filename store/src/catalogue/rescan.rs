@@ -6,10 +6,7 @@
 
 use folklore_protocol::{LessonId, State};
 
-use super::{
-    Catalogue, secret_in,
-    state::{Inner, View},
-};
+use super::{entries::View, index::Index, secret_in, state::Inner};
 use crate::redact::{self, Allow};
 
 /// The maximum number of quarantined lessons rescanned during open, about a second's work.
@@ -44,88 +41,72 @@ impl Inner {
     }
 }
 
-impl Catalogue {
-    /// The number of lessons that await a [rescan](Catalogue::judge_again).
-    pub fn unjudged(&self) -> usize {
-        self.read().unjudged.len()
-    }
-
-    /// Rescans all lessons if the redaction rules have changed, then saves the catalogue file. Run it in the
-    /// background. Stops when `goes_on` returns false, in which case the next open starts over.
-    pub fn judge_again(&self, goes_on: impl Fn() -> bool) {
-        if self.unjudged() == 0 {
-            return;
-        }
-        while goes_on() {
-            let (end, page): (u32, Vec<(u32, LessonId)>) = {
-                let inner = self.read();
-                let end = inner.unjudged.start.saturating_add(PAGE).min(inner.unjudged.end);
-                let id = |slot| Some((slot, inner.entries.get(slot as usize)?.id));
-                (end, (inner.unjudged.start..end).filter_map(id).collect())
-            };
-            if page.is_empty() {
-                return self.save_or_warn();
-            }
-            // An unreadable lesson cannot be returned either, so skipping it is safe.
-            let results = page.iter().filter_map(|(slot, id)| Some((*slot, secret_in(&self.read_lesson(id)?))));
-            let results: Vec<ScanResult> = results.collect();
-            self.apply_scan_results(&results);
-            self.write().unjudged.start = end;
-        }
-    }
-
-    /// Rescans the quarantined lessons, so that a newly allowed value releases them immediately.
-    pub(super) fn rescan_quarantined(&self) {
-        let results: Vec<ScanResult> = {
-            let inner = self.read();
-            let hidden = inner.unjudged.clone().zip(inner.entries.iter()).filter(|(_, entry)| entry.secret != 0);
-            let judge = |(slot, id)| Some((slot, secret_in(&self.read_lesson(&id)?)));
-            hidden.take(HIDDEN_AT_OPENING_MAX).map(|(slot, entry)| (slot, entry.id)).filter_map(judge).collect()
+/// Rescans the pending lessons while `proceed` returns true. Returns whether it finished.
+pub(super) fn rescan_all(index: &Index, proceed: impl Fn() -> bool) -> bool {
+    while proceed() {
+        let (end, page) = {
+            let inner = index.read();
+            let end = inner.unjudged.start.saturating_add(PAGE).min(inner.unjudged.end);
+            (end, inner.pending_rescan(inner.unjudged.start..end))
         };
-        self.apply_scan_results(&results);
-    }
-
-    /// Quarantines or releases lessons according to their scan results.
-    pub(super) fn apply_scan_results(&self, results: &[ScanResult]) {
-        let mut inner = self.write();
-        for (slot, broken) in results {
-            let secret = broken.map_or(0, |rule| inner.rule_number(rule));
-            let Some(mut entry) = inner.entries.get(*slot as usize).filter(|entry| !entry.gone) else { continue };
-            let (id, before) = (entry.id, std::mem::replace(&mut entry.secret, secret));
-            inner.entries.set(*slot, entry.clone());
-            if (before == 0) == (secret == 0) {
-                continue;
-            }
-            if secret == 0 {
-                inner.embedders.add(*slot);
-            } else {
-                // Quarantine here, because `refresh` skips lessons with unreadable records.
-                let hide = |view: View| View { state: State::Quarantined, weight: 0.0, ..view };
-                let views: Vec<View> = entry.views().filter(|view| view.state != State::Withdrawn).map(hide).collect();
-                views.into_iter().for_each(|view| entry.set_view(view.bank_number, Some(view)));
-                inner.entries.set(*slot, entry);
-                inner.embedders.remove(*slot);
-                inner.show(*slot);
-            }
-            let banks: Vec<_> = inner.banks().map(|(_, bank_state)| bank_state.info.id).collect();
-            banks.iter().for_each(|bank| inner.refresh(&self.store, bank, [id].into()));
+        if page.is_empty() {
+            return true;
         }
+        apply_scan_results(index, &scan(index, &page).collect::<Vec<_>>());
+        index.write().unjudged.start = end;
     }
+    false
+}
 
-    /// The current redaction rule that matches a slot's lesson, scanning it if necessary.
-    pub(super) fn matching_rule(&self, inner: &Inner, slot: u32) -> Option<&'static str> {
-        let entry = inner.entries.get(slot as usize)?;
-        if inner.unjudged.contains(&slot) { secret_in(&self.read_lesson(&entry.id)?) } else { inner.secret(&entry) }
-    }
+/// Rescans the quarantined lessons, so that a newly allowed value releases them immediately.
+pub(super) fn rescan_quarantined(index: &Index) {
+    let hidden: Vec<(u32, LessonId)> = {
+        let inner = index.read();
+        let hidden = inner.unjudged.clone().zip(inner.entries.iter()).filter(|(_, entry)| entry.secret != 0);
+        hidden.take(HIDDEN_AT_OPENING_MAX).map(|(slot, entry)| (slot, entry.id)).collect()
+    };
+    apply_scan_results(index, &scan(index, &hidden).collect::<Vec<_>>());
+}
 
-    /// Scans those of `slots` that await a rescan and returns the ones to quarantine.
-    pub(super) fn to_hide(&self, inner: &Inner, slots: impl Iterator<Item = u32>) -> Vec<ScanResult> {
-        self.find_secrets(&inner.pending_rescan(slots))
+/// Quarantines or releases lessons according to their scan results.
+pub(super) fn apply_scan_results(index: &Index, results: &[ScanResult]) {
+    let mut inner = index.write();
+    for (slot, broken) in results {
+        let secret = broken.map_or(0, |rule| inner.rule_number(rule));
+        let Some(mut entry) = inner.entries.get(*slot as usize).filter(|entry| !entry.gone) else { continue };
+        let (id, before) = (entry.id, std::mem::replace(&mut entry.secret, secret));
+        inner.entries.set(*slot, entry.clone());
+        if (before == 0) == (secret == 0) {
+            continue;
+        }
+        if secret == 0 {
+            inner.embedders.add(*slot);
+        } else {
+            // Quarantine here, because `refresh` skips lessons with unreadable records.
+            let hide = |view: View| View { state: State::Quarantined, weight: 0.0, ..view };
+            let views: Vec<View> = entry.views().filter(|view| view.state != State::Withdrawn).map(hide).collect();
+            views.into_iter().for_each(|view| entry.set_view(view.bank_number, Some(view)));
+            inner.entries.set(*slot, entry);
+            inner.embedders.remove(*slot);
+            inner.show(*slot);
+        }
+        let banks: Vec<_> = inner.banks().map(|(_, bank_state)| bank_state.info.id).collect();
+        banks.iter().for_each(|bank| inner.refresh(&index.store, bank, [id].into()));
     }
+}
 
-    /// Scans `lessons` and returns those that contain a credential.
-    pub(super) fn find_secrets(&self, lessons: &[(u32, LessonId)]) -> Vec<ScanResult> {
-        let judge = |(slot, id): &(u32, LessonId)| Some((*slot, Some(secret_in(&self.read_lesson(id)?)?)));
-        lessons.iter().filter_map(judge).collect()
-    }
+/// The current redaction rule that matches a slot's lesson, scanning it if necessary.
+pub(super) fn matching_rule(index: &Index, inner: &Inner, slot: u32) -> Option<&'static str> {
+    let entry = inner.entries.get(slot as usize)?;
+    if inner.unjudged.contains(&slot) { secret_in(&index.read_lesson(&entry.id)?) } else { inner.secret(&entry) }
+}
+
+/// Scans `lessons` and returns those that contain a credential.
+pub(super) fn find_secrets(index: &Index, lessons: &[(u32, LessonId)]) -> Vec<ScanResult> {
+    scan(index, lessons).filter(|(_, rule)| rule.is_some()).collect()
+}
+
+/// An unreadable lesson cannot be returned either, so skipping it is safe.
+fn scan(index: &Index, lessons: &[(u32, LessonId)]) -> impl Iterator<Item = ScanResult> {
+    lessons.iter().filter_map(|(slot, id)| Some((*slot, secret_in(&index.read_lesson(id)?))))
 }

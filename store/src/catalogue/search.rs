@@ -8,12 +8,14 @@ use std::{
 use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind, Standing, State};
 
 use super::{
-    Catalogue, Explained, Hit, Listed, Offered, Query, RemoteHits, RemoteLesson, Wish,
+    Explained, Hit, Listed, Offered, Query, RemoteHits, RemoteLesson, Wish,
     command_match::names_command,
+    entries::Entry,
+    index::Index,
     keys::{Key, equivalent, is_recovery},
     secret_in,
-    state::{Entry, Inner},
-    tags::support,
+    state::Inner,
+    tags::{support, tagged},
     task_key,
 };
 use crate::search::{
@@ -48,7 +50,7 @@ pub(super) struct RemoteLessons<'a> {
 }
 
 pub(super) struct Search<'a> {
-    pub catalogue: &'a Catalogue,
+    pub index: &'a Index,
     pub inner: &'a Inner,
     pub query: &'a Query,
     pub options: &'a Wish,
@@ -178,7 +180,7 @@ impl Search<'_> {
 
     /// Up to `k` stored lessons with this tag, and the matching lessons that peers offered, best supported first.
     pub fn signature_hits(&self, tag: &str) -> Vec<Hit> {
-        let stored = self.catalogue.tagged_in(self.inner, &[tag], self.options).into_iter().map(|listed| {
+        let stored = tagged(self.index, self.inner, &[tag], self.options).into_iter().map(|listed| {
             let weight = self.inner.slot(&listed.lesson.id()).map_or(0.0, |slot| self.weight(slot));
             new_hit(listed, weight, None)
         });
@@ -206,7 +208,7 @@ impl Search<'_> {
         for (rank, hit) in candidates.enumerate() {
             let count = counts.entry(hit.standing.authors.clone()).or_default();
             *count += 1;
-            let is_capped = hit.state == State::Unproven && !hit.standing.authors.contains(&self.catalogue.me);
+            let is_capped = hit.state == State::Unproven && !hit.standing.authors.contains(&self.index.me);
             let list = if is_capped && *count > MAX_HITS_PER_AUTHOR_SET { &mut overflow } else { &mut hits };
             list.push((rank, hit));
             if hits.len() == k {
@@ -223,7 +225,7 @@ impl Search<'_> {
         let hit = match scored.source {
             Source::External(at) => self.remote.hit(self.remote.offers.get(at)?),
             Source::Slot(slot) => {
-                let (state, standing) = self.inner.best_view(&self.catalogue.store, &self.entry(slot)?, self.only)?;
+                let (state, standing) = self.inner.best_view(&self.index.store, &self.entry(slot)?, self.only)?;
                 new_hit(Listed { lesson: self.lesson(scored.source)?, state, standing }, scored.score, None)
             }
         };
@@ -250,7 +252,7 @@ impl Search<'_> {
 
     pub fn lesson(&self, source: Source) -> Option<Lesson> {
         match source {
-            Source::Slot(slot) => self.catalogue.read_lesson(&self.entry(slot)?.id),
+            Source::Slot(slot) => self.index.read_lesson(&self.entry(slot)?.id),
             Source::External(at) => self.remote.offers.get(at).map(|offer| offer.lesson.clone()),
         }
     }

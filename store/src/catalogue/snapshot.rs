@@ -26,11 +26,12 @@ use folklore_protocol::{AuthorId, AuthorUsage, BankId, Credibility, Fingerprint,
 use serde::{Deserialize, Serialize};
 
 use super::{
+    bank_state::{BankState, TrustState},
+    claim_keys::{CLAIM_BYTES, CLAIMS, ClaimKey, STARTS, StoredClaims, decode_claim},
     entries::{ENTRY_BYTES, Entries, Entry, STATES, View, state_number},
     keys::KeyIndex,
-    refresh::TrustState,
     rescan::rules_in_force,
-    state::{BankState, ClaimKey, Inner},
+    state::Inner,
 };
 use crate::{
     mapped::row,
@@ -38,21 +39,20 @@ use crate::{
     search::{
         index::{lexical::LexicalIndex, tokens},
         recall::Ranker,
-        sections::{Sections, Writer, take},
+        sections::{Sections, Writer},
     },
     storage::bank::{ContentDigest, Store},
 };
 
+/// The name of the catalogue file in the vector directory.
+pub(super) const FILE: &str = "catalogue";
 pub(crate) const MAGIC: &[u8; 8] = b"FLCATLG\x01";
 const HEADER: usize = 0;
 const ENTRIES: usize = 1;
 const BY_ID: usize = 2;
-const STARTS: usize = 3;
-const CLAIMS: usize = 4;
-const WORDS: usize = 5;
+const WORDS: usize = CLAIMS + 1;
 const KEYS: usize = WORDS + LexicalIndex::SECTIONS;
 const TRUST: usize = KEYS + 1;
-const CLAIM_BYTES: usize = 50;
 /// The size limit of the header, which grows with domains and with claims on missing lessons.
 const HEADER_BYTES_MAX: usize = 256 << 20;
 /// Increase when the data derived from a lesson changes, so that old files are rebuilt.
@@ -110,39 +110,6 @@ impl BankTrust {
         bank.trust = TrustState::new(Arc::clone(bank.tally.roster()), self.credibility);
         bank.trust.overruled = self.overruled.into_iter().map(|(key, ids)| (key, ids.into_iter().collect())).collect();
     }
-}
-
-/// The claims section of the mapped file.
-#[derive(Debug, Default)]
-pub(super) struct StoredClaims(Option<Arc<Sections>>);
-
-impl StoredClaims {
-    /// The records of a bank about the lesson of a slot.
-    pub fn of(&self, slot: u32, bank: u16) -> impl Iterator<Item = ClaimKey> {
-        self.at(slot).iter().filter_map(move |bytes| claim(bytes).filter(|(of, _)| *of == bank)).map(|c| c.1)
-    }
-
-    /// Whether the catalogue file lists this record for the slot and bank.
-    pub fn has(&self, slot: u32, bank: u16, key: &ClaimKey) -> bool {
-        // Use binary search, because a lesson can have any number of claims.
-        self.at(slot).binary_search_by(|bytes| claim(bytes).cmp(&Some((bank, *key)))).is_ok()
-    }
-
-    fn at(&self, slot: u32) -> &[[u8; CLAIM_BYTES]] {
-        let range = || {
-            let starts = self.0.as_ref()?.get(STARTS).as_chunks::<4>().0;
-            let start = u32::from_le_bytes(*starts.get(slot as usize)?) as usize;
-            let end = u32::from_le_bytes(*starts.get(slot as usize + 1)?) as usize;
-            self.0.as_ref()?.get(CLAIMS).as_chunks::<CLAIM_BYTES>().0.get(start..end)
-        };
-        range().unwrap_or_default()
-    }
-}
-
-fn claim(mut bytes: &[u8]) -> Option<(u16, ClaimKey)> {
-    let bank = u16::from_le_bytes(take(&mut bytes)?);
-    let (author, seq) = (u64::from_le_bytes(take(&mut bytes)?), u64::from_le_bytes(take(&mut bytes)?));
-    Some((bank, (author, seq, RecordId(take(&mut bytes)?))))
 }
 
 /// A decoded catalogue file that has not yet been checked against the store.
@@ -241,7 +208,7 @@ impl Inner {
         self.keys = KeyIndex::open(file.clone(), KEYS);
         self.stored = StoredClaims(Some(file.clone()));
         header.domains.iter().for_each(|domain| {
-            self.domain_number(domain);
+            self.domains.number(domain);
         });
         rules.into_iter().for_each(|rule| {
             self.rule_number(rule);
@@ -252,7 +219,7 @@ impl Inner {
             self.unjudged = 0..self.entries.len() as u32;
         }
         for bytes in file.get(CLAIMS).as_chunks::<CLAIM_BYTES>().0 {
-            if let Some((bank, _)) = claim(bytes)
+            if let Some((bank, _)) = decode_claim(bytes)
                 && let Some(bank_state) = self.bank_states.get_mut(usize::from(bank))
             {
                 bank_state.records += 1;
@@ -327,7 +294,7 @@ impl Inner {
             below,
             held: store.content_digest(below),
             domains: self.domains(),
-            matched_rules: self.matched_rules().iter().map(|name| (*name).to_owned()).collect(),
+            matched_rules: self.rules.iter().map(|name| (*name).to_owned()).collect(),
             banks: Vec::new(),
             more_views: Vec::new(),
         };
@@ -391,7 +358,7 @@ impl Inner {
                 claims.clear();
                 claims.extend(self.entries.id(*slot).map_or(&[][..], |_| self.stored.at(*slot)));
                 claims.extend(std::iter::from_fn(|| recent.next_if(|(of, _)| of == slot)).map(|(_, claim)| claim));
-                claims.sort_by_key(|bytes: &[u8; CLAIM_BYTES]| claim(bytes));
+                claims.sort_by_key(|bytes: &[u8; CLAIM_BYTES]| decode_claim(bytes));
                 write(&claims)
             })
         };

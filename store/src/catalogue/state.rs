@@ -6,19 +6,19 @@ use std::{
     ops::Range,
 };
 
-use folklore_protocol::{AuthorId, BankId, Credibility, LessonId, LessonKind, Record, RecordId, State, Tally, Usage};
+use folklore_protocol::{AuthorId, BankId, Disclosure, LessonId, LessonKind, Record, State};
+use parking_lot::Mutex;
 
-pub(super) use super::entries::{Entry, View};
 use super::{
     Wish,
-    claims::SummaryCache,
-    disclosure::Unsettled,
+    bank_state::BankState,
+    claim_keys::{ClaimKey, StoredClaims, claim_key},
     embedders::ExternalEmbedders,
-    entries::{Entries, kind_index},
+    entries::{Entries, Entry, kind_index},
     is_hidden,
     keys::KeyIndex,
-    refresh::TrustState,
-    snapshot::StoredClaims,
+    remote::cache::Cache,
+    summaries::SummaryCache,
 };
 use crate::{
     search::{index::SlotSet, recall::Ranker},
@@ -38,8 +38,9 @@ pub(super) struct Inner {
     pub shown: SlotSet,
     /// Slots per kind, in the order of [`LessonKind::ALL`].
     kinds: [SlotSet; LessonKind::ALL.len()],
-    domains: Domains,
-    rules: Vec<&'static str>,
+    pub domains: Domains,
+    /// The interned names of matched redaction rules.
+    pub rules: Vec<&'static str>,
     /// The claims listed in the catalogue file.
     pub stored: StoredClaims,
     /// Slots that were last scanned with different redaction rules.
@@ -51,87 +52,39 @@ pub(super) struct Inner {
     /// Lessons whose body may have to be erased or fetched.
     pub unsettled: Unsettled,
     /// The lessons used from query-only banks.
-    pub cache: super::remote::Cache,
+    pub cache: Cache,
 }
 
-/// The catalogue's state for one bank.
-pub(super) struct BankState {
-    pub info: BankInfo,
-    /// CRDT state. Includes every control record, and for each lesson either all of its records or none.
-    pub tally: Tally,
-    pub trust: TrustState,
-    pub usage: Usage,
-    /// Claims that are not in the catalogue file.
-    pub claims: Claims,
-    /// Control records: those that are not about a lesson.
-    pub control_records: BTreeSet<RecordId>,
-    /// Policy epoch; see [`Catalogue::edition`](super::Catalogue::edition).
-    pub edition: u64,
-    /// Slots that are recallable in this bank.
-    shown: SlotSet,
-    /// Slots that are not withdrawn.
-    pub live: SlotSet,
-    /// Slots that are neither withdrawn nor quarantined.
-    pub listed: SlotSet,
-    /// Slots that may need a review: those that are quarantined or have a second record, which may be a dispute.
-    pub reviewable: SlotSet,
-    /// The number of indexed records, including those in the catalogue file.
-    pub records: usize,
+/// The lessons whose claims changed in a way that may concern their body.
+#[derive(Default)]
+pub(super) struct Unsettled {
+    /// Candidates for erasure.
+    pub stored: Mutex<BTreeSet<LessonId>>,
+    /// Lessons without a body, by bank number.
+    pub bodiless: Mutex<BTreeSet<(u16, LessonId)>>,
 }
 
-/// Orders a lesson's records: the first 8 bytes of the author, the sequence number and the record id.
-pub(super) type ClaimKey = (u64, u64, RecordId);
-
-pub(super) fn author_prefix(author: &AuthorId) -> u64 {
-    u64::from_be_bytes(author.0.first_chunk().copied().unwrap_or_default())
-}
-
-fn claim_key(record: &Record) -> ClaimKey {
-    (author_prefix(&record.author()), record.seq(), record.id())
-}
-
-/// Record keys by lesson. One flat set, because most lessons have one record and a set of one costs 500 bytes.
-#[derive(Debug, Default)]
-pub(super) struct Claims(BTreeSet<(LessonId, ClaimKey)>);
-
-impl Claims {
-    /// Adds a record and returns whether it is new.
-    pub fn insert(&mut self, lesson: LessonId, key: ClaimKey) -> bool {
-        self.0.insert((lesson, key))
-    }
-
-    /// A lesson's records, ordered by author and sequence number.
-    pub fn of(&self, lesson: &LessonId) -> impl Iterator<Item = ClaimKey> {
-        let (first, last) = ((0, 0, RecordId([0; 32])), (u64::MAX, u64::MAX, RecordId([u8::MAX; 32])));
-        self.0.range((*lesson, first)..=(*lesson, last)).map(|(_, key)| *key)
-    }
-
-    /// Whether any record is about a lesson.
-    pub fn speaks_of(&self, lesson: &LessonId) -> bool {
-        self.of(lesson).next().is_some()
-    }
-
-    /// The lesson of each record, ascending from `first`.
-    pub fn lessons_from(&self, first: LessonId) -> impl Iterator<Item = LessonId> {
-        self.0.range((first, (0, 0, RecordId([0; 32])))..).map(|(lesson, _)| *lesson)
-    }
-
-    /// All claims, ordered by lesson.
-    pub fn iter(&self) -> impl Iterator<Item = &(LessonId, ClaimKey)> {
-        self.0.iter()
+impl Unsettled {
+    pub fn note(&mut self, number: u16, id: LessonId, is_stored: bool, disclosure: Disclosure) {
+        if !is_stored {
+            self.bodiless.get_mut().insert((number, id));
+        } else if disclosure == Disclosure::Erased {
+            self.stored.get_mut().insert(id);
+        }
     }
 }
 
 /// Interned domain names and their slots. Uses lists instead of bitsets because peers can create any number of domains.
 #[derive(Debug, Default)]
-struct Domains {
+pub(super) struct Domains {
     names: Vec<Box<str>>,
     numbers: HashMap<Box<str>, u32>,
     slots: Vec<Vec<u32>>,
 }
 
 impl Domains {
-    fn number(&mut self, name: &str) -> u32 {
+    /// Interns a domain name.
+    pub fn number(&mut self, name: &str) -> u32 {
         if let Some(number) = self.numbers.get(name) {
             return *number;
         }
@@ -169,21 +122,7 @@ impl Inner {
         let Ok(number) = u16::try_from(self.bank_states.len()) else { return };
         if let std::collections::btree_map::Entry::Vacant(vacant) = self.bank_numbers.entry(info.id) {
             vacant.insert(number);
-            let tally = Tally::new(info.owner);
-            self.bank_states.push(BankState {
-                trust: TrustState::new(tally.roster().clone(), Credibility::default()),
-                tally,
-                usage: Usage::default(),
-                info,
-                claims: Claims::default(),
-                control_records: BTreeSet::new(),
-                edition: 0,
-                shown: SlotSet::default(),
-                live: SlotSet::default(),
-                listed: SlotSet::default(),
-                reviewable: SlotSet::default(),
-                records: 0,
-            });
+            self.bank_states.push(BankState::new(info));
         }
     }
 
@@ -194,6 +133,11 @@ impl Inner {
 
     pub fn number(&self, bank: &BankId) -> Option<u16> {
         self.bank_numbers.get(bank).copied()
+    }
+
+    /// The number of the only bank that `options` admits. An unknown bank gets a number that no lesson has.
+    pub fn only(&self, options: &Wish) -> Option<u16> {
+        options.bank.as_ref().map(|bank| self.number(bank).unwrap_or(u16::MAX))
     }
 
     pub fn bank_state(&self, bank: &BankId) -> Option<&BankState> {
@@ -214,21 +158,11 @@ impl Inner {
         self.rules.get(usize::from(entry.secret).checked_sub(1)?).copied()
     }
 
-    /// The interned names of matched redaction rules.
-    pub fn matched_rules(&self) -> &[&'static str] {
-        &self.rules
-    }
-
     /// The interned domain names. One that only forgotten lessons had is replaced by a unique, invalid name.
     pub fn domains(&self) -> Vec<String> {
         let all = self.domains.names.iter().zip(&self.domains.slots).enumerate();
         all.map(|(number, (name, slots))| if slots.is_empty() { format!("\n{number}") } else { name.to_string() })
             .collect()
-    }
-
-    /// Interns a domain name.
-    pub fn domain_number(&mut self, name: &str) -> u32 {
-        self.domains.number(name)
     }
 
     /// Interns a rule name and returns its index plus one.
@@ -284,13 +218,15 @@ impl Inner {
         all
     }
 
+    /// The slots that are recallable in `bank`, or in any bank. `None` for an unknown bank.
+    pub fn recallable(&self, bank: Option<&BankId>) -> Option<&SlotSet> {
+        bank.map_or(Some(&self.shown), |bank| Some(&self.bank_state(bank)?.shown))
+    }
+
     /// The recallable slots that pass the filters of `options` and whose task key is not `excluded`.
     pub fn eligible(&self, options: &Wish, excluded: &BTreeSet<u64>) -> Cow<'_, SlotSet> {
-        let of_bank = match &options.bank {
-            None => Some(&self.shown),
-            Some(bank) => self.bank_state(bank).map(|bank_state| &bank_state.shown),
-        };
-        of_bank.map_or_else(Cow::default, |slots| self.filtered(slots, options, excluded))
+        self.recallable(options.bank.as_ref())
+            .map_or_else(Cow::default, |slots| self.filtered(slots, options, excluded))
     }
 
     /// Applies all filters of `options` but the bank.
@@ -362,10 +298,10 @@ impl Inner {
         about
     }
 
-    /// Removes a lesson from the indexes but keeps its claims. The caller erases its vectors on disk. Returns false if
-    /// the lesson is not stored.
-    pub fn forget(&mut self, id: &LessonId) -> bool {
-        let Some(slot) = self.slot(id) else { return false };
+    /// Removes a lesson from the indexes but keeps its claims. The caller erases its vectors on disk.
+    pub fn forget(&mut self, id: &LessonId) {
+        self.cache.forget(id);
+        let Some(slot) = self.slot(id) else { return };
         let claims: Vec<(u16, Vec<ClaimKey>)> =
             (0..self.bank_states.len() as u16).map(|number| (number, self.claims_of(number, id))).collect();
         self.ranker.remove(slot);
@@ -388,6 +324,5 @@ impl Inner {
                 });
             }
         }
-        true
     }
 }

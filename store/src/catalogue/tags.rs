@@ -2,56 +2,42 @@
 
 use std::cmp::Reverse;
 
-use folklore_protocol::{LessonId, Standing, State};
+use folklore_protocol::{Standing, State};
 
-use super::{Catalogue, Listed, Wish, excluded_tasks, keys::Key, state::Inner};
+use super::{Listed, Wish, excluded_tasks, index::Index, keys::Key, rescan::matching_rule, state::Inner};
 
 /// Candidates read from disk beyond the number requested. They are preselected by their in-memory record count, which
 /// only approximates their support.
 const EXTRA_CANDIDATES: usize = 16;
 
-impl Catalogue {
-    /// Up to `options.k` recallable lessons that carry all of `tags` and pass the filters of `options`, best supported
-    /// first. Fastest with the rarest tag first. No tags match no lesson.
-    pub fn tagged(&self, tags: &[&str], options: &Wish) -> Vec<Listed> {
-        self.tagged_in(&self.read(), tags, options)
+pub(super) fn tagged(index: &Index, inner: &Inner, tags: &[&str], options: &Wish) -> Vec<Listed> {
+    let slots = slots_with(inner, tags);
+    if slots.is_empty() {
+        return Vec::new();
     }
+    let eligible = inner.eligible(options, &excluded_tasks(&options.exclude_tasks));
+    let only = inner.only(options);
+    let candidate = |slot: u32| {
+        let entry = inner.entries.get(slot as usize).filter(|_| eligible.contains(slot))?;
+        let view = entry.best_view(only)?;
+        let claims = inner.claims_of(view.bank_number, &entry.id);
+        let last_seq = claims.iter().map(|(_, seq, _)| *seq).max();
+        Some(((view.state != State::Disputed, claims.len(), last_seq, entry.id), slot, entry))
+    };
+    let mut candidates: Vec<_> = slots.into_iter().filter_map(candidate).collect();
+    candidates.sort_unstable_by_key(|(estimate, ..)| Reverse(*estimate));
 
-    /// The ids of all stored lessons that carry all of `tags`, in any bank and state. Reads no lesson from disk.
-    pub fn tagged_ids(&self, tags: &[&str]) -> Vec<LessonId> {
-        let inner = self.read();
-        let entries = slots_with(&inner, tags).into_iter().filter_map(|slot| inner.entries.get(slot as usize));
-        entries.filter(|entry| !entry.gone).map(|entry| entry.id).collect()
-    }
-
-    pub(super) fn tagged_in(&self, inner: &Inner, tags: &[&str], options: &Wish) -> Vec<Listed> {
-        let slots = slots_with(inner, tags);
-        if slots.is_empty() {
-            return Vec::new();
-        }
-        let eligible = inner.eligible(options, &excluded_tasks(&options.exclude_tasks));
-        let only = options.bank.as_ref().and_then(|bank| inner.number(bank));
-        let candidate = |slot: u32| {
-            let entry = inner.entries.get(slot as usize).filter(|_| eligible.contains(slot))?;
-            let view = entry.best_view(only)?;
-            let claims = inner.claims_of(view.bank_number, &entry.id);
-            let last_seq = claims.iter().map(|(_, seq, _)| *seq).max();
-            Some(((view.state != State::Disputed, claims.len(), last_seq, entry.id), slot, entry))
-        };
-        let mut candidates: Vec<_> = slots.into_iter().filter_map(candidate).collect();
-        candidates.sort_unstable_by_key(|(estimate, ..)| Reverse(*estimate));
-
-        let k = options.k.max(1);
-        let clean = candidates.into_iter().filter(|(_, slot, _)| self.matching_rule(inner, *slot).is_none());
-        let rated = clean.filter_map(|(.., entry)| Some((entry.id, inner.best_view(&self.store, &entry, only)?)));
-        let mut rated: Vec<_> = rated.take(k.saturating_add(EXTRA_CANDIDATES)).collect();
-        rated.sort_by_key(|(_, (state, standing))| Reverse(support(*state, standing)));
-        let read = |(id, (state, standing))| Some(Listed { lesson: self.read_lesson(&id)?, state, standing });
-        rated.into_iter().filter_map(read).take(k).collect()
-    }
+    let k = options.k.max(1);
+    let clean = candidates.into_iter().filter(|(_, slot, _)| matching_rule(index, inner, *slot).is_none());
+    let rated = clean.filter_map(|(.., entry)| Some((entry.id, inner.best_view(&index.store, &entry, only)?)));
+    let mut rated: Vec<_> = rated.take(k.saturating_add(EXTRA_CANDIDATES)).collect();
+    rated.sort_by_key(|(_, (state, standing))| Reverse(support(*state, standing)));
+    let read = |(id, (state, standing))| Some(Listed { lesson: index.read_lesson(&id)?, state, standing });
+    rated.into_iter().filter_map(read).take(k).collect()
 }
 
-fn slots_with(inner: &Inner, tags: &[&str]) -> Vec<u32> {
+/// The slots that carry all of `tags`, including those of forgotten lessons.
+pub(super) fn slots_with(inner: &Inner, tags: &[&str]) -> Vec<u32> {
     let keys: Vec<Key> = tags.iter().map(|tag| Key::tag(tag)).collect();
     let Some((first, rest)) = keys.split_first() else { return Vec::new() };
     inner.keys.slots(*first).filter(|slot| rest.iter().all(|key| inner.keys.contains(*key, *slot))).collect()

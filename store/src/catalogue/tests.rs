@@ -12,13 +12,13 @@ use folklore_protocol::{
     Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Record, Verdict, bank::PUBLIC_SALT,
 };
 
-use super::*;
+use super::{state::Inner, *};
 use crate::{
     search::{
         embed::{BuiltinEmbedder, EmbedError, Embedder},
         recall::{EmptyReason, Ranker, gate::Gate},
     },
-    storage::bank::{Incoming, OpenOptions},
+    storage::bank::{OpenOptions, Store},
 };
 
 /// Claims on the flooded lesson beside its teaching.
@@ -92,9 +92,9 @@ fn a_lesson_under_a_flood_of_claims_is_read_once_after_an_opening_and_not_at_eve
     assert!(catalogue.opening().from_file);
     // A bank that has no record at all: what is answered out of it was not read.
     let nothing = open(&dir.path().join("nothing"));
-    let said = |store: &Store| catalogue.read().claim_summary(store, 0, &flooded.id());
+    let said = |store: &Store| catalogue.index.read().claim_summary(store, 0, &flooded.id());
     assert!(!said(&nothing).complete, "the claims are on disk");
-    catalogue.write().summaries.clear();
+    catalogue.index.write().summaries.clear();
 
     let recalled = catalogue.recall("treat the refund", &Wish { k: 1, ..Wish::default() }, &[]).unwrap();
     assert_eq!(recalled.hits[0].standing.helped, 1, "all strangers are one");
@@ -122,7 +122,7 @@ fn what_a_single_record_says_is_read_when_somebody_asks_and_what_several_say_is_
     let catalogue = Catalogue::open(store.clone(), key(1).author(), &dir.path().join("vectors")).unwrap();
     let nothing = open(&dir.path().join("nothing"));
     let taught_once = lesson("the refund");
-    let said = |store: &Store| catalogue.read().claim_summary(store, 0, &taught_once.id());
+    let said = |store: &Store| catalogue.index.read().claim_summary(store, 0, &taught_once.id());
     receive(&store, &catalogue, taught(2, &taught_once));
     assert!(!said(&nothing).complete, "it is on disk");
     let first = said(&store);
@@ -152,8 +152,8 @@ fn while_the_files_end_waits_for_the_disk_lessons_are_learned_and_recalled() {
     let learn = |title: &str| receive(&store, &catalogue, taught(2, &lesson(title)));
     learn("the refund");
     // All is put together and nothing is synced yet: this is as long as a slow disk takes.
-    let (file, _) = catalogue.write_sections(&vectors).unwrap();
-    assert!(catalogue.inner.try_write().is_some(), "nobody waits");
+    let (file, _) = catalogue.file.write_sections(&vectors).unwrap();
+    assert!(catalogue.index.inner.try_write().is_some(), "nobody waits");
     learn("the parcel");
     assert_eq!(catalogue.recall("treat the parcel", &Wish { k: 1, ..Wish::default() }, &[]).unwrap().hits.len(), 1);
     file.finish().unwrap();
@@ -175,7 +175,7 @@ fn a_replay_in_steps_and_one_resumed_from_its_checkpoint_give_the_same_views() {
         store.admit(bank().id, vec![news]).unwrap();
     }
     let views = |inner: &Inner| (inner.item_count(), Vec::from_iter(inner.entries.iter().map(|it| (it.id, it.view))));
-    let expected = views(&Catalogue::load(store.clone(), me).unwrap().read());
+    let expected = views(&Catalogue::load(store.clone(), me).unwrap().index.read());
 
     let mut inner = Inner::new(Ranker::new(Arc::new(BuiltinEmbedder::new()), Gate::BUILTIN), me);
     inner.open_bank(bank());
@@ -185,7 +185,7 @@ fn a_replay_in_steps_and_one_resumed_from_its_checkpoint_give_the_same_views() {
     assert_eq!(views(&inner), expected);
     let resumed = Catalogue::open(store, me, dir.path()).unwrap();
     assert_eq!((resumed.opening().from_file, resumed.lesson_count(&bank().id)), (true, 10));
-    assert_eq!(views(&resumed.read()), expected);
+    assert_eq!(views(&resumed.index.read()), expected);
 }
 
 /// A bank with a lesson that its author withdrew, and another; opened from the catalogue's file, after the record of
@@ -310,8 +310,8 @@ fn however_many_lessons_new_rules_hide_the_service_is_asked_once() {
     let hidden = keys.map(|lesson| receive(&store, &catalogue, taught(2, &lesson))).count() as u32;
     receive(&store, &catalogue, taught(2, &shown));
     // As if older rules had let them all pass.
-    catalogue.apply_scan_results(&(0..hidden).map(|slot| (slot, None)).collect::<Vec<_>>());
-    catalogue.write().unjudged = 0..hidden + 1;
+    rescan::apply_scan_results(&catalogue.index, &(0..hidden).map(|slot| (slot, None)).collect::<Vec<_>>());
+    catalogue.index.write().unjudged = 0..hidden + 1;
     let service = Service::new("far away");
     assert_eq!(catalogue.use_embedder(service.clone(), Gate::BUILTIN), Vec::<String>::new());
     embed_waiting(&catalogue, &*service);
@@ -322,7 +322,7 @@ fn however_many_lessons_new_rules_hide_the_service_is_asked_once() {
     assert_eq!(recalled.hits.iter().map(|hit| hit.lesson.id()).collect::<Vec<_>>(), [shown.id()]);
     assert_eq!(service.asked(), 1);
     assert!(
-        catalogue.read().entries.iter().take(hidden as usize).all(|entry| entry.secret != 0),
+        catalogue.index.read().entries.iter().take(hidden as usize).all(|entry| entry.secret != 0),
         "judged in one round"
     );
     // A peer is answered with lessons and procedures, which are looked for apart.

@@ -10,10 +10,13 @@ use std::{
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, Lesson, LessonId, State};
 
 use super::{
-    Catalogue, Hit,
+    Hit,
+    claim_keys::author_prefix,
+    index::Index,
     keys::{Key, is_recovery},
+    rescan::matching_rule,
     search::Search,
-    state::{Inner, author_prefix},
+    state::Inner,
 };
 use crate::{search::recall::Source, storage::bank::Store};
 
@@ -77,27 +80,14 @@ impl Version {
     }
 }
 
-impl Catalogue {
-    /// Whether this node taught another live lesson with the same title and task in `bank` after `lesson`. If so,
-    /// teaching `lesson` again needs a new record to make it the latest version.
-    pub fn has_later_version(&self, bank: &BankId, lesson: &Lesson) -> bool {
-        let inner = self.read();
-        let Some(number) = inner.number(bank) else { return false };
-        let own_seq = |slot| Version::stored(&inner, &self.store, slot, Some(number))?.seqs.remove(&(*bank, self.me));
-        let Some(seq) = inner.slot(&lesson.id()).and_then(own_seq) else { return false };
-        let recent = most_recent(
-            &inner,
-            inner
-                .keys
-                .slots(Key::topic(lesson))
-                .rev()
-                .filter(|slot| inner.bank_states[usize::from(number)].live.contains(*slot))
-                .take(MAX_TOPIC_SLOTS)
-                .collect(),
-            Some(number),
-        );
-        recent.into_iter().filter_map(own_seq).any(|other| other > seq)
-    }
+pub(super) fn has_later_version(index: &Index, bank: &BankId, lesson: &Lesson) -> bool {
+    let inner = index.read();
+    let Some(number) = inner.number(bank) else { return false };
+    let own_seq = |slot| Version::stored(&inner, &index.store, slot, Some(number))?.seqs.remove(&(*bank, index.me));
+    let Some(seq) = inner.slot(&lesson.id()).and_then(own_seq) else { return false };
+    let live = &inner.bank_states[usize::from(number)].live;
+    let slots = inner.keys.slots(Key::topic(lesson)).rev().filter(|slot| live.contains(*slot)).take(MAX_TOPIC_SLOTS);
+    most_recent(&inner, slots.collect(), Some(number)).into_iter().filter_map(own_seq).any(|other| other > seq)
 }
 
 /// Puts later versions before those they replace. A missing latest version is added if it reaches the minimum score and
@@ -140,7 +130,7 @@ fn unranked_hit(search: &Search<'_>, version: &Version, best_bm25: f32) -> Optio
 
 /// The eligible lessons of a topic; empty if there is only one.
 fn versions_of(search: &Search<'_>, topic: Key, hits: &[Hit]) -> Vec<Version> {
-    let (inner, catalogue) = (search.inner, search.catalogue);
+    let (inner, index) = (search.inner, search.index);
     let remote = search.remote.offers.iter().enumerate().filter(|(_, offer)| Key::topic(&offer.lesson) == topic);
     let remote = remote.filter(|(_, offer)| search.admits_remote(&offer.lesson, search.options));
     let mut versions: Vec<Version> = remote.map(|(at, offer)| Version::remote(search, at, offer.lesson.id())).collect();
@@ -152,8 +142,8 @@ fn versions_of(search: &Search<'_>, topic: Key, hits: &[Hit]) -> Vec<Version> {
     let ranked = hits.iter().filter_map(|hit| inner.slot(&hit.lesson.id()));
     let mut examined: BTreeSet<u32> = ranked.filter(|slot| inner.keys.contains(topic, *slot)).collect();
     examined.extend(most_recent(inner, slots, search.only));
-    let clean = examined.into_iter().filter(|slot| catalogue.matching_rule(inner, *slot).is_none());
-    versions.extend(clean.filter_map(|slot| Version::stored(inner, &catalogue.store, slot, search.only)));
+    let clean = examined.into_iter().filter(|slot| matching_rule(index, inner, *slot).is_none());
+    versions.extend(clean.filter_map(|slot| Version::stored(inner, &index.store, slot, search.only)));
     versions
 }
 

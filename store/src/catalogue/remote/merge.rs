@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{Assessment, AuthorId, BankId, Lesson, LessonId, Record, SearchHits, TermStatistics};
+use folklore_protocol::{Assessment, AuthorId, BankId, Lesson, LessonId, Record, TermStatistics};
 
 use super::statistics;
 use crate::{
-    catalogue::{Catalogue, Offered, Query, is_hidden, secret_in},
+    catalogue::{Offered, Query, index::Index, is_hidden, secret_in},
     search::index::lexical::Statistics,
 };
 
@@ -29,7 +29,7 @@ pub struct RemoteLesson {
 pub struct RemoteHits {
     lessons: BTreeMap<LessonId, RemoteLesson>,
     /// One report per query-only bank that answered. The local index covers the other banks.
-    reports: Vec<[TermStatistics; 2]>,
+    pub(super) reports: Vec<[TermStatistics; 2]>,
 }
 
 impl RemoteHits {
@@ -50,50 +50,25 @@ impl RemoteHits {
     }
 }
 
-impl Catalogue {
-    /// Adds the verified answers of a bank's holders to `hits`. Claims from all of them count for each lesson.
-    pub fn add_answers(&self, hits: &mut RemoteHits, bank: &BankId, answers: Vec<(AuthorId, SearchHits)>) {
-        if self.query_only(bank).is_some() {
-            let size = |report: &&[TermStatistics; 2]| report[0].lessons.saturating_add(report[1].lessons);
-            hits.reports.extend(answers.iter().map(|(_, found)| &found.statistics).max_by_key(size).cloned());
-            let records = answers.iter().flat_map(|(_, found)| &found.lessons).flat_map(|(_, records)| records);
-            self.update_cached(bank, records.cloned().collect());
-        }
-        let mut merged: BTreeMap<LessonId, (AuthorId, Lesson, Vec<Record>)> = BTreeMap::new();
-        for (peer, found) in answers {
-            for (lesson, records) in found.lessons {
-                merged.entry(lesson.id()).or_insert((peer, lesson, Vec::new())).2.extend(records);
-            }
-        }
-        merged.into_values().for_each(|(peer, lesson, records)| self.add_remote(hits, bank, peer, lesson, records));
+pub(super) fn add_remote(
+    index: &Index,
+    hits: &mut RemoteHits,
+    bank: &BankId,
+    peer: AuthorId,
+    lesson: Lesson,
+    mut records: Vec<Record>,
+) {
+    let (id, Some(roster)) = (lesson.id(), index.roster(bank)) else { return };
+    if index.holds_in(bank, &id) || index.store.is_forgotten(&id) || secret_in(&lesson).is_some() {
+        return;
     }
-
-    /// Ignores other banks, so that a holder cannot probe for their lessons.
-    pub(super) fn holds_in(&self, bank: &BankId, id: &LessonId) -> bool {
-        let inner = self.read();
-        inner.entry(id).zip(inner.number(bank)).is_some_and(|(entry, number)| entry.best_view(Some(number)).is_some())
-    }
-
-    pub(super) fn add_remote(
-        &self,
-        hits: &mut RemoteHits,
-        bank: &BankId,
-        peer: AuthorId,
-        lesson: Lesson,
-        mut records: Vec<Record>,
-    ) {
-        let (id, Some(roster)) = (lesson.id(), self.roster(bank)) else { return };
-        if self.holds_in(bank, &id) || self.store.is_forgotten(&id) || secret_in(&lesson).is_some() {
-            return;
-        }
-        records.retain(|record| roster.admits(record).is_ok());
-        let inner = self.read();
-        let assessed = inner.number(bank).map(|number| inner.assess_with(&self.store, number, &lesson, &records));
-        let Some((Some(assessment), true)) = assessed else { return };
-        let is_best = hits.get(&id).is_none_or(|other| other.assessment.weight < assessment.weight);
-        if let Some(&author) = assessment.standing.authors.first().filter(|_| is_best && !is_hidden(assessment.state)) {
-            let offer = Offered { lesson, author, peer };
-            hits.lessons.insert(id, RemoteLesson { offer, bank: *bank, records, assessment });
-        }
+    records.retain(|record| roster.admits(record).is_ok());
+    let inner = index.read();
+    let assessed = inner.number(bank).map(|number| inner.assess_with(&index.store, number, &lesson, &records));
+    let Some((Some(assessment), true)) = assessed else { return };
+    let is_best = hits.get(&id).is_none_or(|other| other.assessment.weight < assessment.weight);
+    if let Some(&author) = assessment.standing.authors.first().filter(|_| is_best && !is_hidden(assessment.state)) {
+        let offer = Offered { lesson, author, peer };
+        hits.lessons.insert(id, RemoteLesson { offer, bank: *bank, records, assessment });
     }
 }

@@ -7,9 +7,14 @@ use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, Search, Se
 
 use super::statistics::report;
 use crate::{
-    catalogue::{Catalogue, Query, Wish, secret_in, task_key},
+    catalogue::{
+        Query, Wish, index::Index, listing::claims_page, recall::search_for_peer, secret_in, tags::tagged, task_key,
+    },
     search::{
-        index::lexical::{Corpus, Statistics},
+        index::{
+            SlotSet,
+            lexical::{Corpus, Statistics},
+        },
         recall::TASK_KINDS,
     },
 };
@@ -19,96 +24,96 @@ const PROJECT_LESSONS: usize = 8;
 /// Matches that take precedence over those.
 const LEADING_MATCHES: usize = 6;
 
-impl Catalogue {
-    /// Answers a peer's search of `bank`.
-    pub fn serve_search(&self, bank: &BankId, search: &Search) -> SearchHits {
-        let (query, wanted) = (Query::from_search(search), search.hits as usize);
-        let is_public = self.banks().iter().any(|info| info.id == *bank && info.is_public());
-        let is_wanted = |lesson: &Lesson| {
-            !search.exclude_tasks.contains(&task_key(&lesson.task))
-                && (!search.injectable_only
-                    || self.assess(bank, &lesson.id()).is_some_and(|it| it.injectable(is_public)))
-        };
-        let mut options = Wish {
-            k: wanted,
-            bank: Some(*bank),
-            min_score: search.ungated.then_some(0.0),
-            kinds: search.kinds.clone(),
-            domain: search.domain.clone(),
-            exclude: search.exclude.clone(),
-            ..Wish::default()
-        };
-        let mut lessons = self.search_for_peer(&query, &options);
-        if lessons.len() >= wanted && !lessons.iter().all(is_wanted) {
-            options.k += Search::MAX_ITEMS;
-            lessons = self.search_for_peer(&query, &options);
-        }
-        lessons = lessons.into_iter().filter(is_wanted).take(2 * wanted).collect();
-
-        let (mut found, mut extra) = (SearchHits::default(), Vec::new());
-        for (statistics, kinds) in found.statistics.iter_mut().zip([TASK_KINDS, &[LessonKind::Procedure]]) {
-            let (counted, best) = self.survey(&query, &options, kinds);
-            *statistics = counted;
-            extra.extend(best.and_then(|id| self.read_lesson(&id)).filter(|lesson| secret_in(lesson).is_none()));
-        }
-        if let Some(project) = search.project.as_deref() {
-            let of = |kinds| Wish { k: PROJECT_LESSONS, kinds, ..options.clone() };
-            let corrections = self.tagged(&[project, CORRECTION], &of(Vec::new()));
-            let pitfalls = self.tagged(&[project], &of(vec![LessonKind::Pitfall]));
-            extra.extend(corrections.into_iter().chain(pitfalls).map(|listed| listed.lesson));
-        }
-        // The end of the list may not fit a message.
-        let weaker = lessons.split_off(lessons.len().min(LEADING_MATCHES));
-        lessons.extend(extra.into_iter().filter(is_wanted).chain(weaker));
-        let mut seen = BTreeSet::new();
-        for lesson in lessons.into_iter().filter(|it| seen.insert(it.id())) {
-            let records = self.key_records(bank, &lesson.id());
-            if records.iter().any(|record| record.claim().body().is_some()) {
-                found.lessons.push((lesson, records));
-            }
-        }
-        found
+pub(in crate::catalogue) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> SearchHits {
+    let _span = tracing::info_span!("serve", ?bank).entered();
+    let (query, wanted) = (Query::from_search(search), search.hits as usize);
+    let is_public = index.is_public(bank) == Some(true);
+    let is_wanted = |lesson: &Lesson| {
+        !search.exclude_tasks.contains(&task_key(&lesson.task))
+            && (!search.injectable_only || index.assess(bank, &lesson.id()).is_some_and(|it| it.injectable(is_public)))
+    };
+    let mut options = Wish {
+        k: wanted,
+        bank: Some(*bank),
+        min_score: search.ungated.then_some(0.0),
+        kinds: search.kinds.clone(),
+        domain: search.domain.clone(),
+        exclude: search.exclude.clone(),
+        ..Wish::default()
+    };
+    let mut lessons = search_for_peer(index, &query, &options);
+    if lessons.len() >= wanted && !lessons.iter().all(is_wanted) {
+        options.k += Search::MAX_ITEMS;
+        lessons = search_for_peer(index, &query, &options);
     }
+    lessons = lessons.into_iter().filter(is_wanted).take(2 * wanted).collect();
 
-    /// The statistics of a bank's lessons of some kinds, and the one with the best BM25, by which scores are divided.
-    fn survey(&self, query: &Query, options: &Wish, kinds: &[LessonKind]) -> (TermStatistics, Option<LessonId>) {
-        let (inner, terms) = (self.read(), query.passages.terms());
-        let mut group = inner.of_kinds(kinds);
-        group.keep(&inner.eligible(&Wish { bank: options.bank, ..Wish::default() }, &BTreeSet::new()));
-        if group.is_empty() {
-            return Default::default();
+    let (mut found, mut extra) = (SearchHits::default(), Vec::new());
+    for (statistics, kinds) in found.statistics.iter_mut().zip([TASK_KINDS, &[LessonKind::Procedure]]) {
+        let (counted, best) = survey(index, &query, &options, kinds);
+        *statistics = counted;
+        extra.extend(best.and_then(|id| index.read_lesson(&id)).filter(|lesson| secret_in(lesson).is_none()));
+    }
+    if let Some(project) = search.project.as_deref() {
+        let of = |kinds| Wish { k: PROJECT_LESSONS, kinds, ..options.clone() };
+        let corrections = tagged(index, &index.read(), &[project, CORRECTION], &of(Vec::new()));
+        let pitfalls = tagged(index, &index.read(), &[project], &of(vec![LessonKind::Pitfall]));
+        extra.extend(corrections.into_iter().chain(pitfalls).map(|listed| listed.lesson));
+    }
+    // The end of the list may not fit a message.
+    let weaker = lessons.split_off(lessons.len().min(LEADING_MATCHES));
+    lessons.extend(extra.into_iter().filter(is_wanted).chain(weaker));
+    let mut seen = BTreeSet::new();
+    for lesson in lessons.into_iter().filter(|it| seen.insert(it.id())) {
+        let records = key_records(index, bank, &lesson.id());
+        if records.iter().any(|record| record.claim().body().is_some()) {
+            found.lessons.push((lesson, records));
         }
-        let mut eligible = group.clone();
-        eligible.keep(&inner.eligible(options, &BTreeSet::new()));
-        let index = inner.ranker.words();
-        // Count over the smaller of the group and its complement.
-        let counted = match index.len().saturating_sub(group.len()) {
-            0 => index.statistics(terms, Corpus::All),
-            rest if rest > group.len() => index.statistics(terms, Corpus::Only(&group)),
-            _ => {
-                let mut rest = inner.of_kinds(&LessonKind::ALL);
-                rest.subtract(&group);
-                index.statistics(terms, Corpus::Without(&rest))
-            }
-        };
-        let best = index.search_bounded(&index.weigh(terms, &[]), 1, Some(&eligible));
-        let best = best.first().and_then(|(slot, _)| inner.entries.id(*slot));
-        (report(terms, &Statistics { eligible: eligible.len(), ..counted }), best)
     }
+    found
+}
 
-    /// The number of records and the most important ones, for each of `lessons` whose number differs from the given one.
-    pub fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)> {
-        let changed = lessons.iter().filter_map(|(id, known)| {
-            let total = u32::try_from(self.claims_page(bank, id, 0, 0).ok()?.1).unwrap_or(u32::MAX);
-            (total != *known).then(|| (*id, total, self.key_records(bank, id)))
-        });
-        changed.collect()
+/// The statistics of a bank's lessons of some kinds, and the one with the best BM25, by which scores are divided.
+fn survey(index: &Index, query: &Query, options: &Wish, kinds: &[LessonKind]) -> (TermStatistics, Option<LessonId>) {
+    let (inner, terms) = (index.read(), query.passages.terms());
+    let mut group = inner.of_kinds(kinds);
+    group.keep(inner.recallable(options.bank.as_ref()).unwrap_or(&SlotSet::default()));
+    if group.is_empty() {
+        return Default::default();
     }
+    let mut eligible = group.clone();
+    eligible.keep(&inner.eligible(options, &BTreeSet::new()));
+    let words = inner.ranker.words();
+    // Count over the smaller of the group and its complement.
+    let counted = match words.len().saturating_sub(group.len()) {
+        0 => words.statistics(terms, Corpus::All),
+        rest if rest > group.len() => words.statistics(terms, Corpus::Only(&group)),
+        _ => {
+            let mut rest = inner.of_kinds(&LessonKind::ALL);
+            rest.subtract(&group);
+            words.statistics(terms, Corpus::Without(&rest))
+        }
+    };
+    let best = words.search_bounded(&words.weigh(terms, &[]), 1, Some(&eligible));
+    let best = best.first().and_then(|(slot, _)| inner.entries.id(*slot));
+    (report(terms, &Statistics { eligible: eligible.len(), ..counted }), best)
+}
 
-    /// Empty if one is unreadable, because that one may be a withdrawal.
-    fn key_records(&self, bank: &BankId, id: &LessonId) -> Vec<Record> {
-        let Some((assessment, roster)) = self.assess(bank, id).zip(self.roster(bank)) else { return Vec::new() };
-        let records = assessment.key_records(&roster).into_iter().map(|id| self.store.record(&id).ok()?);
-        records.collect::<Option<_>>().unwrap_or_default()
-    }
+pub(in crate::catalogue) fn changed_claims(
+    index: &Index,
+    bank: &BankId,
+    lessons: &[(LessonId, u32)],
+) -> Vec<(LessonId, u32, Vec<Record>)> {
+    let changed = lessons.iter().filter_map(|(id, known)| {
+        let total = u32::try_from(claims_page(index, bank, id, 0, 0).ok()?.1).unwrap_or(u32::MAX);
+        (total != *known).then(|| (*id, total, key_records(index, bank, id)))
+    });
+    changed.collect()
+}
+
+/// Empty if one is unreadable, because that one may be a withdrawal.
+fn key_records(index: &Index, bank: &BankId, id: &LessonId) -> Vec<Record> {
+    let Some((assessment, roster)) = index.assess(bank, id).zip(index.roster(bank)) else { return Vec::new() };
+    let records = assessment.key_records(&roster).into_iter().map(|id| index.store.record(&id).ok()?);
+    records.collect::<Option<_>>().unwrap_or_default()
 }

@@ -1,0 +1,133 @@
+//! One bank's CRDT state, quotas and trust inputs.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use folklore_protocol::{
+    AuthorId, Claim, Credibility, Denial, Fingerprint, LessonId, RecordId, Roster, Tally, Usage, Voice,
+};
+
+use super::claim_keys::{Claims, author_prefix};
+use crate::{search::index::SlotSet, storage::bank::BankInfo};
+
+/// The catalogue's state for one bank.
+pub(super) struct BankState {
+    pub info: BankInfo,
+    /// CRDT state. Includes every control record, and for each lesson either all of its records or none.
+    pub tally: Tally,
+    pub trust: TrustState,
+    pub usage: Usage,
+    /// Claims that are not in the catalogue file.
+    pub claims: Claims,
+    /// Control records: those that are not about a lesson.
+    pub control_records: BTreeSet<RecordId>,
+    /// Policy epoch; see [`Catalogue::edition`](super::Catalogue::edition).
+    pub edition: u64,
+    /// Slots that are recallable in this bank.
+    pub shown: SlotSet,
+    /// Slots that are not withdrawn.
+    pub live: SlotSet,
+    /// Slots that are neither withdrawn nor quarantined.
+    pub listed: SlotSet,
+    /// Slots that may need a review: those that are quarantined or have a second record, which may be a dispute.
+    pub reviewable: SlotSet,
+    /// The number of indexed records, including those in the catalogue file.
+    pub records: usize,
+}
+
+impl BankState {
+    pub fn new(info: BankInfo) -> Self {
+        let tally = Tally::new(info.owner);
+        Self {
+            trust: TrustState::new(tally.roster().clone(), Credibility::default()),
+            tally,
+            usage: Usage::default(),
+            info,
+            claims: Claims::default(),
+            control_records: BTreeSet::new(),
+            edition: 0,
+            shown: SlotSet::default(),
+            live: SlotSet::default(),
+            listed: SlotSet::default(),
+            reviewable: SlotSet::default(),
+            records: 0,
+        }
+    }
+
+    pub fn quota_headroom(&self, me: &AuthorId) -> usize {
+        let roster = self.tally.roster();
+        let (voice, quota) = (roster.role(me).voice, roster.policy().records_per_author);
+        let quota = match voice {
+            Voice::Owner => return usize::MAX,
+            Voice::Unvouched => quota.min(roster.unvouched_quota(self.info.is_public()).unwrap_or(quota)),
+            _ => quota,
+        };
+        let sharing = self.usage.authors().iter().filter(|(author, _)| roster.role(author).voice == voice);
+        (quota as usize).saturating_sub(sharing.map(|(_, usage)| usage.records as usize).sum())
+    }
+
+    /// Checks that peers would accept `claim`, or else one more lesson, from `me`.
+    pub fn check_write(&self, me: &AuthorId, claim: Option<&Claim>) -> Result<(), Denial> {
+        let roster = self.tally.roster();
+        claim.map_or_else(|| roster.check_write(me), |claim| roster.check_claim(me, claim))?;
+        self.usage.check_room(roster, self.info.is_public(), me, claim)
+    }
+
+    /// The prefixes of the authors that pass `test`.
+    fn authors_where(&self, test: impl Fn(&AuthorId) -> bool) -> BTreeSet<u64> {
+        self.usage.authors().keys().filter(|author| test(author)).map(author_prefix).collect()
+    }
+
+    /// Adopts the tally's roster and returns the authors whose claims now count differently.
+    pub fn adopt_roster(&mut self, me: &AuthorId) -> BTreeSet<u64> {
+        let new = Arc::clone(self.tally.roster());
+        let old = std::mem::replace(&mut self.trust.roster, Arc::clone(&new));
+        if Arc::ptr_eq(&old, &new) {
+            return BTreeSet::new();
+        }
+        let shared_inputs =
+            |roster: &Roster| (roster.policy().endorsed_only, roster.role(me).left, roster.role(me).voice);
+        let affects_all = shared_inputs(&old) != shared_inputs(&new);
+        self.authors_where(|author| affects_all || old.role(author) != new.role(author))
+    }
+
+    /// Adopts the current credibility and returns the authors that gained or lost this node's trust.
+    pub fn adopt_credibility(&mut self) -> BTreeSet<u64> {
+        let old = std::mem::replace(&mut self.trust.distrusted, self.trust.credibility.distrusted());
+        let changed = &old ^ &self.trust.distrusted;
+        if changed.is_empty() {
+            return BTreeSet::new();
+        }
+        self.authors_where(|author| changed.contains(&self.trust.roster.role(author).voice))
+    }
+}
+
+/// The bank-wide inputs from which the views were computed.
+pub(super) struct TrustState {
+    pub roster: Arc<Roster>,
+    pub credibility: Credibility,
+    pub distrusted: BTreeSet<Voice>,
+    /// Lessons that a curator withdrew. No set is empty.
+    pub overruled: BTreeMap<Fingerprint, BTreeSet<LessonId>>,
+}
+
+impl TrustState {
+    pub fn new(roster: Arc<Roster>, credibility: Credibility) -> Self {
+        Self { roster, distrusted: credibility.distrusted(), credibility, overruled: BTreeMap::new() }
+    }
+
+    /// Returns whether anything changed.
+    pub fn set_overruled(&mut self, fingerprint: Fingerprint, id: LessonId, overruled: bool) -> bool {
+        if overruled {
+            return self.overruled.entry(fingerprint).or_default().insert(id);
+        }
+        let Some(lessons) = self.overruled.get_mut(&fingerprint) else { return false };
+        let changed = lessons.remove(&id);
+        if lessons.is_empty() {
+            self.overruled.remove(&fingerprint);
+        }
+        changed
+    }
+}
