@@ -15,7 +15,7 @@ use crate::{
         sections::Sections,
     },
     storage::{
-        bank::{checkpoints, summary},
+        bank::{run_logs, summary},
         jobs::Job,
         runs::log::{Entry, RunInfo},
     },
@@ -82,5 +82,5 @@ pub fn run_log_entry(bytes: &[u8]) -> Option<Vec<u8>> {
 /// The runs that entries make, met in this order when a bank is opened.
 #[must_use]
 pub fn run_log(entries: &[&[u8]]) -> Vec<RunInfo> {
-    checkpoints::put_together(entries.iter().copied())
+    run_logs::put_together(entries.iter().copied())
 }

@@ -3,7 +3,7 @@
 //! The built-in families are in `families.txt`. A simulated agent words its own lesson from its redacted failed run, so
 //! that a change to the extraction rules does not change what a seed means.
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
 use folklore_protocol::{Lesson, LessonDraft, LessonKind, lesson::MAX_TITLE_BYTES};
 use folklore_store::{
@@ -11,8 +11,6 @@ use folklore_store::{
     redact::{Classes, redact},
     run::{Run, RunOutcome, RunStatus, Step, shorten},
 };
-
-use super::tasks;
 
 /// The built-in families.
 const BUILTIN: &str = include_str!("families.txt");
@@ -141,15 +139,6 @@ impl Families {
     /// Those that the project ships.
     pub fn builtin() -> Result<Self, FamiliesError> {
         Ok(Self { families: parse(BUILTIN)?, lessons: BTreeMap::new() })
-    }
-
-    /// Those of a file of real tasks: see [`tasks`].
-    pub fn load(path: &Path) -> Result<Self, FamiliesError> {
-        let name = path.display().to_string();
-        let text =
-            std::fs::read_to_string(path).map_err(|error| FamiliesError::Unread { path: name.clone(), error })?;
-        let families = tasks::families(&text);
-        if families.is_empty() { Err(FamiliesError::NoTasks { path: name }) } else { Ok(Self::of(families)) }
     }
 
     /// These.

@@ -1,20 +1,34 @@
 //! Loads task files. WebArena intents form families by template, and tau-bench tasks by the kinds of write in their
 //! reference solution.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use folklore_store::run::{Step, shorten};
 use serde_json::Value;
 
-use super::families::Family;
+use super::families::{Families, FamiliesError, Family};
 
 /// Most bytes of a task that are kept.
 const MAX_TASK_BYTES: usize = 1_000;
 /// Tools of tau-bench that only look.
 const LOOKS: [&str; 6] = ["get_", "list_", "find_", "search_", "calculate", "think"];
 
+impl Families {
+    /// The families of a [task file](self).
+    pub fn load(path: &Path) -> Result<Self, FamiliesError> {
+        let name = path.display().to_string();
+        let text =
+            std::fs::read_to_string(path).map_err(|error| FamiliesError::Unread { path: name.clone(), error })?;
+        let families = families(&text);
+        if families.is_empty() { Err(FamiliesError::NoTasks { path: name }) } else { Ok(Self::of(families)) }
+    }
+}
+
 /// The families in a JSON array or in JSON Lines; none where nothing in it is a task.
-pub(super) fn families(text: &str) -> Vec<Family> {
+fn families(text: &str) -> Vec<Family> {
     let items: Vec<Value> = match serde_json::from_str(text) {
         Ok(Value::Array(items)) => items,
         _ => text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect(),

@@ -1,7 +1,7 @@
-//! The rule type and the table of all rules.
+//! The rule type and its constructors.
 
+use super::Class;
 use super::haystack::Haystack;
-use super::{Class, authority, contextual, generic, identity, private_key, tokens};
 use std::ops::Range;
 
 /// A search by hand: given the stretch of text and where the keyword stands, the range to replace.
@@ -68,14 +68,7 @@ pub(crate) const fn word(
     keywords: &'static [&'static str],
     body: &'static str,
 ) -> Rule {
-    Rule {
-        id,
-        provider,
-        class: Class::Credential,
-        keywords,
-        shape: Shape::Token { body, bounded: true },
-        floor: TOKEN_FLOOR,
-    }
+    Rule { shape: Shape::Token { body, bounded: true }, ..token(id, provider, keywords, body) }
 }
 
 /// A token known by what stands in its middle or at its end.
@@ -117,11 +110,4 @@ pub(crate) const fn found(
 /// Identity data found by code.
 pub(crate) const fn personal(id: &'static str, keywords: &'static [&'static str], search: Search) -> Rule {
     Rule { id, provider: "identity", class: Class::Identity, keywords, shape: Shape::Found(search), floor: 0.0 }
-}
-
-/// All rules, most telling first: where two rules of one class claim the same text, the one earlier in the table names
-/// it. The catch-all comes after every credential with a name, identity last.
-pub(crate) fn all() -> impl Iterator<Item = &'static Rule> {
-    let telling = [contextual::RULES, authority::RULES, generic::RULES, identity::RULES];
-    [private_key::RULES].into_iter().chain(tokens::TABLES).chain(telling).flatten()
 }

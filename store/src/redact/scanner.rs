@@ -1,10 +1,9 @@
 //! Finds the ranges to redact: one automaton matches all keywords, then each rule runs at its keywords.
 
-use super::Classes;
-use super::assignment;
 use super::entropy::{contains, shannon};
 use super::haystack::Haystack;
-use super::rule::{self, Rule, Shape};
+use super::rule::{Rule, Shape};
+use super::{Classes, assignment, authority, contextual, generic, identity, private_key, tokens};
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use regex::bytes::{Regex, RegexBuilder};
 use std::collections::BTreeMap;
@@ -50,6 +49,13 @@ pub(crate) struct Scanner {
     compiled: Vec<OnceLock<Compiled>>,
 }
 
+/// All rules, most telling first: where two rules of one class claim the same text, the one earlier in the table names
+/// it. The catch-all comes after every credential with a name, identity last.
+fn all_rules() -> impl Iterator<Item = &'static Rule> {
+    let telling = [contextual::RULES, authority::RULES, generic::RULES, identity::RULES];
+    [private_key::RULES].into_iter().chain(tokens::TABLES).chain(telling).flatten()
+}
+
 impl Scanner {
     /// The scanner over the whole table; built at first use.
     pub(crate) fn get() -> &'static Self {
@@ -58,7 +64,7 @@ impl Scanner {
     }
 
     fn build() -> Self {
-        let rules: Vec<&'static Rule> = rule::all().collect();
+        let rules: Vec<&'static Rule> = all_rules().collect();
         let mut by_keyword: BTreeMap<String, Vec<(usize, usize)>> = BTreeMap::new();
         for (index, rule) in rules.iter().enumerate() {
             for (which, keyword) in rule.keywords.iter().enumerate() {

@@ -6,7 +6,7 @@
 //!
 //! All calls block; use `spawn_blocking` from async code.
 
-pub(crate) mod checkpoints;
+mod checkpoints;
 mod compaction;
 mod count;
 mod dump;
@@ -24,7 +24,9 @@ mod missing;
 mod read;
 pub mod recover;
 mod remote_runs;
+pub(crate) mod run_logs;
 mod scan;
+mod sled_support;
 pub(crate) mod summary;
 mod verify;
 mod write;
@@ -69,10 +71,10 @@ use self::{
 };
 pub(crate) use self::{
     count::{CountFileState, ValueCount},
-    group_commit::{panic_text, sled_text},
     missing::Missing,
     read::ContentDigest,
     scan::Scan,
+    sled_support::{panic_text, sled_text},
     summary::{FileFingerprint, LoadedSummary, Summary},
 };
 use crate::storage::{

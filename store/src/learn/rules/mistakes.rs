@@ -1,41 +1,11 @@
 //! From a failure and a reference solution: the kind of mistake, without the values that were right this time.
 
+use super::reference::{Reference, pitfall};
 use super::trace::{Call, Origin, Trace, ids, is_field_name, is_id};
 use super::{MAX_LISTED, distinct, listed, procedure, restrictions};
 use crate::learn::draft::Advice;
-use crate::learn::verdict::{Comparison, Difference, compare, compare_with};
-use crate::run::{MAX_EXPECTED, Run};
+use crate::learn::verdict::Difference;
 use folklore_protocol::lesson::LessonKind;
-
-/// The calls that solve a task, and how a failed run differs from them.
-pub(super) struct Reference<'a> {
-    /// Indexed as in `comparison`.
-    calls: Vec<Option<Call<'a>>>,
-    comparison: Comparison,
-}
-
-impl<'a> Reference<'a> {
-    pub(super) fn of_judge(run: &'a Run) -> Option<Self> {
-        let expected = run.outcome.expected.as_ref()?.iter().enumerate();
-        let calls = expected.map(|(at, action)| Call::parse(at, action, "[judge]")).collect();
-        Some(Self { calls, comparison: compare(run)? })
-    }
-
-    fn of_success(ok: &Trace<'a>, failed: &Run) -> Self {
-        let writes = || ok.writes().take(MAX_EXPECTED);
-        let comparison = compare_with(&failed.steps, writes().map(|call| call.action));
-        Self { calls: writes().cloned().map(Some).collect(), comparison }
-    }
-
-    /// Changes that the failed run did not make.
-    pub(super) fn missing(&self) -> impl Iterator<Item = &Call<'a>> {
-        self.comparison.missing.iter().filter_map(|&at| self.calls.get(at)?.as_ref())
-    }
-
-    pub(super) fn calls_of(&self, tool: &str) -> impl Iterator<Item = &Call<'a>> {
-        self.calls.iter().flatten().filter(move |call| call.tool == tool)
-    }
-}
 
 /// A pitfall for each kind of mistake in the run.
 pub(super) fn advice(trace: &Trace<'_>, reference: &Reference<'_>) -> Vec<Advice> {
@@ -59,18 +29,6 @@ pub(super) fn contrast(ok: &Trace<'_>, failed: &Trace<'_>) -> Option<Advice> {
         advice.evidence.extend(declined.evidence);
     }
     Some(advice)
-}
-
-/// A pitfall about the first of `calls`; all of them are its evidence.
-pub(super) fn pitfall(title: String, line: String, calls: &[&Call<'_>]) -> Advice {
-    Advice {
-        kind: LessonKind::Pitfall,
-        title,
-        condition: format!("About to call {}.", listed(calls.first().map(|call| call.tool), "")),
-        lines: vec![line],
-        evidence: calls.iter().map(|call| call.citation.clone()).collect(),
-        tags: calls.iter().map(|call| call.tool.to_owned()).collect(),
-    }
 }
 
 /// The run used a tool that the reference does not use at all.

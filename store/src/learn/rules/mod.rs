@@ -6,6 +6,7 @@
 mod failing_tests;
 mod mistakes;
 mod procedure;
+mod reference;
 mod restrictions;
 mod trace;
 
@@ -27,7 +28,7 @@ pub(super) fn from_run(run: &Run) -> Vec<Advice> {
         let advice = [procedure::advice(&trace), restrictions::declined(&trace)];
         return advice.into_iter().flatten().collect();
     }
-    let reference = mistakes::Reference::of_judge(run);
+    let reference = reference::Reference::of_judge(run);
     let mut advice = restrictions::rejected(&trace, reference.as_ref());
     advice.extend(reference.iter().flat_map(|reference| mistakes::advice(&trace, reference)));
     advice.extend(failing_tests::advice(run));

@@ -1,6 +1,6 @@
 //! Restrictions of a domain: those a tool enforced, and those the agent upheld in a run judged correct.
 
-use super::mistakes::{Reference, pitfall};
+use super::reference::{Reference, pitfall};
 use super::trace::{Call, Trace};
 use super::{distinct, listed};
 use crate::learn::draft::Advice;

@@ -21,12 +21,11 @@ use parking_lot::MutexGuard;
 
 use super::{
     SETTING_MARKER, SETTING_REWRITE_OWED, Store,
-    count::ValueCount,
-    facts::Fact,
-    group_commit::{Database, Disk, panic_text, release_scanned, sled_text},
+    group_commit::{Database, Disk, Log},
     maintenance::Upkeep,
     marker,
     scan::Scan,
+    sled_support::{panic_text, release_scanned, sled_text},
     summary::Summary,
 };
 use crate::storage::{
@@ -106,14 +105,6 @@ pub enum RewriteError {
 
 fn failed(doing: &'static str, error: impl ToString) -> RewriteError {
     RewriteError::Failed { doing, detail: error.to_string() }
-}
-
-/// Changes committed during a compaction.
-#[derive(Debug, Default)]
-pub(super) struct Log {
-    pub keys: BTreeSet<Vec<u8>>,
-    pub tally: ValueCount,
-    pub facts: Vec<Fact>,
 }
 
 /// Guard that stops change tracking when compaction ends.

@@ -9,11 +9,12 @@ use std::{collections::BTreeSet, fs, io, path::Path};
 
 use super::{
     OpenOptions, Store,
-    compaction::{Fresh, Log, Noting},
+    compaction::{Fresh, Noting},
     count::{Count, CountFile},
-    group_commit::{BETWEEN, sled_text},
+    group_commit::{BETWEEN, Log},
     marker,
     recover::Paths,
+    sled_support::sled_text,
 };
 use crate::storage::{frame::Key, runs::RunRow};
 

@@ -2,13 +2,12 @@
 
 use folklore_protocol::{
     bank::BankId,
-    claim::{Claim, RunDigest},
+    claim::{Claim, Outcome, RunDigest},
     identity::AuthorId,
     lesson::LessonId,
     record::{Record, RecordId},
 };
 
-use super::index::RunRef;
 use crate::storage::frame::Tree;
 
 /// Metadata about a value or a pack.
@@ -21,6 +20,14 @@ pub(crate) enum Fact {
     /// A tombstone, with its identity in the value count.
     Erased(Tree, u64, [u8; 32]),
     Run(RunDigest, String, RunRef),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct RunRef {
+    pub arrival: u64,
+    pub generation: u64,
+    pub outcome: Outcome,
+    pub parts: u16,
 }
 
 impl Fact {

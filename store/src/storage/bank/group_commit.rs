@@ -1,9 +1,8 @@
 //! Group commit: writers queue their groups, and one of them writes and syncs the whole queue.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeSet, VecDeque},
     fs::File,
-    io,
     ops::Deref,
     panic::{AssertUnwindSafe, catch_unwind},
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
@@ -12,9 +11,9 @@ use std::{
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 
 use super::{
-    compaction::Log,
     count::{Count, CountFile, ValueCount},
     facts::Fact,
+    sled_support::{SLED_PAGE_VALUES, SLED_QUEUE_PLACES, guarded, io_text},
     summary::{FileFingerprint, Summary},
 };
 use crate::storage::{
@@ -28,23 +27,8 @@ use crate::storage::{
 /// its old location is overwritten.
 const ROUND_BYTES: usize = 2 * 1024 * 1024;
 
-/// Capacity of each of sled's 256 page access queues. sled evicts only when a queue fills, sparing pages used since, so
-/// large pages touched once stay in memory regardless of the cache size. A caller [asks again](Database::ask_again) to
-/// fill the queue.
-pub(super) const SLED_QUEUE_PLACES: usize = 64;
-/// Values of one group or run per sled page. sled splits a page in two beyond 16 values.
-pub(super) const SLED_PAGE_VALUES: usize = 9;
 /// Extra lookups per written value. The write itself counts as two accesses.
 const ASKED_AFTER_WRITING: usize = SLED_QUEUE_PLACES.div_ceil(SLED_PAGE_VALUES) - 2;
-
-/// Reading a pack costs one extra lookup per this many bytes. An access queue then pins at most 300 KB of pages, where
-/// random reads would otherwise keep gigabytes in memory.
-pub(super) const PACK_BYTES_PER_LOOKUP: usize = 512;
-
-/// Lets sled evict a pack that an iterator returned. The packs of one page share the extra lookups.
-pub(super) fn release_scanned(db: &sled::Db, key: &[u8], pack: &[u8]) -> Result<(), sled::Error> {
-    (0..pack.len().div_ceil(PACK_BYTES_PER_LOOKUP * SLED_PAGE_VALUES)).try_for_each(|_| db.contains_key(key).map(drop))
-}
 
 /// An atomic set of writes.
 #[derive(Debug, Default)]
@@ -67,6 +51,14 @@ impl Group {
     fn bytes(&self) -> usize {
         self.changes.iter().map(|(k, v)| k.len() + v.as_ref().map_or(0, |v| v.len())).sum()
     }
+}
+
+/// Changes committed during a compaction.
+#[derive(Debug, Default)]
+pub(super) struct Log {
+    pub keys: BTreeSet<Vec<u8>>,
+    pub tally: ValueCount,
+    pub facts: Vec<Fact>,
 }
 
 /// An open database.
@@ -259,38 +251,6 @@ impl Drop for Disk {
             }
         }
     }
-}
-
-/// Runs `f`, which uses sled. A panic of sled is an error like any other.
-pub(super) fn guarded<T>(f: impl FnOnce() -> Result<T, sled::Error>) -> Result<T, String> {
-    match catch_unwind(AssertUnwindSafe(f)) {
-        Ok(Ok(value)) => Ok(value),
-        Ok(Err(e)) => Err(sled_text(&e)),
-        Err(panic) => Err(panic_text(panic.as_ref())),
-    }
-}
-
-/// Formats a sled error for users.
-pub(crate) fn sled_text(error: &sled::Error) -> String {
-    match error {
-        sled::Error::Io(e) => io_text(e),
-        // sled's own message contains file offsets and backtraces.
-        sled::Error::Corruption { .. } => "sled reports data corruption".into(),
-        other => other.to_string(),
-    }
-}
-
-fn io_text(error: &io::Error) -> String {
-    match error.kind() {
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => "the disk is full".into(),
-        _ => error.to_string(),
-    }
-}
-
-/// Formats a panic's message.
-pub(crate) fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
-    let said = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    format!("sled panicked: {}", said.unwrap_or("no message"))
 }
 
 #[derive(Debug)]

@@ -8,19 +8,13 @@ use std::{
 };
 
 use foldhash::fast::RandomState;
-use folklore_protocol::{
-    bank::BankId,
-    claim::{Outcome, RunDigest},
-    identity::AuthorId,
-    lesson::LessonId,
-    record::RecordId,
-};
+use folklore_protocol::{bank::BankId, claim::RunDigest, identity::AuthorId, lesson::LessonId, record::RecordId};
 
 use super::{
     BankInfo,
-    checkpoints::Logs,
-    facts::{Fact, RecordFact},
+    facts::{Fact, RecordFact, RunRef},
     id_map::{Arrivals, OwnState},
+    run_logs::Logs,
 };
 use crate::storage::frame::Tree;
 
@@ -68,14 +62,6 @@ pub(crate) struct BankState {
     /// Lessons taught in this bank whose bodies are not stored. A record may name arbitrary bytes as an id, so this set
     /// uses the default hasher.
     pub missing: HashSet<LessonId>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct RunRef {
-    pub arrival: u64,
-    pub generation: u64,
-    pub outcome: Outcome,
-    pub parts: u16,
 }
 
 #[derive(Debug, Clone)]

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::{
     BankInfo, Counts, Store,
-    group_commit::{PACK_BYTES_PER_LOOKUP, SLED_PAGE_VALUES, SLED_QUEUE_PLACES},
+    sled_support::{PACK_BYTES_PER_LOOKUP, SLED_PAGE_VALUES, SLED_QUEUE_PLACES},
 };
 use crate::{
     parallel::in_order,

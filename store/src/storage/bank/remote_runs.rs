@@ -17,8 +17,8 @@ use folklore_protocol::{
 
 use super::{
     Index, SETTING_DROPPED_COPIES, Store,
-    checkpoints::{ChangeKind, State, StepRef},
     read::Reader,
+    run_logs::{ChangeKind, State, StepRef},
     write::Plan,
 };
 use crate::{
@@ -138,11 +138,8 @@ impl State {
     /// The advertisement for a local run.
     fn told(&self) -> (BankId, RunHead, RunAbout) {
         let (head, info) = (&self.head, self.info());
-        let mark = |mark: &super::checkpoints::StartedRef| RunMark {
-            n: mark.n,
-            at_ms: mark.at_ms,
-            action: mark.action.clone(),
-        };
+        let mark =
+            |mark: &super::run_logs::StartedRef| RunMark { n: mark.n, at_ms: mark.at_ms, action: mark.action.clone() };
         let told = RunHead {
             run: RunKey(head.id.0),
             open: head.ended.is_none(),

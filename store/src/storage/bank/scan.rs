@@ -15,12 +15,13 @@ use folklore_protocol::{
 };
 
 use super::{
-    BankInfo, MAX_BANK_VALUE_BYTES, SETTING_OWN, SETTING_SEQ_FLOOR, checkpoints,
+    BankInfo, MAX_BANK_VALUE_BYTES, SETTING_OWN, SETTING_SEQ_FLOOR,
     count::ValueCount,
-    facts::{Fact, RecordFact},
-    group_commit::release_scanned,
+    facts::{Fact, RecordFact, RunRef},
     id_map::OwnState,
-    index::{Index, RunRef, SettingRef},
+    index::{Index, SettingRef},
+    run_logs,
+    sled_support::release_scanned,
     summary::{LoadedSummary, Names, Summary},
 };
 use crate::{
@@ -308,7 +309,7 @@ impl Scan {
                 Kind::Erased => self.index.logs.meet_free(arrival, value.generation),
                 Kind::Value => self.index.logs.meet(value.first, value.generation, value.parts, bytes)?,
             }
-            return Ok(checkpoints::identity(arrival));
+            return Ok(run_logs::identity(arrival));
         }
         if matches!(value.first.tree, Tree::Record | Tree::Lesson) || value.kind == Kind::Erased {
             let (fact, identity) = fact_of(value.kind, value.first, bytes)?;

@@ -27,8 +27,7 @@ use folklore_protocol::{
 
 use super::{
     count::ValueCount,
-    facts::{Fact, RecordFact},
-    index::RunRef,
+    facts::{Fact, RecordFact, RunRef},
 };
 use crate::storage::{frame::Tree, runs::MAX_TASK_KEY_BYTES};
 

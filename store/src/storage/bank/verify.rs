@@ -12,11 +12,12 @@ use super::{
     Store,
     count::{CountFileState, ValueCount},
     facts::Fact,
-    group_commit::{BETWEEN, guarded},
+    group_commit::BETWEEN,
     index::Index,
     lost::{self, Lost},
     read::{BLOCK, Reader},
     scan::{Damaged, Scan},
+    sled_support::guarded,
     summary::Summary,
 };
 use crate::{

@@ -16,12 +16,11 @@ use parking_lot::MutexGuard;
 
 use super::{
     Admission, BankInfo, Batch, ClaimOutcome, Incoming, MAX_SETTING_BYTES, SETTING_OWN, SETTING_PREFIX, Store, Written,
-    checkpoints,
-    facts::{Fact, RecordFact},
+    facts::{Fact, RecordFact, RunRef},
     group_commit::Group,
     id_map::OwnState,
-    index::{Index, RunRef, SettingRef},
-    scan,
+    index::{Index, SettingRef},
+    run_logs, scan,
 };
 use crate::{
     parallel::in_order,
@@ -43,11 +42,11 @@ pub(super) struct Plan<'a> {
     new_records: HashSet<RecordId>,
     new_runs: HashMap<RunDigest, RunRef>,
     /// Changes to the logs of open runs.
-    pub(super) logs: Option<checkpoints::Change>,
+    pub(super) logs: Option<run_logs::Change>,
 }
 
 pub(super) enum Add {
-    Logs(checkpoints::Change),
+    Logs(run_logs::Change),
     Bank(BankInfo),
     Setting(String, SettingRef),
     Note(String),
