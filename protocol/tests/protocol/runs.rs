@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use folklore_protocol::{
     Access, AuthorId, BankId, Config, Effect, Event, Message, Node, Time,
+    config::MAX_STRIKES,
     run_log::{MAX_RUN_STEP_BYTES, MAX_RUNS_OF_PEER, RunAbout, RunHead, RunKey, RunMark, StepPiece},
 };
 
@@ -248,34 +249,23 @@ fn a_copy_goes_on_after_a_cut_and_goes_with_the_end() {
 fn a_step_without_end_is_an_offence() {
     let mut world = World::new(&[BANK]);
     world.connect();
-    world.step(10);
-    let mut disconnected = false;
-    for request in 0..2_000u64 {
-        world.steps = vec![vec![0; 10]; 1];
-        let head = RunHead {
-            run: RunKey([request as u8; 16]),
-            open: true,
-            steps: 1,
-            state: [0; 32],
-            marks: vec![],
-            given: vec![],
-        };
-        let told = Message::Run { bank: BANK, head, about: Some(Box::new(about())) };
+    let is_banned = |world: &World| world.nodes[&B].peers().get(&A).is_some_and(|peer| peer.barred_until().is_some());
+    for strike in 0..MAX_STRIKES {
+        assert!(!is_banned(&world), "banned after {strike} offences");
+        let head = RunHead { steps: 1, ..head(RunKey([strike as u8; 16])) };
+        let message = Message::Run { bank: BANK, head, about: Some(Box::new(about())) };
         world.copy = None;
-        world.handle(B, Event::Received { peer: A, message: told });
-        let asked = world.wire.drain(..).find_map(|(_, _, message)| match message {
+        world.handle(B, Event::Received { peer: A, message });
+        let fetch = world.wire.drain(..).find_map(|(_, _, message)| match message {
             Message::RunFetch { request, run, .. } => Some((request, run)),
             _ => None,
         });
-        let Some((request, run)) = asked else {
-            disconnected = true;
-            break;
-        };
+        let (request, run) = fetch.expect("the reader fetches the advertised step");
         let pieces = vec![StepPiece { bytes: vec![0; 1_000], left: u32::MAX }];
         world.handle(B, Event::Received { peer: A, message: Message::RunSteps { bank: BANK, request, run, pieces } });
+        assert_eq!(world.copy, Some(vec![]), "no part of the step is stored");
     }
-    let struck = world.nodes[&B].peers().get(&A).is_some_and(|peer| peer.barred_until().is_some());
-    assert!(disconnected || struck, "garbage is not taken for ever");
+    assert!(is_banned(&world));
 }
 
 #[test]

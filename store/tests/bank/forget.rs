@@ -278,6 +278,9 @@ fn a_forgetting_that_was_cut_short_is_finished_by_the_next_opening() {
     // The process ends after the mark is durable: no rewrite, and the catalogue is never told.
     let obstacle = in_the_way(&bank);
     assert!(store.forget(&[gone.id()]).unwrap().not_rewritten.is_some());
+    // The maintenance thread compacts a small store only while this is set.
+    let owes_rewrite = |store: &Store| store.setting("bank:rewrite-owed").is_some_and(|number| !number.is_empty());
+    assert!(owes_rewrite(&store));
     drop((store, catalogue));
     fs::remove_file(obstacle).unwrap();
     assert!(!files_with(&bank, &mark(&gone)).is_empty());
@@ -296,7 +299,7 @@ fn a_forgetting_that_was_cut_short_is_finished_by_the_next_opening() {
     // Once.
     let store = open_clean(&bank);
     Catalogue::open(store.clone(), key(1).author(), &vectors).unwrap();
-    thread::sleep(Duration::from_secs(3));
+    assert!(!owes_rewrite(&store));
     assert_eq!(store.upkeep().rewrites, 0);
 }
 

@@ -271,6 +271,15 @@ mod tests {
         copies.iter().for_each(|at| file.write_all_at(&[raw[*at] ^ 0x10], *at as u64).unwrap());
     }
 
+    /// Retries, because resuming fails while the maintenance thread does the same.
+    fn retry(resume: impl Fn() -> Result<(), String>) {
+        let deadline = Instant::now() + Duration::from_secs(120);
+        while let Err(error) = resume() {
+            assert!(Instant::now() < deadline, "the store stays read-only: {error}");
+            thread::yield_now();
+        }
+    }
+
     #[test]
     fn a_check_of_the_bank_and_taking_up_writing_do_not_wait_for_each_other() {
         let dir = tempfile::tempdir().unwrap();
@@ -292,9 +301,7 @@ mod tests {
         for _ in 0..2 {
             ended.recv_timeout(Duration::from_secs(120)).expect("neither waits for the other for ever");
         }
-        while let Err(error) = store.resume_writing() {
-            println!("{error}");
-        }
+        retry(|| store.resume_writing());
         assert!(store.verify(|_| ()).unwrap().ok());
     }
 
@@ -334,9 +341,7 @@ mod tests {
             println!("{failed}");
             // Reads go on. Writes do once the database is open anew, which the keeper sees to, or this does.
             assert!(store.records(&[acknowledged[7].id()]).unwrap()[0].1.is_some());
-            while let Err(error) = store.writable().map_err(|e| e.to_string()).or_else(|_| store.resume_writing()) {
-                println!("{error}");
-            }
+            retry(|| store.writable().or_else(|_| store.resume_writing()));
             acknowledged.extend(teach(&store, 50..60));
             let numbers: Vec<u64> = acknowledged.iter().map(Record::seq).collect();
             assert!(numbers.is_sorted() && numbers[59] < 100, "no copy was put back: {numbers:?}");
@@ -376,9 +381,7 @@ mod tests {
         store.writable().unwrap_err();
         fs::remove_dir(dir.path().join("bank.marker-new")).unwrap();
         // The keeper tries too.
-        while let Err(error) = store.writable().map_err(|e| e.to_string()).or_else(|_| store.resume_writing()) {
-            println!("{error}");
-        }
+        retry(|| store.writable().or_else(|_| store.resume_writing()));
         assert_eq!(store.refilled(), Refilled { back: 0, of: 1 });
         assert!(teach(&store, 100..101)[0].seq() > 1 << 40);
     }
