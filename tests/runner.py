@@ -54,6 +54,7 @@ NEEDS: dict[str, Callable[[], bool]] = {
     "needs permission to mount": lambda: succeeds("unshare", "-m", "mount", "-t", "tmpfs", "tmpfs", "/mnt"),
     "needs permission to create namespaces": lambda: can_unshare("-mn", "mount -t tmpfs x /mnt && ip link set lo up"),
     "needs mount and pid namespaces": lambda: can_unshare("-mpf", "mount -t proc -o subset=pid proc /proc"),
+    "needs /proc": lambda: Path("/proc/self").exists(),
     "needs Unix": lambda: os.name == "posix",
     "needs Linux": lambda: sys.platform == "linux",
     "needs Windows": lambda: os.name == "nt",
