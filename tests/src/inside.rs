@@ -47,3 +47,12 @@ pub fn inside(kinds: &[&str], setup: &str, test: &str) {
     }
     panic!("namespaces of the kinds {kinds:?} may not be made here");
 }
+
+/// Changes the options of a mounted file system.
+#[track_caller]
+pub fn remount(path: &str, options: &str) {
+    // By default mount(8) repeats the present options, whose `uid` is invalid in a user namespace.
+    let mut mount = Command::new("mount");
+    mount.args(["--options-mode", "ignore", "-o", &format!("remount,{options}"), path]);
+    finish(mount, None).ok();
+}

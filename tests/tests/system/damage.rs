@@ -6,13 +6,12 @@ use std::{
     fs::{self, File},
     io::{Read, Seek, SeekFrom, Write},
     path::Path,
-    process::Command,
 };
 
 use folklore_tests::{
     Link, Node, PATIENCE,
     inputs::{hotel_file, lesson},
-    inside::{inside, is_inside},
+    inside::{inside, is_inside, remount},
     node::{join, text},
     until,
 };
@@ -109,7 +108,10 @@ fn a_damaged_bank_says_so_uses_no_number_twice_and_gets_everything_back_from_a_p
 #[test]
 #[cfg(unix)]
 fn a_home_that_this_user_may_not_use_is_one_clear_error_and_loses_nothing() {
-    use std::os::unix::{fs::MetadataExt, process::CommandExt};
+    use std::{
+        os::unix::{fs::MetadataExt, process::CommandExt},
+        process::Command,
+    };
 
     use folklore_tests::{
         Ran,
@@ -190,15 +192,11 @@ fn a_home_on_a_read_only_disk_is_one_clear_error_and_loses_nothing() {
     node.up();
     let id = node.teach(&lesson("amber"));
     node.stop();
-    let remount = |how: &str| {
-        let told = Command::new("mount").args(["-o", &format!("remount,{how}"), DISK]).status();
-        assert!(told.expect("mount(8) can be started").success(), "{how}");
-    };
-    remount("ro");
+    remount(DISK, "ro");
     let ran = node.run(["up"]).code(1);
     println!("{}", ran.one_line());
     assert!(ran.one_line().contains("mount it writable"), "{}", ran.one_line());
-    remount("rw");
+    remount(DISK, "rw");
     node.up();
     assert_eq!(node.lesson_ids(), [id]);
 }

@@ -1,11 +1,11 @@
 //! A disk that fills up: what was acknowledged stays, what was not is refused with a line that says what to do.
 
-use std::{fs, io::Write, path::Path, process::Command, time::Duration};
+use std::{fs, io::Write, path::Path, time::Duration};
 
 use folklore_tests::{
     Node, PATIENCE,
     inputs::{Dice, hotel_file, lesson},
-    inside::{inside, is_inside},
+    inside::{inside, is_inside, remount},
     model::Model,
     node::text,
     until,
@@ -74,9 +74,7 @@ fn an_answer_on_a_small_disk() {
     let log = || fs::read_to_string(node.log()).unwrap_or_default();
     assert_eq!(model.asked(), 1, "{}\n{}", jobs(&node), log());
 
-    let options = format!("remount,size={LARGE}");
-    let made_room = Command::new("mount").args(["-o", &options, DISK]).status().expect("mount(8) can be started");
-    assert!(made_room.success());
+    remount(DISK, &format!("size={LARGE}"));
     until("the answer is written", PATIENCE * 2, || {
         node.run(["jobs", "retry", "all"]);
         (jobs(&node)["jobs"] == json!([])).then_some(())
@@ -126,9 +124,7 @@ fn on_a_small_disk() {
     assert_eq!(held(&node), acknowledged);
 
     node.kill();
-    let options = format!("remount,size={LARGE}");
-    let made_room = Command::new("mount").args(["-o", &options, DISK]).status().expect("mount(8) can be started");
-    assert!(made_room.success());
+    remount(DISK, &format!("size={LARGE}"));
     node.up();
     assert_eq!(held_besides_refused(&node, acknowledged.len()), acknowledged);
     node.teach(&lesson("north"));
