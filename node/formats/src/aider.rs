@@ -4,13 +4,7 @@
 //! Each session is an unlabelled run. Tool output after a reply (edits, commits, lint and test results) becomes a step
 //! without an action.
 
-use super::{
-    Detect, Format, Gives, Read,
-    chat::Chat,
-    parts::{Gather, Parts},
-    words::Bounded,
-};
-use folklore_store::run::Run;
+use super::{prelude::*, value::BoundedText};
 
 pub(super) const FORMAT: Format = Format {
     name: "aider",
@@ -18,7 +12,7 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Lines(detect),
-    read: Read::Text(|_| Box::new(History::default())),
+    read: Read::Text(|| Box::new(History::default())),
 };
 
 const START: &str = "# aider chat started at";
@@ -40,7 +34,7 @@ struct History {
     /// When the session under way began; `None` before the first.
     started: Option<String>,
     speaker: Speaker,
-    block: Bounded,
+    block: BoundedText,
     chat: Chat,
     agent: String,
     /// Bytes of the session so far.
@@ -51,10 +45,9 @@ struct History {
 /// Bytes of one session that are kept open; what goes beyond is a run of its own.
 const MAX_SESSION_BYTES: usize = 32 * 1024 * 1024;
 
-impl Gather for History {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
-        let line = std::str::from_utf8(bytes).map_err(|error| format!("not UTF-8 at byte {}", error.valid_up_to()))?;
-        let line = line.trim_end_matches('\r');
+impl Assembler for History {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
+        let line = std::str::from_utf8(bytes)?.trim_end_matches('\r');
         if let Some(time) = line.strip_prefix(START) {
             self.close(parts);
             (self.started, self.pieces) = (Some(time.trim().to_owned()), 0);
@@ -127,15 +120,11 @@ impl History {
         };
         let (task, steps) = chat.finish();
         if !steps.iter().any(|step| step.action.starts_with("respond: ")) {
-            parts.refuse(
-                name,
-                if task.is_empty() { "nothing was asked in it" } else { "the model answered nothing in it" },
-            );
-            return;
+            let reason = if task.is_empty() { "nothing was asked in it" } else { "the model answered nothing in it" };
+            return parts.skip(name, reason);
         }
         let agent = if agent.is_empty() { "aider".to_owned() } else { agent };
-        let task_key = Run::key_from_task(&task);
-        parts.run(name, Run { task_key, task, domain: "coding".into(), agent, steps, ..Run::default() });
+        parts.run(name, Run { domain: "coding".into(), agent, ..new_run(task, steps) });
     }
 }
 
@@ -163,7 +152,7 @@ mod tests {
             "{:?}",
             run.steps
         );
-        assert!(matches!(&parts.0[1].1, Part::Refused(why) if why.contains("nothing was asked")));
+        assert!(matches!(&parts.0[1].1, Part::Skipped(why) if why.to_string().contains("nothing was asked")));
         assert!(detect(text) && !detect("# aider\n#### x"));
     }
 }

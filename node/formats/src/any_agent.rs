@@ -5,20 +5,17 @@
 //! because they are 128-bit JSON numbers.
 
 use super::{
-    Detect, Format, Gives, Read, decode,
+    prelude::*,
     spans::{Span, run_of},
-    words::words,
 };
-use folklore_store::run::Run;
-use serde::Deserialize;
-use serde_json::{Map, Value, value::RawValue};
+use serde_json::{Map, value::RawValue};
 
 pub(super) const FORMAT: Format = Format {
     name: "any-agent",
     shape: "{spans[{name, context, start_time, attributes{gen_ai.*}}], final_output}, one document a run; no label",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(|names| names.contains("spans")),
+    detect: Detect::Fields(|item| item.all(&["spans"])),
     read: Read::Run(parse),
 };
 
@@ -51,7 +48,7 @@ struct Parent<'a> {
     span_id: Option<&'a RawValue>,
 }
 
-fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
+fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     let document: Document<'_> = decode(bytes)?;
     let spans = document.spans.into_iter().map(|entry| {
         let of = |name: &str| entry.status.get(name).and_then(Value::as_str);
@@ -66,10 +63,10 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         }
     });
     let mut run = run_of(spans.collect())?;
-    let answer = words(&document.final_output);
+    let answer = text_of(&document.final_output);
     let said = run.steps.iter().any(|step| step.action.starts_with("respond:"));
     if !answer.is_empty() && !said {
-        run.steps.push(folklore_store::run::Step { action: format!("respond: {answer}"), ..Default::default() });
+        run.steps.push(Step { action: format!("respond: {answer}"), ..Default::default() });
     }
     Ok(run)
 }
@@ -86,6 +83,6 @@ mod tests {
         let run = parse(document, "").unwrap();
         assert_eq!((run.agent.as_str(), run.steps[0].action.as_str(), run.steps.len()), ("m", "respond: Here.", 1));
         assert!(run.outcome.reason.unwrap().contains("no key"));
-        assert!(parse(br#"{"spans":[]}"#, "").unwrap_err().contains("none of its 0 spans"));
+        assert!(parse(br#"{"spans":[]}"#, "").unwrap_err().to_string().contains("none of its 0 spans"));
     }
 }

@@ -48,35 +48,22 @@ fn literal_value(rest: &mut &str, depth: usize) -> Option<Value> {
         '{' => {
             *rest = &rest[1..];
             let mut map = Map::new();
-            loop {
-                if eat(rest, '}') {
-                    return Some(Value::Object(map));
-                }
-                let Value::String(key) = literal_value(rest, depth + 1)? else {
-                    return None;
-                };
-                if !eat(rest, ':') {
-                    return None;
-                }
+            while !eat(rest, '}') {
+                let key = literal_value(rest, depth + 1)?.as_str().filter(|_| eat(rest, ':'))?.to_owned();
                 map.insert(key, literal_value(rest, depth + 1)?);
-                if !eat(rest, ',') && !rest.trim_start().starts_with('}') {
-                    return None;
-                }
+                separator(rest, '}')?;
             }
+            Some(Value::Object(map))
         }
         '[' | '(' => {
             let close = if first == '[' { ']' } else { ')' };
             *rest = &rest[1..];
             let mut list = Vec::new();
-            loop {
-                if eat(rest, close) {
-                    return Some(Value::Array(list));
-                }
+            while !eat(rest, close) {
                 list.push(literal_value(rest, depth + 1)?);
-                if !eat(rest, ',') && !rest.trim_start().starts_with(close) {
-                    return None;
-                }
+                separator(rest, close)?;
             }
+            Some(Value::Array(list))
         }
         '\'' | '"' => {
             let mut out = String::new();
@@ -111,15 +98,13 @@ fn literal_value(rest: &mut &str, depth: usize) -> Option<Value> {
     }
 }
 
+/// Consumes the comma after an element, which only the last one may lack.
+fn separator(rest: &mut &str, close: char) -> Option<()> {
+    (eat(rest, ',') || rest.trim_start().starts_with(close)).then_some(())
+}
+
 fn eat(rest: &mut &str, wanted: char) -> bool {
-    let trimmed = rest.trim_start();
-    match trimmed.strip_prefix(wanted) {
-        Some(after) => {
-            *rest = after;
-            true
-        }
-        None => false,
-    }
+    rest.trim_start().strip_prefix(wanted).map(|after| *rest = after).is_some()
 }
 
 #[cfg(test)]

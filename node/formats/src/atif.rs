@@ -4,24 +4,15 @@
 //! user | agent, message, reasoning_content, tool_calls[{tool_call_id, function_name, arguments}],
 //! observation{results[{source_call_id, content}]}}]}`. Labels come from the trial's folder or `--outcomes`.
 
-use super::{
-    Detect, Format, Gives, Read,
-    chat::Chat,
-    decode,
-    steps::user_text,
-    words::{id, list, string, words},
-};
-use folklore_store::run::Run;
-use serde::Deserialize;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use super::{prelude::*, steps::user_text};
+use serde_json::json;
 
 pub(super) const FORMAT: Format = Format {
     name: "atif",
     shape: "{schema_version, session_id, agent, steps[{source, message, tool_calls, observation}]}, one document a run; also Harbor job folders",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["schema_version", "steps", "agent"])),
     read: Read::Run(parse),
 };
 
@@ -34,15 +25,11 @@ struct Document {
     extra: Value,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("schema_version") && names.contains("steps") && names.contains("agent")
-}
-
-fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
+fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     let document: Document = decode(bytes)?;
     let mut chat = Chat::verbatim();
     for step in &document.steps {
-        let text = |name: &str| step.get(name).map(words).unwrap_or_default();
+        let text = |name: &str| step.get(name).map(text_of).unwrap_or_default();
         let message = text("message");
         match step.get("source").and_then(Value::as_str) {
             Some("user") => match task_description(&message) {
@@ -55,7 +42,7 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
                 chat.think(&text("reasoning_content"));
                 chat.say(&message);
             }
-            _ => return Err(format!("step {} has no source that is known", text("step_id"))),
+            _ => return Err(ItemError::UnknownSource(text("step_id"))),
         }
         read_calls(step, &mut chat);
     }
@@ -65,13 +52,8 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
     }
     let agent = ["model_name", "name"].iter().find_map(|name| document.agent.get(*name)?.as_str());
     let key = ["task_id", "instance_id", "task_name"].iter().find_map(|name| document.extra.get(*name).and_then(id));
-    Ok(Run {
-        task_key: key.unwrap_or_else(|| Run::key_from_task(&task)),
-        task,
-        agent: agent.unwrap_or_default().to_owned(),
-        steps,
-        ..Run::default()
-    })
+    let run = new_run(task, steps);
+    Ok(Run { task_key: key.unwrap_or(run.task_key), agent: agent.unwrap_or_default().to_owned(), ..run })
 }
 
 /// The task inside the prompt of Terminus, Harbor's own agent.
@@ -86,7 +68,7 @@ fn read_calls(step: &Value, chat: &mut Chat) {
     let typed: Vec<String> = calls.iter().filter_map(keystrokes).filter(|keys| !keys.is_empty()).collect();
     if let ([screen], false) = (results, typed.is_empty()) {
         chat.abandon_open_calls();
-        for (command, output) in split_screen(&typed, &words(&screen["content"])) {
+        for (command, output) in split_screen(&typed, &text_of(&screen["content"])) {
             chat.call("", "shell", &json!({"command": command}));
             chat.result("", "shell", &output.into(), false);
         }
@@ -138,6 +120,6 @@ mod tests {
         assert_eq!(got, [["Hm.\nI do.", "write {\"path\":\"a\"}", "ok"], ["", "respond: Done.", ""]]);
         assert_eq!((run.task.as_str(), run.agent.as_str()), ("Create it.", "m"));
         let wrong = json!({"schema_version": "x", "agent": {}, "steps": [{"step_id": 1, "source": "moon"}]});
-        assert!(parse(wrong.to_string().as_bytes(), "").unwrap_err().contains("step 1"));
+        assert!(parse(wrong.to_string().as_bytes(), "").unwrap_err().to_string().contains("step 1"));
     }
 }

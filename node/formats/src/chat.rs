@@ -10,7 +10,7 @@ pub(super) use message::{Role, ToolCall, body};
 
 use super::{
     steps::{Status, ToolOutput, action, polled_process},
-    words::join,
+    value::join,
 };
 use folklore_store::run::Step;
 use serde_json::Value;
@@ -50,7 +50,7 @@ pub(super) struct Chat {
     thought: String,
     /// Words that are a thought if a call follows, else a message.
     said: String,
-    /// Calls seen, by id and tool: traces tell the same call at several levels, and some servers give every call the same id.
+    /// Calls seen, by id and tool: traces repeat a call at several levels, and some servers give every call the same id.
     seen: BTreeMap<(String, String), HashSet<blake3::Hash>>,
     /// Whether the input lists each message once, as the model wrote it. A repeated call is then a retry, and markup
     /// in the text can be a call.
@@ -115,7 +115,7 @@ impl Chat {
     /// Words of the assistant.
     pub(super) fn say(&mut self, text: &str) {
         let text = text.trim();
-        // A trace tells the same answer at several levels.
+        // A trace repeats an answer at several levels.
         let last = self.steps.last().and_then(|step| step.action.strip_prefix("respond: "));
         if self.is_verbatim || (text != self.said && last != Some(text)) {
             join(&mut self.said, text);
@@ -125,7 +125,7 @@ impl Chat {
     /// A tool call.
     pub(super) fn call(&mut self, id: &str, name: &str, given: &Value) {
         let done = action(name, given);
-        if self.is_told_again(id, name, &done) {
+        if self.is_repeat(id, name, &done) {
             return;
         }
         let polled = polled_process(name, given).and_then(|process| self.processes.get(&process).copied());
@@ -140,15 +140,15 @@ impl Chat {
         }
     }
 
-    /// Notes a call, and says whether it was told before: in the same words, or in an account that lost the arguments.
-    fn is_told_again(&mut self, id: &str, name: &str, done: &str) -> bool {
+    /// Records a call, and returns whether it repeats an earlier one, exactly or one that lacked the arguments.
+    fn is_repeat(&mut self, id: &str, name: &str, done: &str) -> bool {
         if id.is_empty() || self.is_verbatim {
             return false;
         }
-        let told = self.seen.entry((id.to_owned(), name.to_owned())).or_default();
-        let is_known = !told.is_empty();
-        let is_new = told.insert(blake3::hash(done.as_bytes()));
-        let lost_arguments = || told.contains(&blake3::hash(action(name, &Value::Null).as_bytes()));
+        let actions = self.seen.entry((id.to_owned(), name.to_owned())).or_default();
+        let is_known = !actions.is_empty();
+        let is_new = actions.insert(blake3::hash(done.as_bytes()));
+        let lost_arguments = || actions.contains(&blake3::hash(action(name, &Value::Null).as_bytes()));
         is_known && (!is_new || lost_arguments())
     }
 
@@ -192,7 +192,7 @@ impl Chat {
         }
     }
 
-    /// A call told together with its result, as a span of a trace tells it. The model may have told the call before.
+    /// Adds a call with its result, as a tool span has them. The model's span may already have listed the call.
     pub(super) fn ran(&mut self, id: &str, name: &str, given: Option<&Value>, text: &str) {
         let known = self.open.iter().any(|open| (!id.is_empty() && open.id == id) || open.name == name);
         if !known {
@@ -201,8 +201,8 @@ impl Chat {
         let Some(at) = self.close(id, name) else { return };
         let done = given.map(|given| action(name, given));
         if let Some(done) = &done {
-            // So that it is known when it is told once more.
-            self.is_told_again(id, name, done);
+            // Records it, so that a later repeat is recognised.
+            self.is_repeat(id, name, done);
         }
         let Some(step) = self.steps.get_mut(at) else { return };
         // The span knows what was really run; the model's own account may have lost the arguments.
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_that_a_server_gave_one_id_are_all_kept_and_one_that_is_told_again_is_not() {
+    fn calls_that_a_server_gave_one_id_are_all_kept_and_one_that_is_repeat_is_not() {
         let call = |name: &str| json!({"role": "assistant", "tool_calls": [{"id": "0", "function": {"name": name, "arguments": "{\"n\":1}"}}]});
         let gave = |what: &str| json!({"role": "tool", "tool_call_id": "0", "content": what});
         let messages = [

@@ -4,23 +4,22 @@
 //! and other metadata lines are ignored.
 
 use super::{
-    Detect, Format, Gives, Read, decode,
-    parts::{Gather, Parts},
-    session::{SIDECHAIN, Session, Sessions, coding_run},
+    prelude::*,
+    session::{SIDECHAIN, Session, Sessions},
     steps::{element, user_text},
-    words::words,
 };
-use folklore_store::run::Run;
-use serde_json::Value;
-use std::collections::BTreeSet;
 
 pub(super) const FORMAT: Format = Format {
     name: "claude-code",
     shape: "JSON lines of {type, uuid, parentUuid, sessionId, message{role, content}}, one run a session; no label",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
-    read: Read::Together(|_| Box::new(Lines(Sessions::new(finish)))),
+    detect: Detect::Fields(|item| {
+        item.all(&["type"])
+            && item.any(&["message", "summary", "snapshot"])
+            && item.any(&["sessionId", "leafUuid", "parentUuid", "messageId"])
+    }),
+    read: Read::Grouped(|| Box::new(Lines(Sessions::of_client("Claude Code")))),
 };
 
 /// Openings of the result of a call that never ran.
@@ -34,16 +33,10 @@ const REFUSALS: [&str; 7] = [
     "<tool_use_error>Cancelled",
 ];
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("type")
-        && (names.contains("message") || names.contains("summary") || names.contains("snapshot"))
-        && ["sessionId", "leafUuid", "parentUuid", "messageId"].iter().any(|name| names.contains(name))
-}
-
 struct Lines(Sessions);
 
-impl Gather for Lines {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+impl Assembler for Lines {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
         let line: Value = decode(bytes)?;
         let text = |name: &str| line.get(name).and_then(Value::as_str).unwrap_or_default();
         let is = |name: &str| line.get(name) == Some(&Value::Bool(true));
@@ -53,7 +46,7 @@ impl Gather for Lines {
             // A message typed while the agent works leaves the queue without becoming a `user` line.
             "queue-operation" if text("operation") == "remove" => {
                 let session = self.0.of(&format!("session {}", text("sessionId")), bytes.len(), parts);
-                session.chat.user(&user_text(&words(&line["content"])));
+                session.chat.user(&user_text(&text_of(&line["content"])));
                 return Ok(());
             }
             _ => return Ok(()),
@@ -88,16 +81,13 @@ impl Gather for Lines {
     }
 
     fn end(&mut self, parts: &mut Parts) {
-        self.0.end(parts);
-        if parts.0.is_empty() {
-            parts.refuse("", "it holds no message of a user or an assistant");
-        }
+        self.0.end(parts, "it holds no message of a user or an assistant");
     }
 }
 
 /// Reads one block of a message in the user's role: a tool result, the client's own text, or typed words.
 fn read_user_block(session: &mut Session, block: &Value, is_subagent: bool) {
-    let text = words(block);
+    let text = text_of(block);
     if block["type"] == "tool_result" {
         // A reason given with a refusal is not read as a user turn: any tool could return the same text.
         if block["is_error"] == true && REFUSALS.iter().any(|start| text.starts_with(start)) {
@@ -116,11 +106,6 @@ fn read_user_block(session: &mut Session, block: &Value, is_subagent: bool) {
     }
 }
 
-fn finish(key: &str, agent: String, task: String, steps: Vec<folklore_store::run::Step>) -> Run {
-    let agent = if agent.is_empty() { "Claude Code".to_owned() } else { agent };
-    coding_run(key, agent, task, steps)
-}
-
 #[cfg(test)]
 mod tests {
     use super::{super::parts::Part, *};
@@ -128,7 +113,7 @@ mod tests {
 
     #[test]
     fn sessions_that_are_mixed_come_out_apart() {
-        let mut lines = Lines(Sessions::new(finish));
+        let mut lines = Lines(Sessions::of_client("Claude Code"));
         let mut parts = Parts::default();
         let line = |kind: &str, session: &str, side: bool, content: Value| json!({"type": kind, "sessionId": session, "isSidechain": side, "uuid": "u", "message": {"role": kind, "model": "m", "content": content}});
         for one in [
@@ -154,7 +139,7 @@ mod tests {
         ] {
             lines.take(one.to_string().as_bytes(), &mut parts).unwrap();
         }
-        assert!(lines.take(b"{\"type\":\"user\"}", &mut parts).unwrap_err().contains("no message"));
+        assert!(lines.take(b"{\"type\":\"user\"}", &mut parts).unwrap_err().to_string().contains("no message"));
         assert!(lines.take(b"{\"type\":\"user\",\"mess", &mut parts).is_err());
         lines.end(&mut parts);
         let runs: Vec<&Run> =
@@ -167,6 +152,8 @@ mod tests {
             ("I run it.", "make", "<returncode>1</returncode>\nno rule")
         );
         assert_eq!(runs[1].task, "look around");
-        assert!(matches!(&parts.0[1], (name, Part::Refused(why)) if name == "session b" && why.contains("nothing")));
+        assert!(
+            matches!(&parts.0[1], (name, Part::Skipped(why)) if name == "session b" && why.to_string().contains("nothing"))
+        );
     }
 }

@@ -6,25 +6,22 @@
 //! Runs are unlabelled.
 
 use super::{
-    Detect, Format, Gives, Read,
-    chat::Chat,
-    decode,
-    parts::{Gather, Parts},
-    session::{SIDECHAIN, Sessions, coding_run},
+    prelude::*,
+    session::{SIDECHAIN, Sessions},
     steps::user_text,
-    words::{list, string, words},
 };
-use folklore_store::run::{Run, Step};
-use serde_json::{Value, json};
-use std::collections::{BTreeSet, VecDeque};
+use serde_json::json;
+use std::collections::VecDeque;
 
 pub(super) const FORMAT: Format = Format {
     name: "codex",
     shape: "JSON lines of {timestamp, type: session_meta | response_item | turn_context, payload}, one run a session; no label",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
-    read: Read::Together(|_| Box::new(Rollout::default())),
+    detect: Detect::Fields(|item| {
+        item.all(&["type"]) && item.any(&["payload", "call_id"]) || item.all(&["instructions", "timestamp", "id"])
+    }),
+    read: Read::Grouped(|| Box::new(Rollout::new())),
 };
 
 /// Openings of the result of a call that never ran.
@@ -85,6 +82,7 @@ struct Script {
     has_items: bool,
 }
 
+#[derive(Default)]
 struct Rollout {
     sessions: Sessions,
     /// The session of the lines that follow.
@@ -95,27 +93,14 @@ struct Rollout {
     direct_calls: VecDeque<String>,
 }
 
-impl Default for Rollout {
-    fn default() -> Self {
-        Self {
-            sessions: Sessions::new(finish),
-            key: "session".to_owned(),
-            cwd: String::new(),
-            scripts: VecDeque::new(),
-            direct_calls: VecDeque::new(),
-        }
+impl Rollout {
+    fn new() -> Self {
+        Self { sessions: Sessions::of_client("Codex"), key: "session".to_owned(), ..Self::default() }
     }
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    let wrapped = names.contains("type") && names.contains("payload");
-    let old = names.contains("call_id") && names.contains("type");
-    let first = names.contains("instructions") && names.contains("timestamp") && names.contains("id");
-    wrapped || old || first
-}
-
-impl Gather for Rollout {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+impl Assembler for Rollout {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
         let line: Value = decode(bytes)?;
         let kind = line.get("type").and_then(Value::as_str).unwrap_or_default();
         let payload = line.get("payload").unwrap_or(&line);
@@ -154,7 +139,7 @@ impl Gather for Rollout {
                 session.chat.delegated(if task.is_empty() { text("recipient") } else { task });
             }
             "message" if text("role") == "user" => {
-                let typed = user_text(&words(&payload["content"]));
+                let typed = user_text(&text_of(&payload["content"]));
                 if self.key.ends_with(SIDECHAIN) { session.chat.delegated(&typed) } else { session.chat.user(&typed) }
             }
             "function_call_output" | "custom_tool_call_output" | "local_shell_call_output" => {
@@ -182,9 +167,7 @@ impl Gather for Rollout {
                 remember(&mut self.scripts, script);
             }
             "custom_tool_call" => session.chat.call(text("call_id"), text("name"), &payload["input"]),
-            _ => {
-                session.chat.message(payload);
-            }
+            _ => _ = session.chat.message(payload),
         }
         Ok(())
     }
@@ -193,10 +176,7 @@ impl Gather for Rollout {
         for script in self.scripts.drain(..).filter(|script| !script.has_items) {
             script.record(&mut self.sessions.of(&self.key, 0, parts).chat);
         }
-        self.sessions.end(parts);
-        if parts.0.is_empty() {
-            parts.refuse("", "it holds no message and no call");
-        }
+        self.sessions.end(parts, "it holds no message and no call");
     }
 }
 
@@ -269,17 +249,12 @@ fn scripted_command(script: &str) -> Option<String> {
     (is_whole && key.trim_matches(|c: char| !c.is_alphabetic()) == "cmd").then_some(command)
 }
 
-fn finish(key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
-    let agent = if agent.is_empty() { "Codex".to_owned() } else { agent };
-    coding_run(key, agent, task, steps)
-}
-
 #[cfg(test)]
 mod tests {
     use super::{super::parts::Part, *};
 
     fn read(lines: &[Value]) -> Run {
-        let (mut rollout, mut parts) = (Rollout::default(), Parts::default());
+        let (mut rollout, mut parts) = (Rollout::new(), Parts::default());
         for line in lines {
             rollout.take(line.to_string().as_bytes(), &mut parts).unwrap();
         }

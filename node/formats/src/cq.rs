@@ -1,25 +1,18 @@
 //! cq knowledge units: `{domains[], insight{summary, detail, action}, context{languages, frameworks, pattern},
 //! created_by}`. Each unit becomes a lesson. Confirmation counts are not imported.
 
-use super::{
-    Detect, Format, Gives, Read, decode,
-    parts::{Parts, Told},
-    words::join,
-};
-use serde_json::Value;
+use super::prelude::*;
 
 pub(super) const FORMAT: Format = Format {
     name: "cq",
     shape: "{domains, insight{summary, detail, action}, context}, an array or one a line; lessons",
     gives: Gives::Lessons,
     from_description: false,
-    detect: Detect::Fields(|names| {
-        names.contains("insight") && (names.contains("domains") || names.contains("domain"))
-    }),
+    detect: Detect::Fields(|item| item.all(&["insight"]) && item.any(&["domains", "domain"])),
     read: Read::Several(parse),
 };
 
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let unit: Value = decode(bytes)?;
     let insight =
         |name: &str| unit.pointer(&format!("/insight/{name}")).and_then(Value::as_str).unwrap_or_default().trim();
@@ -35,27 +28,17 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
     if content.is_empty() {
         return Err("its insight has neither a detail nor an action".into());
     }
-    let mut domains = list("/domains");
-    domains.extend(list("/domain"));
-    let mut when = Vec::new();
-    for (label, pointer) in
-        [("languages", "/context/languages"), ("frameworks", "/context/frameworks"), ("pattern", "/context/pattern")]
-    {
-        let words = list(pointer);
-        if !words.is_empty() {
-            when.push(format!("{label}: {}", words.join(", ")));
-        }
-    }
+    let domains = [list("/domains"), list("/domain")].concat();
+    let context = ["languages", "frameworks", "pattern"].map(|name| (name, list(&format!("/context/{name}"))));
+    let when = context.iter().filter(|(_, values)| !values.is_empty());
+    let applies_when =
+        &when.map(|(name, values)| format!("{name}: {}", values.join(", "))).collect::<Vec<_>>().join("; ");
     let tags = [domains.clone(), list("/context/languages"), list("/context/frameworks")].concat();
-    let told = Told {
-        title: insight("summary"),
-        applies_when: &when.join("; "),
-        content,
-        domain: domains.first().map_or("", String::as_str),
-        tags,
-        ..Told::default()
-    };
-    parts.lesson("", told);
+    let domain = domains.first().map_or("", String::as_str);
+    parts.lesson(
+        "",
+        RawLesson { title: insight("summary"), applies_when, content, domain, tags, ..RawLesson::default() },
+    );
     Ok(())
 }
 
@@ -73,6 +56,6 @@ mod tests {
             (fields.applies_when.as_str(), evidence.induced_by.as_str()),
             ("languages: python; pattern: p", "imported")
         );
-        assert!(parse(br#"{"domains":[],"insight":{}}"#, "", &mut parts).unwrap_err().contains("neither"));
+        assert!(parse(br#"{"domains":[],"insight":{}}"#, "", &mut parts).unwrap_err().to_string().contains("neither"));
     }
 }

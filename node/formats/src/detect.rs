@@ -1,17 +1,19 @@
 //! Finds a file's container and format from its content.
 
 use super::{
-    Detect, FileError, Format, formats,
+    Detect, FileError, Format,
+    error::{ItemError, Parsed},
+    formats,
     input::{Source, UNSUPPORTED},
+    json::strip_bom,
     split::{self, Piece, Splitter},
-    unknown,
+    value::Fields,
 };
-use crate::json::strip_bom;
 use folklore_store::run::one_line;
 use serde_json::value::RawValue;
 use std::{
-    collections::{BTreeMap, BTreeSet},
     io::{self, Read},
+    iter,
 };
 
 /// How many items or lines are looked at to find the format: a broken first one must not hide the others.
@@ -30,9 +32,6 @@ const SIDE_FILES: [(&[&str], &str); 3] = [
     (&["agentType"], "a subagent's metadata"),
 ];
 
-/// An item's fields, not yet decoded.
-pub(super) type Fields<'a> = BTreeMap<String, &'a RawValue>;
-
 /// How items lie in a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Container {
@@ -46,15 +45,13 @@ pub(super) enum Container {
     Text,
 }
 
-/// Tells the container from the first bytes and lines.
-///
-/// Also the format, where it is one of text. `insists` says that the file is to be read as text whatever it looks like.
+/// Detects the container from the first bytes and lines, and for plain text also the format.
 pub(super) fn container(
     source: &mut dyn Source,
     file: &str,
-    insists: bool,
+    is_forced_text: bool,
 ) -> Result<(Container, Option<&'static Format>), FileError> {
-    let unreadable = |error: io::Error| FileError::Unreadable { file: file.to_owned(), reason: error.to_string() };
+    let unreadable = |error| FileError::unreadable(file, error);
     let mut head = Vec::new();
     source.text().map_err(unreadable)?.take(SNIFF_BYTES as u64).read_to_end(&mut head).map_err(unreadable)?;
     if head.starts_with(b"PK\x03\x04") {
@@ -79,41 +76,30 @@ pub(super) fn container(
         None => Splitter::new(source.text().map_err(unreadable)?).map_err(unreadable)?.1,
     };
     match first {
-        None => {
-            return Err(FileError::Empty { file: file.to_owned() });
-        }
-        Some(_) if insists => return Ok((Container::Text, None)),
+        None => return Err(FileError::Empty { file: file.to_owned() }),
+        Some(_) if is_forced_text => return Ok((Container::Text, None)),
         Some(b'{') => {}
-        Some(first) => {
-            // A list in a text may begin with a bracket, too.
-            let text = text_format(&head);
-            if text.is_some() {
-                return Ok((Container::Text, text));
-            }
-            if first == b'[' {
-                return Ok((Container::Array, None));
-            }
-        }
+        // A list in a text may begin with a bracket, too.
+        Some(first) => match text_format(&head) {
+            Some(format) => return Ok((Container::Text, Some(format))),
+            None if first == b'[' => return Ok((Container::Array, None)),
+            None => {}
+        },
     }
     // Objects one a line, or one object over many lines: in the second case no line that begins at its margin is an
     // object by itself with the field names of a run, unless the file is one line, and then both readings are the same.
     // A first line that is no object may still be one broken line among good ones.
     let mut input = source.text().map_err(unreadable)?;
     for at in 0..SNIFF_ITEMS {
-        match split::next_line(&mut input).map_err(unreadable)? {
-            None => break,
-            Some(Err(_)) => continue,
-            Some(Ok(line)) => {
-                let line = strip_bom(&line);
-                if field_names(line).is_some_and(|names| at == 0 || (line.starts_with(b"{") && names.len() > 2)) {
-                    return Ok((Container::Lines, None));
-                }
-            }
+        let Some(line) = split::next_line(&mut input).map_err(unreadable)? else { break };
+        let line = strip_bom(line.as_deref().unwrap_or_default());
+        if Fields::parse(line).is_some_and(|fields| at == 0 || (line.starts_with(b"{") && fields.0.len() > 2)) {
+            return Ok((Container::Lines, None));
         }
     }
     match first {
         Some(b'{') => Ok((Container::Document, None)),
-        _ => Err(unknown(file, "it is not JSON")),
+        _ => Err(FileError::unknown(file, "it is not JSON")),
     }
 }
 
@@ -128,92 +114,64 @@ fn first_byte(head: &[u8]) -> Option<u8> {
     strip_bom(head).iter().copied().find(|byte| !byte.is_ascii_whitespace())
 }
 
-/// Looks at the first items for one whose field names a format knows.
+/// Finds the format of the first item that has a known one.
 pub(super) fn format(container: Container, source: &mut dyn Source, file: &str) -> Result<&'static Format, FileError> {
-    let unreadable = |error: io::Error| FileError::Unreadable { file: file.to_owned(), reason: error.to_string() };
+    let unreadable = |error| FileError::unreadable(file, error);
     let mut input = source.text().map_err(unreadable)?;
-    let mut first_reason = None;
-    let mut consider = |item: Result<&[u8], String>| match item.and_then(|bytes| name(bytes, file)) {
-        Ok(found) => Some(found),
-        Err(reason) => {
-            first_reason.get_or_insert(reason);
-            None
-        }
+    let pieces: Box<dyn Iterator<Item = io::Result<Piece>>> = if container == Container::Lines {
+        Box::new(iter::from_fn(move || split::next_line(&mut input).transpose()))
+    } else {
+        let (mut splitter, _) = Splitter::new(input).map_err(unreadable)?;
+        Box::new(iter::from_fn(move || splitter.next().transpose()))
     };
-    match container {
-        Container::Lines => {
-            for _ in 0..SNIFF_ITEMS {
-                let Some(line) = split::next_line(&mut input).map_err(unreadable)? else {
-                    break;
-                };
-                let line = line.as_deref().map(strip_bom).map_err(String::clone);
-                if line.as_ref().is_ok_and(|line| line.iter().all(u8::is_ascii_whitespace)) {
-                    continue;
-                }
-                if let Some(found) = consider(line) {
-                    return found;
-                }
+    let mut first_error = None;
+    for piece in pieces.take(SNIFF_ITEMS) {
+        let found = match piece.map_err(unreadable)? {
+            Ok(bytes) if container != Container::Lines => identify(&bytes),
+            Ok(line) if strip_bom(&line).trim_ascii().is_empty() => continue,
+            line => line.and_then(|line| identify(strip_bom(&line))),
+        };
+        match found {
+            Ok(Identity::Format(format)) => return Ok(format),
+            Ok(Identity::SideFile(what)) => {
+                return Err(FileError::NotARunFile { file: file.into(), what: what.into() });
             }
-        }
-        Container::Text => {}
-        Container::Array | Container::Document => {
-            let (mut splitter, _) = Splitter::new(input).map_err(unreadable)?;
-            for _ in 0..SNIFF_ITEMS {
-                let found = match splitter.next().map_err(unreadable)? {
-                    Some(Piece::Value(bytes)) => consider(Ok(&bytes)),
-                    Some(Piece::Broken(reason) | Piece::Truncated(reason)) => consider(Err(reason)),
-                    None => break,
-                };
-                if let Some(found) = found {
-                    return found;
-                }
-            }
+            Err(error) => _ = first_error.get_or_insert(error),
         }
     }
-    Err(unknown(file, first_reason.as_deref().unwrap_or("it has no items")))
+    Err(FileError::unknown(file, one_line(&first_error.unwrap_or("it has no items".into()).to_string())))
 }
 
-/// The format of one item, or that the file is no run file; else why the item says nothing.
-fn name(bytes: &[u8], file: &str) -> Result<Result<&'static Format, FileError>, String> {
-    let Some(fields) = field_names(bytes) else {
-        return Err(match serde_json::from_slice::<&RawValue>(bytes) {
-            Err(error) => format!("it is not JSON ({error})"),
-            Ok(_) => "its items are not objects".to_owned(),
-        });
+/// What one item reveals about its file.
+enum Identity {
+    Format(&'static Format),
+    /// A file of this description, which holds no runs.
+    SideFile(&'static str),
+}
+
+fn identify(bytes: &[u8]) -> Parsed<Identity> {
+    let Some(fields) = Fields::parse(bytes) else {
+        serde_json::from_slice::<&RawValue>(bytes).map_err(ItemError::NotJson)?;
+        return Err("its items are not objects".into());
     };
-    let names: BTreeSet<&str> = fields.keys().map(String::as_str).collect();
-    if let Some(format) = formats().iter().find(|format| match format.detect {
-        Detect::Fields(detect) => detect(&names),
-        Detect::Content(detect) => detect(&fields),
-        Detect::Lines(_) => false,
-    }) {
-        return Ok(Ok(format));
+    if let Some(format) = formats().iter().find(|it| matches!(it.detect, Detect::Fields(detect) if detect(&fields))) {
+        Ok(Identity::Format(format))
+    } else if let Some((_, what)) = SIDE_FILES.iter().find(|(marks, _)| fields.any(marks)) {
+        Ok(Identity::SideFile(what))
+    } else if is_label_table(&fields) {
+        Ok(Identity::SideFile("a table of labels; give it to --outcomes"))
+    } else if fields.0.is_empty() {
+        Err("not a known format: its items are empty".into())
+    } else {
+        Err(ItemError::UnknownFields(fields.0.into_keys().take(SHOWN_FIELDS).collect::<Vec<_>>().join(", ")))
     }
-    if let Some((_, what)) = SIDE_FILES.iter().find(|(marks, _)| marks.iter().any(|mark| names.contains(mark))) {
-        return Ok(Err(FileError::NotARunFile { file: file.to_owned(), what: (*what).to_owned() }));
-    }
-    let is_report = fields.len() == 1
-        && fields.values().filter_map(|row| field_names(row.get().as_bytes())).any(|row| row.contains_key("resolved"));
-    if is_report || is_label_row(&names) {
-        let what = "a table of labels; give it to --outcomes".to_owned();
-        return Ok(Err(FileError::NotARunFile { file: file.to_owned(), what }));
-    }
-    if names.is_empty() {
-        return Err("not a known format: its items are empty".to_owned());
-    }
-    let shown: Vec<&str> = names.into_iter().take(SHOWN_FIELDS).collect();
-    Err(one_line(&format!("not a known format: its fields are {}", shown.join(", "))))
 }
 
-/// A row of `outcomes.json`: an id and a verdict, and nothing of what was done.
-fn is_label_row(names: &BTreeSet<&str>) -> bool {
-    let id = ["instance_id", "task_id", "id"].iter().any(|name| names.contains(name));
-    let verdict = ["resolved", "success", "is_success", "passed"].iter().any(|name| names.contains(name));
-    let report = names.contains("resolved_ids");
-    (id && verdict && names.len() <= MAX_ROW_FIELDS) || report
-}
-
-/// The names of an object's fields, without decoding the fields; `None` when it is not an object.
-fn field_names(bytes: &[u8]) -> Option<Fields<'_>> {
-    serde_json::from_slice(bytes).ok()
+/// Whether an item is a SWE-bench report, or a row with an id and a verdict but no steps.
+fn is_label_table(fields: &Fields<'_>) -> bool {
+    let mut nested = fields.0.values().filter_map(|row| Fields::parse(row.get().as_bytes()));
+    let is_row = fields.any(&["instance_id", "task_id", "id"])
+        && fields.any(&["resolved", "success", "is_success", "passed"])
+        && fields.0.len() <= MAX_ROW_FIELDS;
+    is_row || fields.any(&["resolved_ids"]) || (fields.0.len() == 1 && nested.any(|row| row.any(&["resolved"])))
 }

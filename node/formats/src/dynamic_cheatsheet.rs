@@ -5,23 +5,17 @@
 //! brackets. The cheatsheet consists of `<memory_item><description>..</description><example>..</example></memory_item>`
 //! items. Each line revises it, so only the last version of each title is imported.
 
-use super::{
-    Detect, Format, Gives, Read, decode,
-    parts::{Gather, Parts, Told, first_sentence},
-    words::{join, words},
-};
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step, one_line};
-use serde::Deserialize;
-use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use super::{parts::first_sentence, prelude::*};
+use folklore_store::run::one_line;
+use std::collections::BTreeMap;
 
 pub(super) const FORMAT: Format = Format {
     name: "dynamic-cheatsheet",
     shape: "JSON lines of {input, target, steps[{generator_output}], final_answer, final_cheatsheet}; label by target",
     gives: Gives::Both,
     from_description: false,
-    detect: Detect::Fields(detect),
-    read: Read::Together(|_| Box::new(Sheets::default())),
+    detect: Detect::Fields(|item| item.all(&["input", "target", "steps", "final_answer"])),
+    read: Read::Grouped(|| Box::new(Sheets::default())),
 };
 
 /// Items kept until the file ends. A sheet holds a few dozen at a time.
@@ -36,7 +30,6 @@ struct Line {
     steps: Vec<Round>,
     #[serde(default)]
     final_answer: Value,
-    #[serde(default)]
     final_cheatsheet: Option<String>,
 }
 
@@ -46,10 +39,6 @@ struct Round {
     generator_output: Value,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    ["input", "target", "steps", "final_answer"].iter().all(|name| names.contains(name))
-}
-
 /// The items so far, by title, and the runs so far.
 #[derive(Default)]
 struct Sheets {
@@ -57,8 +46,8 @@ struct Sheets {
     lines: usize,
 }
 
-impl Gather for Sheets {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+impl Assembler for Sheets {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
         let line: Line = decode(bytes)?;
         self.lines += 1;
         let name = format!("run {}", self.lines);
@@ -67,9 +56,12 @@ impl Gather for Sheets {
                 self.items.insert(title, content);
             }
         }
-        let answer = words(&line.final_answer);
-        let mut steps: Vec<Step> =
-            line.steps.iter().map(|round| Step { think: words(&round.generator_output), ..Step::default() }).collect();
+        let answer = text_of(&line.final_answer);
+        let mut steps: Vec<Step> = line
+            .steps
+            .iter()
+            .map(|round| Step { think: text_of(&round.generator_output), ..Step::default() })
+            .collect();
         steps.retain(|step| !step.think.trim().is_empty());
         if !answer.trim().is_empty() {
             steps.push(Step { action: format!("respond: {}", answer.trim()), ..Step::default() });
@@ -77,29 +69,14 @@ impl Gather for Sheets {
         if steps.is_empty() {
             return Err("it has neither an output nor an answer".into());
         }
-        let target = words(&line.target);
-        let status = match (answer.trim(), target.trim()) {
-            (_, "") | ("" | "No final answer found", _) => RunStatus::Unknown,
-            (answer, target) if plain(answer) == plain(target) => RunStatus::Success,
-            _ => RunStatus::Failure,
+        let target = text_of(&line.target);
+        let success = match (answer.trim(), target.trim()) {
+            (_, "") | ("" | "No final answer found", _) => None,
+            (answer, target) => Some(plain(answer) == plain(target)),
         };
-        let judged = status != RunStatus::Unknown;
-        parts.run(
-            name,
-            Run {
-                task_key: Run::key_from_task(&line.input),
-                task: line.input,
-                agent: "Dynamic Cheatsheet".into(),
-                steps,
-                outcome: RunOutcome {
-                    status,
-                    judged_by: judged.then(|| "target".to_owned()),
-                    missing_answers: (status == RunStatus::Failure).then_some(target).into_iter().collect(),
-                    ..RunOutcome::default()
-                },
-                ..Run::default()
-            },
-        );
+        let missing_answers = (success == Some(false)).then_some(target).into_iter().collect();
+        let outcome = RunOutcome { missing_answers, ..judged(success, "target") };
+        parts.run(name, Run { agent: "Dynamic Cheatsheet".into(), outcome, ..new_run(line.input, steps) });
         Ok(())
     }
 
@@ -107,7 +84,12 @@ impl Gather for Sheets {
         for (title, content) in std::mem::take(&mut self.items) {
             parts.lesson(
                 format!("item {}", one_line(&title)),
-                Told { title: &title, content, tags: vec!["dynamic-cheatsheet".to_owned()], ..Told::default() },
+                RawLesson {
+                    title: &title,
+                    content,
+                    tags: vec!["dynamic-cheatsheet".to_owned()],
+                    ..RawLesson::default()
+                },
             );
         }
     }

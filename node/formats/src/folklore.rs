@@ -1,13 +1,8 @@
 //! Folklore's own bulk format, which `folklore export` writes: one lesson per line.
 
+use super::{IMPORTED, parts::Part, prelude::*};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, Outcome};
-use serde::Deserialize;
-use serde_json::{Map, Value};
-
-use super::{
-    Detect, Format, Gives, IMPORTED, Read, brief, decode,
-    parts::{Part, Parts},
-};
+use serde_json::Map;
 
 /// The `induced_by` of a lesson that was imported with its id. It is never merged into a similar lesson.
 pub const EXPORTED: &str = "exported";
@@ -17,7 +12,7 @@ pub(super) const FORMAT: Format = Format {
     shape: "JSON lines of {kind, title, content, applies_when, not_when, task, domain, tags}, as from 'folklore export'",
     gives: Gives::Lessons,
     from_description: false,
-    detect: Detect::Fields(|names| ["kind", "title", "content"].iter().all(|name| names.contains(name))),
+    detect: Detect::Fields(|item| item.all(&["kind", "title", "content"])),
     read: Read::Several(parse),
 };
 
@@ -40,7 +35,7 @@ struct LineEvidence {
     judged_by: String,
 }
 
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let mut object: Map<String, Value> = decode(bytes)?;
     object.retain(|_, value| !value.is_null());
     // Flattening keeps serde from rejecting unknown fields, and from naming the field of a type error.
@@ -52,10 +47,10 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
             | ("id" | "bank" | "state", Value::String(_))
             | ("evidence", Value::Object(_)) => {}
             ("tags", Value::Array(tags)) if tags.iter().all(Value::is_string) => {}
-            _ => return Err(format!("the field '{}' is unknown or has the wrong type", brief(name))),
+            _ => return Err(ItemError::BadField(name.clone())),
         }
     }
-    let line: LessonLine = serde_json::from_value(object.into()).map_err(|error| brief(&error.to_string()))?;
+    let line: LessonLine = serde_json::from_value(object.into()).map_err(ItemError::BadLesson)?;
     // Files from other tools may have ids of their own, which mean nothing here.
     let id = line.id.and_then(|id| id.parse::<LessonId>().ok());
     if id.is_some_and(|id| Lesson::new(line.fields.clone()).is_ok_and(|lesson| lesson.id() != id)) {

@@ -4,15 +4,10 @@
 //! Rewinds are ignored, because the rewound commands did run.
 
 use super::{
-    Detect, Format, Gives, Read,
-    chat::Chat,
-    decode,
-    parts::{Gather, Parts},
-    session::{SIDECHAIN, Sessions, coding_run},
+    prelude::*,
+    session::{SIDECHAIN, Sessions},
     steps::{user_text, without_untrusted_mark},
-    words::{field, list, string, words},
 };
-use serde_json::Value;
 use std::collections::{HashSet, VecDeque};
 
 pub(super) const FORMAT: Format = Format {
@@ -20,18 +15,14 @@ pub(super) const FORMAT: Format = Format {
     shape: "{sessionId, projectHash, messages[{type, content, toolCalls}]} or JSON lines, one run a session; no label",
     gives: Gives::Runs,
     from_description: true,
-    detect: Detect::Fields(|names| {
-        names.contains("sessionId") && (names.contains("projectHash") || names.contains("lastUpdated"))
-    }),
-    read: Read::Together(|_| {
-        let sessions = Sessions::new(coding_run);
-        Box::new(Recording { sessions, key: String::new(), recent: VecDeque::new(), seen: HashSet::new() })
-    }),
+    detect: Detect::Fields(|item| item.all(&["sessionId"]) && item.any(&["projectHash", "lastUpdated"])),
+    read: Read::Grouped(|| Box::new(Recording { sessions: Sessions::of_client(""), ..Recording::default() })),
 };
 
 /// Messages that are held back in case a later line replaces them.
 const MAX_RECENT: usize = 4;
 
+#[derive(Default)]
 struct Recording {
     sessions: Sessions,
     key: String,
@@ -40,8 +31,8 @@ struct Recording {
     seen: HashSet<String>,
 }
 
-impl Gather for Recording {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+impl Assembler for Recording {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
         let line: Value = decode(bytes)?;
         if let Some(id) = line["sessionId"].as_str() {
             let key = format!("session {id}{}", if line["kind"] == "subagent" { SIDECHAIN } else { "" });
@@ -66,10 +57,7 @@ impl Gather for Recording {
 
     fn end(&mut self, parts: &mut Parts) {
         self.drain_to(0, parts);
-        self.sessions.end(parts);
-        if parts.0.is_empty() {
-            parts.refuse("", "it holds no message of a user or the model");
-        }
+        self.sessions.end(parts, "it holds no message of a user or the model");
     }
 }
 
@@ -114,7 +102,7 @@ fn read_call(call: &Value, chat: &mut Chat) {
         return chat.refused(id);
     }
     let response = list(&call["result"]).iter().find_map(|part| part.pointer("/functionResponse/response"));
-    let output = words(response.map_or(&call["result"], |response| field(response, &["error", "output", "content"])));
+    let output = text_of(response.map_or(&call["result"], |response| field(response, &["error", "output", "content"])));
     let mut output = without_untrusted_mark(&output).to_owned();
     let has_header = output.starts_with("Output: ") || output.starts_with("Command: ");
     if name == "run_shell_command" && !has_header && output.contains("\nExit Code: ") {

@@ -5,24 +5,15 @@
 //! model, labelled by `is_correct`. The question text identifies the task in both files. An annotation such as
 //! `<<9*2=18>>` becomes a calculator call.
 
-use super::{
-    Detect, Format, Gives, Read,
-    arguments::call_text,
-    decode,
-    parts::{Parts, Told},
-};
-use folklore_protocol::lesson::LessonKind;
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
-use std::collections::BTreeSet;
+use super::{arguments::call_text, prelude::*};
+use serde_json::{Map, json};
 
 pub(super) const SOCRATIC: Format = Format {
     name: "gsm8k-socratic",
     shape: "JSON lines of {question, answer}, the answer in lines 'subquestion ** step' and '#### n'; procedures",
     gives: Gives::Lessons,
     from_description: false,
-    detect: Detect::Fields(|names| names.len() == 2 && names.contains("question") && names.contains("answer")),
+    detect: Detect::Fields(|item| item.0.len() == 2 && item.all(&["question", "answer"])),
     read: Read::Several(socratic),
 };
 
@@ -41,41 +32,38 @@ struct Pair {
     answer: String,
 }
 
-fn socratic(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn socratic(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let Pair { question, answer } = decode(bytes)?;
     let mut any = false;
-    for (at, line) in answer.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
-        if line.starts_with("####") {
-            continue;
-        }
+    for (at, line) in
+        answer.lines().enumerate().filter(|(_, line)| !line.trim().is_empty() && !line.starts_with("####"))
+    {
         let Some((subquestion, routine)) = line.split_once(" ** ") else {
             if any {
-                parts.refuse(format!("step {}", at + 1), "it is no 'subquestion ** step'");
+                parts.skip(format!("step {}", at + 1), "it is no 'subquestion ** step'");
             }
             continue;
         };
         any = true;
         let when = format!("In a problem like: {}", question.trim());
-        parts.lesson(
-            format!("step {}", at + 1),
-            Told {
-                kind: LessonKind::Procedure,
-                title: subquestion,
-                applies_when: &when,
-                content: routine.to_owned(),
-                task: subquestion,
-                domain: "math",
-                tags: vec!["gsm8k".to_owned()],
-                outcome: None,
-            },
-        );
+        let lesson = RawLesson {
+            kind: LessonKind::Procedure,
+            title: subquestion,
+            applies_when: &when,
+            content: routine.to_owned(),
+            task: subquestion,
+            domain: "math",
+            tags: vec!["gsm8k".to_owned()],
+            outcome: None,
+        };
+        parts.lesson(format!("step {}", at + 1), lesson);
     }
     if any { Ok(()) } else { Err("no line of its answer is 'subquestion ** step'".into()) }
 }
 
-fn is_solutions(names: &BTreeSet<&str>) -> bool {
-    let models = names.iter().any(|name| name.ends_with("_finetuning") || name.ends_with("_verification"));
-    names.contains("question") && names.contains("ground_truth") && models
+fn is_solutions(item: &Fields<'_>) -> bool {
+    let models = item.0.keys().any(|name| name.ends_with("_finetuning") || name.ends_with("_verification"));
+    item.all(&["question", "ground_truth"]) && models
 }
 
 #[derive(Deserialize)]
@@ -84,38 +72,17 @@ struct Solution {
     is_correct: Option<bool>,
 }
 
-fn solutions(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn solutions(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let row: Map<String, Value> = decode(bytes)?;
     let question = row.get("question").and_then(Value::as_str).ok_or("it has no question")?;
     for (model, value) in row.iter().filter(|(_, value)| value.get("solution").is_some()) {
-        let solution: Solution = match serde_json::from_value(value.clone()) {
-            Ok(solution) => solution,
-            Err(error) => {
-                parts.refuse(model.clone(), error.to_string());
-                continue;
-            }
-        };
-        let status = match solution.is_correct {
-            Some(true) => RunStatus::Success,
-            Some(false) => RunStatus::Failure,
-            None => RunStatus::Unknown,
-        };
-        parts.run(
-            model.clone(),
-            Run {
-                task_key: Run::key_from_task(question),
-                task: question.to_owned(),
-                domain: "math".into(),
-                agent: model.clone(),
-                steps: solution.solution.lines().flat_map(steps).collect(),
-                outcome: RunOutcome {
-                    status,
-                    judged_by: solution.is_correct.map(|_| "gsm8k is_correct".to_owned()),
-                    ..RunOutcome::default()
-                },
-                ..Run::default()
-            },
-        );
+        let run = Solution::deserialize(value).map(|Solution { solution, is_correct }| Run {
+            domain: "math".into(),
+            agent: model.clone(),
+            outcome: judged(is_correct, "gsm8k is_correct"),
+            ..new_run(question.to_owned(), solution.lines().flat_map(steps).collect())
+        });
+        parts.add(model, run.map_err(ItemError::Json));
     }
     Ok(())
 }
@@ -158,7 +125,7 @@ mod tests {
         assert_eq!((name.as_str(), fields.kind, fields.task.as_str()), ("step 2", LessonKind::Procedure, "How much?"));
         assert_eq!((fields.content.as_str(), evidence.induced_by.as_str()), ("13 * 2 = <<13*2=26>>26", "imported"));
         let plain = br#"{"question":"Capital of France?","answer":"Paris"}"#;
-        assert!(socratic(plain, "", &mut parts).unwrap_err().contains("subquestion ** step"));
+        assert!(socratic(plain, "", &mut parts).unwrap_err().to_string().contains("subquestion ** step"));
     }
 
     #[test]
@@ -173,6 +140,6 @@ mod tests {
             (run.steps[0].action.as_str(), run.steps[0].observation.as_str()),
             ("calculate {\"expression\":\"3+4\"}", "7")
         );
-        assert!(matches!(&parts.0[0], (name, Part::Refused(_)) if name == "175b_verification"));
+        assert!(matches!(&parts.0[0], (name, Part::Skipped(_)) if name == "175b_verification"));
     }
 }

@@ -2,9 +2,10 @@
 //! hold the verifier's verdict.
 
 use super::{
+    error::{ItemError, Parsed},
     input::Source,
-    outcomes::from_reward,
-    words::{list, string},
+    value::{list, string},
+    verdict::rewarded,
 };
 use folklore_store::{
     learn::failing_tests_reason,
@@ -48,25 +49,20 @@ pub(super) struct Trial {
 
 impl Trial {
     /// Reads the results that belong to `source`, if it is a trial's trajectory.
-    pub(super) fn of(source: &mut dyn Source) -> Result<Option<Self>, String> {
+    pub(super) fn of(source: &mut dyn Source) -> Parsed<Option<Self>> {
         let Some(dir) = source.path().ancestors().nth(2).filter(|_| source.path().ends_with(TRAJECTORY)) else {
             return Ok(None);
         };
         let dir = dir.to_owned();
-        let [result, text, json, tests] = RESULTS.map(|name| {
-            source.json(&dir.join(name)).map_err(|error| format!("cannot read its trial's {name}: {error}"))
-        });
+        let [result, text, json, tests] =
+            RESULTS.map(|name| source.json(&dir.join(name)).map_err(|error| ItemError::TrialFile(name, error)));
         // Verifiers are scripts that may leave anything behind, so only `result.json` has to be valid.
         let (result, [text, json, tests]) = (result?, [text, json, tests].map(Result::unwrap_or_default));
         let rewards = [&result["verifier_result"]["rewards"], &text, &json];
         let failed = list(&tests["results"]["tests"]).iter().filter(|test| test["status"] == "failed");
-        let outcome = rewards.into_iter().find_map(reward).and_then(from_reward).map(|(status, milli)| RunOutcome {
-            status,
-            reward_milli: Some(milli),
-            judged_by: Some("harbor verifier".into()),
-            reason: failing_tests_reason(failed.map(|test| string(test, &["name"]))),
-            ..RunOutcome::default()
-        });
+        let reason = failing_tests_reason(failed.map(|test| string(test, &["name"])));
+        let outcome = rewarded(rewards.into_iter().find_map(reward), "harbor verifier");
+        let outcome = outcome.map(|outcome| RunOutcome { reason, ..outcome });
         let folder = dir.file_name().and_then(|name| Some(name.to_str()?.rsplit_once("__")?.0));
         Ok(Some(Self { task: result["task_name"].as_str().or(folder).unwrap_or_default().to_owned(), outcome }))
     }

@@ -1,7 +1,10 @@
 //! Opens input as a stream of UTF-8, undoing compression and UTF-16.
 
 use super::{BUFFER_BYTES, MAX_VALUE_BYTES, decode};
-use crate::json::{mended, strip_bom};
+use crate::{
+    error::{ArchiveError, ItemError},
+    json::{repair_surrogates, strip_bom},
+};
 use encoding_rs::{Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
 use serde_json::Value;
@@ -134,13 +137,13 @@ impl Read for Counted<'_> {
 pub(super) fn read_item(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if input.take(MAX_VALUE_BYTES as u64 + 1).read_to_end(&mut bytes)? > MAX_VALUE_BYTES {
-        return Err(io::Error::other(format!("longer than {} MiB", MAX_VALUE_BYTES >> 20)));
+        return Err(io::Error::other(ItemError::TooLong(MAX_VALUE_BYTES)));
     }
     Ok(bytes)
 }
 
 pub(super) fn read_json(input: impl Read) -> io::Result<Value> {
-    decode(&mended(strip_bom(&read_item(input)?))).map_err(io::Error::other)
+    decode(&repair_surrogates(strip_bom(&read_item(input)?))).map_err(io::Error::other)
 }
 
 /// Decompresses a file once before it is imported. Checksums come last, and lessons from altered data could not be
@@ -156,18 +159,18 @@ impl Verifier {
     }
 
     /// Reads one stream to its end. All streams of an archive share the limit.
-    pub(super) fn verify(&mut self, stream: impl Read) -> Result<(), String> {
+    pub(super) fn verify(&mut self, stream: impl Read) -> Result<(), ArchiveError> {
         let mut stream = stream.take(self.limit.saturating_sub(self.expanded).saturating_add(1));
         self.expanded += io::copy(&mut stream, &mut io::sink()).map_err(damaged)?;
         if self.expanded > self.limit {
-            return Err(format!("it expands to more than the limit of {} MiB; unpack it first", self.limit >> 20));
+            return Err(ArchiveError::TooLarge(self.limit));
         }
         Ok(())
     }
 }
 
-pub(super) fn damaged(error: impl std::fmt::Display) -> String {
-    format!("the archive is truncated, damaged or unsupported ({error}); nothing was imported from it: get a new copy")
+pub(super) fn damaged(error: impl std::error::Error + Send + Sync + 'static) -> ArchiveError {
+    ArchiveError::Damaged(error.into())
 }
 
 /// A binary format that is not read, with the remedy.

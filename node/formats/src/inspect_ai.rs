@@ -5,26 +5,16 @@
 //! from 0 to 1), unless scorers disagree. References to `attachments` are inlined. A zipped `.eval` log has the header
 //! and each sample in files of their own.
 
-use super::{
-    Detect, Format, Gives, Read,
-    chat::Chat,
-    decode,
-    outcomes::from_reward,
-    parts::Parts,
-    words::{id, words},
-};
-use crate::json::mended;
-use folklore_store::run::{Run, RunOutcome, RunStatus};
-use serde::Deserialize;
-use serde_json::{Map, Value, value::RawValue};
-use std::collections::{BTreeMap, BTreeSet};
+use super::{json::repair_surrogates, prelude::*, verdict::from_reward};
+use serde_json::{Map, value::RawValue};
+use std::collections::BTreeMap;
 
 pub(super) const FORMAT: Format = Format {
     name: "inspect",
     shape: "{version, status, eval{task, model}, samples[{id, epoch, input, messages, scores}]}, or a .eval log; a run a sample",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["eval"]) && item.any(&["samples", "plan", "results", "stats"])),
     read: Read::Several(parse),
 };
 
@@ -39,11 +29,10 @@ struct Log<'a> {
     samples: Option<Vec<&'a RawValue>>,
 }
 
-#[derive(Deserialize, Default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub(super) struct Eval {
-    #[serde(default)]
     task: String,
-    #[serde(default)]
     model: String,
 }
 
@@ -53,42 +42,32 @@ impl Eval {
         Self::deserialize(header.get("eval")?).ok()
     }
 
-    pub(super) fn sample(&self, bytes: &[u8]) -> Result<Run, String> {
-        read(decode(&mended(bytes))?, self)
+    pub(super) fn sample(&self, bytes: &[u8]) -> Parsed<Run> {
+        read(decode(&repair_surrogates(bytes))?, self)
     }
 }
 
 #[derive(Deserialize)]
 struct Sample {
     id: Value,
-    #[serde(default)]
     epoch: Option<u32>,
     #[serde(default)]
     input: Value,
     messages: Vec<Value>,
-    #[serde(default)]
     scores: Option<BTreeMap<String, Score>>,
-    #[serde(default)]
     score: Option<Score>,
-    #[serde(default)]
     attachments: Option<Map<String, Value>>,
-    #[serde(default)]
     error: Option<Value>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Score {
-    #[serde(default)]
     value: Value,
-    #[serde(default)]
     explanation: Option<String>,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("eval") && ["samples", "plan", "results", "stats"].iter().any(|name| names.contains(name))
-}
-
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let log: Log<'_> = decode(bytes)?;
     let samples = log.samples.unwrap_or_default();
     if samples.is_empty() {
@@ -100,42 +79,37 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
     Ok(())
 }
 
-fn read(mut sample: Sample, eval: &Eval) -> Result<Run, String> {
+fn read(mut sample: Sample, eval: &Eval) -> Parsed<Run> {
     let sample_id = id(&sample.id).ok_or("its id is neither a text nor a number")?;
     let attachments = sample.attachments.take().unwrap_or_default();
     let mut chat = Chat::default();
     for message in &mut sample.messages {
-        put_back(message, &attachments, 0);
+        inline_attachments(message, &attachments, 0);
         chat.message(message);
     }
-    let (told, steps) = chat.finish();
+    let (first_message, steps) = chat.finish();
     if steps.is_empty() {
         let error = sample.error.as_ref().map(failure).unwrap_or_default();
-        return Err(format!(
-            "the model said and did nothing in it{}",
-            if error.is_empty() { error } else { format!(": {error}") }
-        ));
+        let reason = "the model said and did nothing in it";
+        return Err(if error.is_empty() { reason.into() } else { ItemError::Aborted(reason, error) });
     }
-    put_back(&mut sample.input, &attachments, 0);
+    inline_attachments(&mut sample.input, &attachments, 0);
     let asked = match &sample.input {
         Value::String(text) => text.clone(),
         Value::Array(messages) => {
             let user = messages.iter().filter(|m| m.get("role").and_then(Value::as_str) == Some("user"));
-            user.filter_map(|message| message.get("content")).map(words).collect::<Vec<_>>().join("\n")
+            user.filter_map(|message| message.get("content")).map(text_of).collect::<Vec<_>>().join("\n")
         }
         _ => String::new(),
     };
-    let mut outcome = outcome(sample.scores.unwrap_or_default(), sample.score);
-    if let Some(error) = &sample.error {
-        // What was cut short by the harness judges nothing.
-        outcome = RunOutcome {
-            reason: Some(format!("the sample ended with an error: {}", failure(error))),
-            ..RunOutcome::default()
-        };
-    }
+    let outcome = match &sample.error {
+        // The score of a sample that the harness cut short says nothing.
+        Some(error) => unlabelled(Some(format!("the sample ended with an error: {}", failure(error)))),
+        None => outcome(sample.scores.unwrap_or_default(), sample.score),
+    };
     Ok(Run {
         task_key: format!("inspect/{}/{sample_id}", eval.task),
-        task: if asked.trim().is_empty() { told } else { asked },
+        task: if asked.trim().is_empty() { first_message } else { asked },
         domain: eval.task.clone(),
         agent: eval.model.clone(),
         attempt: sample.epoch,
@@ -146,7 +120,7 @@ fn read(mut sample: Sample, eval: &Eval) -> Result<Run, String> {
 }
 
 fn failure(error: &Value) -> String {
-    error.get("message").map_or_else(|| words(error), words)
+    error.get("message").map_or_else(|| text_of(error), text_of)
 }
 
 fn outcome(scores: BTreeMap<String, Score>, only: Option<Score>) -> RunOutcome {
@@ -155,8 +129,7 @@ fn outcome(scores: BTreeMap<String, Score>, only: Option<Score>) -> RunOutcome {
         scores.filter_map(|(name, score)| Some((name, verdict(&score.value)?, score.explanation))).collect();
     let Some((name, (status, reward_milli), why)) = judged.first() else { return RunOutcome::default() };
     if let Some((other, ..)) = judged.iter().find(|(_, (other, _), _)| other != status) {
-        let reason = Some(format!("the scorers {name} and {other} disagree"));
-        return RunOutcome { reason, ..RunOutcome::default() };
+        return unlabelled(Some(format!("the scorers {name} and {other} disagree")));
     }
     RunOutcome {
         status: *status,
@@ -183,7 +156,7 @@ fn verdict(value: &Value) -> Option<(RunStatus, Option<i32>)> {
 }
 
 /// Puts long texts back where a reference to them stands.
-fn put_back(value: &mut Value, attachments: &Map<String, Value>, depth: usize) {
+fn inline_attachments(value: &mut Value, attachments: &Map<String, Value>, depth: usize) {
     const MAX_DEPTH: usize = 16;
     match value {
         Value::String(text) => {
@@ -192,10 +165,10 @@ fn put_back(value: &mut Value, attachments: &Map<String, Value>, depth: usize) {
             }
         }
         Value::Array(list) if depth < MAX_DEPTH => {
-            list.iter_mut().for_each(|one| put_back(one, attachments, depth + 1))
+            list.iter_mut().for_each(|one| inline_attachments(one, attachments, depth + 1))
         }
         Value::Object(map) if depth < MAX_DEPTH => {
-            map.values_mut().for_each(|one| put_back(one, attachments, depth + 1));
+            map.values_mut().for_each(|one| inline_attachments(one, attachments, depth + 1));
         }
         _ => {}
     }
@@ -226,7 +199,7 @@ mod tests {
         let runs: Vec<&Run> =
             parts.0.iter().filter_map(|(_, p)| if let Part::Run(run) = p { Some(&**run) } else { None }).collect();
         let refused: Vec<&str> =
-            parts.0.iter().filter(|(_, p)| matches!(p, Part::Refused(_))).map(|(name, _)| name.as_str()).collect();
+            parts.0.iter().filter(|(_, p)| matches!(p, Part::Skipped(_))).map(|(name, _)| name.as_str()).collect();
         assert_eq!(refused, ["sample 2", "sample 6"]);
         let statuses: Vec<_> = runs.iter().map(|run| run.outcome.status).collect();
         use RunStatus::{Failure, Success, Unknown};
@@ -237,6 +210,11 @@ mod tests {
         );
         assert_eq!((runs[0].steps[0].action.as_str(), runs[0].steps[0].observation.as_str()), ("ls", "a.py"));
         assert!(runs[2].outcome.reason.as_ref().unwrap().contains("disagree"));
-        assert!(parse(br#"{"eval":{"task":"t"},"plan":{}}"#, "", &mut parts).unwrap_err().contains("no samples"));
+        assert!(
+            parse(br#"{"eval":{"task":"t"},"plan":{}}"#, "", &mut parts)
+                .unwrap_err()
+                .to_string()
+                .contains("no samples")
+        );
     }
 }

@@ -19,10 +19,10 @@ pub fn same_name(a: &str, b: &str) -> bool {
     a.eq(b)
 }
 
-/// Reads a value. A mark in front of it is passed over, and half a character (see [`mended`]) does not make the rest unreadable.
+/// Reads a value. A mark in front of it is passed over, and half a character (see [`repair_surrogates`]) does not make the rest unreadable.
 pub fn read<T: DeserializeOwned>(json: &[u8]) -> Result<T, serde_json::Error> {
     let json = strip_bom(json);
-    serde_json::from_slice(json).or_else(|error| match mended(json) {
+    serde_json::from_slice(json).or_else(|error| match repair_surrogates(json) {
         Cow::Owned(json) => serde_json::from_slice(&json),
         Cow::Borrowed(_) => Err(error),
     })
@@ -30,7 +30,7 @@ pub fn read<T: DeserializeOwned>(json: &[u8]) -> Result<T, serde_json::Error> {
 
 /// The text with U+FFFD in place of each escape such as `\ud83d` that lacks its other half. JavaScript writes those when a text was
 /// cut inside a character; they name no character, and a strict reader refuses the whole text for one.
-pub(crate) fn mended(json: &[u8]) -> Cow<'_, [u8]> {
+pub(crate) fn repair_surrogates(json: &[u8]) -> Cow<'_, [u8]> {
     let mut out = Cow::Borrowed(json);
     let mut at = 0;
     while let Some(found) = json.get(at..).and_then(|rest| rest.iter().position(|byte| *byte == b'\\')) {
@@ -91,6 +91,6 @@ mod tests {
         for json in [r#""\ud83d"#, r#""\ud8"#, r#""\uzzzz""#, r#""\"#, r"\ud83d", ""] {
             assert!(read::<String>(json.as_bytes()).is_err(), "{json}");
         }
-        assert!(matches!(mended(br#"{"a":"\n\u00e9\ud83d\ude00"}"#), Cow::Borrowed(_)));
+        assert!(matches!(repair_surrogates(br#"{"a":"\n\u00e9\ud83d\ude00"}"#), Cow::Borrowed(_)));
     }
 }

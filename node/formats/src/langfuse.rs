@@ -8,17 +8,7 @@
 //! A score is used as a label only if its name denotes success and it came from a person or the traced program. Scores
 //! from Langfuse's model judges are ignored.
 
-use super::{
-    Detect, Format, Gives, Read,
-    chat::{Chat, Role},
-    decode,
-    outcomes::from_reward,
-    steps::Status,
-    words::{unwrapped, words},
-};
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use serde_json::Value;
+use super::{chat::Role, prelude::*, steps::Status};
 use std::collections::BTreeSet;
 
 pub(super) const FORMAT: Format = Format {
@@ -26,7 +16,7 @@ pub(super) const FORMAT: Format = Format {
     shape: "{trace{name, input, scores}, observations[{type, name, startTime, input, output}]}, one document a run",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["observations"]) && item.any(&["trace", "scores", "projectId"])),
     read: Read::Run(parse),
 };
 
@@ -43,32 +33,23 @@ struct Document {
     rest: serde_json::Map<String, Value>,
 }
 
-#[derive(Deserialize, Default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub(super) struct Observation {
-    #[serde(default, rename = "type")]
+    #[serde(rename = "type")]
     pub kind: String,
-    #[serde(default)]
     pub name: Option<String>,
-    #[serde(default, rename = "startTime")]
+    #[serde(rename = "startTime")]
     pub start: String,
-    #[serde(default)]
     pub input: Value,
-    #[serde(default)]
     pub output: Value,
-    #[serde(default)]
     pub model: Option<String>,
-    #[serde(default)]
     pub level: Option<String>,
-    #[serde(default, rename = "statusMessage")]
+    #[serde(rename = "statusMessage")]
     pub status: Option<String>,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("observations")
-        && (names.contains("trace") || names.contains("scores") || names.contains("projectId"))
-}
-
-fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
+fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     let document: Document = decode(bytes)?;
     let rest = Value::Object(document.rest);
     let trace = if document.trace.is_object() { &document.trace } else { &rest };
@@ -79,27 +60,24 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
 }
 
 /// Reconstructs a trace's run from its observations, which are in time order.
-pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Result<Run, String> {
+pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Parsed<Run> {
     let (by_order, by_history) = (in_order(observations), longest_history(observations));
     let acts = |steps: &[Step]| steps.iter().filter(|step| !step.action.is_empty()).count();
-    let (mut task, steps) = match acts(&by_order.1) >= acts(&by_history.1) {
-        true => by_order,
-        false => by_history,
-    };
+    let (mut task, steps) = if acts(&by_order.1) >= acts(&by_history.1) { by_order } else { by_history };
     if steps.is_empty() {
-        return Err(format!("none of its {} observations keeps a message or a tool call", observations.len()));
+        return Err(ItemError::EmptyObservations(observations.len()));
     }
     if task.trim().is_empty() {
         task = asked(trace.get("input").unwrap_or(&Value::Null));
     }
     let model = observations.iter().filter_map(|one| one.model.clone()).find(|model| !model.is_empty());
-    let agent = model.unwrap_or_else(|| trace.get("name").map(words).unwrap_or_default());
+    let agent = model.unwrap_or_else(|| trace.get("name").map(text_of).unwrap_or_default());
     let failed = observations.iter().rev().find(|one| one.level.as_deref() == Some("ERROR"));
     let mut outcome = outcome(trace);
     if outcome.reason.is_none() {
         outcome.reason = failed.and_then(|one| one.status.clone()).map(|why| format!("an observation failed: {why}"));
     }
-    Ok(Run { task_key: Run::key_from_task(&task), task, agent, steps, outcome, ..Run::default() })
+    Ok(Run { agent, outcome, ..new_run(task, steps) })
 }
 
 fn outcome(trace: &Value) -> RunOutcome {
@@ -109,16 +87,10 @@ fn outcome(trace: &Value) -> RunOutcome {
         if !is_verdict || text("source") == "EVAL" {
             continue;
         }
-        let value = score.get("value").and_then(Value::as_f64);
-        if let Some((status, reward_milli)) = value.and_then(from_reward) {
-            let is_number = text("dataType") == "NUMERIC";
-            return RunOutcome {
-                status,
-                reward_milli: is_number.then_some(reward_milli),
-                judged_by: Some(format!("langfuse score {}", text("name"))),
-                reason: Some(text("comment").to_owned()).filter(|_| status != RunStatus::Success),
-                ..RunOutcome::default()
-            };
+        if let Some(outcome) = rewarded(score["value"].as_f64(), &format!("langfuse score {}", text("name"))) {
+            let reward_milli = outcome.reward_milli.filter(|_| text("dataType") == "NUMERIC");
+            let reason = Some(text("comment").to_owned()).filter(|_| outcome.status != RunStatus::Success);
+            return RunOutcome { reward_milli, reason, ..outcome };
         }
     }
     RunOutcome::default()
@@ -148,13 +120,13 @@ fn asked(input: &Value) -> String {
 /// Generations and tools in the order in which they began.
 fn in_order(observations: &[Observation]) -> (String, Vec<Step>) {
     let mut chat = Chat::default();
-    let mut told = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     for one in observations {
         let name = one.name.as_deref().unwrap_or_default();
         let tool = name.strip_prefix("tool.").unwrap_or(name);
         if one.kind == "GENERATION" {
             for message in messages(&unwrapped(&one.input)) {
-                if Role::of(&message) == Some(Role::User) && told.insert(message.to_string()) {
+                if Role::of(&message) == Some(Role::User) && seen.insert(message.to_string()) {
                     chat.message(&message);
                 }
             }
@@ -162,7 +134,7 @@ fn in_order(observations: &[Observation]) -> (String, Vec<Step>) {
         } else if one.kind == "TOOL" || name.starts_with("tool.") && !one.output.is_null() || chat.waits_for(tool) {
             let given = unwrapped(&one.input);
             let given = given.get("input").filter(|inner| inner.is_object()).unwrap_or(&given).clone();
-            let mut result = words(&unwrapped(&one.output));
+            let mut result = text_of(&unwrapped(&one.output));
             if one.level.as_deref() == Some("ERROR") {
                 result = format!("Error: {}\n{result}", one.status.as_deref().unwrap_or("no message"));
                 result = Status::Exited(1).mark(&result);
@@ -199,15 +171,11 @@ fn answer(output: &Value, chat: &mut Chat) {
     // An answer of the Responses API, or a choice of the completions API, has its messages inside.
     let inside = ["output", "messages", "choices"].iter().find_map(|name| output.get(*name)?.as_array());
     match (inside, output) {
-        (Some(items), _) => {
-            for item in items {
-                chat.message(item.get("message").unwrap_or(item));
-            }
-        }
+        (Some(items), _) => items.iter().for_each(|item| _ = chat.message(item.get("message").unwrap_or(item))),
         (None, Value::Null) => {}
         (None, output) => {
             if !chat.message(output) {
-                chat.say(&words(output));
+                chat.say(&text_of(output));
             }
         }
     }
@@ -218,7 +186,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn read(document: &Value) -> Result<Run, String> {
+    fn read(document: &Value) -> Parsed<Run> {
         parse(document.to_string().as_bytes(), "")
     }
 
@@ -247,6 +215,6 @@ mod tests {
         let run = read(&document).unwrap();
         assert_eq!((run.outcome.status, run.outcome.reward_milli, run.task.as_str()), (RunStatus::Success, None, "q"));
         document["observations"] = json!([{"type": "SPAN", "startTime": "1"}]);
-        assert!(read(&document).unwrap_err().contains("none of its 1 observations"));
+        assert!(read(&document).unwrap_err().to_string().contains("none of its 1 observations"));
     }
 }

@@ -4,30 +4,26 @@
 //! A trace becomes one unlabelled run, reconstructed like a Langfuse trace.
 
 use super::{
-    Detect, Format, Gives, Read,
     chat::body,
-    decode,
     langfuse::{self, Observation},
-    parts::{Gather, Parts},
+    prelude::*,
     traces::{Traces, decoded_bytes},
-    words::{field, string, unwrapped},
 };
-use folklore_store::run::Run;
-use serde_json::{Value, json};
+use serde_json::json;
 
 pub(super) const FORMAT: Format = Format {
     name: "langsmith",
     shape: "{id, trace_id, dotted_order, run_type, inputs, outputs}, an array or one a line; one run a trace; no label",
     gives: Gives::Runs,
     from_description: true,
-    detect: Detect::Fields(|names| names.contains("run_type") && names.contains("inputs")),
-    read: Read::Together(|_| Box::new(Export(Traces::new(to_run)))),
+    detect: Detect::Fields(|item| item.all(&["run_type", "inputs"])),
+    read: Read::Grouped(|| Box::new(Export(Traces::new(to_run)))),
 };
 
 struct Export(Traces<Value>);
 
-impl Gather for Export {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+impl Assembler for Export {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
         let span: Value = decode(bytes)?;
         span["run_type"].as_str().ok_or("it has no run_type")?;
         let trace = string(&span, &["trace_id", "parent_run_id", "id"]).to_owned();
@@ -46,7 +42,7 @@ impl Gather for Export {
     }
 }
 
-fn to_run(mut spans: Vec<Value>) -> Result<Run, String> {
+fn to_run(mut spans: Vec<Value>) -> Parsed<Run> {
     // Segments are compared by length first, so that plain numbers sort like the usual timestamps.
     spans.sort_by_cached_key(|span| {
         let path = string(span, &["dotted_order"]).split('.').map(|part| (part.len(), part.to_owned()));

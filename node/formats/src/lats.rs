@@ -5,17 +5,14 @@
 //! they ended on the first attempt, which the file does not record. The steps are the implementations with their test
 //! feedback. Reflections are placed between them, as they cannot be matched to individual implementations.
 
-use super::{Detect, Format, Gives, Read, decode, words::programming_task};
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use std::collections::BTreeSet;
+use super::{prelude::*, value::programming_task};
 
 pub(super) const FORMAT: Format = Format {
     name: "lats",
     shape: "JSON lines of {name, prompt, implementations, test_feedback, reflections, is_solved, acc}",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["name", "prompt"]) && item.any(&["implementations", "acc"])),
     read: Read::Run(parse),
 };
 
@@ -35,21 +32,15 @@ struct Row {
     test_feedback: Vec<String>,
     #[serde(default)]
     reflections: Vec<String>,
-    #[serde(default)]
     solution: Option<String>,
-    #[serde(default)]
     is_solved: Option<bool>,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("name") && names.contains("prompt") && (names.contains("implementations") || names.contains("acc"))
-}
-
-fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
+fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     let row: Row = decode(bytes)?;
-    let Some(solved) = row.is_solved else {
-        return Err(format!("{} has no is_solved: it ended at the first try, which the file does not keep", row.name));
-    };
+    if row.is_solved.is_none() {
+        return Err(ItemError::Unsolved(row.name));
+    }
     let mut feedback = row.test_feedback.into_iter();
     let mut attempts: Vec<Step> = row
         .implementations
@@ -59,14 +50,14 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
     if let Some(solution) = row.solution.filter(|code| !attempts.iter().any(|step| step.action == *code)) {
         attempts.push(Step { action: solution, ..Step::default() });
     }
-    let mut told: Vec<&str> = Vec::new();
+    let mut distinct: Vec<&str> = Vec::new();
     for reflection in row.reflections.iter().map(|text| text.trim()) {
-        if !reflection.is_empty() && reflection != PLACEHOLDER && !told.contains(&reflection) {
-            told.push(reflection);
+        if !reflection.is_empty() && reflection != PLACEHOLDER && !distinct.contains(&reflection) {
+            distinct.push(reflection);
         }
     }
-    let more = told.len().saturating_sub(MAX_REFLECTIONS);
-    let thoughts = told.into_iter().take(MAX_REFLECTIONS);
+    let more = distinct.len().saturating_sub(MAX_REFLECTIONS);
+    let thoughts = distinct.into_iter().take(MAX_REFLECTIONS);
     let mut thoughts: Vec<Step> = thoughts.map(|text| Step { think: text.to_owned(), ..Step::default() }).collect();
     if more > 0 {
         thoughts.push(Step { observation: format!("[… {more} reflections elided …]"), ..Step::default() });
@@ -74,7 +65,7 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
     let last = attempts.pop();
     let steps: Vec<Step> = attempts.into_iter().chain(thoughts).chain(last).collect();
     if steps.is_empty() {
-        return Err(format!("{} has no implementations", row.name));
+        return Err(ItemError::NoImplementations(row.name));
     }
     Ok(Run {
         task_key: row.name,
@@ -82,11 +73,7 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         domain: "coding".into(),
         agent: "LATS".into(),
         steps,
-        outcome: RunOutcome {
-            status: if solved { RunStatus::Success } else { RunStatus::Failure },
-            judged_by: Some("lats is_solved".into()),
-            ..RunOutcome::default()
-        },
+        outcome: judged(row.is_solved, "lats is_solved"),
         ..Run::default()
     })
 }
@@ -97,7 +84,7 @@ mod tests {
 
     #[test]
     fn the_running_rate_is_no_label() {
-        let error = parse(br#"{"name":"h/1","prompt":"p","acc":1.0}"#, "").unwrap_err();
+        let error = parse(br#"{"name":"h/1","prompt":"p","acc":1.0}"#, "").unwrap_err().to_string();
         assert!(error.contains("h/1 has no is_solved"), "{error}");
         let run = parse(
             br#"{"name":"h/1","prompt":"p","acc":1.0,"is_solved":false,"implementations":["a","b"],"test_feedback":["bad","worse"],

@@ -5,12 +5,7 @@
 //! the prompt's path plus the action. A search with no terminal action yields its last branch as an unlabelled run. The
 //! model's value estimates (`VALUES`) are not labels.
 
-use super::{
-    Detect, Format, Gives, Read,
-    parts::{Gather, Parts},
-    words::{Bounded, join},
-};
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
+use super::{prelude::*, value::BoundedText};
 
 pub(super) const FORMAT: Format = Format {
     name: "lats-log",
@@ -18,7 +13,7 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Lines(detect),
-    read: Read::Text(|_| Box::new(Log::default())),
+    read: Read::Text(|| Box::new(Log::default())),
 };
 
 /// Runs that may end at one state. A search tries ten moves there at most; each run has the whole path in it.
@@ -40,7 +35,7 @@ fn message(line: &str) -> Option<&str> {
 #[derive(Default)]
 struct Log {
     /// What is being said.
-    entry: Bounded,
+    entry: BoundedText,
     /// The search under way, from 1.
     search: usize,
     /// Runs that it ended.
@@ -56,10 +51,9 @@ struct Log {
     reward: Option<f64>,
 }
 
-impl Gather for Log {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
-        let line = std::str::from_utf8(bytes).map_err(|error| format!("not UTF-8 at byte {}", error.valid_up_to()))?;
-        let line = line.trim_end_matches('\r');
+impl Assembler for Log {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
+        let line = std::str::from_utf8(bytes)?.trim_end_matches('\r');
         let words = message(line);
         if words.is_some() {
             self.flush(parts);
@@ -125,21 +119,14 @@ impl Log {
         if self.runs == 0 && moved {
             parts.run(name, self.run(tried, RunOutcome::default()));
         } else if self.runs == 0 && self.search > 0 {
-            parts.refuse(name, "the search ended before its first move");
+            parts.skip(name, "the search ended before its first move");
         }
         *self = Self { search: self.search, ..Self::default() };
     }
 
     fn run(&self, last: Option<Step>, outcome: RunOutcome) -> Run {
-        Run {
-            task_key: Run::key_from_task(&self.task),
-            task: self.task.clone(),
-            domain: "webshop".into(),
-            agent: "LATS".into(),
-            steps: self.path.iter().cloned().chain(last).collect(),
-            outcome,
-            ..Run::default()
-        }
+        let steps = self.path.iter().cloned().chain(last).collect();
+        Run { domain: "webshop".into(), agent: "LATS".into(), outcome, ..new_run(self.task.clone(), steps) }
     }
 }
 
@@ -233,6 +220,8 @@ mod tests {
     #[test]
     fn a_search_without_a_move_is_named() {
         let parts = read(&format!("{START}{FIRST}{START}"));
-        assert!(matches!(&parts[0], (name, Part::Refused(why)) if name == "search 1" && why.contains("first move")));
+        assert!(
+            matches!(&parts[0], (name, Part::Skipped(why)) if name == "search 1" && why.to_string().contains("first move"))
+        );
     }
 }

@@ -21,6 +21,7 @@ pub mod codex;
 mod cq;
 mod detect;
 mod dynamic_cheatsheet;
+mod error;
 mod folklore;
 #[doc(hidden)]
 pub mod gemini_cli;
@@ -44,6 +45,7 @@ mod otlp;
 pub mod outcomes;
 mod parts;
 mod playbook;
+mod prelude;
 mod reader;
 mod reasoning_bank;
 mod reflexion;
@@ -57,28 +59,30 @@ mod swe_agent;
 mod tau2;
 mod tau_bench;
 mod traces;
+mod value;
+mod verdict;
 mod walk;
 mod who_and_when;
-mod words;
 mod workflow;
 mod zip_archive;
 
+pub use error::FileError;
 pub use notes::{ImportNote, ImportNotes, NoteKind};
 pub use outcomes::{Outcomes, OutcomesError};
 pub use parts::{BankLesson, IMPORTED};
 pub use split::MAX_VALUE_BYTES;
 pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};
 #[doc(hidden)]
-pub use {folklore::EXPORTED, session::session_id, walk::expand_with_notes};
+pub use {folklore::EXPORTED, session::session_id, value::brief, walk::expand_with_notes};
 
 use detect::Container;
-use folklore_protocol::canonical::{Lines, normalise, shorten};
+use error::{ItemError, Parsed};
 use folklore_store::run::Run;
 use input::{Compression, DiskFile, Source, Verifier};
-use parts::{Gather, Parts};
+use parts::{Assembler, Parts};
 use reader::Reader;
 use serde::{Deserialize, Serialize};
-use std::{cell::Cell, collections::BTreeSet, io, ops::ControlFlow, path::Path};
+use std::{cell::Cell, ops::ControlFlow, path::Path};
 
 /// Read buffer of one file, bytes.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -113,25 +117,23 @@ pub enum Gives {
 /// How a format is recognised.
 #[derive(Debug, Clone, Copy)]
 enum Detect {
-    /// By the field names of one item.
-    Fields(fn(&BTreeSet<&str>) -> bool),
-    /// By the values of an item's fields, where their names are ambiguous.
-    Content(fn(&detect::Fields<'_>) -> bool),
+    /// By the fields of one item.
+    Fields(fn(&value::Fields<'_>) -> bool),
     /// By the first lines of a text that is not JSON.
     Lines(fn(&str) -> bool),
 }
 
-/// How a format's items are read. Functions that get a text beside the bytes get the file's name, as a last hint.
+/// How a format's items are read. The `&str` is the file's name, a last hint for some formats.
 #[derive(Debug, Clone, Copy)]
 enum Read {
-    /// One item is one run, or why it is none.
-    Run(fn(&[u8], &str) -> Result<Run, String>),
+    /// One item is one run.
+    Run(fn(&[u8], &str) -> Parsed<Run>),
     /// One item holds several runs or lessons.
-    Several(fn(&[u8], &str, &mut Parts) -> Result<(), String>),
+    Several(fn(&[u8], &str, &mut Parts) -> Parsed),
     /// Items that belong together, such as the lines of one session.
-    Together(fn(&str) -> Box<dyn Gather>),
-    /// A text that is no JSON, line by line.
-    Text(fn(&str) -> Box<dyn Gather>),
+    Grouped(fn() -> Box<dyn Assembler>),
+    /// Plain text, line by line.
+    Text(fn() -> Box<dyn Assembler>),
 }
 
 /// Every format this build reads, in the order in which they are tried.
@@ -178,10 +180,9 @@ pub fn formats() -> &'static [Format] {
 
 /// The format of this name.
 pub fn by_name(name: &str) -> Result<&'static Format, FileError> {
-    formats()
-        .iter()
-        .find(|format| format.name == name)
-        .ok_or_else(|| FileError::NoSuchFormat { name: name.to_owned(), known: known() })
+    let known = || formats().iter().map(|format| format.name).collect::<Vec<_>>().join(", ");
+    let found = formats().iter().find(|format| format.name == name);
+    found.ok_or_else(|| FileError::NoSuchFormat { name: name.to_owned(), known: known() })
 }
 
 /// How to read.
@@ -233,107 +234,6 @@ impl FileSummary {
     }
 }
 
-/// Why a file gave nothing. Items that were handed on before stay handed on.
-#[derive(Debug, thiserror::Error)]
-pub enum FileError {
-    /// It cannot be opened or read.
-    #[error("cannot read {file}: {reason}")]
-    Unreadable {
-        /// File name.
-        file: String,
-        /// What the system said.
-        reason: String,
-    },
-    /// It is a directory, a device or a pipe.
-    #[error("{file} is not a regular file")]
-    NotAFile {
-        /// File name.
-        file: String,
-    },
-    /// A directory with nothing in it that can be read.
-    #[error("no run file is in {file}: 'folklore formats' lists what can be imported")]
-    NoFiles {
-        /// Name of the directory.
-        file: String,
-    },
-    /// It has no bytes, or only white space.
-    #[error("{file} is empty")]
-    Empty {
-        /// File name.
-        file: String,
-    },
-    /// It is not text.
-    #[error("{file} is not a text file")]
-    Binary {
-        /// File name.
-        file: String,
-    },
-    /// It is a zip archive inside another archive.
-    #[error("{file} is a zip archive inside another archive: unpack the outer one first")]
-    Zip {
-        /// File name.
-        file: String,
-    },
-    /// It is JSON, but not one of the formats; or not JSON at all.
-    #[error("{file}: {reason}; 'folklore formats' lists the supported formats (force one with --format NAME)")]
-    UnknownFormat {
-        /// File name.
-        file: String,
-        /// What was found instead.
-        reason: String,
-    },
-    /// A label table or another file that lies beside runs and holds none.
-    #[error("{file}: not a run file ({what})")]
-    NotARunFile {
-        /// File name.
-        file: String,
-        /// What it is.
-        what: String,
-    },
-    /// Nothing in it could be read.
-    #[error("{file}: {reason}")]
-    Broken {
-        /// File name.
-        file: String,
-        /// The first reason.
-        reason: String,
-    },
-    /// Somebody insisted on a format, and some formats read whatever has no line of theirs as nothing.
-    #[error("{file}: no item is valid {format}: omit --format to detect the format from the content")]
-    NothingRead {
-        /// Name of the file or directory.
-        file: String,
-        /// The format that was insisted on.
-        format: &'static str,
-    },
-    /// `--format` names no format.
-    #[error("unknown format {name:?}; known formats: {known}")]
-    NoSuchFormat {
-        /// What was asked for.
-        name: String,
-        /// The formats of this build.
-        known: String,
-    },
-}
-
-impl FileError {
-    /// Whether the file only lies beside runs, so that passing over it in a directory is no fault.
-    #[must_use]
-    pub fn is_side_file(&self) -> bool {
-        matches!(self, Self::NotARunFile { .. })
-    }
-
-    /// Whether the file is of another format than the one that was insisted on.
-    fn is_of_another(&self) -> bool {
-        matches!(self, Self::NothingRead { .. })
-    }
-
-    /// Whether nothing in the file is of a known format.
-    fn is_unknown(&self) -> bool {
-        matches!(self, Self::UnknownFormat { .. } | Self::Empty { .. } | Self::Binary { .. })
-    }
-}
-
 /// Reads a file's runs into `sink`, in order, until the end or until `sink` breaks.
 pub fn read_path(
     path: &Path,
@@ -354,13 +254,13 @@ pub fn read_with_notes(
     sink: &mut Sink<'_>,
 ) -> Result<FileSummary, FileError> {
     let file = file_name(path);
-    let unreadable = |error: io::Error| FileError::Unreadable { file: file.clone(), reason: error.to_string() };
+    let unreadable = |error| FileError::unreadable(&file, error);
     // A directory or a pipe: opening a pipe would wait for a writer.
     let metadata = path.metadata().map_err(unreadable)?;
     if !metadata.is_file() {
         return Err(FileError::NotAFile { file });
     }
-    let broken = |reason| FileError::Broken { file: file.clone(), reason };
+    let broken = |error| FileError::broken(&file, error);
     let mut source = DiskFile::new(path, options.position).map_err(unreadable)?;
     let mut verifier = Verifier::new(metadata.len());
     match source.compression {
@@ -380,30 +280,22 @@ fn read_source(
     sink: &mut Sink<'_>,
 ) -> Result<FileSummary, FileError> {
     let file = file_name(source.path());
-    let unreadable = |error: io::Error| FileError::Unreadable { file: file.clone(), reason: error.to_string() };
-    let insists = options.format.is_some_and(|format| matches!(format.read, Read::Text(_)));
-    let (container, text_format) = detect::container(source, &file, insists)?;
+    let unreadable = |error| FileError::unreadable(&file, error);
+    let is_forced_text = options.format.is_some_and(|format| matches!(format.read, Read::Text(_)));
+    let (container, text_format) = detect::container(source, &file, is_forced_text)?;
     let format = match options.format.or(text_format) {
         Some(format) => format,
         None => detect::format(container, source, &file)?,
     };
     let mut reader = Reader::new(&file, format, options, notes, sink);
-    reader.trial = harbor::Trial::of(source).map_err(|reason| FileError::Broken { file: file.clone(), reason })?;
+    reader.trial = harbor::Trial::of(source).map_err(|error| FileError::broken(&file, error))?;
     let input = source.text().map_err(unreadable)?;
     match (container, format.read) {
         (_, Read::Text(_)) | (Container::Lines, _) => reader.lines(input).map_err(unreadable)?,
-        (Container::Text, _) => return Err(unknown(&file, "it is not JSON")),
+        (Container::Text, _) => return Err(FileError::unknown(&file, "it is not JSON")),
         (Container::Array | Container::Document, _) => reader.values(input).map_err(unreadable)?,
     }
     reader.end()
-}
-
-fn unknown(file: &str, reason: &str) -> FileError {
-    FileError::UnknownFormat { file: file.to_owned(), reason: reason.to_owned() }
-}
-
-fn known() -> String {
-    formats().iter().map(|format| format.name).collect::<Vec<_>>().join(", ")
 }
 
 /// A path's last part for messages and sources: directories would tell where the importer keeps its files.
@@ -412,24 +304,16 @@ pub fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned()
 }
 
-/// A one-line excerpt for a log or an error message.
-#[doc(hidden)]
-pub fn brief(text: &str) -> String {
-    shorten(&normalise(text, Lines::One), 120)
-}
-
 /// Values that one item may hold. A decoded value takes tens of bytes however short it is written, so an item within
 /// [`MAX_VALUE_BYTES`] could otherwise need gigabytes; the largest real items have a few hundred thousand.
 const MAX_ITEM_VALUES: usize = 2_000_000;
 
 /// Decodes one item, with an error that a person can act on.
-fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
+fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Parsed<T> {
     // Each value but the last of its list or object is followed by a comma; commas in texts count too, which is no harm.
     if bytes.iter().filter(|byte| **byte == b',').count() > MAX_ITEM_VALUES {
-        return Err(format!("it holds more than {MAX_ITEM_VALUES} values"));
+        return Err(ItemError::TooManyValues(MAX_ITEM_VALUES));
     }
-    if let Err(error) = std::str::from_utf8(bytes) {
-        return Err(format!("not UTF-8 at byte {}", error.valid_up_to()));
-    }
-    serde_json::from_slice(bytes).map_err(|error| error.to_string())
+    std::str::from_utf8(bytes)?;
+    Ok(serde_json::from_slice(bytes)?)
 }

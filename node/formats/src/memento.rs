@@ -1,21 +1,15 @@
 //! Memento's case bank: JSON lines of `{case, plan, case_label}`, where `plan` is a JSON string of `{"plan": [{"id",
 //! "description"}]}`. A `positive` case becomes a strategy and a `negative` case a pitfall.
 
-use super::{
-    Detect, Format, Gives, Read, decode,
-    parts::{Parts, Told},
-    words::{join, unwrapped, words},
-};
-use folklore_protocol::{claim::Outcome, lesson::LessonKind};
-use serde::Deserialize;
-use serde_json::Value;
+use super::prelude::*;
+use folklore_protocol::claim::Outcome;
 
 pub(super) const FORMAT: Format = Format {
     name: "memento",
     shape: "JSON lines of {case, plan, case_label}; lessons",
     gives: Gives::Lessons,
     from_description: false,
-    detect: Detect::Fields(|names| names.contains("case") && names.contains("plan")),
+    detect: Detect::Fields(|item| item.all(&["case", "plan"])),
     read: Read::Several(parse),
 };
 
@@ -23,11 +17,10 @@ pub(super) const FORMAT: Format = Format {
 struct Case {
     case: String,
     plan: Value,
-    #[serde(default)]
     case_label: Option<String>,
 }
 
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let case: Case = decode(bytes)?;
     let plan = unwrapped(&case.plan);
     let steps = plan.get("plan").unwrap_or(&plan);
@@ -35,7 +28,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
     match steps {
         Value::Array(steps) => {
             for (at, step) in steps.iter().enumerate() {
-                let said = step.get("description").map_or_else(|| words(step), words);
+                let said = step.get("description").map_or_else(|| text_of(step), text_of);
                 join(&mut content, &format!("{}. {}", at + 1, said.trim()));
             }
         }
@@ -49,15 +42,14 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
     let (kind, outcome) = match case.case_label.as_deref() {
         Some("positive") => (LessonKind::Strategy, Some((Outcome::Success, JUDGE))),
         Some("negative") => (LessonKind::Pitfall, Some((Outcome::Failure, JUDGE))),
-        Some(other) => return Err(format!("its case_label is '{other}', neither positive nor negative")),
+        Some(other) => return Err(ItemError::BadCaseLabel(other.to_owned())),
         None => (LessonKind::Strategy, None),
     };
     let title = match kind {
         LessonKind::Pitfall => format!("This plan did not answer: {}", case.case.trim()),
         _ => format!("A plan for: {}", case.case.trim()),
     };
-    let told = Told { kind, title: &title, content, task: &case.case, outcome, ..Told::default() };
-    parts.lesson("", told);
+    parts.lesson("", RawLesson { kind, title: &title, content, task: &case.case, outcome, ..RawLesson::default() });
     Ok(())
 }
 

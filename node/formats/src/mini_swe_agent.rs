@@ -5,17 +5,11 @@
 //! has the output and return code. `exit_status: "Submitted"` does not imply success, so labels come from `--outcomes`.
 
 use super::{
-    Detect, Format, Gives, Read,
     chat::{ToolCall, mark_not_run},
-    decode,
-    detect::Fields,
     outcomes::is_verdict_column,
+    prelude::*,
     steps::{self, Status},
-    words::{join, list},
 };
-use folklore_store::run::{Run, RunOutcome, Step};
-use serde::Deserialize;
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 pub(super) const FORMAT: Format = Format {
@@ -23,42 +17,36 @@ pub(super) const FORMAT: Format = Format {
     shape: "{info, messages[{role, content}], trajectory_format, instance_id}, one document a run; labels from --outcomes",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Content(detect),
+    detect: Detect::Fields(detect),
     read: Read::Run(parse),
 };
 
 #[derive(Deserialize)]
 struct Trajectory {
     instance_id: Option<String>,
-    #[serde(default)]
     info: Option<Info>,
     messages: Vec<Message>,
 }
 
-#[derive(Deserialize, Default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Info {
-    #[serde(default)]
     exit_status: Option<String>,
-    #[serde(default)]
     submission: Option<String>,
-    #[serde(default)]
     config: Option<Value>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Message {
     /// Empty in items of the Responses API.
-    #[serde(default)]
     role: String,
     /// A text, null, or a list of `{type, text}` parts.
-    #[serde(default)]
     content: Value,
-    #[serde(default)]
     tool_calls: Value,
-    #[serde(default, alias = "call_id")]
+    #[serde(alias = "call_id")]
     tool_call_id: Option<String>,
     /// Responses API: the items of a response, or the result of a call.
-    #[serde(default)]
     output: Value,
 }
 
@@ -78,14 +66,13 @@ impl Message {
 fn detect(fields: &Fields<'_>) -> bool {
     let is_own = |info: &str| {
         let marks = ["\"exit_status\"", "\"submission\"", "\"mini_version\""];
-        (fields.contains_key("instance_id") || marks.iter().any(|mark| info.contains(mark)))
-            && !fields.keys().any(|name| is_verdict_column(name))
+        (fields.all(&["instance_id"]) || marks.iter().any(|mark| info.contains(mark)))
+            && !fields.0.keys().any(|name| is_verdict_column(name))
     };
-    fields.contains_key("messages")
-        && (fields.contains_key("trajectory_format") || fields.get("info").is_some_and(|info| is_own(info.get())))
+    fields.all(&["messages"]) && (fields.all(&["trajectory_format"]) || fields.raw("info").is_some_and(is_own))
 }
 
-pub(super) fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
+pub(super) fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     let trajectory: Trajectory = decode(bytes)?;
     let info = trajectory.info.unwrap_or_default();
     let messages = trajectory.messages;
@@ -102,10 +89,8 @@ pub(super) fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
     {
         step.observation = patch.to_owned();
     }
-    let task_key = match trajectory.instance_id {
-        Some(id) if !id.trim().is_empty() => id,
-        _ => Run::key_from_task(&task),
-    };
+    let task_key =
+        trajectory.instance_id.filter(|id| !id.trim().is_empty()).unwrap_or_else(|| Run::key_from_task(&task));
     let mut tags = Vec::new();
     if let Some((owner, name)) = task_key.split_once("__") {
         // `owner__repository-number`: the repository is what another task would share.
@@ -113,19 +98,14 @@ pub(super) fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         tags.push(if name.is_empty() { owner.to_owned() } else { name.to_owned() });
     }
     let agent = info.config.as_ref().and_then(|config| config.pointer("/model/model_name")).and_then(Value::as_str);
+    let stopped = info.exit_status.filter(|status| !status.is_empty() && status != "Submitted");
     Ok(Run {
         task_key,
         task,
         domain: "coding".into(),
         agent: agent.unwrap_or("mini-swe-agent").to_owned(),
         steps,
-        outcome: RunOutcome {
-            reason: info
-                .exit_status
-                .filter(|status| !status.is_empty() && status != "Submitted")
-                .map(|status| format!("the run ended with {status}")),
-            ..RunOutcome::default()
-        },
+        outcome: unlabelled(stopped.map(|status| format!("the run ended with {status}"))),
         tags,
         ..Run::default()
     })
@@ -197,9 +177,7 @@ fn issue(prompt: &str) -> &str {
 }
 
 fn between<'a>(text: &'a str, open: &str, close: &str) -> Option<&'a str> {
-    let from = text.find(open)? + open.len();
-    let to = text.get(from..)?.find(close)? + from;
-    text.get(from..to)
+    Some(text.split_once(open)?.1.split_once(close)?.0)
 }
 
 /// Splits an assistant's text at its last command block. Text without a block is a thought without a command.
@@ -235,7 +213,7 @@ fn observation(words: &str) -> String {
 mod tests {
     use super::*;
 
-    fn read(document: &str) -> Result<Run, String> {
+    fn read(document: &str) -> Parsed<Run> {
         parse(document.as_bytes(), "x.traj.json")
     }
 
@@ -267,8 +245,8 @@ mod tests {
 
     #[test]
     fn missing_parts_are_named_not_guessed() {
-        assert!(read(r#"{"info":{},"messages":[]}"#).unwrap_err().contains("no messages"));
-        assert!(read(r#"{"info":{},"trajectory_format":"x"}"#).unwrap_err().contains("messages"));
+        assert!(read(r#"{"info":{},"messages":[]}"#).unwrap_err().to_string().contains("no messages"));
+        assert!(read(r#"{"info":{},"trajectory_format":"x"}"#).unwrap_err().to_string().contains("messages"));
         let run = read(r#"{"info":null,"messages":[{"role":"user","content":"do it"}]}"#).unwrap();
         assert!(run.task_key.starts_with("task-") && run.steps.is_empty());
     }

@@ -1,23 +1,18 @@
 //! The output of `opencode export`: `{info{id}, messages[{info{role, modelID}, parts[]}]}`, one unlabelled run.
 
 use super::{
-    Detect, Format, Gives, Read,
-    chat::Chat,
-    decode,
-    detect::Fields,
-    parts::Parts,
+    prelude::*,
     session::{SIDECHAIN, coding_run},
     steps::user_text,
-    words::{list, string},
 };
-use serde_json::{Value, json, value::RawValue};
+use serde_json::{json, value::RawValue};
 
 pub(super) const FORMAT: Format = Format {
     name: "opencode",
     shape: "{info, messages[{info{role}, parts[{type, tool, state}]}]} from 'opencode export', one run; no label",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Content(|fields| first_message(fields).is_some_and(|first| first["info"]["role"].is_string())),
+    detect: Detect::Fields(|fields| first_message(fields).is_some_and(|first| first["info"]["role"].is_string())),
     read: Read::Several(parse),
 };
 
@@ -25,11 +20,11 @@ pub(super) const FORMAT: Format = Format {
 const REFUSALS: [&str; 3] = ["The user rejected", "The user has specified a rule", "Tool execution aborted"];
 
 fn first_message(fields: &Fields<'_>) -> Option<Value> {
-    let messages: Vec<&RawValue> = decode(fields.get("messages")?.get().as_bytes()).ok()?;
+    let messages: Vec<&RawValue> = decode(fields.raw("messages")?.as_bytes()).ok()?;
     decode(messages.first()?.get().as_bytes()).ok()
 }
 
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let export: Value = decode(bytes)?;
     let is_subagent = export["info"]["parentID"].is_string();
     let (mut chat, mut agent) = (Chat::verbatim(), "OpenCode");

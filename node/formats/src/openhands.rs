@@ -7,27 +7,19 @@
 //!
 //! The label is the resolver's `success` or the evaluation's `report.resolved`. A `finish` action is not a label.
 
-use super::{
-    Detect, Format, Gives, Read,
-    arguments::call_text,
-    chat::mark_not_run,
-    decode,
-    parts::{Gather, Parts},
-    steps::Status,
-    words::{id, join, words},
-};
-use folklore_store::run::{MAX_STEPS, Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use serde_json::{Map, Value};
-use std::collections::BTreeSet;
+use super::{arguments::call_text, chat::mark_not_run, prelude::*, steps::Status};
+use folklore_store::run::MAX_STEPS;
+use serde_json::Map;
 
 pub(super) const EVENTS: Format = Format {
     name: "openhands-events",
     shape: "array of events {id, source, action | observation, args, cause, content}, one run a file; no label",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(is_event),
-    read: Read::Together(|_| Box::new(Events::default())),
+    detect: Detect::Fields(|item| {
+        item.any(&["action", "observation"]) && item.all(&["source"]) && item.any(&["args", "cause", "extras"])
+    }),
+    read: Read::Grouped(|| Box::new(Events::default())),
 };
 
 pub(super) const OUTPUT: Format = Format {
@@ -35,7 +27,9 @@ pub(super) const OUTPUT: Format = Format {
     shape: "JSON lines of {instruction, history[events], git_patch | test_result, success | report}",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(is_output),
+    detect: Detect::Fields(|item| {
+        item.all(&["history", "instruction"]) && item.any(&["git_patch", "test_result", "issue", "metadata"])
+    }),
     read: Read::Run(output),
 };
 
@@ -61,41 +55,21 @@ const NOT_ARGUMENTS: [&str; 16] = [
     "translated_ipython_code",
 ];
 
-fn is_event(names: &BTreeSet<&str>) -> bool {
-    (names.contains("action") || names.contains("observation"))
-        && names.contains("source")
-        && (names.contains("args") || names.contains("cause") || names.contains("extras"))
-}
-
-fn is_output(names: &BTreeSet<&str>) -> bool {
-    names.contains("history")
-        && names.contains("instruction")
-        && ["git_patch", "test_result", "issue", "metadata"].iter().any(|name| names.contains(name))
-}
-
 #[derive(Deserialize)]
 struct Output {
-    #[serde(default)]
     instance_id: Option<Value>,
-    #[serde(default)]
     issue: Option<Value>,
     instruction: String,
     history: Vec<Value>,
-    #[serde(default)]
     success: Option<bool>,
-    #[serde(default)]
     result_explanation: Option<Value>,
-    #[serde(default)]
     report: Option<Value>,
-    #[serde(default)]
     test_result: Option<Value>,
-    #[serde(default)]
     metadata: Option<Value>,
-    #[serde(default)]
     error: Option<Value>,
 }
 
-fn output(bytes: &[u8], _file: &str) -> Result<Run, String> {
+fn output(bytes: &[u8], _file: &str) -> Parsed<Run> {
     let output: Output = decode(bytes)?;
     let mut events = Events::default();
     for event in &output.history {
@@ -105,28 +79,21 @@ fn output(bytes: &[u8], _file: &str) -> Result<Run, String> {
             event => events.event(event),
         }
     }
-    let (told, steps) = (events.task, events.steps);
+    let (first_message, steps) = (events.task, events.steps);
     if steps.is_empty() {
-        return Err(match output.error.as_ref().map(words).filter(|error| !error.is_empty()) {
-            Some(error) => format!("nothing was done in it: {error}"),
+        return Err(match output.error.as_ref().map(text_of).filter(|error| !error.is_empty()) {
+            Some(error) => ItemError::Aborted("nothing was done in it", error),
             None => "its history has no steps".into(),
         });
     }
     let issue = output.issue.as_ref();
-    let part = |name: &str| issue.and_then(|issue| issue.get(name)).map(words).unwrap_or_default();
-    let task = match part("title") {
-        title if title.is_empty() => {
-            if output.instruction.trim().is_empty() {
-                told
-            } else {
-                output.instruction
-            }
-        }
-        mut title => {
-            join(&mut title, part("body").trim());
-            title
-        }
-    };
+    let part = |name: &str| issue.and_then(|issue| issue.get(name)).map(text_of).unwrap_or_default();
+    let mut task = part("title");
+    if task.is_empty() {
+        task = if output.instruction.trim().is_empty() { first_message } else { output.instruction };
+    } else {
+        join(&mut task, part("body").trim());
+    }
     let number = issue.and_then(|issue| issue.get("number")).and_then(id);
     let task_key = match (output.instance_id.as_ref().and_then(id), number) {
         (Some(id), _) => id,
@@ -138,16 +105,8 @@ fn output(bytes: &[u8], _file: &str) -> Result<Run, String> {
         report.get("resolved").or_else(|| report.pointer("/report/resolved"))?.as_bool()
     };
     let report = resolved(&output.report).or_else(|| resolved(&output.test_result));
-    let (verdict, judge) = match (report, output.success) {
-        (Some(resolved), _) => (Some(resolved), "the benchmark's tests"),
-        (None, success) => (success, "OpenHands resolver"),
-    };
-    let status = match verdict {
-        Some(true) => RunStatus::Success,
-        Some(false) => RunStatus::Failure,
-        None => RunStatus::Unknown,
-    };
-    let reason = [&output.result_explanation, &output.error].into_iter().flatten().map(words).find(|r| !r.is_empty());
+    let judge = if report.is_some() { "the benchmark's tests" } else { "OpenHands resolver" };
+    let reason = [&output.result_explanation, &output.error].into_iter().flatten().map(text_of).find(|r| !r.is_empty());
     let model = output.metadata.as_ref().and_then(|m| m.pointer("/llm_config/model")).and_then(Value::as_str);
     Ok(Run {
         task_key,
@@ -155,7 +114,7 @@ fn output(bytes: &[u8], _file: &str) -> Result<Run, String> {
         domain: "coding".into(),
         agent: model.unwrap_or("OpenHands").to_owned(),
         steps,
-        outcome: RunOutcome { status, reason, judged_by: verdict.map(|_| judge.to_owned()), ..RunOutcome::default() },
+        outcome: RunOutcome { reason, ..judged(report.or(output.success), judge) },
         tags: Some(part("repo")).filter(|repo| !repo.is_empty()).into_iter().collect(),
         ..Run::default()
     })
@@ -190,7 +149,7 @@ impl Events {
     fn action(&mut self, action: &str, event: &Value) {
         // Old events have their arguments beside the action.
         let given = event.get("args").and_then(Value::as_object).or_else(|| event.as_object());
-        let arg = |name: &str| given.and_then(|given| given.get(name)).map(words).unwrap_or_default();
+        let arg = |name: &str| given.and_then(|given| given.get(name)).map(text_of).unwrap_or_default();
         let think = arg("thought");
         let source = event.get("source").and_then(Value::as_str).unwrap_or_default();
         let is_first = self.steps.is_empty() && self.task.is_empty();
@@ -239,7 +198,7 @@ impl Events {
         if matches!(kind, "null" | "agent_state_changed" | "recall") {
             return;
         }
-        let seen = event.get("content").map(words).unwrap_or_default();
+        let seen = event.get("content").map(text_of).unwrap_or_default();
         let code = event.pointer("/extras/metadata/exit_code").or_else(|| event.pointer("/extras/exit_code"));
         let code = code.or_else(|| event.get("exit_code")).and_then(Value::as_i64).filter(|&code| code > 0);
         let seen = Status::Exited(code.unwrap_or(i64::from(kind == "error"))).mark(&seen);
@@ -265,8 +224,8 @@ impl Events {
     }
 }
 
-impl Gather for Events {
-    fn take(&mut self, bytes: &[u8], _parts: &mut Parts) -> Result<(), String> {
+impl Assembler for Events {
+    fn take(&mut self, bytes: &[u8], _parts: &mut Parts) -> Parsed {
         let event: Value = decode(bytes)?;
         if event.get("action").is_none() && event.get("observation").is_none() {
             return Err("it is neither an action nor an observation".into());
@@ -278,23 +237,17 @@ impl Gather for Events {
     fn end(&mut self, parts: &mut Parts) {
         let mut events = std::mem::take(self);
         if events.steps.is_empty() {
-            parts.refuse("", "none of its events is a step of an agent");
-            return;
+            return parts.skip("", "none of its events is a step of an agent");
         }
         if events.task.is_empty() && events.steps.len() == 1 {
-            parts.refuse("", "it is one event by itself: put the events of a run into one array or file");
-            return;
+            return parts.skip("", "it is one event by itself: put the events of a run into one array or file");
         }
         if events.dropped > 0 {
             let note = format!("[… {} steps elided …]", events.dropped);
             events.steps.insert(MAX_STEPS / 2, Step { observation: note, ..Step::default() });
         }
         let agent = if events.model.is_empty() { "OpenHands".to_owned() } else { events.model };
-        let task_key = Run::key_from_task(&events.task);
-        parts.run(
-            "",
-            Run { task_key, task: events.task, domain: "coding".into(), agent, steps: events.steps, ..Run::default() },
-        );
+        parts.run("", Run { domain: "coding".into(), agent, ..new_run(events.task, events.steps) });
     }
 }
 
@@ -319,7 +272,7 @@ mod tests {
         for event in &modern {
             events.take(event.to_string().as_bytes(), &mut parts).unwrap();
         }
-        assert!(events.take(b"{\"x\":1}", &mut parts).unwrap_err().contains("neither"));
+        assert!(events.take(b"{\"x\":1}", &mut parts).unwrap_err().to_string().contains("neither"));
         events.end(&mut parts);
         let Some((_, Part::Run(run))) = parts.0.pop() else { panic!() };
         assert_eq!((run.task.as_str(), run.outcome.status), ("rename it", RunStatus::Unknown));
@@ -345,6 +298,6 @@ mod tests {
             ("o/r#5", "T\nB", RunStatus::Unknown)
         );
         let line = json!({"instruction": "x", "history": [], "git_patch": "", "error": "no container"});
-        assert!(output(line.to_string().as_bytes(), "").unwrap_err().contains("no container"));
+        assert!(output(line.to_string().as_bytes(), "").unwrap_err().to_string().contains("no container"));
     }
 }

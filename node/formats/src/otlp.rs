@@ -4,20 +4,19 @@
 //! A trace may cover several requests, so spans are buffered by trace id until the file ends or the buffer is full.
 
 use super::{
-    Detect, Format, Gives, Read, decode,
-    parts::{Gather, Parts},
+    prelude::*,
     spans::{Span, run_of},
     traces::{Traces, decoded_bytes},
 };
-use serde_json::{Map, Value};
+use serde_json::Map;
 
 pub(super) const FORMAT: Format = Format {
     name: "otlp",
     shape: "OTLP/JSON {resourceSpans[{scopeSpans[{spans}]}]} with gen_ai.* attributes, one run a trace; no label",
     gives: Gives::Runs,
     from_description: true,
-    detect: Detect::Fields(|names| names.contains("resourceSpans")),
-    read: Read::Together(|_| Box::new(Requests::default())),
+    detect: Detect::Fields(|item| item.all(&["resourceSpans"])),
+    read: Read::Grouped(|| Box::new(Requests(Traces::new(run_of)))),
 };
 
 /// Nesting of attribute values that is followed.
@@ -25,14 +24,8 @@ const MAX_DEPTH: usize = 16;
 
 struct Requests(Traces<Span>);
 
-impl Default for Requests {
-    fn default() -> Self {
-        Self(Traces::new(run_of))
-    }
-}
-
-impl Gather for Requests {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+impl Assembler for Requests {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
         let request: Value = decode(bytes)?;
         let mut any = false;
         for resource in list(request.get("resourceSpans")) {
@@ -58,27 +51,25 @@ fn read(span: &Value) -> Span {
     let text = |name: &str| span.get(name).and_then(Value::as_str).unwrap_or_default();
     let events = list(span.get("events")).map(|event| {
         let name = event.get("name").and_then(Value::as_str).unwrap_or_default();
-        (name.to_owned(), attributes(event.get("attributes")))
+        (name.to_owned(), attributes(event.get("attributes"), 0))
     });
-    let start = span.get("startTimeUnixNano").map(super::words::words).unwrap_or_default();
-    let status = span.get("status");
+    let start = span.get("startTimeUnixNano").map(text_of).unwrap_or_default();
     // The code is a number in OTLP/JSON, and its name in files of some exporters.
-    let failed = status.and_then(|status| status.get("code"));
-    let failed = failed.is_some_and(|code| code.as_i64() == Some(2) || code.as_str() == Some("STATUS_CODE_ERROR"));
-    let message = status.and_then(|status| status.get("message")).and_then(Value::as_str).unwrap_or("no message");
+    let failed = span["status"]["code"] == 2 || span["status"]["code"] == "STATUS_CODE_ERROR";
+    let message = span["status"]["message"].as_str().unwrap_or("no message");
     Span {
         name: text("name").to_owned(),
         start: start.parse().unwrap_or_default(),
-        attributes: attributes(span.get("attributes")),
+        attributes: attributes(span.get("attributes"), 0),
         events: events.collect(),
         error: failed.then(|| message.to_owned()),
         is_root: text("parentSpanId").is_empty(),
     }
 }
 
-fn attributes(list_of: Option<&Value>) -> Map<String, Value> {
-    list(list_of)
-        .filter_map(|pair| Some((pair.get("key")?.as_str()?.to_owned(), plain(pair.get("value")?, 0))))
+fn attributes(pairs: Option<&Value>, depth: usize) -> Map<String, Value> {
+    list(pairs)
+        .filter_map(|pair| Some((pair.get("key")?.as_str()?.to_owned(), plain(pair.get("value")?, depth))))
         .collect()
 }
 
@@ -91,10 +82,7 @@ fn plain(value: &Value, depth: usize) -> Value {
             inner.as_str().and_then(|text| text.parse::<i64>().ok()).map_or_else(|| inner.clone(), Value::from)
         }
         "arrayValue" if depth < MAX_DEPTH => list(inner.get("values")).map(|value| plain(value, depth + 1)).collect(),
-        "kvlistValue" if depth < MAX_DEPTH => list(inner.get("values"))
-            .filter_map(|pair| Some((pair.get("key")?.as_str()?.to_owned(), plain(pair.get("value")?, depth + 1))))
-            .collect::<Map<_, _>>()
-            .into(),
+        "kvlistValue" if depth < MAX_DEPTH => attributes(inner.get("values"), depth + 1).into(),
         _ => inner.clone(),
     }
 }
@@ -116,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_trace_over_two_requests_is_one_run() {
-        let (mut traces, mut parts) = (Requests::default(), Parts::default());
+        let (mut traces, mut parts) = (Requests(Traces::new(run_of)), Parts::default());
         let parts_of_message = json!({"key": "gen_ai.output.messages", "value": {"arrayValue": {"values": [{"kvlistValue": {"values": [
             {"key": "role", "value": {"stringValue": "assistant"}},
             {"key": "content", "value": {"stringValue": "Here."}}]}}]}}});
@@ -137,11 +125,11 @@ mod tests {
         ] {
             traces.take(one.as_bytes(), &mut parts).unwrap();
         }
-        assert!(traces.take(b"{\"resourceSpans\":[]}", &mut parts).unwrap_err().contains("no spans"));
+        assert!(traces.take(b"{\"resourceSpans\":[]}", &mut parts).unwrap_err().to_string().contains("no spans"));
         traces.end(&mut parts);
         let (name, Part::Run(run)) = &parts.0[0] else { panic!() };
         assert_eq!((name.as_str(), run.task.as_str(), run.steps.len()), ("trace a", "find it", 2));
         assert_eq!(run.steps[1].action, "respond: Here.");
-        assert!(matches!(&parts.0[1], (name, Part::Refused(_)) if name == "trace b"));
+        assert!(matches!(&parts.0[1], (name, Part::Skipped(_)) if name == "trace b"));
     }
 }

@@ -10,9 +10,9 @@ mod spreadsheet;
 pub(super) use row::{Label, is_verdict_column, verdict_in};
 
 use super::{MAX_WALK_DEPTH, MAX_WALK_FILES, file_name, input, session, walk::has_extension};
-use crate::{ImportNotes, NoteKind, brief};
+use crate::{ImportNotes, NoteKind, error::TableError};
 use encoding_rs::{UTF_8, WINDOWS_1252};
-use folklore_store::run::{Run, RunOutcome, RunStatus};
+use folklore_store::run::{Run, RunOutcome};
 use row::Row;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fs::File, io::Read, path::Path};
@@ -89,9 +89,7 @@ impl Outcomes {
             let file = found.strip_prefix(path).unwrap_or(&found).display().to_string();
             match rows(&read_file(&found, &file)?) {
                 Err(_) if !file.ends_with("report.json") => notes.add(NoteKind::PassedOver, "not a label table", &file),
-                rows => {
-                    rows.and_then(|rows| table.add(rows)).map_err(|reason| OutcomesError::NotATable { file, reason })?
-                }
+                rows => table.add_file(rows, &file)?,
             }
         }
         table.non_empty()
@@ -100,8 +98,7 @@ impl Outcomes {
     /// Parses a table's bytes; `file` is the name that messages and outcomes carry.
     pub fn parse(bytes: &[u8], file: &str) -> Result<Self, OutcomesError> {
         let mut table = Self { file: file.to_owned(), ..Self::default() };
-        let added = rows(bytes).and_then(|rows| table.add(rows));
-        added.map_err(|reason| OutcomesError::NotATable { file: file.to_owned(), reason })?;
+        table.add_file(rows(bytes), file)?;
         table.non_empty()
     }
 
@@ -167,12 +164,17 @@ impl Outcomes {
         true
     }
 
-    fn add(&mut self, rows: Vec<Row>) -> Result<(), String> {
+    fn add_file(&mut self, rows: Result<Vec<Row>, TableError>, file: &str) -> Result<(), OutcomesError> {
+        let added = rows.and_then(|rows| self.add(rows));
+        added.map_err(|error| OutcomesError::NotATable { file: file.to_owned(), reason: error.to_string() })
+    }
+
+    fn add(&mut self, rows: Vec<Row>) -> Result<(), TableError> {
         for Row { id, agent, label } in rows {
             self.folded.entry(id.to_lowercase()).or_insert_with(|| Some(id.clone())).take_if(|other| *other != id);
             let known = self.labels.entry(id.clone()).or_default().entry(agent).or_insert_with(|| label.clone());
             if known.status != label.status || known.reward_milli.zip(label.reward_milli).is_some_and(|(a, b)| a != b) {
-                return Err(format!("{} has two different labels", brief(&id)));
+                return Err(TableError::Conflict(id));
             }
             known.reason = known.reason.take().or(label.reason);
         }
@@ -191,37 +193,23 @@ fn read_file(path: &Path, file: &str) -> Result<Vec<u8>, OutcomesError> {
     }
 }
 
-fn rows(bytes: &[u8]) -> Result<Vec<Row>, String> {
+fn rows(bytes: &[u8]) -> Result<Vec<Row>, TableError> {
     let fallback = if std::str::from_utf8(bytes).is_ok() { UTF_8 } else { WINDOWS_1252 };
     let (text, ..) = input::utf16(bytes).unwrap_or(fallback).decode(bytes);
     // DOS tools end a file with Ctrl-Z.
     let text = text.trim_end_matches('\u{1a}');
     match text.trim_start().chars().next() {
-        None => Err("it is empty".into()),
-        _ if text.contains('\0') => Err("it is a workbook, an archive or other binary data; save it as CSV".into()),
+        None => Err(TableError::Empty),
+        _ if text.contains('\0') => Err(TableError::Binary),
         Some('[' | '{') => report::rows(text),
         Some(_) => spreadsheet::rows(text),
     }
 }
 
-/// A reward between 0 and 1 as a status and thousandths; `None` outside that range, where it is no reward.
-/// Within a millionth of 1 is success, as tau-bench itself counts it.
-pub(super) fn from_reward(reward: f64) -> Option<(RunStatus, i32)> {
-    const SLACK: f64 = 1e-6;
-    if !reward.is_finite() || !(-SLACK..=1.0 + SLACK).contains(&reward) {
-        return None;
-    }
-    let status = match reward {
-        r if (r - 1.0).abs() <= SLACK => RunStatus::Success,
-        r if r.abs() <= SLACK => RunStatus::Failure,
-        _ => RunStatus::Partial,
-    };
-    // In range by the check above.
-    Some((status, (reward * 1000.0).round() as i32))
-}
-
 #[cfg(test)]
 mod tests {
+    use folklore_store::run::RunStatus;
+
     use super::*;
 
     fn status(table: &str, key: &str) -> Option<RunStatus> {

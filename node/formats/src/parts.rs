@@ -4,7 +4,9 @@ use folklore_protocol::{
     claim::{Evidence, Outcome},
     lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES},
 };
-use folklore_store::run::{Run, clean, one_line, shorten_unredacted};
+use folklore_store::run::{Run, Step, clean, one_line, shorten_unredacted};
+
+use crate::error::{ItemError, Parsed};
 
 /// What a lesson that came from another system's bank carries as `induced_by`: it was not drawn here.
 pub const IMPORTED: &str = "imported";
@@ -20,14 +22,14 @@ pub struct BankLesson {
     pub evidence: Evidence,
 }
 
-/// One thing that came out of an item.
+/// One result of parsing an item.
 pub(super) enum Part {
     Run(Box<Run>),
     Lesson(Box<LessonDraft>, Box<Evidence>),
-    Refused(String),
+    Skipped(ItemError),
 }
 
-/// The things that came out, each with its name inside the item (`run 2`); an empty name is the item itself.
+/// The results, each with its name inside the item (`run 2`); an empty name is the item itself.
 #[derive(Default)]
 pub(super) struct Parts(pub(super) Vec<(String, Part)>);
 
@@ -37,47 +39,51 @@ impl Parts {
     }
 
     /// A run, or the reason why it is skipped.
-    pub(super) fn add(&mut self, name: impl Into<String>, run: Result<Run, String>) {
+    pub(super) fn add(&mut self, name: impl Into<String>, run: Parsed<Run>) {
         match run {
             Ok(run) => self.run(name, run),
-            Err(reason) => self.refuse(name, reason),
+            Err(reason) => self.skip(name, reason),
         }
     }
 
-    /// A lesson; `outcome` is that of the run the bank drew it from, where the bank says.
-    pub(super) fn lesson(&mut self, name: impl Into<String>, lesson: Told<'_>) {
+    pub(super) fn lesson(&mut self, name: impl Into<String>, lesson: RawLesson<'_>) {
         let (fields, evidence) = lesson.into_draft();
         self.0.push((name.into(), Part::Lesson(Box::new(fields), Box::new(evidence))));
     }
 
-    pub(super) fn refuse(&mut self, name: impl Into<String>, reason: impl Into<String>) {
-        self.0.push((name.into(), Part::Refused(reason.into())));
+    pub(super) fn skip(&mut self, name: impl Into<String>, reason: impl Into<ItemError>) {
+        self.0.push((name.into(), Part::Skipped(reason.into())));
     }
 }
 
-/// Puts together what belongs together: the lines of a session, the spans of a trace, the lines of a text.
-pub(super) trait Gather {
-    /// One item, or one line of a text. The error is why it is passed over.
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String>;
-    /// The file ends.
+/// An unlabelled run whose task key is derived from its task.
+pub(super) fn new_run(task: String, steps: Vec<Step>) -> Run {
+    Run { task_key: Run::key_from_task(&task), task, steps, ..Run::default() }
+}
+
+/// Builds runs or lessons from several items: the lines of a session, the spans of a trace, the lines of a text.
+pub(super) trait Assembler {
+    /// Reads one item or line. An error skips only that one.
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed;
+    /// Flushes what is still open at the end of the file.
     fn end(&mut self, parts: &mut Parts);
 }
 
-/// A lesson as a bank tells it, before it is brought into our fields.
-pub(super) struct Told<'a> {
+/// Another system's lesson, before it is fitted to the limits of a [`LessonDraft`].
+pub(super) struct RawLesson<'a> {
     pub kind: LessonKind,
-    /// A line that says it; shortened visibly where it is long, because the content has all of it.
+    /// May be truncated, because the content repeats it. If empty, it is taken from the content.
     pub title: &'a str,
     pub applies_when: &'a str,
     pub content: String,
     pub task: &'a str,
     pub domain: &'a str,
     pub tags: Vec<String>,
-    /// Of the run it was drawn from, and who said so.
+    /// The outcome of the source run, and its judge.
     pub outcome: Option<(Outcome, &'a str)>,
 }
 
-impl Default for Told<'_> {
+impl Default for RawLesson<'_> {
     fn default() -> Self {
         Self {
             kind: LessonKind::Strategy,
@@ -92,7 +98,7 @@ impl Default for Told<'_> {
     }
 }
 
-impl Told<'_> {
+impl RawLesson<'_> {
     fn into_draft(self) -> (LessonDraft, Evidence) {
         let mut evidence = Evidence::told(IMPORTED);
         if let Some((outcome, judge)) = self.outcome {
@@ -102,7 +108,7 @@ impl Told<'_> {
         }
         let content = clean(&self.content).trim().to_owned();
         let title = one_line(self.title);
-        let title = if title.is_empty() { one_line(telling_sentence(&content)) } else { title };
+        let title = if title.is_empty() { one_line(informative_sentence(&content)) } else { title };
         let fields = LessonDraft {
             kind: self.kind,
             title: shorten_unredacted(&title, MAX_TITLE_BYTES),
@@ -117,9 +123,8 @@ impl Told<'_> {
     }
 }
 
-/// The first sentence of a text that says more than that something failed, as every reflection on a failure does: by that alone
-/// hundreds of them would have one title.
-fn telling_sentence(text: &str) -> &str {
+/// The first sentence that says more than "the attempt failed", which would give hundreds of reflections the same title.
+fn informative_sentence(text: &str) -> &str {
     const FAILED: [&str; 20] = [
         "again",
         "attempt",
@@ -174,11 +179,11 @@ mod tests {
     fn a_reflection_is_called_by_what_it_learned_and_not_by_having_failed() {
         let told =
             "In this attempt, I was unsuccessful. The search for \"a, b\" found nothing. Next time, I will ask for a.";
-        assert_eq!(telling_sentence(told), "The search for \"a, b\" found nothing.");
-        assert_eq!(telling_sentence("  I failed.\nOpen the drawer first"), "Open the drawer first");
-        assert_eq!(telling_sentence("Look into the fridge. It is cold."), "Look into the fridge.");
+        assert_eq!(informative_sentence(told), "The search for \"a, b\" found nothing.");
+        assert_eq!(informative_sentence("  I failed.\nOpen the drawer first"), "Open the drawer first");
+        assert_eq!(informative_sentence("Look into the fridge. It is cold."), "Look into the fridge.");
         for plain in ["I failed again.", "日本語のタスク", ""] {
-            assert_eq!(telling_sentence(plain), plain);
+            assert_eq!(informative_sentence(plain), plain);
         }
     }
 }

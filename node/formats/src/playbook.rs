@@ -4,12 +4,7 @@
 //! Each bullet becomes a lesson, and a pitfall if its section is about mistakes. Vote counts are not imported, because
 //! the runs behind them are unavailable.
 
-use super::{
-    Detect, Format, Gives, Read,
-    parts::{Gather, Parts, Told},
-    words::Bounded,
-};
-use folklore_protocol::lesson::LessonKind;
+use super::{prelude::*, value::BoundedText};
 
 pub(super) const FORMAT: Format = Format {
     name: "ace-playbook",
@@ -17,14 +12,14 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Lessons,
     from_description: false,
     detect: Detect::Lines(|head| head.lines().take(64).any(|line| bullet(line).is_some())),
-    read: Read::Text(|_| Box::new(Playbook::default())),
+    read: Read::Text(|| Box::new(Playbook::default())),
 };
 
 #[derive(Default)]
 struct Playbook {
     section: String,
     /// The bullet under way: its id and its words.
-    open: Option<(String, Bounded)>,
+    open: Option<(String, BoundedText)>,
 }
 
 /// The id and the words of a line that begins a bullet.
@@ -42,15 +37,15 @@ fn bullet(line: &str) -> Option<(&str, &str)> {
     is_id.then_some((id, words.trim_start()))
 }
 
-impl Gather for Playbook {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
-        let line = std::str::from_utf8(bytes).map_err(|error| format!("not UTF-8 at byte {}", error.valid_up_to()))?;
+impl Assembler for Playbook {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
+        let line = std::str::from_utf8(bytes)?;
         if let Some(section) = line.strip_prefix("## ") {
             self.close(parts);
             self.section = section.trim().trim_end_matches(':').to_owned();
         } else if let Some((id, words)) = bullet(line) {
             self.close(parts);
-            let mut text = Bounded::default();
+            let mut text = BoundedText::default();
             text.line(words);
             self.open = Some((id.to_owned(), text));
         } else if let Some((_, text)) = &mut self.open {
@@ -69,8 +64,7 @@ impl Playbook {
         let Some((id, text)) = self.open.take() else { return };
         let content = text.finish().trim().to_owned();
         if content.is_empty() {
-            parts.refuse(id, "the bullet is empty");
-            return;
+            return parts.skip(id, "the bullet is empty");
         }
         let lower = self.section.to_ascii_lowercase();
         let pitfall = ["mistake", "pitfall", "avoid"].iter().any(|word| lower.contains(word));
@@ -79,20 +73,11 @@ impl Playbook {
             ["For ", "When ", "If ", "Before ", "After "].iter().any(|start| when.starts_with(start))
                 && !when.contains(". ")
         });
-        let tags: Vec<String> = Some(lower.split_whitespace().collect::<Vec<_>>().join("-"))
-            .filter(|tag| !tag.is_empty())
-            .into_iter()
-            .collect();
-        parts.lesson(
-            id,
-            Told {
-                kind: if pitfall { LessonKind::Pitfall } else { LessonKind::Strategy },
-                applies_when: when.unwrap_or_default(),
-                content: content.clone(),
-                tags,
-                ..Told::default()
-            },
-        );
+        let tag = lower.split_whitespace().collect::<Vec<_>>().join("-");
+        let tags = Some(tag).filter(|tag| !tag.is_empty()).into_iter().collect();
+        let kind = if pitfall { LessonKind::Pitfall } else { LessonKind::Strategy };
+        let applies_when = when.unwrap_or_default();
+        parts.lesson(id, RawLesson { kind, applies_when, content: content.clone(), tags, ..RawLesson::default() });
     }
 }
 
@@ -126,7 +111,7 @@ mod tests {
                 ("err-00003", LessonKind::Pitfall, "Guessing ids. It fails.", "")
             ]
         );
-        assert!(matches!(&parts.0[3], (name, Part::Refused(_)) if name == "err-00004"));
+        assert!(matches!(&parts.0[3], (name, Part::Skipped(_)) if name == "err-00004"));
         for no in ["[1, 2]", "[\"a-001\"]", "[x](http://y-001)", "[a-1] x"] {
             assert!(bullet(no).is_none(), "{no}");
         }

@@ -2,19 +2,21 @@
 
 use super::{
     BankLesson, FileError, FileSummary, Format, Item, Read, ReadOptions, blobs,
+    error::Parsed,
     harbor::Trial,
-    parts::{Gather, Part, Parts},
-    split::{self, Piece, Splitter},
+    parts::{Assembler, Part, Parts},
+    split::{self, Splitter},
     steps::UNNAMED_TOOL,
 };
 use crate::{
     ImportNotes, NoteKind,
-    json::{mended, strip_bom},
+    json::{repair_surrogates, strip_bom},
 };
 use folklore_protocol::lesson::Lesson;
 use folklore_store::run::{Run, one_line};
 use std::{
     borrow::Cow,
+    fmt::Display,
     io::{self, BufRead},
     ops::ControlFlow,
 };
@@ -27,7 +29,7 @@ pub(super) struct Reader<'a> {
     sink: &'a mut dyn FnMut(Item) -> ControlFlow<()>,
     notes: &'a mut ImportNotes,
     pub(super) trial: Option<Trial>,
-    gather: Option<Box<dyn Gather>>,
+    assembler: Option<Box<dyn Assembler>>,
     summary: FileSummary,
     /// Why the file itself, or its one document, gave nothing.
     reason: Option<String>,
@@ -43,12 +45,12 @@ impl<'a> Reader<'a> {
         notes: &'a mut ImportNotes,
         sink: &'a mut dyn FnMut(Item) -> ControlFlow<()>,
     ) -> Self {
-        let gather = match format.read {
-            Read::Together(new) | Read::Text(new) => Some(new(file)),
+        let assembler = match format.read {
+            Read::Grouped(new) | Read::Text(new) => Some(new()),
             Read::Run(_) | Read::Several(_) => None,
         };
         let summary = FileSummary { format: format.name, runs: 0, lessons: 0, skipped: 0, labelled: 0 };
-        Self { file, format, options, sink, notes, trial: None, gather, summary, reason: None, stopped: false }
+        Self { file, format, options, sink, notes, trial: None, assembler, summary, reason: None, stopped: false }
     }
 
     pub(super) fn values<R: BufRead>(&mut self, input: R) -> io::Result<()> {
@@ -64,13 +66,12 @@ impl<'a> Reader<'a> {
             };
             match piece {
                 // Several documents one after another are several items; anything else behind a document is none.
-                Piece::Value(bytes) if at > 1 && !is_array && !bytes.starts_with(b"{") => {
-                    drop(bytes);
-                    self.skip(format!("text {at}"), "there is more text behind the document".into());
+                Ok(bytes) if at > 1 && !is_array && !bytes.starts_with(b"{") => {
+                    self.skip(format!("text {at}"), "there is more text behind the document");
                     break;
                 }
-                Piece::Value(bytes) => self.item(&bytes, &name),
-                Piece::Broken(reason) | Piece::Truncated(reason) => self.skip(name, reason),
+                Ok(bytes) => self.item(&bytes, &name),
+                Err(reason) => self.skip(name, reason),
             }
             if self.stopped {
                 break;
@@ -97,12 +98,12 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Hands on what was still open and says how it went.
+    /// Flushes open sessions and returns the totals.
     pub(super) fn end(mut self) -> Result<FileSummary, FileError> {
-        if let Some(mut gather) = self.gather.take().filter(|_| !self.stopped) {
+        if let Some(mut assembler) = self.assembler.take().filter(|_| !self.stopped) {
             let mut parts = Parts::default();
-            gather.end(&mut parts);
-            self.hand_on("", parts);
+            assembler.end(&mut parts);
+            self.emit("", parts);
         }
         match self.reason {
             // What is wrong with the file as a whole is the file's error, not an item's.
@@ -119,30 +120,30 @@ impl<'a> Reader<'a> {
     fn item(&mut self, bytes: &[u8], name: &str) {
         let (mut parts, mut read) = self.parts(bytes);
         if read.is_err()
-            && let Cow::Owned(bytes) = mended(bytes)
+            && let Cow::Owned(bytes) = repair_surrogates(bytes)
         {
             (parts, read) = self.parts(&bytes);
         }
-        // What is gathered names itself: it is no longer of this one line.
-        let own = if self.gather.is_some() { "" } else { name };
-        self.hand_on(own, parts);
+        // An assembled run spans several items, so it has a name of its own.
+        let own = if self.assembler.is_some() { "" } else { name };
+        self.emit(own, parts);
         if let Err(reason) = read {
             self.skip(name.to_owned(), reason);
         }
     }
 
-    fn parts(&mut self, bytes: &[u8]) -> (Parts, Result<(), String>) {
+    fn parts(&mut self, bytes: &[u8]) -> (Parts, Parsed) {
         let mut parts = Parts::default();
-        let read = match (self.format.read, &mut self.gather) {
+        let read = match (self.format.read, &mut self.assembler) {
             (Read::Run(parse), _) => parse(bytes, self.file).map(|run| parts.run("", run)),
             (Read::Several(parse), _) => parse(bytes, self.file, &mut parts),
-            (Read::Together(_) | Read::Text(_), Some(gather)) => gather.take(bytes, &mut parts),
-            (Read::Together(_) | Read::Text(_), None) => Ok(()),
+            (Read::Grouped(_) | Read::Text(_), Some(assembler)) => assembler.take(bytes, &mut parts),
+            (Read::Grouped(_) | Read::Text(_), None) => Ok(()),
         };
         (parts, read)
     }
 
-    pub(super) fn hand_on(&mut self, item: &str, parts: Parts) {
+    pub(super) fn emit(&mut self, item: &str, parts: Parts) {
         for (part, made) in parts.0 {
             if self.stopped {
                 return;
@@ -154,14 +155,14 @@ impl<'a> Reader<'a> {
             };
             let source = one_line(&[self.format.name, self.file, &name].join(" "));
             match made {
-                Part::Refused(reason) => self.skip(name, reason),
+                Part::Skipped(reason) => self.skip(name, reason),
                 Part::Run(run) => self.run(*run, source),
                 Part::Lesson(fields, evidence) => match Lesson::new(*fields) {
-                    Err(error) => self.skip(name, error.to_string()),
+                    Err(error) => self.skip(name, error),
                     Ok(lesson) => {
                         self.summary.lessons += 1;
                         let fields = lesson.fields().clone();
-                        self.give(Item::Lesson(Box::new(BankLesson { source, fields, evidence: *evidence })));
+                        self.send(Item::Lesson(Box::new(BankLesson { source, fields, evidence: *evidence })));
                     }
                 },
             }
@@ -185,21 +186,21 @@ impl<'a> Reader<'a> {
             self.summary.labelled += 1;
         }
         self.summary.runs += 1;
-        self.give(Item::Run(Box::new(run)));
+        self.send(Item::Run(Box::new(run)));
     }
 
-    fn skip(&mut self, item: String, reason: String) {
-        // Both may hold words of the file.
-        let (item, reason) = (one_line(&item), one_line(&reason));
+    fn skip(&mut self, item: String, reason: impl Display) {
+        // Both may quote the file.
+        let (item, reason) = (one_line(&item), one_line(&reason.to_string()));
         if item.is_empty() {
             self.reason.get_or_insert(reason);
             return;
         }
         self.summary.skipped += 1;
-        self.give(Item::Skipped { item, reason });
+        self.send(Item::Skipped { item, reason });
     }
 
-    fn give(&mut self, item: Item) {
+    fn send(&mut self, item: Item) {
         self.stopped |= (self.sink)(item).is_break();
     }
 }

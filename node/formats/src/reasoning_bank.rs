@@ -4,24 +4,14 @@
 //! The WebArena script writes all fields, the SWE-bench one no steps, and the scaling one no status either.
 //! `memory_items` is a model's Markdown answer, whole or split at blank lines; each item in it becomes a lesson.
 
-use super::{
-    Detect, Format, Gives, Read, decode,
-    outcomes::Label,
-    parts::{Parts, Told},
-    words::{id, list, string, words},
-};
-use folklore_protocol::lesson::LessonKind;
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use serde_json::Value;
-use std::collections::BTreeSet;
+use super::{outcomes::Label, prelude::*};
 
 pub(super) const FORMAT: Format = Format {
     name: "reasoning-bank",
     shape: "JSON lines of {task_id, query, memory_items, status?, think_list?, action_list?}",
     gives: Gives::Both,
     from_description: true,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["query"]) && item.any(&["action_list", "think_list", "memory_items"])),
     read: Read::Several(parse),
 };
 
@@ -29,23 +19,15 @@ pub(super) const FORMAT: Format = Format {
 struct Entry {
     task_id: Option<Value>,
     query: String,
-    #[serde(default)]
     think_list: Option<Vec<Option<String>>>,
-    #[serde(default)]
     action_list: Option<Vec<Option<String>>>,
-    #[serde(default)]
     status: Option<Value>,
-    #[serde(default)]
     template_id: Option<Value>,
     #[serde(default)]
     memory_items: Value,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("query") && ["action_list", "think_list", "memory_items"].iter().any(|name| names.contains(name))
-}
-
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let entry: Entry = decode(bytes)?;
     let (items, has_run) =
         (memory_items(&entry.memory_items), entry.action_list.is_some() || entry.think_list.is_some());
@@ -54,7 +36,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
     }
     let run = to_run(entry);
     for (item, number) in items.iter().zip(1..) {
-        let lesson = Told {
+        let lesson = RawLesson {
             kind: if run.outcome.status == RunStatus::Failure { LessonKind::Pitfall } else { LessonKind::Strategy },
             title: &item.title,
             applies_when: &item.description,
@@ -133,7 +115,7 @@ fn heading(line: &str) -> Option<(Heading, &str)> {
 
 fn memory_items(value: &Value) -> Vec<MemoryItem> {
     let (objects, pieces): (Vec<_>, Vec<_>) = list(value).iter().partition(|item| item.is_object());
-    let mut items = parse_markdown(&pieces.into_iter().map(words).collect::<Vec<_>>().join("\n\n"));
+    let mut items = parse_markdown(&pieces.into_iter().map(text_of).collect::<Vec<_>>().join("\n\n"));
     for object in objects {
         let [title, description, content] =
             ["title", "description", "content"].map(|name| string(object, &[name]).into());
@@ -186,7 +168,7 @@ fn without_delimiters(content: &str) -> String {
 mod tests {
     use super::*;
 
-    fn read(line: &str) -> Result<Run, String> {
+    fn read(line: &str) -> Parsed<Run> {
         decode(line.as_bytes()).map(to_run)
     }
 
@@ -218,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_line_without_a_query_is_refused() {
-        assert!(read(r#"{"action_list":[]}"#).unwrap_err().contains("query"));
+        assert!(read(r#"{"action_list":[]}"#).unwrap_err().to_string().contains("query"));
         assert!(read(r#"{"query":"q","action_list":"x"}"#).is_err());
     }
 }

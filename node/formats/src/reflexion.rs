@@ -7,49 +7,33 @@
 //! present. Each reflection also becomes a lesson. Rows do not identify their benchmark or trial, so the file name
 //! distinguishes them.
 
-use super::{
-    Detect, Format, Gives, Read, decode,
-    parts::{Parts, Told},
-    words::programming_task,
-};
-use folklore_protocol::{claim::Outcome, lesson::LessonKind};
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use std::collections::BTreeSet;
+use super::{prelude::*, value::programming_task};
+use folklore_protocol::claim::Outcome;
 
 pub(super) const FORMAT: Format = Format {
     name: "reflexion",
     shape: "{name, memory[reflections], is_success} a trial, or {name, prompt, solution, reflections, is_solved} a task",
     gives: Gives::Both,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| {
+        (item.all(&["name", "memory", "is_success"]) || item.all(&["name", "prompt", "is_solved", "solution"]))
+            && !item.any(&["implementations"])
+    }),
     read: Read::Several(parse),
 };
 
 #[derive(Deserialize)]
 struct Row {
     name: String,
-    #[serde(default)]
     memory: Option<Vec<String>>,
-    #[serde(default)]
     reflections: Option<Vec<String>>,
-    #[serde(default)]
     prompt: Option<String>,
-    #[serde(default)]
     solution: Option<String>,
-    #[serde(default)]
     is_success: Option<bool>,
-    #[serde(default)]
     is_solved: Option<bool>,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    let trial = names.contains("memory") && names.contains("is_success");
-    let task = names.contains("prompt") && names.contains("is_solved") && names.contains("solution");
-    names.contains("name") && (trial || task) && !names.contains("implementations")
-}
-
-fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     let row: Row = decode(bytes)?;
     if row.name.trim().is_empty() {
         return Err("its name is empty".into());
@@ -59,55 +43,30 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Result<(), String> {
     let by_itself = row.reflections.is_none() && row.memory.is_none();
     let reflections = row.memory.or(row.reflections).unwrap_or_default();
     let verdict = row.is_success.or(row.is_solved);
-    let status = match verdict {
-        Some(true) => RunStatus::Success,
-        Some(false) => RunStatus::Failure,
-        None => RunStatus::Unknown,
-    };
     let judge = if row.is_success.is_some() { "reflexion is_success" } else { "reflexion is_solved" };
     let task = row.prompt.as_deref().map(programming_task).unwrap_or_default();
     let task_key = if is_trial { format!("reflexion/{series}/{}", row.name) } else { row.name.clone() };
-    let domain = match is_trial {
-        true => {
-            ["alfworld", "webshop", "hotpotqa"].into_iter().find(|known| series.contains(known)).unwrap_or_default()
-        }
-        false => "coding",
-    };
+    let benchmark = ["alfworld", "webshop", "hotpotqa"].into_iter().find(|known| series.contains(known));
+    let domain = if is_trial { benchmark.unwrap_or_default() } else { "coding" };
     for (at, reflection) in reflections.iter().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
-        parts.lesson(
-            format!("reflection {}", at + 1),
-            Told {
-                kind: LessonKind::Pitfall,
-                content: reflection.clone(),
-                task: &task,
-                domain,
-                // A reflection is written after a trial that failed, whatever the last one gave.
-                outcome: Some((Outcome::Failure, judge)),
-                ..Told::default()
-            },
-        );
+        // A reflection is written after a failed trial, whatever the result of the last one.
+        let (kind, outcome) = (LessonKind::Pitfall, Some((Outcome::Failure, judge)));
+        let lesson =
+            RawLesson { kind, content: reflection.clone(), task: &task, domain, outcome, ..RawLesson::default() };
+        parts.lesson(format!("reflection {}", at + 1), lesson);
     }
     // Each trial that failed left a reflection.
     let failed = u32::try_from(reflections.len()).unwrap_or(u32::MAX);
-    let counted = if status == RunStatus::Failure { failed.saturating_sub(1) } else { failed };
+    let counted = if verdict == Some(false) { failed.saturating_sub(1) } else { failed };
     let mut steps: Vec<Step> =
         reflections.into_iter().map(|reflection| Step { think: reflection, ..Step::default() }).collect();
     if let Some(solution) = row.solution.filter(|solution| !solution.trim().is_empty()) {
         steps.push(Step { action: solution, ..Step::default() });
     }
-    parts.run(
-        "",
-        Run {
-            task_key,
-            task,
-            domain: domain.into(),
-            agent: if by_itself { "single attempt" } else { "Reflexion" }.to_owned(),
-            attempt: trial.or(Some(counted)).filter(|_| !by_itself),
-            steps,
-            outcome: RunOutcome { status, judged_by: verdict.map(|_| judge.to_owned()), ..RunOutcome::default() },
-            ..Run::default()
-        },
-    );
+    let agent = if by_itself { "single attempt" } else { "Reflexion" }.to_owned();
+    let attempt = trial.or(Some(counted)).filter(|_| !by_itself);
+    let outcome = judged(verdict, judge);
+    parts.run("", Run { task_key, task, domain: domain.into(), agent, attempt, steps, outcome, ..Run::default() });
     Ok(())
 }
 

@@ -1,6 +1,9 @@
 //! Assembles sessions from possibly interleaved lines in bounded memory.
 
-use super::{chat::Chat, parts::Parts};
+use super::{
+    chat::Chat,
+    parts::{Parts, new_run},
+};
 use folklore_store::run::{Run, Step};
 
 /// Bytes of lines of all sessions that are open at once. The longest sessions of coding agents are a few tens of megabytes.
@@ -27,9 +30,6 @@ pub(super) struct Session {
     pieces: usize,
 }
 
-/// Makes a run of a session's key, agent, task and steps.
-type Finish = fn(&str, String, String, Vec<Step>) -> Run;
-
 /// Builds the run of a coding client's session. Sessions without a task do not share a task key.
 pub(super) fn coding_run(key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
     let task_key = Run::key_from_task(if task.is_empty() { key } else { &task });
@@ -43,16 +43,18 @@ pub fn session_id(run: &Run) -> Option<&str> {
     rest.split(' ').next().filter(|_| !rest.starts_with("without id"))
 }
 
-/// All sessions of one file that are open.
+/// The open sessions of one file.
+#[derive(Default)]
 pub(super) struct Sessions {
     /// In the order in which they began: a file has few at once.
     open: Vec<Session>,
-    finish: Finish,
+    /// For a coding client, the agent of sessions that name no model.
+    client: Option<&'static str>,
 }
 
 impl Sessions {
-    pub(super) fn new(finish: Finish) -> Self {
-        Self { open: Vec::new(), finish }
+    pub(super) fn of_client(name: &'static str) -> Self {
+        Self { open: Vec::new(), client: Some(name) }
     }
 
     /// The session that a line of this many bytes belongs to.
@@ -77,10 +79,9 @@ impl Sessions {
         session
     }
 
-    /// Makes room: the oldest other session is taken for finished, else this one so far is a run of its own.
+    /// Frees memory by finishing the oldest other sessions, or else by splitting this one.
     fn shrink(&mut self, key: &str, parts: &mut Parts) {
-        while self.open.iter().any(|session| session.key != key) {
-            let oldest = self.open.iter().position(|session| session.key != key).unwrap_or_default();
+        while let Some(oldest) = self.open.iter().position(|session| session.key != key) {
             let session = self.open.remove(oldest);
             self.close(session, parts);
             if self.open.iter().map(|session| session.held).sum::<usize>() < MAX_OPEN_BYTES / 2 {
@@ -112,16 +113,22 @@ impl Sessions {
         let (task, steps) = session.chat.finish();
         let task = if task.is_empty() { session.default_task } else { task };
         if steps.is_empty() {
-            parts.refuse(name, "nothing was done in it");
+            parts.skip(name, "nothing was done in it");
+        } else if let Some(client) = self.client {
+            let agent = if session.agent.is_empty() { client.to_owned() } else { session.agent };
+            parts.run(name, coding_run(&session.key, agent, task, steps));
         } else {
-            parts.run(name, (self.finish)(&session.key, session.agent, task, steps));
+            parts.run(name, Run { agent: session.agent, ..new_run(task, steps) });
         }
     }
 
-    /// The file ends: every session is finished. The error is why there was none.
-    pub(super) fn end(&mut self, parts: &mut Parts) {
+    /// Finishes every session at the end of the file. If that yields nothing, the file is skipped for `reason`.
+    pub(super) fn end(&mut self, parts: &mut Parts, reason: &'static str) {
         for session in std::mem::take(&mut self.open) {
             self.close(session, parts);
+        }
+        if parts.0.is_empty() {
+            parts.skip("", reason);
         }
     }
 }
@@ -132,8 +139,7 @@ mod tests {
 
     #[test]
     fn an_endless_session_becomes_runs_of_bounded_size() {
-        let mut sessions =
-            Sessions::new(|key, _, task, steps| Run { task_key: key.into(), task, steps, ..Run::default() });
+        let mut sessions = Sessions::default();
         let mut parts = Parts::default();
         for n in 0..40 {
             let session = sessions.of("s", 2 * 1024 * 1024, &mut parts);
@@ -141,12 +147,12 @@ mod tests {
             session.chat.call("", "look", &serde_json::json!({ "n": n }));
         }
         sessions.of("other", 10, &mut parts).chat.user("only asked");
-        sessions.end(&mut parts);
+        sessions.end(&mut parts, "it is empty");
         let names: Vec<_> = parts.0.iter().map(|(name, _)| name.as_str()).collect();
         assert_eq!(names, ["s piece 1", "s piece 2", "s piece 2", "other"]);
         for (_, part) in &parts.0[..3] {
             assert!(matches!(part, Part::Run(run) if run.task.starts_with("do it") && !run.steps.is_empty()));
         }
-        assert!(matches!(parts.0[3].1, Part::Refused(_)));
+        assert!(matches!(parts.0[3].1, Part::Skipped(_)));
     }
 }

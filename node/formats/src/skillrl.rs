@@ -5,34 +5,24 @@
 //! pattern is a strategy with the moves of the run it came from, each mistake a pitfall. Skills are one document of
 //! `{general_skills[], task_specific_skills{type: []}, common_mistakes[]}`.
 
-use super::{
-    Detect, Format, Gives, Read, decode,
-    parts::{Parts, Told},
-    words::{id, join, words},
-};
-use folklore_protocol::{claim::Outcome, lesson::LessonKind};
-use serde_json::Value;
-use std::collections::BTreeSet;
+use super::prelude::*;
+use folklore_protocol::claim::Outcome;
 
 pub(super) const FORMAT: Format = Format {
     name: "skillrl",
     shape: "array of {memory_id, contextual_description, tags, content{strategic_guidelines}}, or {general_skills, common_mistakes}",
     gives: Gives::Lessons,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| {
+        item.all(&["memory_id", "content"]) || item.any(&["general_skills", "task_specific_skills"])
+    }),
     read: Read::Several(parse),
 };
 
 /// Who says how the run ended that a memory came from.
 const JUDGE: &str = "skillrl tags.outcome";
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    (names.contains("memory_id") && names.contains("content"))
-        || names.contains("general_skills")
-        || names.contains("task_specific_skills")
-}
-
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let value: Value = decode(bytes)?;
     if value.get("content").is_some() { memory(&value, parts) } else { skills(&value, parts) }
 }
@@ -41,7 +31,7 @@ fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
     value.pointer(pointer).and_then(Value::as_str).unwrap_or_default().trim()
 }
 
-fn memory(value: &Value, parts: &mut Parts) -> Result<(), String> {
+fn memory(value: &Value, parts: &mut Parts) -> Parsed {
     let outcome = match text(value, "/tags/outcome").to_ascii_lowercase().as_str() {
         "success" => Some((Outcome::Success, JUDGE)),
         "failure" => Some((Outcome::Failure, JUDGE)),
@@ -51,6 +41,7 @@ fn memory(value: &Value, parts: &mut Parts) -> Result<(), String> {
     let (task, domain) = (text(value, "/content/task_meta/original_goal"), text(value, "/tags/environment"));
     // The type of task stands in quotes: "AlfWorld task classified as 'clean' to ...".
     let tags: Vec<String> = context.split('\'').nth(1).map(str::to_owned).into_iter().collect();
+    let base = || RawLesson { task, domain, tags: tags.clone(), outcome, ..RawLesson::default() };
     let mut any = false;
     let pattern = text(value, "/content/strategic_guidelines/planning_pattern");
     if !pattern.is_empty() {
@@ -62,43 +53,24 @@ fn memory(value: &Value, parts: &mut Parts) -> Result<(), String> {
             let (action, seen) = (text(one, "/action"), text(one, "/critical_observation"));
             join(&mut content, &format!("{}. {action}: {seen}", at + 1));
         }
-        let told = Told {
-            title: pattern,
-            applies_when: context,
-            content,
-            task,
-            domain,
-            tags: tags.clone(),
-            outcome,
-            ..Told::default()
-        };
-        parts.lesson("pattern", told);
+        parts.lesson("pattern", RawLesson { title: pattern, applies_when: context, content, ..base() });
     }
     let mistakes = value.pointer("/content/strategic_guidelines/mistakes_to_avoid").and_then(Value::as_array);
     for (at, mistake) in mistakes.into_iter().flatten().enumerate() {
         let (when, bad) = (text(mistake, "/trigger_condition"), text(mistake, "/bad_action"));
         let name = format!("mistake {}", at + 1);
         if bad.is_empty() {
-            parts.refuse(name, "it has no bad_action");
+            parts.skip(name, "it has no bad_action");
             continue;
         }
         any = true;
-        let told = Told {
-            kind: LessonKind::Pitfall,
-            title: bad,
-            applies_when: when,
-            content: format!("When: {when}\nDo not: {bad}"),
-            task,
-            domain,
-            tags: tags.clone(),
-            outcome,
-        };
-        parts.lesson(name, told);
+        let content = format!("When: {when}\nDo not: {bad}");
+        parts.lesson(name, RawLesson { kind: LessonKind::Pitfall, title: bad, applies_when: when, content, ..base() });
     }
     if any { Ok(()) } else { Err("it has neither a planning pattern nor a mistake to avoid".into()) }
 }
 
-fn skills(value: &Value, parts: &mut Parts) -> Result<(), String> {
+fn skills(value: &Value, parts: &mut Parts) -> Parsed {
     let general =
         value.get("general_skills").and_then(Value::as_array).into_iter().flatten().map(|one| ("general", one));
     let special = value.get("task_specific_skills").and_then(Value::as_object).into_iter().flatten();
@@ -109,35 +81,32 @@ fn skills(value: &Value, parts: &mut Parts) -> Result<(), String> {
         let name = skill.get("skill_id").and_then(id).unwrap_or_else(|| format!("a skill of {kind}"));
         let (title, principle) = (text(skill, "/title"), text(skill, "/principle"));
         if principle.is_empty() {
-            parts.refuse(name, "it has no principle");
+            parts.skip(name, "it has no principle");
             continue;
         }
         any = true;
-        let told = Told {
-            title,
-            applies_when: text(skill, "/when_to_apply"),
-            content: principle.to_owned(),
-            tags: vec![kind.to_owned()],
-            ..Told::default()
-        };
-        parts.lesson(name, told);
+        let (applies_when, content) = (text(skill, "/when_to_apply"), principle.to_owned());
+        parts.lesson(
+            name,
+            RawLesson { title, applies_when, content, tags: vec![kind.to_owned()], ..RawLesson::default() },
+        );
     }
     for (at, mistake) in value.get("common_mistakes").and_then(Value::as_array).into_iter().flatten().enumerate() {
         let name = mistake.get("mistake_id").and_then(id).unwrap_or_else(|| format!("mistake {}", at + 1));
         let title = text(mistake, "/description");
         if title.is_empty() {
-            parts.refuse(name, "it has no description");
+            parts.skip(name, "it has no description");
             continue;
         }
         any = true;
         let mut content = title.to_owned();
         for (label, field) in [("Why it happens", "why_it_happens"), ("Instead", "how_to_avoid")] {
-            let said = mistake.get(field).map(words).unwrap_or_default();
+            let said = mistake.get(field).map(text_of).unwrap_or_default();
             if !said.trim().is_empty() {
                 join(&mut content, &format!("{label}: {}", said.trim()));
             }
         }
-        parts.lesson(name, Told { kind: LessonKind::Pitfall, title, content, ..Told::default() });
+        parts.lesson(name, RawLesson { kind: LessonKind::Pitfall, title, content, ..RawLesson::default() });
     }
     if any { Ok(()) } else { Err("it holds no skill and no mistake".into()) }
 }

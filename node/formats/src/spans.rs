@@ -5,13 +5,8 @@
 //! `gen_ai.prompt.0.content`, `gen_ai.completion.0.content`, events such as `gen_ai.choice`, and any-agent's
 //! `gen_ai.tool.args` and `gen_ai.output`. Runs are unlabelled, because a span's status only describes one call.
 
-use super::{
-    chat::Chat,
-    steps::Status,
-    words::{unwrapped, words},
-};
-use folklore_store::run::{Run, RunOutcome};
-use serde_json::{Map, Value, json};
+use super::{prelude::*, steps::Status};
+use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A span, whatever file it came from.
@@ -38,18 +33,18 @@ pub(super) fn is_gen_ai(span: &Span) -> bool {
         || span.events.iter().any(|(name, _)| name.starts_with("gen_ai."))
 }
 
-/// The run that a trace's spans tell.
-pub(super) fn run_of(mut spans: Vec<Span>) -> Result<Run, String> {
+/// Builds the run of one trace.
+pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<Run> {
     let count = spans.len();
     if !spans.iter().any(is_gen_ai) {
-        return Err(format!("none of its {count} spans has gen_ai attributes"));
+        return Err(ItemError::NoGenAiSpans(count));
     }
     // The sort is stable: spans of one moment stay as the file has them.
     spans.sort_by_key(|span| span.start);
     let mut chat = Chat::default();
     let mut agent = String::new();
     let mut error = None;
-    let mut told = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     for span in &mut spans {
         if span.is_root {
             error = span.error.clone();
@@ -61,39 +56,28 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Result<Run, String> {
         }
         for name in ["gen_ai.response.model", "gen_ai.request.model"] {
             if agent.is_empty() {
-                agent = span.attributes.get(name).map(words).unwrap_or_default();
+                agent = span.attributes.get(name).map(text_of).unwrap_or_default();
             }
         }
-        read(span, &mut chat, &mut told);
+        read(span, &mut chat, &mut seen);
     }
     let (task, steps) = chat.finish();
     if steps.is_empty() {
-        return Err(format!(
-            "its {count} spans keep no message and no tool call: was recording of content switched off?"
-        ));
+        return Err(ItemError::EmptySpans(count));
     }
-    Ok(Run {
-        task_key: Run::key_from_task(&task),
-        task,
-        agent,
-        steps,
-        outcome: RunOutcome {
-            reason: error.map(|error| format!("the trace ended with an error: {error}")),
-            ..RunOutcome::default()
-        },
-        ..Run::default()
-    })
+    let outcome = unlabelled(error.map(|error| format!("the trace ended with an error: {error}")));
+    Ok(Run { agent, outcome, ..new_run(task, steps) })
 }
 
-fn read(span: &Span, chat: &mut Chat, told: &mut BTreeSet<String>) {
+fn read(span: &Span, chat: &mut Chat, seen: &mut BTreeSet<String>) {
     let get = |names: &[&str]| names.iter().find_map(|name| span.attributes.get(*name));
-    let text = |names: &[&str]| get(names).map(words).unwrap_or_default();
+    let text = |names: &[&str]| get(names).map(text_of).unwrap_or_default();
     let operation = text(&["gen_ai.operation.name"]);
     let tool = text(&["gen_ai.tool.name"]);
     if operation == "execute_tool" || (!tool.is_empty() && operation.is_empty()) {
         let given = get(&["gen_ai.tool.call.arguments", "gen_ai.tool.args", "gen_ai.tool.arguments"]).map(unwrapped);
         let result = get(&["gen_ai.tool.call.result", "gen_ai.tool.result", "gen_ai.tool.output", "gen_ai.output"]);
-        let result = result.map(|result| words(&unwrapped(result))).unwrap_or_default();
+        let result = result.map(|result| text_of(&unwrapped(result))).unwrap_or_default();
         let result = match &span.error {
             Some(error) => Status::Exited(1).mark(&format!("Error: {error}\n{result}")),
             None => result,
@@ -106,7 +90,7 @@ fn read(span: &Span, chat: &mut Chat, told: &mut BTreeSet<String>) {
     // Every call repeats the conversation so far: what the user said is taken once.
     let mut user = |message: &Value, chat: &mut Chat| {
         let role = message.get("role").and_then(Value::as_str).unwrap_or_default();
-        if matches!(role, "user" | "human") && told.insert(message.to_string()) {
+        if matches!(role, "user" | "human") && seen.insert(message.to_string()) {
             chat.message(message);
         }
     };
@@ -115,9 +99,7 @@ fn read(span: &Span, chat: &mut Chat, told: &mut BTreeSet<String>) {
     }
     let output = get(&["gen_ai.output.messages"]).map(unwrapped).or_else(|| numbered(span, "gen_ai.completion."));
     match output {
-        Some(output) => {
-            chat.message(&output);
-        }
+        Some(output) => _ = chat.message(&output),
         None => answer(&get(&["gen_ai.output"]).map(unwrapped).unwrap_or_default(), chat),
     }
     for (name, attributes) in &span.events {
@@ -144,7 +126,7 @@ fn answer(output: &Value, chat: &mut Chat) {
                 chat.call("", &name, &given.unwrap_or_default());
             }
         }
-        other => chat.say(&words(other)),
+        other => chat.say(&text_of(other)),
     }
 }
 
@@ -238,7 +220,14 @@ mod tests {
 
     #[test]
     fn a_trace_that_tells_nothing_says_why() {
-        assert!(run_of(vec![span(1, json!({"http.method": "GET"}))]).unwrap_err().contains("none of its 1 spans"));
-        assert!(run_of(vec![span(1, json!({"gen_ai.request.model": "m"}))]).unwrap_err().contains("content"));
+        assert!(
+            run_of(vec![span(1, json!({"http.method": "GET"}))])
+                .unwrap_err()
+                .to_string()
+                .contains("none of its 1 spans")
+        );
+        assert!(
+            run_of(vec![span(1, json!({"gen_ai.request.model": "m"}))]).unwrap_err().to_string().contains("content")
+        );
     }
 }

@@ -3,21 +3,17 @@
 //! Values are returned as raw bytes without decoding, so a lone surrogate or an invalid token affects only its own
 //! value. At most one value is held in memory.
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read};
+
+use crate::error::{ItemError, Parsed};
 
 /// Bytes of one array element, one line or one single-document file. The largest real runs are a few megabytes.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024 * 1024;
 
-/// One value cut out of a file, or why it could not be.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Piece {
-    /// The bytes of one value; balanced, not yet parsed.
-    Value(Vec<u8>),
-    /// Something that is not a value; reading goes on behind it.
-    Broken(String),
-    /// The input ended too early; nothing follows.
-    Truncated(String),
-}
+const TOO_LONG: ItemError = ItemError::TooLong(MAX_VALUE_BYTES);
+
+/// The unparsed bytes of one value or line, or why it is skipped.
+pub type Piece = Parsed<Vec<u8>>;
 
 /// Reads the pieces of one file.
 pub struct Splitter<R> {
@@ -55,14 +51,13 @@ impl<R: BufRead> Splitter<R> {
         match first {
             None => {
                 self.done = true;
-                let cut = || Piece::Truncated("the file ends inside the array".into());
-                Ok(self.in_array.then(cut))
+                Ok(self.in_array.then(|| Err("the file ends inside the array".into())))
             }
             Some(b']') if self.in_array => {
                 self.done = true;
                 self.input.consume(1);
                 let more = skip_space(&mut self.input)?.is_some();
-                Ok(more.then(|| Piece::Truncated("there is text behind the end of the array".into())))
+                Ok(more.then(|| Err("there is text behind the end of the array".into())))
             }
             Some(_) => self.value().map(Some),
         }
@@ -77,13 +72,13 @@ impl<R: BufRead> Splitter<R> {
             if chunk.is_empty() {
                 self.done = true;
                 if too_long {
-                    return Ok(Piece::Truncated(too_long_text()));
+                    return Ok(Err(TOO_LONG));
                 }
                 // A bare document may end with its last byte; an array may not.
                 return Ok(if depth == 0 && !in_string && !self.in_array {
-                    Piece::Value(bytes)
+                    Ok(bytes)
                 } else {
-                    Piece::Truncated("the file ends inside a value".into())
+                    Err("the file ends inside a value".into())
                 });
             }
             let mut used = 0;
@@ -133,83 +128,44 @@ impl<R: BufRead> Splitter<R> {
             self.input.consume(used);
             if ended {
                 if too_long {
-                    return Ok(Piece::Broken(too_long_text()));
+                    return Ok(Err(TOO_LONG));
                 }
                 if bytes.is_empty() {
                     // A stray closing bracket would otherwise be met for ever.
                     self.input.consume(1);
-                    return Ok(Piece::Broken("a closing bracket that nothing opened".into()));
+                    return Ok(Err("a closing bracket that nothing opened".into()));
                 }
-                return Ok(Piece::Value(bytes));
+                return Ok(Ok(bytes));
             }
         }
     }
-}
-
-fn too_long_text() -> String {
-    format!("longer than {} MiB", MAX_VALUE_BYTES / (1024 * 1024))
 }
 
 /// The next byte that is not white space, left unread.
 fn skip_space<R: BufRead>(input: &mut R) -> io::Result<Option<u8>> {
     loop {
         let chunk = input.fill_buf()?;
-        if chunk.is_empty() {
-            return Ok(None);
-        }
-        match chunk.iter().position(|byte| !byte.is_ascii_whitespace()) {
-            Some(at) => {
-                let byte = chunk[at];
-                input.consume(at);
-                return Ok(Some(byte));
-            }
-            None => {
-                let all = chunk.len();
-                input.consume(all);
-            }
+        let spaces = chunk.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+        let next = chunk.get(spaces).copied();
+        input.consume(spaces);
+        if next.is_some() || spaces == 0 {
+            return Ok(next);
         }
     }
 }
 
-/// Where the first line ends. Looked for block by block, which is many times faster than byte by byte.
-fn line_end(bytes: &[u8]) -> Option<usize> {
-    const BLOCK: usize = 256;
-    let block = bytes.chunks(BLOCK).position(|block| block.contains(&b'\n'))? * BLOCK;
-    let within = bytes.get(block..)?.iter().position(|&byte| byte == b'\n')?;
-    Some(block + within)
-}
-
-/// Reads one line without its end, at most [`MAX_VALUE_BYTES`]; a longer line is skipped whole.
-///
-/// `None` at the end of the input; `Some(Err(reason))` for a line that is too long.
-pub fn next_line<R: BufRead>(input: &mut R) -> io::Result<Option<Result<Vec<u8>, String>>> {
+/// Reads one line without its end, or `None` at the end of the input. A line above [`MAX_VALUE_BYTES`] is skipped whole.
+pub fn next_line<R: BufRead>(input: &mut R) -> io::Result<Option<Piece>> {
     let mut line = Vec::new();
-    let (mut any, mut too_long) = (false, false);
-    loop {
-        let chunk = input.fill_buf()?;
-        if chunk.is_empty() {
-            break;
-        }
-        any = true;
-        let end = line_end(chunk);
-        let take = end.unwrap_or(chunk.len());
-        if line.len() + take > MAX_VALUE_BYTES {
-            too_long = true;
-            line = Vec::new();
-        }
-        if !too_long {
-            line.extend_from_slice(&chunk[..take]);
-        }
-        input.consume(take + usize::from(end.is_some()));
-        if end.is_some() {
-            break;
-        }
+    if input.by_ref().take(MAX_VALUE_BYTES as u64 + 1).read_until(b'\n', &mut line)? == 0 {
+        return Ok(None);
     }
-    Ok(match (any, too_long) {
-        (false, _) => None,
-        (true, true) => Some(Err(too_long_text())),
-        (true, false) => Some(Ok(line)),
-    })
+    line.pop_if(|byte| *byte == b'\n');
+    if line.len() > MAX_VALUE_BYTES {
+        input.skip_until(b'\n')?;
+        return Ok(Some(Err(TOO_LONG)));
+    }
+    Ok(Some(Ok(line)))
 }
 
 #[cfg(test)]
@@ -217,17 +173,17 @@ mod tests {
     use super::*;
     use std::io::BufReader;
 
-    fn pieces(text: &[u8], buffer: usize) -> Vec<Piece> {
+    fn pieces(text: &[u8], buffer: usize) -> Vec<Result<Vec<u8>, String>> {
         let (mut splitter, _) = Splitter::new(BufReader::with_capacity(buffer, text)).unwrap();
         let mut out = Vec::new();
         while let Some(piece) = splitter.next().unwrap() {
-            out.push(piece);
+            out.push(piece.map_err(|error| error.to_string()));
         }
         out
     }
 
-    fn value(text: &str) -> Piece {
-        Piece::Value(text.as_bytes().to_vec())
+    fn value(text: &str) -> Result<Vec<u8>, String> {
+        Ok(text.as_bytes().to_vec())
     }
 
     #[test]
@@ -242,15 +198,15 @@ mod tests {
     #[test]
     fn a_truncated_array_gives_what_was_whole_and_says_where_it_ends() {
         let got = pieces(br#"[{"a":1},{"b":"#, 64);
-        assert_eq!(got, vec![value(r#"{"a":1}"#), Piece::Truncated("the file ends inside a value".into())]);
-        assert_eq!(pieces(b"[1,", 64).last(), Some(&Piece::Truncated("the file ends inside the array".into())));
+        assert_eq!(got, vec![value(r#"{"a":1}"#), Err("the file ends inside a value".into())]);
+        assert_eq!(pieces(b"[1,", 64).last(), Some(&Err("the file ends inside the array".into())));
     }
 
     #[test]
     fn a_wrong_element_does_not_hide_the_next() {
         let got = pieces(br#"[{"a":nope},{"b":1}]"#, 64);
         assert_eq!(got, vec![value(r#"{"a":nope}"#), value(r#"{"b":1}"#)]);
-        assert!(matches!(pieces(b"[1}]", 64)[..], [Piece::Value(_)]));
+        assert!(matches!(pieces(b"[1}]", 64)[..], [Ok(_)]));
         assert_eq!(pieces(b"[] trailing", 64).len(), 1);
     }
 

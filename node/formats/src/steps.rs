@@ -8,7 +8,7 @@
 
 use super::{
     arguments::{arguments, call_text},
-    words::{id, join, words},
+    value::{id, join, text_of},
 };
 use serde_json::{Map, Value};
 
@@ -121,7 +121,7 @@ pub(super) struct ToolOutput {
 impl ToolOutput {
     pub(super) fn parse(result: &Value, is_error: bool) -> Self {
         let mut output = Self::from_fields(result).unwrap_or_else(|| {
-            let text = without_reminders(without_untrusted_mark(&words(result)));
+            let text = without_reminders(without_untrusted_mark(&text_of(result)));
             // Most JSON results are plain records, which need not be parsed.
             let marks = ["\"output", "\"std", "exception_info", "llmContent", "isError"];
             let may_be_wrapper = text.starts_with('{') && marks.iter().any(|mark| text.contains(mark));

@@ -6,77 +6,60 @@
 //! the first non-demonstration prompt. `exit_status: "submitted"` does not imply success, so labels come from
 //! `--outcomes`, keyed by instance id.
 
-use super::{Detect, Format, Gives, Read, decode, words::words};
-use folklore_store::run::{Run, RunOutcome, Step};
-use serde::Deserialize;
-use serde_json::Value;
-use std::collections::BTreeSet;
+use super::prelude::*;
 
 pub(super) const FORMAT: Format = Format {
     name: "swe-agent",
     shape: "{trajectory[{action, observation, thought, state}], history, info, environment}, one document a run; labels from --outcomes",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["trajectory"]) && item.any(&["history", "environment"])),
     read: Read::Run(parse),
 };
 
 #[derive(Deserialize)]
 struct Document {
     trajectory: Vec<Move>,
-    #[serde(default)]
     history: Option<Vec<Message>>,
-    #[serde(default)]
     info: Option<Info>,
-    #[serde(default)]
     replay_config: Option<Value>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Move {
-    #[serde(default)]
     action: Value,
-    #[serde(default)]
     observation: Value,
-    #[serde(default)]
     thought: Value,
-    #[serde(default)]
     response: Value,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Message {
-    #[serde(default)]
     role: String,
-    #[serde(default)]
     content: Value,
-    #[serde(default)]
     is_demo: Option<bool>,
 }
 
-#[derive(Deserialize, Default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Info {
-    #[serde(default)]
     exit_status: Option<String>,
-    #[serde(default)]
     submission: Option<String>,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("trajectory") && (names.contains("history") || names.contains("environment"))
-}
-
-fn parse(bytes: &[u8], file: &str) -> Result<Run, String> {
+fn parse(bytes: &[u8], file: &str) -> Parsed<Run> {
     let document: Document = decode(bytes)?;
     let info = document.info.unwrap_or_default();
-    let config = document.replay_config.map(|config| super::words::unwrapped(&config)).unwrap_or_default();
+    let config = document.replay_config.map(|config| unwrapped(&config)).unwrap_or_default();
     let problem = config.get("problem_statement");
     let text = |name: &str| problem.and_then(|p| p.get(name)).and_then(Value::as_str).filter(|t| !t.trim().is_empty());
     let history = document.history.unwrap_or_default();
     let prompt = history
         .iter()
         .filter(|message| message.role == "user" && message.is_demo != Some(true))
-        .map(|message| words(&message.content))
+        .map(|message| text_of(&message.content))
         .find(|words| !words.trim_start().starts_with("Here is a demonstration"));
     let task = match text("text") {
         Some(text) => text.to_owned(),
@@ -92,51 +75,40 @@ fn parse(bytes: &[u8], file: &str) -> Result<Run, String> {
     {
         last.observation = patch.to_owned();
     }
-    let from_name = instance_of(file);
-    let task_key = match text("id").or(from_name) {
-        Some(id) => id.to_owned(),
-        None => Run::key_from_task(&task),
-    };
+    let task_key = text("id").or(instance_of(file)).map_or_else(|| Run::key_from_task(&task), str::to_owned);
     let domain = if task_key.contains("__") { "coding" } else { "" };
     let tags = repository(&task_key).map(str::to_owned).into_iter().collect();
     let model = config.pointer("/agent/model/name").and_then(Value::as_str);
+    let stopped = info.exit_status.filter(|status| !status.trim().is_empty() && status != "submitted");
     Ok(Run {
         task_key,
         task,
         domain: domain.into(),
         agent: model.unwrap_or("SWE-agent").to_owned(),
         steps,
-        outcome: RunOutcome {
-            reason: info
-                .exit_status
-                .filter(|status| !status.trim().is_empty() && status != "submitted")
-                .map(|status| format!("the run ended with {status}")),
-            ..RunOutcome::default()
-        },
+        outcome: unlabelled(stopped.map(|status| format!("the run ended with {status}"))),
         tags,
         ..Run::default()
     })
 }
 
 fn step(one: Move) -> Step {
-    let (action, thought) = (words(&one.action), words(&one.thought));
+    let (action, thought) = (text_of(&one.action), text_of(&one.thought));
     // A response that could not be parsed has neither.
-    let think = if thought.trim().is_empty() && action.trim().is_empty() { words(&one.response) } else { thought };
-    Step { think, action: action.trim().to_owned(), observation: words(&one.observation) }
+    let think = if thought.trim().is_empty() && action.trim().is_empty() { text_of(&one.response) } else { thought };
+    Step { think, action: action.trim().to_owned(), observation: text_of(&one.observation) }
 }
 
 /// The issue inside the prompt's template, where the template is one of SWE-agent's own.
 fn issue(prompt: &str) -> &str {
-    for (open, closes) in [
-        ("ISSUE:\n", &["\n\nINSTRUCTIONS:"][..]),
-        ("<pr_description>", &["</pr_description>"]),
-        ("The CTF challenge is", &["\n\nINSTRUCTIONS:"]),
+    for (open, close) in [
+        ("ISSUE:\n", "\n\nINSTRUCTIONS:"),
+        ("<pr_description>", "</pr_description>"),
+        ("The CTF challenge is", "\n\nINSTRUCTIONS:"),
     ] {
         let Some(from) = prompt.find(open) else { continue };
-        let from = if open.ends_with(['\n', '>']) { from + open.len() } else { from };
-        let rest = prompt.get(from..).unwrap_or_default();
-        let to = closes.iter().filter_map(|close| rest.find(close)).min().unwrap_or(rest.len());
-        return rest.get(..to).unwrap_or(rest).trim();
+        let rest = &prompt[if open.ends_with(['\n', '>']) { from + open.len() } else { from }..];
+        return rest.split_once(close).map_or(rest, |(issue, _)| issue).trim();
     }
     prompt.trim()
 }
@@ -160,7 +132,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn read(document: &Value, file: &str) -> Result<Run, String> {
+    fn read(document: &Value, file: &str) -> Parsed<Run> {
         parse(document.to_string().as_bytes(), file)
     }
 
@@ -198,7 +170,7 @@ mod tests {
         .unwrap();
         assert_eq!(run.outcome.reason.as_deref(), Some("the run ended with exit_cost"));
         assert_eq!((run.outcome.status, run.steps[0].think.as_str()), (Default::default(), "I give up"));
-        assert!(read(&json!({"trajectory": [], "history": []}), "x").unwrap_err().contains("no steps"));
+        assert!(read(&json!({"trajectory": [], "history": []}), "x").unwrap_err().to_string().contains("no steps"));
         assert!(read(&json!({"trajectory": 7, "history": []}), "x").is_err());
     }
 }

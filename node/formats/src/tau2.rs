@@ -2,19 +2,8 @@
 //!
 //! The simulated user has tools too. Those calls are left out, because the agent neither makes nor sees them.
 
-use super::{
-    Detect, Format, Gives, Read,
-    arguments::call_text,
-    decode,
-    outcomes::from_reward,
-    parts::Parts,
-    tau_bench,
-    words::{id, list, string, words},
-};
-use crate::json::mended;
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use serde_json::{Value, value::RawValue};
+use super::{arguments::call_text, json::repair_surrogates, prelude::*, tau_bench};
+use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 pub(super) const FORMAT: Format = Format {
@@ -22,7 +11,7 @@ pub(super) const FORMAT: Format = Format {
     shape: "{info, tasks, simulations[{task_id, trial, reward_info, messages}]}, a run a simulation",
     gives: Gives::Runs,
     from_description: true,
-    detect: Detect::Fields(|names| names.contains("simulations") && names.contains("tasks")),
+    detect: Detect::Fields(|item| item.all(&["simulations", "tasks"])),
     read: Read::Several(parse),
 };
 
@@ -48,20 +37,21 @@ struct Simulation {
     messages: Option<Vec<Value>>,
 }
 
-fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Result<(), String> {
+fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let results: Results<'_> = decode(bytes)?;
     if results.simulations.is_empty() {
         return Err("it holds no simulations".into());
     }
     let tasks = results.tasks.iter().filter_map(|task| Some((id(&task["id"])?, task))).collect();
     for (simulation, number) in results.simulations.iter().zip(1..) {
-        let run = decode(&mended(simulation.get().as_bytes())).and_then(|one| read(one, &results.info, &tasks));
+        let run =
+            decode(&repair_surrogates(simulation.get().as_bytes())).and_then(|one| read(one, &results.info, &tasks));
         parts.add(format!("simulation {number}"), run);
     }
     Ok(())
 }
 
-fn read(mut simulation: Simulation, info: &Value, tasks: &BTreeMap<String, &Value>) -> Result<Run, String> {
+fn read(mut simulation: Simulation, info: &Value, tasks: &BTreeMap<String, &Value>) -> Parsed<Run> {
     let task_id = id(&simulation.task_id).ok_or("its task_id is neither a number nor a text")?;
     let task = tasks.get(&task_id).copied().unwrap_or(&Value::Null);
     let mut messages = simulation.messages.take().ok_or("it has no messages")?;
@@ -91,10 +81,10 @@ fn read(mut simulation: Simulation, info: &Value, tasks: &BTreeMap<String, &Valu
 
 fn outcome(simulation: &Simulation, task: &Value, steps: &[Step]) -> RunOutcome {
     if let Some(error) = simulation.termination_reason.as_deref().filter(|reason| HARNESS_ERRORS.contains(reason)) {
-        return RunOutcome { reason: Some(format!("the harness stopped with {error}")), ..RunOutcome::default() };
+        return unlabelled(Some(format!("the harness stopped with {error}")));
     }
     let reward = &simulation.reward_info;
-    let Some((status, milli)) = reward["reward"].as_f64().and_then(from_reward) else { return RunOutcome::default() };
+    let Some(outcome) = rewarded(reward["reward"].as_f64(), "tau2") else { return RunOutcome::default() };
     let expected = task["evaluation_criteria"]["actions"].as_array().map(|actions| {
         // In solo mode the agent has the user's tools too.
         let is_used = |tool: &str| steps.iter().any(|step| step.action.split(' ').next() == Some(tool));
@@ -102,13 +92,7 @@ fn outcome(simulation: &Simulation, task: &Value, steps: &[Step]) -> RunOutcome 
         own.map(|action| call_text(string(action, &["name"]), &action["arguments"])).collect()
     });
     let checks = list(&reward["communicate_checks"]).iter();
-    let unmet = checks.filter(|check| status != RunStatus::Success && check["met"] == false);
-    RunOutcome {
-        status,
-        reward_milli: Some(milli),
-        judged_by: Some("tau2".into()),
-        expected,
-        missing_answers: unmet.map(|check| words(&check["info"])).collect(),
-        reason: None,
-    }
+    let unmet = checks.filter(|check| outcome.status != RunStatus::Success && check["met"] == false);
+    let missing_answers = unmet.map(|check| text_of(&check["info"])).collect();
+    RunOutcome { expected, missing_answers, ..outcome }
 }

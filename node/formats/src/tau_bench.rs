@@ -7,55 +7,39 @@
 //! (`info.task.actions`) is kept as the expected actions, because the benchmark compares against the state they
 //! produce.
 
-use super::{
-    Detect, Format, Gives, Read,
-    arguments::call_text,
-    chat::{Chat, ToolCall},
-    decode,
-    outcomes::from_reward,
-    words::{list, words},
-};
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use serde_json::{Map, Value};
-use std::collections::BTreeSet;
+use super::{arguments::call_text, chat::ToolCall, prelude::*};
+use serde_json::Map;
 
 pub(super) const FORMAT: Format = Format {
     name: "tau-bench",
     shape: "array of {task_id, reward, info{task, reward_info}, traj[chat messages with tool_calls], trial}",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["traj", "task_id", "reward"])),
     read: Read::Run(parse),
 };
 
 #[derive(Deserialize)]
 struct ResultItem {
     task_id: Value,
-    #[serde(default)]
     reward: Option<f64>,
-    #[serde(default)]
     info: Option<Info>,
     traj: Vec<Value>,
-    #[serde(default)]
     trial: Option<u32>,
 }
 
-#[derive(Deserialize, Default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Info {
-    #[serde(default)]
     task: Option<Task>,
-    #[serde(default)]
     reward_info: Option<RewardInfo>,
-    #[serde(default)]
     error: Option<Value>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Task {
-    #[serde(default)]
     instruction: Option<String>,
-    #[serde(default)]
     actions: Option<Vec<ExpectedAction>>,
 }
 
@@ -68,22 +52,16 @@ struct ExpectedAction {
 
 #[derive(Deserialize)]
 struct RewardInfo {
-    #[serde(default)]
     info: Option<RewardDetail>,
 }
 
 #[derive(Deserialize)]
 struct RewardDetail {
     /// What the answer had to say, and whether it did.
-    #[serde(default)]
     outputs: Option<Map<String, Value>>,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("traj") && names.contains("task_id") && names.contains("reward")
-}
-
-fn parse(bytes: &[u8], file: &str) -> Result<Run, String> {
+fn parse(bytes: &[u8], file: &str) -> Parsed<Run> {
     let item: ResultItem = decode(bytes)?;
     let info = item.info.unwrap_or_default();
     let task_id = match &item.task_id {
@@ -102,20 +80,12 @@ fn parse(bytes: &[u8], file: &str) -> Result<Run, String> {
         // Without the instruction, what the user opened with is the task.
         _ => first_text(&item.traj, "user"),
     };
-    let outcome = match (item.reward.and_then(from_reward), info.error) {
-        (_, Some(error)) if !error.is_null() => RunOutcome {
-            reason: Some(format!("the harness stopped with an error: {}", words(&error))),
-            ..RunOutcome::default()
-        },
-        (None, _) => RunOutcome::default(),
-        (Some((status, reward_milli)), _) => RunOutcome {
-            status,
-            reward_milli: Some(reward_milli),
-            judged_by: Some("tau-bench".into()),
-            expected,
-            missing_answers: missing_answers(status, info.reward_info),
-            reason: None,
-        },
+    let outcome = match (info.error, rewarded(item.reward, "tau-bench")) {
+        (Some(error), _) => unlabelled(Some(format!("the harness stopped with an error: {}", text_of(&error)))),
+        (None, None) => RunOutcome::default(),
+        (None, Some(outcome)) => {
+            RunOutcome { expected, missing_answers: missing_answers(outcome.status, info.reward_info), ..outcome }
+        }
     };
     let mut run = Run {
         task_key: format!("tau-bench/{}/{task_id}", if domain.is_empty() { "unknown" } else { domain }),
@@ -140,16 +110,16 @@ fn missing_answers(status: RunStatus, reward: Option<RewardInfo>) -> Vec<String>
     outputs.into_iter().filter(|(_, said)| said == &Value::Bool(false)).map(|(answer, _)| answer).collect()
 }
 
-pub(super) fn steps(messages: &[Value]) -> Result<Vec<Step>, String> {
+pub(super) fn steps(messages: &[Value]) -> Parsed<Vec<Step>> {
     let mut chat = Chat::verbatim();
     for (message, number) in messages.iter().zip(1..) {
-        let role = message["role"].as_str().ok_or_else(|| format!("message {number} has no role"))?;
+        let role = message["role"].as_str().ok_or(ItemError::NoRole(number))?;
         if role == "assistant" {
             chat.flush();
             chat.abandon_open_calls();
         }
         if (role == "user" && chat.is_empty()) || !chat.message(message) {
-            chat.observe(&words(&message["content"]));
+            chat.observe(&text_of(&message["content"]));
         }
     }
     Ok(chat.finish().1)
@@ -157,7 +127,7 @@ pub(super) fn steps(messages: &[Value]) -> Result<Vec<Step>, String> {
 
 /// The text of the first message in this role.
 pub(super) fn first_text(messages: &[Value], role: &str) -> String {
-    messages.iter().find(|message| message["role"] == role).map(|first| words(&first["content"])).unwrap_or_default()
+    messages.iter().find(|message| message["role"] == role).map(|first| text_of(&first["content"])).unwrap_or_default()
 }
 
 /// The benchmark's domain: from the tools of the reference solution, else the policy's heading, else the file's name, else
@@ -194,7 +164,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn read(item: &Value) -> Result<Run, String> {
+    fn read(item: &Value) -> Parsed<Run> {
         parse(item.to_string().as_bytes(), "results.json")
     }
 
@@ -254,8 +224,10 @@ mod tests {
 
     #[test]
     fn wrong_shapes_are_refused_with_the_field_named() {
-        assert!(read(&json!({"task_id": 1, "reward": 0.0})).unwrap_err().contains("traj"));
-        assert!(read(&json!({"task_id": null, "reward": 0.0, "traj": []})).unwrap_err().contains("task_id"));
+        assert!(read(&json!({"task_id": 1, "reward": 0.0})).unwrap_err().to_string().contains("traj"));
+        assert!(
+            read(&json!({"task_id": null, "reward": 0.0, "traj": []})).unwrap_err().to_string().contains("task_id")
+        );
         assert!(read(&json!({"task_id": 1, "reward": "x", "traj": []})).is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! Groups interleaved spans by trace id in bounded memory.
 
-use super::parts::Parts;
+use super::{error::Parsed, parts::Parts};
 use folklore_store::run::Run;
 use serde_json::Value;
 
@@ -18,11 +18,11 @@ struct Trace<S> {
 pub(super) struct Traces<S> {
     open: Vec<Trace<S>>,
     bytes: usize,
-    to_run: fn(Vec<S>) -> Result<Run, String>,
+    to_run: fn(Vec<S>) -> Parsed<Run>,
 }
 
 impl<S> Traces<S> {
-    pub(super) fn new(to_run: fn(Vec<S>) -> Result<Run, String>) -> Self {
+    pub(super) fn new(to_run: fn(Vec<S>) -> Parsed<Run>) -> Self {
         Self { open: Vec::new(), bytes: 0, to_run }
     }
 

@@ -73,7 +73,7 @@ impl Found {
     }
 
     fn unreadable(path: &Path, walked: bool, reason: impl Display) -> Self {
-        let problem = FileError::Unreadable { file: file_name(path), reason: reason.to_string() };
+        let problem = FileError::unreadable(&file_name(path), reason);
         Self { path: path.to_owned(), walked, aside: false, problem: Some(problem) }
     }
 }

@@ -7,22 +7,14 @@
 //! that only restates the question has no action. The zero-based `mistake_step` is converted to a one-based step number
 //! in the outcome's reason. The ground truth is recorded as a missing answer.
 
-use super::{
-    Detect, Format, Gives, Read, decode,
-    steps::Status,
-    words::{id, join, words},
-};
-use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
-use serde::Deserialize;
-use serde_json::Value;
-use std::collections::BTreeSet;
+use super::{prelude::*, steps::Status};
 
 pub(super) const FORMAT: Format = Format {
     name: "who-and-when",
     shape: "{question, ground_truth, history[{role, name, content}], mistake_agent, mistake_step, is_correct}, one document a run",
     gives: Gives::Runs,
     from_description: false,
-    detect: Detect::Fields(detect),
+    detect: Detect::Fields(|item| item.all(&["history"]) && item.any(&["mistake_agent", "mistake_step"])),
     read: Read::Run(parse),
 };
 
@@ -38,38 +30,28 @@ struct Document {
     history: Vec<Entry>,
     #[serde(default, alias = "is_corrected")]
     is_correct: Option<bool>,
-    #[serde(default)]
     mistake_agent: Option<String>,
-    #[serde(default)]
     mistake_step: Option<Value>,
-    #[serde(default)]
     mistake_reason: Option<String>,
-    #[serde(default)]
     level: Option<Value>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Entry {
-    #[serde(default)]
     content: Value,
-    #[serde(default)]
     role: String,
-    #[serde(default)]
     name: Option<String>,
 }
 
-fn detect(names: &BTreeSet<&str>) -> bool {
-    names.contains("history") && (names.contains("mistake_agent") || names.contains("mistake_step"))
-}
-
-fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
+fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     let document: Document = decode(bytes)?;
     let question = document.question.trim();
     let mut steps: Vec<Step> = Vec::new();
     // The step that each entry became.
     let mut step_of = Vec::new();
     for (at, entry) in document.history.iter().enumerate() {
-        let text = words(&entry.content);
+        let text = text_of(&entry.content);
         // The other half of the collection has the agent's name as its role.
         let name = entry.name.as_deref().unwrap_or(&entry.role);
         if is_terminal(name) {
@@ -91,11 +73,7 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
     if steps.is_empty() {
         return Err("its history is empty".into());
     }
-    let status = match document.is_correct {
-        Some(true) => RunStatus::Success,
-        Some(false) => RunStatus::Failure,
-        None => RunStatus::Unknown,
-    };
+    let mut outcome = judged(document.is_correct, "Who&When");
     let entry = document.mistake_step.as_ref().and_then(id).and_then(|id| id.parse::<usize>().ok());
     let at = entry.and_then(|entry| step_of.get(entry));
     let why = document.mistake_reason.as_deref().map(str::trim).filter(|why| !why.is_empty());
@@ -106,8 +84,11 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         }
         (None, why) => why.map(str::to_owned),
     };
-    let answer = words(&document.ground_truth);
-    let missing = (status == RunStatus::Failure && !answer.trim().is_empty()).then_some(answer);
+    let answer = text_of(&document.ground_truth);
+    outcome.reason = reason.filter(|_| outcome.status != RunStatus::Success);
+    outcome
+        .missing_answers
+        .extend((outcome.status == RunStatus::Failure && !answer.trim().is_empty()).then_some(answer));
     let task_key = match document.question_id.as_ref().and_then(id) {
         Some(id) => format!("who-and-when/{id}"),
         None => Run::key_from_task(question),
@@ -117,13 +98,7 @@ fn parse(bytes: &[u8], _file: &str) -> Result<Run, String> {
         task: question.to_owned(),
         agent: "several agents".into(),
         steps,
-        outcome: RunOutcome {
-            status,
-            reason: reason.filter(|_| status != RunStatus::Success),
-            judged_by: document.is_correct.map(|_| "Who&When".to_owned()),
-            missing_answers: missing.into_iter().collect(),
-            ..RunOutcome::default()
-        },
+        outcome,
         tags: document.level.as_ref().and_then(id).map(|level| format!("level-{level}")).into_iter().collect(),
         ..Run::default()
     })
@@ -180,6 +155,6 @@ mod tests {
         let reason = run.outcome.reason.unwrap();
         assert_eq!(reason, "the decisive mistake is step 3, by Coder: Counted wrongly.");
         let empty = json!({"question": "q", "history": [], "mistake_agent": "x"});
-        assert!(parse(empty.to_string().as_bytes(), "").unwrap_err().contains("empty"));
+        assert!(parse(empty.to_string().as_bytes(), "").unwrap_err().to_string().contains("empty"));
     }
 }

@@ -4,13 +4,7 @@
 //! `Intent:`, `Task:` or `Goal:` line, and browser output is in `<observation>` blocks. The run form was implemented
 //! from its documentation, without real sample files.
 
-use super::{
-    Detect, Format, Gives, Read,
-    parts::{Gather, Parts, Told},
-    words::{Bounded, join},
-};
-use folklore_protocol::lesson::LessonKind;
-use folklore_store::run::{Run, Step};
+use super::{prelude::*, value::BoundedText};
 
 pub(super) const AWM: Format = Format {
     name: "awm",
@@ -18,7 +12,7 @@ pub(super) const AWM: Format = Format {
     gives: Gives::Lessons,
     from_description: false,
     detect: Detect::Lines(|head| has_blocks(head) && head.lines().any(|line| line.starts_with("Query:"))),
-    read: Read::Text(|_| Box::new(Blocks::new(true))),
+    read: Read::Text(|| Box::new(Blocks::new(true))),
 };
 
 pub(super) const WEBARENA: Format = Format {
@@ -27,7 +21,7 @@ pub(super) const WEBARENA: Format = Format {
     gives: Gives::Runs,
     from_description: true,
     detect: Detect::Lines(has_blocks),
-    read: Read::Text(|_| Box::new(Blocks::new(false))),
+    read: Read::Text(|| Box::new(Blocks::new(false))),
 };
 
 /// Words that begin a task.
@@ -40,8 +34,9 @@ fn has_blocks(head: &str) -> bool {
     tagged("<action>") && (tagged("<think>") || tagged("<observation>"))
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Place {
+    #[default]
     Outside,
     Think,
     Action,
@@ -54,11 +49,12 @@ const TAGS: [(&str, &str, Place); 3] = [
     ("<observation>", "</observation>", Place::Observation),
 ];
 
+#[derive(Default)]
 struct Blocks {
     lessons: bool,
     task: String,
     place: Place,
-    block: Bounded,
+    block: BoundedText,
     steps: Vec<Step>,
     held: usize,
     count: usize,
@@ -66,15 +62,7 @@ struct Blocks {
 
 impl Blocks {
     fn new(lessons: bool) -> Self {
-        Self {
-            lessons,
-            task: String::new(),
-            place: Place::Outside,
-            block: Bounded::default(),
-            steps: Vec::new(),
-            held: 0,
-            count: 0,
-        }
+        Self { lessons, ..Self::default() }
     }
 
     fn piece(&mut self, line: &str, parts: &mut Parts) {
@@ -147,13 +135,12 @@ impl Blocks {
         self.count += 1;
         let name = format!("{} {}", if self.lessons { "query" } else { "run" }, self.count);
         if open {
-            parts.refuse(name, "a block in it is not closed");
+            parts.skip(name, "a block in it is not closed");
         } else if steps.is_empty() {
-            parts.refuse(name, "no block follows it");
+            parts.skip(name, "no block follows it");
         } else if self.lessons {
             if task.is_empty() {
-                parts.refuse(name, "no query stands before its blocks");
-                return;
+                return parts.skip(name, "no query stands before its blocks");
             }
             let mut content = String::new();
             for (at, step) in steps.iter().enumerate() {
@@ -163,20 +150,24 @@ impl Blocks {
             let title = &task;
             parts.lesson(
                 name,
-                Told { kind: LessonKind::Procedure, title, content, task: &task, domain: "web", ..Told::default() },
+                RawLesson {
+                    kind: LessonKind::Procedure,
+                    title,
+                    content,
+                    task: &task,
+                    domain: "web",
+                    ..RawLesson::default()
+                },
             );
         } else {
-            parts.run(
-                name,
-                Run { task_key: Run::key_from_task(&task), task, domain: "web".into(), steps, ..Run::default() },
-            );
+            parts.run(name, Run { domain: "web".into(), ..new_run(task, steps) });
         }
     }
 }
 
-impl Gather for Blocks {
-    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
-        let line = std::str::from_utf8(bytes).map_err(|error| format!("not UTF-8 at byte {}", error.valid_up_to()))?;
+impl Assembler for Blocks {
+    fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
+        let line = std::str::from_utf8(bytes)?;
         self.held += line.len();
         if self.held > MAX_OPEN_BYTES {
             self.close(parts);
@@ -188,7 +179,7 @@ impl Gather for Blocks {
     fn end(&mut self, parts: &mut Parts) {
         self.close(parts);
         if self.count == 0 {
-            parts.refuse("", "it holds no <action> block");
+            parts.skip("", "it holds no <action> block");
         }
     }
 }
@@ -216,8 +207,8 @@ mod tests {
             ("query 1", LessonKind::Procedure, "Upvote the post")
         );
         assert_eq!(fields.content, "1. Open forums.\nclick('42')");
-        assert!(matches!(&parts[1].1, Part::Refused(why) if why.contains("no block")));
-        assert!(matches!(&parts[2].1, Part::Refused(why) if why.contains("not closed")));
+        assert!(matches!(&parts[1].1, Part::Skipped(why) if why.to_string().contains("no block")));
+        assert!(matches!(&parts[2].1, Part::Skipped(why) if why.to_string().contains("not closed")));
         assert!(AWM.detect.is_lines(text) && !AWM.detect.is_lines("Query: x"));
     }
 

@@ -1,14 +1,15 @@
 //! Reads a zip archive like a directory, or as an Inspect `.eval` log. Nothing is extracted to disk.
 
 use super::{
-    FileError, FileSummary, Found, Item, MAX_WALK_FILES, ReadOptions, Sink, file_name,
+    FileError, FileSummary, Found, Item, MAX_WALK_FILES, ReadOptions, Sink,
+    error::{ArchiveError, ItemError},
+    file_name,
     harbor::TrialFile,
     input::{Source, Verifier, damaged, read_item, read_json},
     inspect_ai,
     parts::Parts,
     read_source,
     reader::Reader,
-    unknown,
 };
 use crate::ImportNotes;
 use folklore_store::run::one_line;
@@ -57,18 +58,18 @@ pub(super) struct Archive {
 }
 
 impl Archive {
-    pub(super) fn open(path: &Path, mut verifier: Verifier) -> Result<Self, String> {
-        let file = File::open(path).map_err(|error| error.to_string())?;
+    pub(super) fn open(path: &Path, mut verifier: Verifier) -> Result<Self, ArchiveError> {
+        let file = File::open(path).map_err(ArchiveError::Open)?;
         let mut zip = ZipArchive::new(BufReader::new(file)).map_err(damaged)?;
         if zip.len() > MAX_WALK_FILES {
-            return Err(format!("it has more than {MAX_WALK_FILES} files; import it in parts"));
+            return Err(ArchiveError::TooManyFiles(MAX_WALK_FILES));
         }
         let mut members = Vec::new();
         for index in 0..zip.len() {
             let member = zip.by_index(index).map_err(damaged)?;
             let name = member.name().map_err(damaged)?.into_owned();
             if name.len() > MAX_NAME_BYTES {
-                return Err(format!("a file name in it is longer than {MAX_NAME_BYTES} bytes"));
+                return Err(ArchiveError::LongName(MAX_NAME_BYTES));
             }
             if member.is_file() {
                 verifier.verify(member)?;
@@ -91,7 +92,7 @@ impl Archive {
             Some(eval) => self.read_samples(&eval, Reader::new(&file, &inspect_ai::FORMAT, options, notes, sink))?,
             None => self.read_files(options, notes, sink),
         };
-        if summary.is_empty() { Err(unknown(&file, "the archive holds no runs")) } else { Ok(summary) }
+        if summary.is_empty() { Err(FileError::unknown(&file, "the archive holds no runs")) } else { Ok(summary) }
     }
 
     fn read_samples(&mut self, eval: &inspect_ai::Eval, mut reader: Reader<'_>) -> Result<FileSummary, FileError> {
@@ -99,8 +100,8 @@ impl Archive {
             let Some(sample) = name.strip_prefix("samples/").filter(|_| !reader.stopped) else { continue };
             let bytes = self.zip.by_index(*index).map_err(io::Error::from).and_then(read_item);
             let mut parts = Parts::default();
-            parts.add(sample, bytes.map_err(|error| error.to_string()).and_then(|bytes| eval.sample(&bytes)));
-            reader.hand_on("", parts);
+            parts.add(sample, bytes.map_err(ItemError::Io).and_then(|bytes| eval.sample(&bytes)));
+            reader.emit("", parts);
         }
         reader.end()
     }

@@ -1,7 +1,7 @@
 //! Tool calls and results that are written into a message's text.
 
 use super::ToolCall;
-use crate::words::unwrapped;
+use crate::value::unwrapped;
 use serde_json::{Map, Value, json};
 
 /// Splits an assistant's text into a thought and a list of calls, if it has calls.

@@ -2,7 +2,7 @@
 //! OpenTelemetry GenAI and inspect_ai.
 
 use super::{Chat, inline};
-use crate::words::{field, join, list, string, unwrapped, words};
+use crate::value::{field, join, list, string, text_of, unwrapped};
 use serde_json::Value;
 
 const CALL_IDS: [&str; 5] = ["call_id", "tool_use_id", "tool_call_id", "toolCallId", "id"];
@@ -124,11 +124,11 @@ impl Chat {
 
     fn tool_message(&mut self, message: &Value, content: &Value) {
         let (id, name) = (string(message, &CALL_IDS), string(message, &["name", "function"]));
-        let error = words(&message["error"]["message"]);
+        let error = text_of(&message["error"]["message"]);
         let failed = message["status"] == "error" || message["is_error"] == true || message["error"] == true;
         if !error.is_empty() {
             let mut text = format!("Error: {error}");
-            join(&mut text, &words(content));
+            join(&mut text, &text_of(content));
             self.result(id, name, &text.into(), true);
         } else if let Some(text) = content.as_str().filter(|_| self.has_inline_calls) {
             inline::results(text).iter().for_each(|result| self.result(id, name, result, failed));
@@ -173,11 +173,11 @@ impl Chat {
         if part["thought"] == true || ["thinking", "redacted_thinking", "reasoning"].contains(&string(part, &["type"]))
         {
             return match string(part, &["thinking", "reasoning", "text"]) {
-                "" => self.think(&words(field(part, &["summary", "content"]))),
+                "" => self.think(&text_of(field(part, &["summary", "content"]))),
                 text => self.think(text),
             };
         }
-        let text = part["text"].as_str().map_or_else(|| words(part), str::to_owned);
+        let text = part["text"].as_str().map_or_else(|| text_of(part), str::to_owned);
         match role {
             Role::Assistant => self.say(&text),
             // Without function calling, results come back in the user's role.

@@ -2,9 +2,9 @@
 
 use super::row::{Label, Row, is_verdict_column, row_id};
 use crate::{
-    brief,
-    json::{mended, same_name},
-    words::{id, list},
+    error::TableError,
+    json::{repair_surrogates, same_name},
+    value::{id, list},
 };
 use folklore_store::run::RunStatus;
 use serde_json::{Deserializer, Map, Value};
@@ -21,19 +21,19 @@ const ID_LISTS: [(&str, RunStatus, Option<&str>); 5] = [
 const WRAPPERS: [&str; 6] = ["instances", "results", "labels", "outcomes", "tasks", "data"];
 
 /// Reads one document or JSON lines.
-pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
-    let (bytes, mut rows) = (mended(text.as_bytes()), Vec::new());
+pub(super) fn rows(text: &str) -> Result<Vec<Row>, TableError> {
+    let (bytes, mut rows) = (repair_surrogates(text.as_bytes()), Vec::new());
     for (at, document) in Deserializer::from_slice(&bytes).into_iter::<Value>().enumerate() {
-        let added = add(&document.map_err(|error| error.to_string())?, &mut rows);
-        added.map_err(|reason| if at == 0 { reason } else { format!("row {}: {reason}", at + 1) })?;
+        let added = add(&document?, &mut rows);
+        added.map_err(|error| if at == 0 { error } else { error.at(format!("row {}", at + 1)) })?;
     }
     Ok(rows)
 }
 
-fn add(value: &Value, rows: &mut Vec<Row>) -> Result<(), String> {
+fn add(value: &Value, rows: &mut Vec<Row>) -> Result<(), TableError> {
     let Some(fields) = value.as_object() else {
         for (row, number) in list(value).iter().zip(1..) {
-            rows.extend(Row::parse(row, None).map_err(|reason| format!("row {number}: {reason}"))?);
+            rows.extend(Row::parse(row, None).map_err(|error| error.at(format!("row {number}")))?);
         }
         return Ok(());
     };
@@ -43,7 +43,7 @@ fn add(value: &Value, rows: &mut Vec<Row>) -> Result<(), String> {
     if has_id_lists {
         add_id_lists(value, rows)
     } else if single.is_err() && nested.peek().is_some() {
-        nested.try_for_each(|(name, inner)| add(inner, rows).map_err(|reason| format!("{}: {reason}", brief(name))))
+        nested.try_for_each(|(name, inner)| add(inner, rows).map_err(|error| error.at(name)))
     } else if row_id(value).is_some() || fields.keys().any(|name| is_verdict_column(name)) {
         single.map(|row| rows.extend(row))
     } else {
@@ -59,10 +59,10 @@ fn holds_rows(name: &str, value: &Value) -> bool {
             && WRAPPERS.iter().any(|wrapper| same_name(name, wrapper)))
 }
 
-fn add_id_lists(report: &Value, rows: &mut Vec<Row>) -> Result<(), String> {
+fn add_id_lists(report: &Value, rows: &mut Vec<Row>) -> Result<(), TableError> {
     for (name, status, reason) in ID_LISTS {
         for value in report[name].as_array().into_iter().flatten() {
-            let id = id(value).ok_or_else(|| format!("{name} holds something that is not an id"))?;
+            let id = id(value).ok_or(TableError::BadId(name))?;
             let label = Label { reason: reason.map(str::to_owned), ..Label::new(status) };
             rows.push(Row { id, agent: String::new(), label });
         }
@@ -72,12 +72,12 @@ fn add_id_lists(report: &Value, rows: &mut Vec<Row>) -> Result<(), String> {
     Ok(())
 }
 
-fn add_keyed(fields: &Map<String, Value>, rows: &mut Vec<Row>) -> Result<(), String> {
+fn add_keyed(fields: &Map<String, Value>, rows: &mut Vec<Row>) -> Result<(), TableError> {
     for (id, value) in fields {
         if value.is_object() {
             rows.extend(Row::parse(value, Some(id))?);
         } else {
-            let label = Label::parse(value).map_err(|reason| format!("{}: {reason}", brief(id)))?;
+            let label = Label::parse(value).map_err(|error| error.at(id))?;
             rows.extend(label.map(|label| Row { id: id.clone(), agent: String::new(), label }));
         }
     }

@@ -1,9 +1,10 @@
 //! One row of a label table: its columns and the spellings of a verdict.
 
-use super::from_reward;
 use crate::{
-    brief,
-    words::{id, list},
+    error::TableError,
+    json::same_name,
+    value::{id, list},
+    verdict::from_reward,
 };
 use folklore_store::{
     learn::failing_tests_reason,
@@ -38,7 +39,7 @@ impl Label {
     }
 
     /// Parses a Boolean, a reward or a word. `None` for a missing value.
-    pub(crate) fn parse(value: &Value) -> Result<Option<Self>, String> {
+    pub(crate) fn parse(value: &Value) -> Result<Option<Self>, TableError> {
         let text = value.as_str().map_or_else(|| value.to_string(), |text| text.trim().to_lowercase());
         let words =
             [(SUCCESS_WORDS, RunStatus::Success), (FAILURE_WORDS, RunStatus::Failure), ("partial", RunStatus::Partial)];
@@ -50,16 +51,15 @@ impl Label {
         }
         let (number, scale) = text.strip_suffix('%').map_or((&*text, 1.0), |number| (number.trim(), 100.0));
         let reward = number.replace(',', ".").parse::<f64>().ok().and_then(|number| from_reward(number / scale));
-        let (status, milli) =
-            reward.ok_or_else(|| format!("neither true, false nor a number from 0 to 1: '{}'", brief(&text)))?;
+        let (status, milli) = reward.ok_or(TableError::BadVerdict(text))?;
         Ok(Some(Self { reward_milli: Some(milli), ..Self::new(status) }))
     }
 }
 
 /// The verdict that a run's own record states, if any.
-pub(crate) fn verdict_in(record: &Value) -> Option<Result<RunOutcome, String>> {
+pub(crate) fn verdict_in(record: &Value) -> Option<Result<RunOutcome, TableError>> {
     let (name, value) = columns(record, &VERDICTS).find(|(_, value)| !value.is_null())?;
-    let label = Label::parse(value).map_err(|error| format!("{name} is {error}")).transpose()?;
+    let label = Label::parse(value).map_err(|error| TableError::Column(name, error.into())).transpose()?;
     Some(label.map(|Label { status, reward_milli, .. }| RunOutcome {
         status,
         reward_milli,
@@ -77,13 +77,12 @@ pub(super) struct Row {
 
 impl Row {
     /// Parses an object, whose id is `key` if given. `None` if its verdict is left blank.
-    pub(super) fn parse(row: &Value, key: Option<&str>) -> Result<Option<Self>, String> {
-        row.as_object().ok_or("not an object")?;
-        let id = key.map(str::to_owned).or_else(|| row_id(row)).ok_or("no instance_id, task_id or id")?;
+    pub(super) fn parse(row: &Value, key: Option<&str>) -> Result<Option<Self>, TableError> {
+        row.as_object().ok_or(TableError::NotAnObject)?;
+        let id = key.map(str::to_owned).or_else(|| row_id(row)).ok_or(TableError::NoId)?;
         let verdict = columns(row, &VERDICTS).chain(columns(row, &TABLE_VERDICTS)).next();
-        let (name, value) =
-            verdict.ok_or_else(|| format!("{} has no resolved, success, passed or reward", brief(&id)))?;
-        let label = Label::parse(value).map_err(|error| format!("{}: {name} is {error}", brief(&id)))?;
+        let (name, value) = verdict.ok_or_else(|| TableError::NoVerdict(id.clone()))?;
+        let label = Label::parse(value).map_err(|error| TableError::Column(name, error.into()).at(&id))?;
         let text = |names| columns(row, names).find_map(|(_, value)| self::id(value));
         let reasons = [failing_tests_reason(failing_tests(row)), text(&["reason", "explanation"])];
         let reason = reasons.into_iter().flatten().reduce(|tests, reason| format!("{tests}\n{reason}"));
@@ -110,12 +109,10 @@ fn failing_tests(row: &Value) -> impl Iterator<Item = &str> {
 }
 
 pub(crate) fn is_verdict_column(name: &str) -> bool {
-    VERDICTS.iter().chain(&TABLE_VERDICTS).any(|column| crate::json::same_name(name, column))
+    VERDICTS.iter().chain(&TABLE_VERDICTS).any(|column| same_name(name, column))
 }
 
 /// The row's values for those of `names` that it has, in the order of `names`.
 fn columns<'a>(row: &'a Value, names: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &'a Value)> {
-    names
-        .iter()
-        .filter_map(|name| Some((*name, row.as_object()?.iter().find(|(key, _)| crate::json::same_name(key, name))?.1)))
+    names.iter().filter_map(|name| Some((*name, row.as_object()?.iter().find(|(key, _)| same_name(key, name))?.1)))
 }

@@ -1,7 +1,7 @@
 //! Label tables in CSV, as spreadsheets save it.
 
 use super::row::{ID_COLUMNS, Row, is_verdict_column};
-use crate::json::same_name;
+use crate::{error::TableError, json::same_name};
 use csv::{ReaderBuilder, StringRecord, Trim};
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 const MAX_TITLE_ROWS: usize = 32;
 
 /// The separator is the one under which some row names an id column and a verdict column.
-pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
+pub(super) fn rows(text: &str) -> Result<Vec<Row>, TableError> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     for separator in *b",;\t|" {
         let mut builder = ReaderBuilder::new();
@@ -17,26 +17,25 @@ pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
         let mut records = builder.from_reader(text.as_bytes()).into_records();
         let Some(header) = records.by_ref().take(MAX_TITLE_ROWS).flatten().find(is_header) else { continue };
         let rows = records.map(|record| {
-            let record = record.map_err(|error| error.to_string())?;
+            let record = record?;
             let line = record.position().map_or(0, csv::Position::line);
-            row(&header, &record).map_err(|reason| format!("line {line}: {reason}"))
+            row(&header, &record).map_err(|error| error.at(format!("line {line}")))
         });
         return rows.filter_map(Result::transpose).collect();
     }
-    Err("it is not JSON, and no header row names an id column and a verdict column, such as instance_id,resolved"
-        .into())
+    Err(TableError::NoHeader)
 }
 
 fn is_header(record: &StringRecord) -> bool {
     record.iter().any(is_verdict_column) && record.iter().any(|cell| ID_COLUMNS.iter().any(|id| same_name(cell, id)))
 }
 
-fn row(header: &StringRecord, record: &StringRecord) -> Result<Option<Row>, String> {
+fn row(header: &StringRecord, record: &StringRecord) -> Result<Option<Row>, TableError> {
     if record.iter().all(str::is_empty) || is_header(record) {
         return Ok(None);
     }
     if record.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
-        return Err("it has more cells than the header; quote values that contain the separator".into());
+        return Err(TableError::ExtraCells);
     }
     Row::parse(&header.iter().zip(record).collect::<Value>(), None)
 }

@@ -1,12 +1,42 @@
-//! Extracts the text from a JSON value of any shape.
+//! Reads text and fields from JSON values of any shape.
 
-use serde_json::Value;
+use std::collections::BTreeMap;
 
-/// Nesting of content that is followed for words; deeper stays JSON.
+use folklore_protocol::canonical::{Lines, normalise, shorten};
+use serde_json::{Value, value::RawValue};
+
+/// Nesting of content that is searched for text; deeper stays JSON.
 const MAX_DEPTH: usize = 8;
 
-/// A value's words: a text as it is; parts of a message by their text; nothing for null; anything else as compact JSON.
-pub(super) fn words(value: &Value) -> String {
+/// An object's fields, with their values not yet decoded.
+pub(super) struct Fields<'a>(pub BTreeMap<String, &'a RawValue>);
+
+impl<'a> Fields<'a> {
+    /// `None` unless `json` is an object.
+    pub(super) fn parse(json: &'a [u8]) -> Option<Self> {
+        serde_json::from_slice(json).ok().map(Self)
+    }
+
+    pub(super) fn raw(&self, name: &str) -> Option<&'a str> {
+        self.0.get(name).map(|value| value.get())
+    }
+
+    pub(super) fn all(&self, names: &[&str]) -> bool {
+        names.iter().all(|name| self.0.contains_key(*name))
+    }
+
+    pub(super) fn any(&self, names: &[&str]) -> bool {
+        names.iter().any(|name| self.0.contains_key(*name))
+    }
+}
+
+/// A one-line excerpt for a log or an error message.
+pub fn brief(text: &str) -> String {
+    shorten(&normalise(text, Lines::One), 120)
+}
+
+/// A string as it is, a message's parts as their text, null as nothing, and anything else as compact JSON.
+pub(super) fn text_of(value: &Value) -> String {
     at_depth(value, 0)
 }
 
@@ -14,11 +44,11 @@ fn at_depth(value: &Value, depth: usize) -> String {
     match value {
         Value::Null => String::new(),
         Value::String(text) => text.clone(),
-        Value::Array(parts) if depth < MAX_DEPTH && !parts.is_empty() && parts.iter().all(has_words) => {
+        Value::Array(parts) if depth < MAX_DEPTH && !parts.is_empty() && parts.iter().all(has_text) => {
             let texts = parts.iter().map(|part| at_depth(part, depth + 1)).filter(|text| !text.is_empty());
             texts.collect::<Vec<_>>().join("\n")
         }
-        Value::Object(fields) if depth < MAX_DEPTH && has_words(value) => {
+        Value::Object(fields) if depth < MAX_DEPTH && has_text(value) => {
             if let Some(kind) = media(value) {
                 return format!("[{kind}]");
             }
@@ -29,7 +59,7 @@ fn at_depth(value: &Value, depth: usize) -> String {
     }
 }
 
-/// What is no text and is not kept: an image, a sound, a file.
+/// The kind of a part that is not text, and so is not kept.
 fn media(value: &Value) -> Option<&'static str> {
     Some(match value.get("type").and_then(Value::as_str)? {
         "image" | "image_url" | "input_image" => "image",
@@ -39,7 +69,7 @@ fn media(value: &Value) -> Option<&'static str> {
     })
 }
 
-fn has_words(value: &Value) -> bool {
+fn has_text(value: &Value) -> bool {
     match value {
         Value::String(_) => true,
         Value::Object(fields) => {
@@ -128,18 +158,17 @@ pub(super) fn programming_task(prompt: &str) -> String {
     }
 }
 
-/// Lines of a text that grows to no more than a bound; what goes beyond is counted and said.
+/// Collects lines up to a size limit, and counts the bytes beyond it.
 #[derive(Default)]
-pub(super) struct Bounded {
+pub(super) struct BoundedText {
     text: String,
     dropped: usize,
 }
 
-impl Bounded {
+impl BoundedText {
     /// Many times what is kept of a step's text.
     const MAX_BYTES: usize = 1024 * 1024;
 
-    /// Appends a line.
     pub(super) fn line(&mut self, line: &str) {
         if self.text.len() + line.len() < Self::MAX_BYTES {
             self.text.push_str(line);
@@ -149,7 +178,6 @@ impl Bounded {
         }
     }
 
-    /// The text.
     pub(super) fn finish(mut self) -> String {
         if self.dropped > 0 {
             self.text.push_str(&format!("[… {} bytes elided …]", self.dropped));
@@ -177,7 +205,7 @@ mod tests {
             (json!([{"url": "u"}]), "[{\"url\":\"u\"}]"),
             (json!([1, 2]), "[1,2]"),
         ] {
-            assert_eq!(words(&value), want, "{value}");
+            assert_eq!(text_of(&value), want, "{value}");
         }
     }
 
