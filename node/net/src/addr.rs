@@ -13,10 +13,10 @@ use libp2p::{Multiaddr, multiaddr::Protocol};
 
 use super::identity::{PeerKey, from_peer_id, to_peer_id};
 
-/// The longest address text that is looked at, in bytes: a DNS name is at most 253, a peer id 52, the rest is small.
+/// Maximum length of an address in bytes. A DNS name has at most 253 and a peer id 52.
 pub const MAX_ADDRESS_TEXT: usize = 512;
 
-/// How many addresses of one name, and of one dial, are tried. Enough for a few A and AAAA records each.
+/// Maximum number of addresses tried per name and per dial.
 pub const MAX_ADDRESSES: usize = 16;
 
 /// How long the system resolver may take for one name.
@@ -25,7 +25,7 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Why an address cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// The text is no address of an accepted shape.
+    /// The text has none of the accepted forms.
     #[error("{text:?} is not an address ({why}); write HOST:PORT or /ip4/192.0.2.1/tcp/4001, optionally with /p2p/ID")]
     Malformed {
         /// The text as it was given, shortened.
@@ -33,7 +33,7 @@ pub enum AddressError {
         /// What is wrong with it.
         why: &'static str,
     },
-    /// It needs QUIC, which the configuration leaves off.
+    /// The address needs QUIC, which is disabled.
     #[error("{text:?} needs QUIC, which is off (always, where a pre-shared key is used); give a TCP address")]
     QuicOff {
         /// The address.
@@ -44,19 +44,18 @@ pub enum AddressError {
     Unresolved {
         /// The host name.
         name: String,
-        /// What the resolver said.
+        /// The resolver's error.
         detail: String,
     },
 }
 
-/// Where a host is: known already, or a name to ask the resolver for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Host {
     Ip(IpAddr),
     Name { name: String, family: Family },
 }
 
-/// Which addresses of a name are wanted.
+/// The IP versions that a name may resolve to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Family {
     Any,
@@ -64,20 +63,19 @@ enum Family {
     V6,
 }
 
-/// How the host is reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Carrier {
+enum Transport {
     Tcp,
     Quic,
 }
 
-/// A parsed address: host, port, carrier, perhaps the relay that is there, and perhaps the peer that is expected.
+/// A host, port and transport, optionally with a relay and the expected peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Address {
     host: Host,
     port: u16,
-    carrier: Carrier,
-    /// The relay at the host, where the peer is to be reached through one.
+    transport: Transport,
+    /// Set if the host is a relay for the peer.
     relay: Option<PeerKey>,
     peer: Option<PeerKey>,
 }
@@ -109,7 +107,7 @@ impl Address {
 
     /// Whether it is a QUIC address.
     pub fn is_quic(&self) -> bool {
-        self.carrier == Carrier::Quic
+        self.transport == Transport::Quic
     }
 
     /// The address as a multiaddr without `/p2p`, a name still unresolved.
@@ -127,10 +125,10 @@ impl Address {
             Some(Protocol::Dns6(name)) => named(&name, Family::V6)?,
             _ => return Err("it must begin with /ip4, /ip6, /dns, /dns4 or /dns6"),
         };
-        let (port, carrier) = match parts.next() {
-            Some(Protocol::Tcp(port)) => (port, Carrier::Tcp),
+        let (port, transport) = match parts.next() {
+            Some(Protocol::Tcp(port)) => (port, Transport::Tcp),
             Some(Protocol::Udp(port)) => match parts.next() {
-                Some(Protocol::QuicV1) => (port, Carrier::Quic),
+                Some(Protocol::QuicV1) => (port, Transport::Quic),
                 _ => return Err("only /quic-v1 may follow /udp/PORT"),
             },
             _ => return Err("expected /tcp/PORT or /udp/PORT/quic-v1 after the host"),
@@ -149,11 +147,11 @@ impl Address {
         if parts.next().is_some() {
             return Err("nothing may follow the last /p2p/ID");
         }
-        Ok(Self { host, port, carrier, relay, peer })
+        Ok(Self { host, port, transport, relay, peer })
     }
 
     fn from_host_port(text: &str) -> Result<Self, &'static str> {
-        let address = |host, port| Self { host, port, carrier: Carrier::Tcp, relay: None, peer: None };
+        let address = |host, port| Self { host, port, transport: Transport::Tcp, relay: None, peer: None };
         if let Ok(socket) = text.parse::<SocketAddr>() {
             return Ok(address(Host::Ip(socket.ip()), socket.port()));
         }
@@ -165,7 +163,7 @@ impl Address {
         Ok(address(named(name, Family::Any)?, port))
     }
 
-    /// Whether the host of `address` is this one, to the letter.
+    /// Whether `address` has literally the same host.
     pub(super) fn has_host_of(&self, address: &Multiaddr) -> bool {
         self.multiaddr_without_peer().iter().next() == address.iter().next()
     }
@@ -184,9 +182,9 @@ impl Address {
 
     fn with_host(&self, host: Protocol<'_>) -> Multiaddr {
         let base = Multiaddr::empty().with(host);
-        let there = match self.carrier {
-            Carrier::Tcp => base.with(Protocol::Tcp(self.port)),
-            Carrier::Quic => base.with(Protocol::Udp(self.port)).with(Protocol::QuicV1),
+        let there = match self.transport {
+            Transport::Tcp => base.with(Protocol::Tcp(self.port)),
+            Transport::Quic => base.with(Protocol::Udp(self.port)).with(Protocol::QuicV1),
         };
         match &self.relay {
             None => there,
@@ -194,8 +192,7 @@ impl Address {
         }
     }
 
-    /// The multiaddrs to dial or listen on: one where the host is an IP address, else what the system resolver
-    /// gives for the name. Never empty, at most [`MAX_ADDRESSES`].
+    /// Resolves the host to between one and [`MAX_ADDRESSES`] multiaddrs.
     pub(super) async fn resolve(&self) -> Result<Vec<Multiaddr>, AddressError> {
         let (name, family) = match &self.host {
             Host::Ip(_) => return Ok(vec![self.multiaddr_without_peer()]),
@@ -208,16 +205,8 @@ impl Address {
             .map_err(|_| unresolved(format!("no answer in {} s", RESOLVE_TIMEOUT.as_secs())))?
             .map_err(|error| unresolved(error.to_string()))?;
         let mut addresses: Vec<Multiaddr> = Vec::new();
-        for socket in found {
-            let wanted = match family {
-                Family::Any => true,
-                Family::V4 => socket.is_ipv4(),
-                Family::V6 => socket.is_ipv6(),
-            };
-            let address = self.with_host(Protocol::from(socket.ip()));
-            if wanted && !addresses.contains(&address) && addresses.len() < MAX_ADDRESSES {
-                addresses.push(address);
-            }
+        for socket in found.filter(|socket| family == Family::Any || socket.is_ipv4() == (family == Family::V4)) {
+            push_new(&mut addresses, self.with_host(Protocol::from(socket.ip())));
         }
         if addresses.is_empty() {
             return Err(unresolved("it has no address of the requested family".to_owned()));
@@ -226,14 +215,13 @@ impl Address {
     }
 }
 
-/// `address` with `/p2p/ID` of `peer` at its end, the form that others can dial and check. A `/p2p` that is there
-/// already is replaced.
+/// `address` with the `/p2p/ID` suffix of `peer`, which replaces any existing suffix.
 pub fn with_peer(address: &str, peer: &PeerKey) -> Result<String, AddressError> {
     let parsed = Address::parse(address)?;
     Ok(parsed.multiaddr_without_peer().with(Protocol::P2p(to_peer_id(peer))).to_string())
 }
 
-/// The socket that a TCP address to listen on means; none for QUIC and for what goes through relays.
+/// The socket address of a TCP listen address.
 pub(super) fn tcp_socket(address: &Multiaddr) -> Option<SocketAddr> {
     let mut parts = address.iter();
     let ip = match parts.next()? {
@@ -256,25 +244,25 @@ pub(super) fn without_peer(address: &Multiaddr) -> Multiaddr {
     address
 }
 
-/// The addresses in a list from a stranger that this node could dial, as text without `/p2p`, bounded.
+/// The valid addresses of an untrusted list, bounded, as text without `/p2p`.
 pub(super) fn dialable<'a>(addresses: impl Iterator<Item = &'a Multiaddr>) -> Vec<String> {
+    let short = addresses.take(4 * MAX_ADDRESSES).filter(|address| address.as_ref().len() <= MAX_ADDRESS_TEXT);
     let mut texts = Vec::new();
-    for address in addresses.take(4 * MAX_ADDRESSES) {
-        if address.as_ref().len() > MAX_ADDRESS_TEXT {
-            continue;
-        }
-        let Ok(parsed) = Address::from_multiaddr(address) else {
-            continue;
-        };
-        let text = parsed.to_text();
-        if !texts.contains(&text) {
-            texts.push(text);
-        }
-        if texts.len() == MAX_ADDRESSES {
-            break;
-        }
-    }
+    short.filter_map(|address| Address::from_multiaddr(address).ok()).for_each(|it| push_new(&mut texts, it.to_text()));
     texts
+}
+
+/// The [`dialable`] addresses of a peer that is connected within `near`, without those of networks that are closer.
+pub(super) fn reachable<'a>(addresses: impl Iterator<Item = &'a Multiaddr>, near: Option<Scope>) -> Vec<Multiaddr> {
+    let in_scope = addresses.filter(|address| near.zip(scope(address)).is_some_and(|(near, scope)| near <= scope));
+    dialable(in_scope).iter().filter_map(|text| text.parse().ok()).collect()
+}
+
+/// Appends an address unless the list has it already or has [`MAX_ADDRESSES`].
+pub(super) fn push_new<T: PartialEq>(addresses: &mut Vec<T>, address: T) {
+    if addresses.len() < MAX_ADDRESSES && !addresses.contains(&address) {
+        addresses.push(address);
+    }
 }
 
 /// How far an address reaches.
@@ -284,11 +272,11 @@ pub(super) enum Scope {
     Loopback,
     /// A network behind a router: RFC 1918 and 6598, link-local, unique local.
     Private,
-    /// Anywhere. A host name counts as such.
+    /// The internet, including every host name.
     Global,
 }
 
-/// The scope of an address, of its relay where it goes through one; `None` where it does not begin with a host.
+/// The scope of an address, or of its relay. `None` if it does not start with a host.
 pub(super) fn scope(address: &Multiaddr) -> Option<Scope> {
     match address.iter().next()? {
         Protocol::Ip4(ip) => Some(scope_of(ip.into())),

@@ -17,8 +17,7 @@ use libp2p::{
     },
 };
 
-/// Candidates that are looked at while this node runs. A host has a few interfaces and transports, and a laptop that travels
-/// sees a few more networks.
+/// Maximum number of candidates while this node runs: enough for a few interfaces, transports and changes of network.
 const MAX_CANDIDATES: usize = 128;
 
 /// Lets at most [`MAX_CANDIDATES`] different candidates through to a behaviour.

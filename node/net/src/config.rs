@@ -5,52 +5,46 @@ use std::{fmt, path::Path, sync::Arc, time::Duration};
 use folklore_protocol::{PING_INTERVAL_MS, PING_TIMEOUT_MS};
 use libp2p::{metrics::Metrics, pnet::PreSharedKey};
 
-/// How a [`Network`](super::Network) behaves. Begin with [`NetworkConfig::new`] and change what differs.
+/// The configuration of a [`Network`](super::Network). Start from [`NetworkConfig::new`].
 #[derive(Clone)]
 pub struct NetworkConfig {
-    /// The ed25519 secret seed of this node; its public key is the node's name on the network. Never printed.
+    /// This node's ed25519 secret seed. The public key is its network identity. Never printed.
     pub keypair_secret: [u8; 32],
     /// Addresses to listen on, as [`Address`](super::Address) accepts them; port 0 takes a free port. Empty: only
     /// dial.
     pub listen: Vec<String>,
-    /// Addresses that others are told instead of those listened on, for a node behind a forwarded port or a relay.
-    /// Empty: the ones listened on.
+    /// Addresses to advertise instead of the listen addresses, for a node behind a forwarded port or a relay.
     pub announce: Vec<String>,
     /// Whether to announce this node, and look for others, on the local network by multicast DNS.
     pub mdns: bool,
-    /// Whether QUIC addresses may be listened on and dialled. TCP always may. Off where there is a [`NetworkConfig::psk`],
-    /// whatever is said here.
+    /// Enables QUIC in addition to TCP. Ignored if there is a [`NetworkConfig::psk`].
     pub quic: bool,
-    /// The key that every node of a private network has; without it nobody gets as far as a handshake. Never printed.
+    /// The pre-shared key of a private network, required before the handshake. Never printed.
     pub psk: Option<PreSharedKey>,
-    /// Whether to be a relay for others, within bounds; and to help them find out whether they can be reached, by dialling
-    /// them back.
+    /// Makes this node a relay within these limits, and an AutoNAT server.
     pub relay: Option<RelayLimits>,
-    /// Whether to reserve places at relays that this node is connected to and be reachable through them, as long as
-    /// nobody has shown that it can be reached directly.
+    /// Whether to make reservations at connected relays until this node is known to be directly reachable.
     pub use_relays: bool,
-    /// Addresses of nodes behind whose NAT this node wants to be reached: dialled from the port that is listened on, so that
-    /// the NAT's mapping is the one that others use.
+    /// Addresses that are dialled from the listen port, so that those nodes observe the NAT mapping that peers need.
     pub via: Vec<String>,
     /// Whether to serve the DHT when this node holds no public bank, for others.
     pub dht: bool,
-    /// How often the DHT is asked for holders of public banks, and told of this one.
+    /// How often holders of public banks are looked up and announced in the DHT.
     pub dht_interval: Duration,
-    /// How often addresses that others saw are handed to AutoNAT servers to be tested.
+    /// How often AutoNAT tests observed addresses.
     pub nat_interval: Duration,
     /// Where libp2p's own metrics are counted.
     pub metrics: Option<Arc<Metrics>>,
-    /// Time between two pings on a connection. A connection on which nothing was heard for
-    /// `ping_interval + ping_timeout` is closed.
+    /// The time between pings. A connection that receives nothing for `ping_interval + ping_timeout` is closed.
     pub ping_interval: Duration,
     /// How long the answer to a ping may take.
     pub ping_timeout: Duration,
-    /// Upper bounds on what others, or a slow reader, can make grow.
+    /// Limits on the resources that peers or a slow reader can consume.
     pub limits: NetworkLimits,
 }
 
 impl NetworkConfig {
-    /// A network that listens nowhere yet, without mDNS and QUIC, with the default limits.
+    /// No listen addresses, mDNS or QUIC, and the default limits.
     pub fn new(keypair_secret: [u8; 32]) -> Self {
         Self {
             keypair_secret,
@@ -63,7 +57,7 @@ impl NetworkConfig {
             use_relays: true,
             via: Vec::new(),
             dht: false,
-            // A holder that goes away is forgotten by the DHT after a day; one that comes is found within this.
+            // A new holder is found within this time. Provider records expire after a day.
             dht_interval: Duration::from_secs(600),
             nat_interval: Duration::from_secs(5),
             metrics: None,
@@ -100,31 +94,29 @@ impl fmt::Debug for NetworkConfig {
 /// `max_peers * (outbound_bytes + 2 * MAX_FRAME_BYTES) + event_queue * MAX_FRAME_BYTES`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkLimits {
-    /// Frames that may wait to be written to one peer. Beyond, `send` says that the queue is full.
+    /// Frames that may be queued for one peer before `send` fails.
     pub outbound_frames: usize,
     /// Bytes of frames that may wait to be written to one peer.
     pub outbound_bytes: usize,
-    /// Events that may wait for the reader of the network's events. When it is full, streams are read no further
-    /// and so the senders are slowed down.
+    /// Capacity of the event queue. A full queue applies backpressure to peers.
     pub event_queue: usize,
     /// Peers connected at once.
     pub max_peers: usize,
-    /// Once this many peers are connected, others are let in no more, but can still be dialled: strangers
-    /// cannot take every place and so choose whom this node talks to.
+    /// With this many peers, inbound connections are refused but dials still succeed, which hinders eclipse attacks.
     pub max_inbound_peers: usize,
     /// Inbound connections whose handshake is not finished. Each lives at most 10 s.
     pub pending_inbound: usize,
-    /// Dials under way: of the caller, and as many again of hole punching, AutoNAT and the DHT.
+    /// Pending dials of the caller. Hole punching, AutoNAT and the DHT share a second allowance of the same size.
     pub pending_dials: usize,
-    /// Connections of one peer at once. Two come about when both sides dial at the same moment, and two more belong to a
-    /// peer that restarted while its former connections are not yet known to be dead.
+    /// Connections per peer. A simultaneous dial makes two, and a peer that restarts makes two more before the old ones
+    /// time out.
     pub connections_per_peer: usize,
     /// No new connection is made while this process holds more physical memory than this. On Linux, mapped files do not
     /// count. `None`: three quarters of what the machine has.
     pub memory_bytes: Option<usize>,
 }
 
-/// What a relay gives to others. The circuit's bounds are told to both ends, which make a new one when it ends.
+/// The limits of a relay. Both ends learn a circuit's limits, and open a new circuit when it ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RelayLimits {
     /// Peers that may be reachable through this one.
@@ -140,8 +132,8 @@ pub struct RelayLimits {
 }
 
 impl Default for RelayLimits {
-    /// More than libp2p's 128 KiB and 2 minutes, since a relay here is run for a known circle: a day's catch-up goes through one
-    /// circuit. All circuits full are 512 MiB a quarter of an hour.
+    /// Far above libp2p's 128 KiB and 2 minutes, so that a day's catch-up fits in one circuit. All circuits together
+    /// carry at most 512 MiB before they must be reopened.
     fn default() -> Self {
         Self {
             reservations: 128,
@@ -156,15 +148,15 @@ impl Default for RelayLimits {
 /// Why a file is not a pre-shared key.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyFileError {
-    /// The file system said no.
+    /// The file cannot be read.
     #[error("cannot read the pre-shared key {path}: {source}")]
     Io {
         /// The file.
         path: String,
-        /// What the system said.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// It holds something else.
+    /// The content is not a key.
     #[error(
         "{path} is not a pre-shared key: expected three lines, /key/swarm/psk/1.0.0/ then /base16/ then \
          64 hex digits (32 random bytes)"
@@ -201,8 +193,7 @@ pub fn read_psk(path: &Path) -> Result<PreSharedKey, KeyFileError> {
 impl Default for NetworkLimits {
     fn default() -> Self {
         Self {
-            // A burst of a thousand small frames is normal after a reconnect. Of the longest, 128 fit: far more than the
-            // answers that one peer may have under way.
+            // A burst of a thousand small frames is normal after a reconnect.
             outbound_frames: 2048,
             outbound_bytes: 2 * 1024 * 1024,
             event_queue: 64,

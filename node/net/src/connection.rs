@@ -25,47 +25,46 @@ pub(super) struct Connection {
     /// Whether this node dialled it.
     pub(super) dialer: bool,
     pub(super) route: Route,
-    pub(super) heard: Heard,
-    /// Why this node has closed it. Set before it is closed, so whoever sees its streams end can tell who ended them.
-    pub(super) given_up: Arc<OnceLock<DisconnectReason>>,
+    pub(super) activity: Activity,
+    /// Why this node closed it. Set before closing, so that the session can tell a local close from a remote one.
+    pub(super) close_reason: Arc<OnceLock<DisconnectReason>>,
 }
 
 /// When something was last received on a connection. Pings and bytes of frames both count, so that a long
 /// transfer over a thin link, which delays the pings behind it, is not mistaken for a dead link.
 #[derive(Debug, Clone)]
-pub(super) struct Heard {
+pub(super) struct Activity {
     since: Instant,
     last_ms: Arc<AtomicU64>,
 }
 
-impl Heard {
+impl Activity {
     pub(super) fn now() -> Self {
         Self { since: Instant::now(), last_ms: Arc::default() }
     }
 
-    pub(super) fn stamp(&self) {
+    pub(super) fn touch(&self) {
         let ms = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.last_ms.store(ms, Relaxed);
     }
 
-    /// How long nothing has been heard.
-    pub(super) fn silence(&self) -> Duration {
+    pub(super) fn idle_time(&self) -> Duration {
         let last = Duration::from_millis(self.last_ms.load(Relaxed));
         self.since.elapsed().saturating_sub(last)
     }
 }
 
-/// A stream that stamps `heard` whenever bytes arrive.
-pub(super) struct Listened<S> {
+/// A stream that records activity whenever bytes arrive.
+pub(super) struct ActivityReader<S> {
     pub(super) stream: S,
-    pub(super) heard: Heard,
+    pub(super) activity: Activity,
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Listened<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for ActivityReader<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<std::io::Result<usize>> {
         let got = Pin::new(&mut self.stream).poll_read(cx, buffer);
         if matches!(got, Poll::Ready(Ok(n)) if n > 0) {
-            self.heard.stamp();
+            self.activity.touch();
         }
         got
     }

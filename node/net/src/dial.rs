@@ -10,23 +10,23 @@ use libp2p::{
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
-    addr::{Address, MAX_ADDRESSES, without_peer},
-    behaviour::Refusal,
+    addr::{Address, AddressError, MAX_ADDRESSES, push_new, without_peer},
+    admission::Refusal,
     event::{DialError, DialTarget},
     identity::{PeerKey, from_peer_id, to_peer_id},
     memory_limit::MemoryLimitExceeded,
 };
 
-/// A dial with its addresses resolved. Holds its place among the dials under way until its outcome is told.
+/// A dial with resolved addresses. It counts as pending until its outcome is delivered.
 pub(super) struct Attempt {
     pub(super) target: DialTarget,
     pub(super) permit: OwnedSemaphorePermit,
     expected: Option<PeerKey>,
-    /// Not yet tried; of a known peer all are tried together, and those where somebody else answered are taken out.
+    /// Untried addresses. Those of a known peer are dialled together, and removed if another peer answers.
     remaining: Vec<Multiaddr>,
-    /// Through relays: tried when nothing else led anywhere.
+    /// Circuit addresses, tried after all direct ones have failed.
     relayed: Vec<Multiaddr>,
-    /// The error worth telling if all fails.
+    /// The error to report if every address fails.
     error: Option<DialError>,
 }
 
@@ -36,17 +36,11 @@ pub(super) fn parse(target: &DialTarget, quic: bool) -> Result<(Vec<Address>, Op
     let mut addresses = Vec::new();
     let mut refused = None;
     for text in target.addresses.iter().take(MAX_ADDRESSES) {
-        let address = match Address::parse(text) {
-            Ok(address) if address.is_quic() && !quic => {
-                refused = Some(super::AddressError::QuicOff { text: text.clone() });
-                continue;
-            }
-            Ok(address) => address,
-            Err(error) => {
-                refused = Some(error);
-                continue;
-            }
-        };
+        let parsed = Address::parse(text).and_then(|address| match address.is_quic() && !quic {
+            true => Err(AddressError::QuicOff { text: text.clone() }),
+            false => Ok(address),
+        });
+        let Ok(address) = parsed.map_err(|error| refused = Some(error)) else { continue };
         if let Some(named) = address.peer()
             && *expected.get_or_insert(named) != named
         {
@@ -65,7 +59,7 @@ pub(super) fn parse(target: &DialTarget, quic: bool) -> Result<(Vec<Address>, Op
 }
 
 impl Attempt {
-    /// Resolves the addresses of a target. Waits for the resolver, so not for the swarm task.
+    /// Resolves a target's addresses. It waits for DNS, so it must run outside the swarm task.
     pub(super) async fn resolve(
         target: DialTarget,
         addresses: Vec<Address>,
@@ -75,15 +69,9 @@ impl Attempt {
         let (mut remaining, mut relayed): (Vec<Multiaddr>, Vec<Multiaddr>) = (Vec::new(), Vec::new());
         let mut error = None;
         for address in addresses {
+            let list = if address.relay().is_some() { &mut relayed } else { &mut remaining };
             match address.resolve().await {
-                Ok(found) => {
-                    for one in found {
-                        let list = if address.relay().is_some() { &mut relayed } else { &mut remaining };
-                        if list.len() < MAX_ADDRESSES && !list.contains(&one) {
-                            list.push(one);
-                        }
-                    }
-                }
+                Ok(found) => found.into_iter().for_each(|one| push_new(list, one)),
                 Err(failure) => error = Some(failure.into()),
             }
         }
@@ -97,13 +85,14 @@ impl Attempt {
 
     /// Ends the attempt before a dial is made.
     pub(super) fn refuse(&mut self, error: DialError) {
-        self.give_up_all();
-        self.error = Some(error);
+        self.error = Some(self.abandon(error));
     }
 
-    fn give_up_all(&mut self) {
+    /// Drops all remaining addresses because of `error`.
+    fn abandon(&mut self, error: DialError) -> DialError {
         self.remaining.clear();
         self.relayed.clear();
+        error
     }
 
     /// The next dial to make, or `None` when nothing is left to try.
@@ -114,28 +103,23 @@ impl Attempt {
         if self.remaining.is_empty() {
             return None;
         }
-        // Not from the listening port if it can be helped: when two nodes dial each other from and to their listening ports
-        // at the same moment, TCP makes one connection of it with two dialers, and the handshake fails on both. A relay that
-        // this node wants to be reached through is dialled so: it sees the NAT's mapping of the port.
-        Some(match (&self.expected, from_listening) {
-            (Some(key), false) => DialOpts::peer_id(to_peer_id(key))
-                .condition(PeerCondition::Always)
-                .addresses(self.remaining.clone())
-                .allocate_new_port()
-                .build(),
-            (Some(key), true) => DialOpts::peer_id(to_peer_id(key))
-                .condition(PeerCondition::Always)
-                .addresses(self.remaining.clone())
-                .build(),
-            (None, false) => DialOpts::unknown_peer_id().address(self.remaining.remove(0)).allocate_new_port().build(),
-            (None, true) => DialOpts::unknown_peer_id().address(self.remaining.remove(0)).build(),
+        // Prefer a new port: a simultaneous dial between two listen ports becomes one TCP connection with two dialers,
+        // and both handshakes fail. Only a `via` relay is dialled from the listen port, so that it observes that port's
+        // NAT mapping.
+        Some(if let Some(key) = &self.expected {
+            let all =
+                DialOpts::peer_id(to_peer_id(key)).condition(PeerCondition::Always).addresses(self.remaining.clone());
+            if from_listening { all.build() } else { all.allocate_new_port().build() }
+        } else {
+            let one = DialOpts::unknown_peer_id().address(self.remaining.remove(0));
+            if from_listening { one.build() } else { one.allocate_new_port().build() }
         })
     }
 
-    /// Notes how a dial failed, and leaves what is still worth trying. `strangers` says of an address whether somebody there
-    /// did answer, under another pre-shared key than this node's.
-    pub(super) fn failed(&mut self, error: SwarmDialError, strangers: impl Fn(&Multiaddr) -> bool) {
-        let told = match error {
+    /// Records a failure and keeps the addresses that may still work. `has_other_psk` says whether the node at an
+    /// address answered with another pre-shared key.
+    pub(super) fn failed(&mut self, error: SwarmDialError, has_other_psk: impl Fn(&Multiaddr) -> bool) {
+        let error = match error {
             SwarmDialError::WrongPeerId { obtained, address } => {
                 if self.expected.is_some() {
                     let wrong = without_peer(&address);
@@ -151,51 +135,31 @@ impl Attempt {
                 if self.expected.is_some() {
                     self.remaining.clear();
                 }
-                match failures.iter().any(|(address, _)| strangers(address)) {
+                match failures.iter().any(|(address, _)| has_other_psk(address)) {
                     true => DialError::PreSharedKey(describe(&failures)),
                     false => DialError::Unreachable(describe(&failures)),
                 }
-            }
-            SwarmDialError::Denied { cause } => {
-                let refusal = cause.downcast_ref::<Refusal>().copied();
-                let memory = cause.downcast_ref::<MemoryLimitExceeded>().is_some();
-                // Another address of the same target would be refused as well.
-                self.give_up_all();
-                match refusal {
-                    None if memory => DialError::OutOfMemory,
-                    Some(Refusal::Blocked) => DialError::Blocked,
-                    Some(Refusal::NotEd25519) => DialError::NotEd25519,
-                    Some(Refusal::Full) => DialError::Full,
-                    Some(Refusal::Redundant(peer)) => DialError::AlreadyConnected(peer),
-                    Some(
-                        Refusal::TooManyConnections
-                        | Refusal::TooManyHandshakes
-                        | Refusal::TooManyDials
-                        | Refusal::NotItsNetwork,
-                    )
-                    | None => DialError::Unreachable(cause.to_string()),
-                }
-            }
-            SwarmDialError::DialPeerConditionFalse(_) => {
-                self.give_up_all();
-                DialError::AlreadyDialing
-            }
-            SwarmDialError::LocalPeerId { .. } => {
-                self.give_up_all();
-                DialError::OwnIdentity
             }
             SwarmDialError::NoAddresses => {
                 self.remaining.clear();
                 DialError::NoAddress
             }
-            SwarmDialError::Aborted => {
-                self.give_up_all();
-                DialError::Unreachable("the dial was aborted".to_owned())
-            }
+            // The remaining errors would recur with any other address of the target.
+            SwarmDialError::Denied { cause } => self.abandon(match cause.downcast_ref::<Refusal>() {
+                None if cause.downcast_ref::<MemoryLimitExceeded>().is_some() => DialError::OutOfMemory,
+                Some(Refusal::Blocked) => DialError::Blocked,
+                Some(Refusal::NotEd25519) => DialError::NotEd25519,
+                Some(Refusal::Full) => DialError::Full,
+                Some(Refusal::Redundant(peer)) => DialError::AlreadyConnected(*peer),
+                _ => DialError::Unreachable(cause.to_string()),
+            }),
+            SwarmDialError::DialPeerConditionFalse(_) => self.abandon(DialError::AlreadyDialing),
+            SwarmDialError::LocalPeerId { .. } => self.abandon(DialError::OwnIdentity),
+            SwarmDialError::Aborted => self.abandon(DialError::Unreachable("the dial was aborted".to_owned())),
         };
-        // That somebody else answered says more than that another address was silent.
+        // A wrong peer is more informative than a later timeout.
         if !matches!(self.error, Some(DialError::WrongPeer { .. })) {
-            self.error = Some(told);
+            self.error = Some(error);
         }
     }
 
@@ -207,14 +171,8 @@ impl Attempt {
 }
 
 fn describe(failures: &[(Multiaddr, TransportError<std::io::Error>)]) -> String {
-    let mut text = String::new();
-    for (address, error) in failures.iter().take(MAX_ADDRESSES) {
-        if !text.is_empty() {
-            text.push_str("; ");
-        }
-        text.push_str(&format!("{}: {}", without_peer(address), transport_error_text(error)));
-    }
-    text
+    let describe = |(address, error): &(_, _)| format!("{}: {}", without_peer(address), transport_error_text(error));
+    failures.iter().take(MAX_ADDRESSES).map(describe).collect::<Vec<_>>().join("; ")
 }
 
 /// libp2p's own text of a transport error is empty where the operating system gave the reason.

@@ -8,9 +8,8 @@ use super::{
     identity::{PeerKey, peer_id_text},
 };
 
-/// Something that happened. For each peer `Connected` and `Disconnected` strictly alternate, and every `Frame`
-/// of the peer lies between the two of its session. Inside a session no frame is lost or overtaken; what was
-/// queued or under way when it ends may be lost.
+/// A network event. For each peer, `Connected` and `Disconnected` strictly alternate, and its frames arrive between
+/// them, in order and without gaps. Queued and in-flight frames may be lost when a session ends.
 #[derive(Debug)]
 pub enum NetworkEvent {
     /// This node now accepts connections at `address` (a multiaddr without `/p2p`).
@@ -22,17 +21,16 @@ pub enum NetworkEvent {
     ListenFailed {
         /// The address as it was configured.
         address: String,
-        /// Why, in words.
+        /// The cause.
         error: String,
     },
     /// A session with `peer` is up: frames can be sent.
     Connected {
         /// The peer; its key has been proved in the handshake.
         peer: PeerKey,
-        /// Its address as seen from here (a multiaddr without `/p2p`). Where `dialer` is false its port is a
-        /// passing one and cannot be dialled.
+        /// Its remote address, a multiaddr without `/p2p`. Unless `dialer` is true, the port is ephemeral.
         address: String,
-        /// Whether this node dialled the connection that carries what it sends.
+        /// Whether this node dialled the connection of the outbound stream.
         dialer: bool,
         /// What the connection goes over.
         route: Route,
@@ -44,44 +42,43 @@ pub enum NetworkEvent {
         /// Why.
         reason: DisconnectReason,
     },
-    /// A dial came to nothing. A dial that ends without this has led to `Connected`.
+    /// A dial failed. Every other dial leads to `Connected`.
     DialFailed {
-        /// What was asked for.
+        /// The dial's target.
         target: DialTarget,
         /// Why.
         error: DialError,
     },
     /// One frame from `peer`.
     Frame {
-        /// Who sent it.
+        /// The sender.
         peer: PeerKey,
         /// Its payload, 1 to [`MAX_FRAME_BYTES`] bytes.
         bytes: Vec<u8>,
     },
-    /// A node on the local network announced itself by multicast DNS. Anybody there can announce anything: the
-    /// dial proves it. May be left out when events are read too slowly.
+    /// A node announced itself by mDNS. Unauthenticated until it is dialled, and dropped if events are read too slowly.
     Discovered {
         /// The announced peer.
         peer: PeerKey,
-        /// Where it says it is, multiaddrs without `/p2p`.
+        /// Its advertised addresses, multiaddrs without `/p2p`.
         addresses: Vec<String>,
     },
-    /// A node that says it holds a public bank of this node's, as the DHT has it. Anybody can say so: the dial and the
-    /// greeting prove it. May be left out when events are read too slowly.
+    /// The DHT lists a holder of one of this node's public banks. Unverified until the handshake, and dropped if events
+    /// are read too slowly.
     Found {
-        /// Who.
+        /// The holder.
         peer: PeerKey,
-        /// Where it is said to be, multiaddrs without `/p2p`.
+        /// Its addresses in the DHT, multiaddrs without `/p2p`.
         addresses: Vec<String>,
     },
-    /// A peer told where it listens. Its own claim; may be left out when events are read too slowly, and may come before
-    /// its `Connected`.
+    /// A peer advertised its listen addresses, which are unverified. May precede `Connected`, and is dropped if events
+    /// are read too slowly.
     Identified {
         /// The peer.
         peer: PeerKey,
-        /// The remote address of the connection over which it told.
+        /// The remote address of the connection that carried the message.
         address: String,
-        /// Where it says it listens, multiaddrs without `/p2p`.
+        /// Its advertised addresses, multiaddrs without `/p2p`.
         listen_addresses: Vec<String>,
     },
 }
@@ -91,13 +88,13 @@ pub enum NetworkEvent {
 pub enum Route {
     /// From host to host.
     Direct,
-    /// From host to host, arranged over a relay: mostly through a NAT that was opened for it.
+    /// Direct, after an upgrade from a relayed connection, usually by hole punching.
     HolePunched,
-    /// Through a relay, which may end the circuit after so much data or time: then a new one is made.
+    /// Through a relay, which may limit a circuit's data or duration.
     Relayed {
-        /// Bytes, both ways together, that the relay said it carries. `None`: it said nothing, or there is no limit.
+        /// The circuit's limit in bytes, for both directions together, if the relay stated one.
         limit_bytes: Option<u64>,
-        /// How long it said the circuit lasts.
+        /// The circuit's time limit, if the relay stated one.
         limit_time: Option<Duration>,
     },
 }
@@ -109,10 +106,10 @@ impl Route {
     }
 }
 
-/// Whom to dial, and where.
+/// A peer and its addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DialTarget {
-    /// The peer that must answer there. `None`: whoever does (unless an address names one with `/p2p/ID`).
+    /// The expected peer. With `None`, any peer is accepted unless an address ends in `/p2p/ID`.
     pub peer: Option<PeerKey>,
     /// Addresses to try, as [`Address`](super::Address) accepts them.
     pub addresses: Vec<String>,
@@ -128,22 +125,22 @@ pub enum DisconnectReason {
     /// [`NetworkHandle::block`](super::NetworkHandle::block) was called.
     #[error("this node closed the connection")]
     ClosedHere,
-    /// This node closed it, since nothing was heard of the peer for too long.
+    /// This node closed it after a ping timeout.
     #[error("the peer timed out")]
     Silent,
-    /// The relayed circuit ended, as relays do after so much data or time. No fault of the peer's: a new one is made.
+    /// The relay ended the circuit, normally at its data or time limit. The peer is not at fault.
     #[error("the relayed circuit ended")]
     CircuitEnded,
-    /// A direct connection came about, and the session moves to it from the relayed one.
+    /// The session moves from a relayed connection to a direct one.
     #[error("a direct connection replaced the relayed one")]
     Upgraded,
     /// The peer ended a stream or the stream broke.
     #[error("a stream ended: {0}")]
     StreamEnded(String),
-    /// The peer broke the framing; it was thrown out.
+    /// The peer sent an invalid frame and was disconnected.
     #[error("protocol violation: {0}")]
     Misbehaved(String),
-    /// The peer began anew, so the former session is dead on its side (it restarted, for instance).
+    /// The peer opened a new session, for example after a restart.
     #[error("the peer opened a new session")]
     Replaced,
     /// This network is stopping.
@@ -163,7 +160,7 @@ impl From<FrameError> for DisconnectReason {
 /// Why a network could not be started. Nothing is left running.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The seed is no ed25519 secret key.
+    /// The seed is not an ed25519 secret key.
     #[error("the secret of this node is not an ed25519 seed; restore it from the backup or make a new identity")]
     Key,
     /// The transport could not be set up.
@@ -172,7 +169,7 @@ pub enum StartError {
     /// Addresses need QUIC, which a pre-shared key does not cover.
     #[error("a pre-shared key covers TCP only: remove the address {0:?} or the key")]
     QuicWithKey(String),
-    /// Multicast DNS was asked for and is not to be had.
+    /// mDNS is enabled but could not start.
     #[error("cannot start mDNS: {0}; start without it and name a peer")]
     Mdns(String),
     /// An address to listen on is not usable.
@@ -195,10 +192,10 @@ pub enum DialError {
     /// The addresses name different peers, or another than the target does.
     #[error("the addresses belong to different peers; dial each peer separately")]
     ConflictingPeers,
-    /// Somebody else answered.
+    /// A different peer answered.
     #[error("another peer answered there: {}; the address is stale, or the expected id is wrong", found.as_ref().map_or_else(|| "one with a key that is not ed25519".to_owned(), peer_id_text))]
     WrongPeer {
-        /// Who answered; `None` where its key is not ed25519.
+        /// The peer that answered, if its key is ed25519.
         found: Option<PeerKey>,
     },
     /// It is this node itself.
@@ -213,19 +210,19 @@ pub enum DialError {
     /// Another dial to the peer is under way; its outcome will come.
     #[error("this peer is already being dialled")]
     AlreadyDialing,
-    /// As many dials as allowed are under way.
+    /// The limit on pending dials is reached.
     #[error("too many pending dials; try again later")]
     TooManyDials,
-    /// As many peers as allowed are connected.
+    /// The peer limit is reached.
     #[error("the peer limit is reached; raise limits.max_peers in network.json or wait")]
     Full,
-    /// This process holds as much memory as it may for new connections.
+    /// The memory limit for new connections is exceeded.
     #[error(
         "the memory limit for new connections is exceeded; raise limits.memory_mib in network.json or \
          reduce memory use"
     )]
     OutOfMemory,
-    /// A peer behind a relay can only be dialled by name.
+    /// A circuit address lacks the target's peer id.
     #[error("a relay address must end in /p2p/ID of the target peer")]
     RelayedWithoutPeer,
     /// The peer's key is not ed25519.
@@ -234,12 +231,10 @@ pub enum DialError {
     /// No address could be connected to.
     #[error("unreachable: {0}")]
     Unreachable(String),
-    /// Somebody is there, and the two did not understand each other from the first byte on, while this node uses a
-    /// pre-shared key.
+    /// A node answered, but with a different pre-shared key or none.
     #[error("pre-shared key mismatch: the peer has a different key or none ({0}); use the same key file on both nodes")]
     PreSharedKey(String),
-    /// A connection came about, but no session on it: the peer closed it (it is full, or blocks this node) or does
-    /// not speak the protocol.
+    /// The peer closed the connection without a session: it is full, blocks this node, or lacks the protocol.
     #[error(
         "connected, but no session was established; the peer may be full, block this node, or use another \
      protocol version"

@@ -17,8 +17,7 @@ use futures::{AsyncRead, AsyncReadExt};
 /// Bytes of the length in front of a frame.
 pub const FRAME_HEADER_BYTES: usize = 4;
 
-/// The longest payload that is sent or accepted, in bytes: a frame carries one message, so a longer one could only be
-/// read to be refused. It also bounds the inbound queue (events times this).
+/// Maximum payload in bytes: a frame carries one message. It also bounds the memory of the event queue.
 pub const MAX_FRAME_BYTES: usize = MAX_MESSAGE_BYTES;
 
 /// What is reserved for a payload before its bytes arrive. Most frames are shorter than this.
@@ -48,10 +47,7 @@ pub(super) fn header(len: usize) -> Option<[u8; FRAME_HEADER_BYTES]> {
 }
 
 /// Reads one frame; `Ok(None)` when the stream ended between two frames.
-pub(super) async fn read<R>(stream: &mut R) -> Result<Option<Vec<u8>>, FrameError>
-where
-    R: AsyncRead + Unpin,
-{
+pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<Vec<u8>>, FrameError> {
     let mut header = [0u8; FRAME_HEADER_BYTES];
     let (first, rest) = header.split_at_mut(1);
     if stream.read(first).await? == 0 {

@@ -10,12 +10,12 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use super::{
     addr::{Address, AddressError},
     config::NetworkConfig,
-    dht::DhtKey,
     dial,
     event::{DialError, DialTarget, NetworkEvent, Route, SendError, StartError},
     identity::{PeerKey, peer_of_secret},
-    link::{Queued, Registry},
-    reach::Reach,
+    registry::Registry,
+    send_queue::Queued,
+    status::{DhtKey, Reach},
     swarm::{Command, Driver},
     traffic::Counters,
 };
@@ -23,16 +23,16 @@ use super::{
 /// A running network: the handle to act, and the events to read.
 #[derive(Debug)]
 pub struct Network {
-    /// Acts on the network; clone it freely. When the last clone is dropped the network stops.
+    /// Controls the network, which stops when the last clone is dropped.
     pub handle: NetworkHandle,
-    /// What happens on it. Must be read; when it is dropped the network stops. Ends (`None`) once the network has
+    /// The events, which must be read. Dropping the receiver stops the network, and it ends once the network has
     /// stopped.
     pub events: mpsc::Receiver<NetworkEvent>,
 }
 
 impl Network {
-    /// Starts a network in the tokio runtime of the caller. That an address cannot be listened on comes as
-    /// [`NetworkEvent::ListenFailed`]; a malformed one fails here.
+    /// Starts a network in the caller's tokio runtime. A malformed listen address fails here, and one that cannot be
+    /// bound is reported as [`NetworkEvent::ListenFailed`].
     pub fn start(config: NetworkConfig) -> Result<Self, StartError> {
         tokio::runtime::Handle::try_current().map_err(|_| StartError::NoRuntime)?;
         let local = peer_of_secret(&config.keypair_secret).ok_or(StartError::Key)?;
@@ -57,7 +57,7 @@ impl Network {
         let (stopped_sender, stopped) = watch::channel(());
         tokio::spawn(async move {
             driver.run().await;
-            // Dropped last, whatever happens above: that is what a shutdown waits for.
+            // `shutdown` waits for this drop.
             drop(stopped_sender);
         });
         let handle = NetworkHandle {
@@ -74,7 +74,7 @@ impl Network {
     }
 }
 
-/// Acts on a running network. Cheap to clone; no method but [`NetworkHandle::shutdown`] waits for anything.
+/// Controls a running network. Cheap to clone; only [`NetworkHandle::shutdown`] waits.
 #[derive(Clone)]
 pub struct NetworkHandle {
     local: PeerKey,
@@ -88,7 +88,7 @@ pub struct NetworkHandle {
 }
 
 impl NetworkHandle {
-    /// This node as others see it.
+    /// This node's public key.
     pub fn local_peer(&self) -> PeerKey {
         self.local
     }
@@ -98,8 +98,7 @@ impl NetworkHandle {
         self.registry.listening()
     }
 
-    /// Where others are told to reach this node: the addresses given for that, else those listened on now, places at relays
-    /// among them, and those at which others got through.
+    /// The addresses to advertise: the configured ones, or else the listen, circuit and confirmed external addresses.
     pub fn announced(&self) -> Vec<String> {
         if !self.announce.is_empty() {
             return self.announce.to_vec();
@@ -131,13 +130,13 @@ impl NetworkHandle {
         self.quic
     }
 
-    /// How often each bound was hit since the start, by its name.
+    /// How often each limit was hit since the start, by name.
     pub fn limit_hits(&self) -> BTreeMap<&'static str, u64> {
         self.registry.hits.snapshot()
     }
 
-    /// Sets which public banks are announced in the DHT and looked for there, [`MAX_PUBLISHED`](super::MAX_PUBLISHED) at
-    /// most. With none, and unless the configuration says otherwise, this node takes no part in it.
+    /// Sets the public banks to announce and look up in the DHT, at most [`MAX_PUBLISHED`](super::MAX_PUBLISHED).
+    /// Without any, this node serves the DHT only if configured to.
     pub fn publish(&self, keys: Vec<DhtKey>) {
         let _ = self.commands.send(Command::Publish(keys));
     }
@@ -153,9 +152,8 @@ impl NetworkHandle {
         self.registry.connected()
     }
 
-    /// Dials a peer, or an address whose peer is not known. An error means that nothing was begun; otherwise
-    /// either `Connected` or `DialFailed` follows as an event. When the peer's own dial came first, both do:
-    /// `Connected`, and `DialFailed` with [`DialError::AlreadyConnected`], which is no fault.
+    /// Dials a peer or an address. Unless this fails, `Connected` or `DialFailed` follows. If the peer's own dial wins,
+    /// both do, with the harmless [`DialError::AlreadyConnected`].
     pub fn dial(&self, target: DialTarget) -> Result<(), DialError> {
         let (addresses, expected) = dial::parse(&target, self.quic)?;
         let permit = self.dials.clone().try_acquire_owned().map_err(|_| {
@@ -175,20 +173,19 @@ impl NetworkHandle {
         sent
     }
 
-    /// How much waits to be written to a connected peer; `None` where no session is up. For those who would rather
-    /// look before they build a frame than have it refused.
+    /// The size of a peer's send queue, or `None` without a session. Callers can check it before building a frame.
     pub fn queued(&self, peer: &PeerKey) -> Option<Queued> {
         self.registry.link(peer).map(|link| link.queued())
     }
 
     /// Closes all connections of a peer; `Disconnected` follows if a session was up.
     pub fn close(&self, peer: PeerKey) {
-        // Fails only when the network has stopped, and then everything is closed. So below.
+        // Sending a command fails only if the network has stopped, and then every connection is closed.
         let _ = self.commands.send(Command::Close(peer));
     }
 
-    /// Refuses a peer from now on (`true`): what it has is closed, its connections are refused and dials to it
-    /// fail. Or lets it in again (`false`). Not remembered across a restart.
+    /// Blocks or unblocks a peer. Blocking closes its connections and refuses new ones in both directions. Not
+    /// persisted.
     pub fn block(&self, peer: PeerKey, block: bool) {
         let _ = self.commands.send(Command::Block(peer, block));
     }
@@ -198,12 +195,11 @@ impl NetworkHandle {
         self.registry.counters()
     }
 
-    /// Stops the network and waits, two seconds at most, until its tasks have ended. `Disconnected` comes for each peer
-    /// if the events are still read, then they end. Frames still queued are
-    /// dropped. Other clones of the handle stay harmless: their verbs fail or do nothing.
+    /// Stops the network and waits up to two seconds for its tasks. Each peer gets a `Disconnected` if events are still
+    /// read, and queued frames are dropped. Calls on other handles then fail or do nothing.
     pub async fn shutdown(mut self) {
         let _ = self.commands.send(Command::Shutdown);
-        // Nothing is ever sent: the error that ends the wait is the sender's end.
+        // Nothing is ever sent, so this ends when the sender is dropped.
         while self.stopped.changed().await.is_ok() {}
     }
 }

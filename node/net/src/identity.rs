@@ -51,8 +51,7 @@ pub(super) fn keypair(secret: &[u8; 32]) -> Option<Keypair> {
     Keypair::ed25519_from_bytes(*secret).ok()
 }
 
-/// libp2p's form of a peer. Holds for any 32 bytes, also for those that are no point on the curve: such a peer
-/// can be named, it can just never be connected to.
+/// The libp2p id of a key. Any 32 bytes have one, even if they are not a curve point and so can never connect.
 pub(super) fn to_peer_id(key: &PeerKey) -> PeerId {
     let mut bytes = [0u8; 38];
     let (prefix, rest) = bytes.split_at_mut(ED25519_PREFIX.len());
@@ -61,7 +60,7 @@ pub(super) fn to_peer_id(key: &PeerKey) -> PeerId {
     PeerId::from_bytes(&bytes).expect("an identity multihash of 36 bytes is always a peer id")
 }
 
-/// The peer behind libp2p's form, or `None` for a key of another type.
+/// The key in a libp2p id, or `None` if it is not ed25519.
 pub(super) fn from_peer_id(id: &PeerId) -> Option<PeerKey> {
     id.to_bytes().strip_prefix(&ED25519_PREFIX)?.try_into().ok()
 }

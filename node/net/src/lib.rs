@@ -13,15 +13,16 @@
 //!   [`NetworkConfig::ping_interval`] + [`NetworkConfig::ping_timeout`].
 //!
 //! # Modules
-//! - `transport` builds the swarm, `swarm` drives it, and `stall` adds socket write timeouts.
-//! - `behaviour` admits connections and opens streams.
-//! - `session` runs one task per peer, fed by the send queue in `link`.
+//! - `transport` builds the swarm, `swarm` drives it, and `write_timeout` adds socket write timeouts.
+//! - `admission` admits connections and opens streams.
+//! - `session` runs one task per peer, fed by its `send_queue`.
 //! - `addr` parses addresses and `dial` tries them.
 //! - `reach` handles NAT traversal and relays, and `candidates` limits observed addresses.
 //! - `dht` finds public banks, using the records in `providers`.
+//! - `registry` holds the state that tasks share with the handle, including the `status`.
 
 mod addr;
-mod behaviour;
+mod admission;
 mod candidates;
 mod config;
 mod connection;
@@ -31,28 +32,30 @@ mod event;
 mod frame;
 mod handle;
 mod identity;
-mod link;
 mod memory_limit;
 mod providers;
 mod reach;
+mod registry;
+mod send_queue;
 mod session;
-mod stall;
+mod status;
 mod swarm;
 #[cfg(test)]
 mod tests;
 mod traffic;
 mod transport;
+mod write_timeout;
 
 pub use addr::{Address, AddressError, MAX_ADDRESS_TEXT, MAX_ADDRESSES, with_peer};
-pub use behaviour::PROTOCOL;
+pub use admission::PROTOCOL;
 pub use config::{KeyFileError, NetworkConfig, NetworkLimits, RelayLimits, read_psk};
-pub use dht::{DhtKey, DhtView, MAX_PUBLISHED};
+pub use dht::MAX_PUBLISHED;
 pub use event::{DialError, DialTarget, DisconnectReason, NetworkEvent, Route, SendError, StartError};
 pub use frame::{FRAME_HEADER_BYTES, MAX_FRAME_BYTES};
 pub use handle::{Network, NetworkHandle};
 pub use identity::{PeerIdError, PeerKey, parse_peer_id, peer_id_text, peer_of_secret};
-pub use link::Queued;
+pub use send_queue::Queued;
 #[doc(hidden)]
-pub use reach::LimitHits;
-pub use reach::{Nat, Reach, Serving};
+pub use status::LimitHits;
+pub use status::{DhtKey, DhtView, Nat, Reach, Serving};
 pub use traffic::{Counters, TrafficCount};

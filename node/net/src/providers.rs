@@ -16,12 +16,11 @@ use libp2p::{
     },
 };
 
-/// Keys for which providers are kept. With all of them full that is some tens of megabytes, and a DHT of a few hundred nodes
-/// has room for thousands of public banks.
+/// Maximum number of keys. A full store takes tens of megabytes, and a few hundred nodes hold thousands of banks.
 const MAX_KEYS: usize = 1024;
 /// Providers of one key: as many as an answer holds, by libp2p's replication factor.
 const MAX_PROVIDERS: usize = 20;
-/// Keys of one provider that are kept for it; a node with more public banks is found through some of them.
+/// Maximum number of keys per provider.
 const MAX_KEYS_OF_ONE: usize = 64;
 /// Length of a key: a hash.
 pub(super) const KEY_BYTES: usize = 32;
@@ -38,12 +37,12 @@ impl Providers {
         Self { local, by_key: HashMap::new(), keys_of: HashMap::new() }
     }
 
-    /// Keys for which somebody else is known to be a provider.
+    /// Keys that have a provider other than this node.
     pub(super) fn keys_of_others(&self) -> impl Iterator<Item = &RecordKey> {
         self.by_key.iter().filter(|(_, all)| all.iter().any(|p| p.provider != self.local)).map(|(key, _)| key)
     }
 
-    /// Forgets what has expired.
+    /// Removes expired records.
     pub(super) fn purge(&mut self, now: Instant) {
         let keys_of = &mut self.keys_of;
         self.by_key.retain(|_, all| {
@@ -103,7 +102,7 @@ impl RecordStore for Providers {
         let held = self.keys_of.get(&record.provider).copied().unwrap_or(0);
         let of_key = self.by_key.get(&record.key).map_or(0, Vec::len);
         let full = self.by_key.len() >= MAX_KEYS && of_key == 0;
-        // Those already there stay: somebody who floods the store with names pushes nobody out.
+        // Existing records are never evicted, so a flood of new ids cannot displace them.
         if !own && (full || held >= MAX_KEYS_OF_ONE || of_key >= MAX_PROVIDERS) {
             return Err(Error::MaxProvidedKeys);
         }

@@ -11,20 +11,21 @@
 
 use std::{collections::HashSet, pin::Pin, sync::Arc, time::Duration};
 
-use futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, future::pending, io::BufReader};
+use futures::{AsyncReadExt, AsyncWriteExt, future::pending, io::BufReader};
 use libp2p::{Stream, swarm::ConnectionId};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::{sleep, timeout},
 };
-use tracing::{debug, warn};
+use tracing::{debug, instrument, warn};
 
 use super::{
-    connection::{Connection, Heard, Listened},
+    connection::{Activity, ActivityReader, Connection},
     event::{DisconnectReason, NetworkEvent},
     frame,
     identity::{PeerKey, peer_id_text},
-    link::{Link, Registry},
+    registry::Registry,
+    send_queue::SendQueue,
     traffic::Traffic,
 };
 
@@ -53,13 +54,13 @@ const WRITE_BATCH_BYTES: usize = 64 * 1024;
 /// The read buffer of a stream.
 const READ_BUFFER_BYTES: usize = 64 * 1024;
 
-/// What a peer's task asks of, or tells, the swarm task. Each task has at most a few under way.
+/// A message from a session task to the swarm task. Each task has only a few in flight.
 pub(super) enum Request {
     /// Open a stream on a connection; `reply` is dropped where that fails.
     Open { peer: PeerKey, connection: ConnectionId, reply: oneshot::Sender<Stream> },
     /// Close a connection.
     Close { peer: PeerKey, connection: ConnectionId },
-    /// A session began to work both ways, or ended.
+    /// A session was established or ended.
     Session { peer: PeerKey, up: bool },
 }
 
@@ -99,14 +100,15 @@ impl From<DisconnectReason> for Ending {
 
 impl PeerTask {
     /// Runs until the peer has no connection left, or the network stops.
+    #[instrument(name = "session", skip_all, fields(peer = peer_id_text(&self.peer)))]
     pub(super) async fn run(mut self) {
-        // Connections that are used no more; they may be listed until the swarm has closed them.
+        // Retired connections stay listed until the swarm has closed them.
         let mut retired = HashSet::new();
         let mut inbound = None;
         while let Some((connection, outbound)) = self.open(&mut retired, &mut inbound).await {
-            let link = Arc::new(Link::new(self.outbound_frames, self.outbound_bytes));
+            let link = Arc::new(SendQueue::new(self.outbound_frames, self.outbound_bytes));
             self.registry.insert(self.peer, link.clone(), connection.route);
-            self.tell(Request::Session { peer: self.peer, up: true });
+            self.request(Request::Session { peer: self.peer, up: true });
             let connected = NetworkEvent::Connected {
                 peer: self.peer,
                 address: connection.address.clone(),
@@ -119,19 +121,19 @@ impl PeerTask {
                 DisconnectReason::Stopping.into()
             };
             self.registry.remove(&self.peer);
-            self.tell(Request::Session { peer: self.peer, up: false });
+            self.request(Request::Session { peer: self.peer, up: false });
 
             let successor = ending.successor.as_ref().map(|(id, _)| *id);
             let listed: Vec<Connection> = self.connections.borrow().clone();
             retired.retain(|id| listed.iter().any(|c| c.id == *id));
             let keep = |c: &Connection| {
-                // A direct connection beside a relayed session is not part of what broke.
+                // A direct connection survives the end of a relayed session.
                 successor == Some(c.id) || (connection.route.is_relayed() && !c.route.is_relayed())
             };
             for c in listed.iter().filter(|c| !keep(c)) {
                 self.retire(c.id, &mut retired);
             }
-            debug!(peer = peer_id_text(&self.peer), reason = %ending.reason, "session ended");
+            debug!(reason = %ending.reason, "session ended");
             let disconnected = NetworkEvent::Disconnected { peer: self.peer, reason: ending.reason };
             if self.events.send(disconnected).await.is_err() {
                 return;
@@ -160,10 +162,8 @@ impl PeerTask {
             let Some(connection) = newest else {
                 tokio::select! {
                     changed = self.connections.changed() => changed.ok()?,
-                    Some(arrival) = self.arrivals.recv() => {
-                        // A retired connection is being closed, its streams with it.
-                        drop(arrival);
-                    }
+                    // A retired connection is being closed, and its streams with it.
+                    Some(arrival) = self.arrivals.recv() => drop(arrival),
                 }
                 continue;
             };
@@ -172,14 +172,10 @@ impl PeerTask {
                 match self.open_on(&connection, retired, inbound).await {
                     Ok(stream) => {
                         // The inbound stream may have gone with its connection in the meantime.
-                        if let Some(accepted) = inbound.take() {
-                            *inbound = self.listed(accepted.connection.id).map(|_| accepted);
-                        }
+                        inbound.take_if(|accepted| self.listed(accepted.connection.id).is_none());
                         return Some((connection, stream));
                     }
-                    Err(error) => {
-                        debug!(peer = peer_id_text(&self.peer), attempt, error, "no stream yet");
-                    }
+                    Err(error) => debug!(attempt, error, "no stream yet"),
                 }
                 if self.listed(connection.id).is_none() {
                     break;
@@ -201,7 +197,7 @@ impl PeerTask {
         inbound: &mut Option<Accepted>,
     ) -> Result<Stream, &'static str> {
         let (reply, opened) = oneshot::channel();
-        self.tell(Request::Open { peer: self.peer, connection: connection.id, reply });
+        self.request(Request::Open { peer: self.peer, connection: connection.id, reply });
         let opening = timeout(OPEN_TIMEOUT, async {
             let mut stream = opened.await.map_err(|_| "protocol negotiation failed")?;
             let mut answer = [0u8; 1];
@@ -237,7 +233,7 @@ impl PeerTask {
     /// Carries frames both ways until something ends the session.
     async fn carry(
         &mut self,
-        link: &Link,
+        link: &SendQueue,
         outbound_on: &Connection,
         outbound: Stream,
         inbound: Option<Accepted>,
@@ -246,7 +242,7 @@ impl PeerTask {
         let mut reading_on = inbound.as_ref().map(|accepted| accepted.connection.clone());
         let mut reader: Pin<Box<dyn Future<Output = DisconnectReason> + Send>> = match inbound {
             Some(Accepted { connection, stream }) => {
-                Box::pin(self.reader(stream, connection.heard, traffic.clone(), true))
+                Box::pin(self.reader(stream, connection.activity, traffic.clone(), true))
             }
             None => Box::pin(pending()),
         };
@@ -254,39 +250,36 @@ impl PeerTask {
         loop {
             tokio::select! {
                 error = &mut writer => {
-                    if reading_on.as_ref().is_some_and(|c| c.given_up.get().is_none()) {
+                    if reading_on.as_ref().is_some_and(|c| c.close_reason.get().is_none()) {
                         let _ = timeout(DRAIN_TIMEOUT, &mut reader).await;
                     }
                     let seen = DisconnectReason::StreamEnded(error.to_string());
-                    return self.judge(seen, outbound_on, reading_on.as_ref()).into();
+                    return self.end_reason(seen, outbound_on, reading_on.as_ref()).into();
                 }
-                reason = &mut reader => return self.judge(reason, outbound_on, reading_on.as_ref()).into(),
+                reason = &mut reader => return self.end_reason(reason, outbound_on, reading_on.as_ref()).into(),
                 changed = self.connections.changed() => {
                     if changed.is_err() {
                         return DisconnectReason::Stopping.into();
                     }
                     let gone = |connection: &Connection| self.listed(connection.id).is_none();
                     if let Some(connection) = reading_on.as_ref().filter(|c| gone(c)) {
-                        if connection.given_up.get().is_none() {
+                        if connection.close_reason.get().is_none() {
                             let _ = timeout(DRAIN_TIMEOUT, &mut reader).await;
                         }
-                        return self.judge(DisconnectReason::ConnectionClosed, outbound_on, reading_on.as_ref()).into();
+                        return self.end_reason(DisconnectReason::ConnectionClosed, outbound_on, reading_on.as_ref()).into();
                     }
                     if gone(outbound_on) || self.is_superseded(outbound_on) {
-                        return self.judge(DisconnectReason::ConnectionClosed, outbound_on, reading_on.as_ref()).into();
+                        return self.end_reason(DisconnectReason::ConnectionClosed, outbound_on, reading_on.as_ref()).into();
                     }
                 }
                 Some((id, stream)) = self.arrivals.recv() => {
                     let Some(connection) = self.listed(id) else { continue };
                     if reading_on.is_some() {
-                        return Ending {
-                            reason: DisconnectReason::Replaced,
-                            successor: Some((id, stream)),
-                        };
+                        return Ending { reason: DisconnectReason::Replaced, successor: Some((id, stream)) };
                     }
-                    let heard = connection.heard.clone();
+                    let activity = connection.activity.clone();
                     reading_on = Some(connection);
-                    reader = Box::pin(self.reader(stream, heard, traffic.clone(), false));
+                    reader = Box::pin(self.reader(stream, activity, traffic.clone(), false));
                 }
             }
         }
@@ -297,16 +290,16 @@ impl PeerTask {
         connection.route.is_relayed() && self.connections.borrow().iter().any(|c| !c.route.is_relayed())
     }
 
-    /// Why a session ended. What this node did itself comes before what its streams saw of it: a connection is closed here
-    /// only after the reason was noted.
-    fn judge(
+    /// Why a session ended. A local close, whose reason is recorded first, takes precedence over the stream error that
+    /// it causes.
+    fn end_reason(
         &self,
         seen: DisconnectReason,
         outbound_on: &Connection,
         reading_on: Option<&Connection>,
     ) -> DisconnectReason {
         let used = || [Some(outbound_on), reading_on].into_iter().flatten();
-        if let Some(reason) = used().find_map(|c| c.given_up.get()) {
+        if let Some(reason) = used().find_map(|c| c.close_reason.get()) {
             return reason.clone();
         }
         let broke = matches!(seen, DisconnectReason::ConnectionClosed | DisconnectReason::StreamEnded(_));
@@ -321,7 +314,7 @@ impl PeerTask {
     fn reader(
         &self,
         mut stream: Stream,
-        heard: Heard,
+        activity: Activity,
         traffic: Arc<Traffic>,
         acknowledged: bool,
     ) -> impl Future<Output = DisconnectReason> + Send + use<> {
@@ -330,13 +323,11 @@ impl PeerTask {
             if !acknowledged && let Err(error) = acknowledge(&mut stream).await {
                 return DisconnectReason::StreamEnded(error.to_string());
             }
-            let mut stream = BufReader::with_capacity(READ_BUFFER_BYTES, Listened { stream, heard });
+            let mut stream = BufReader::with_capacity(READ_BUFFER_BYTES, ActivityReader { stream, activity });
             loop {
                 let bytes = match frame::read(&mut stream).await {
                     Ok(Some(bytes)) => bytes,
-                    Ok(None) => {
-                        return DisconnectReason::StreamEnded("the peer closed it".to_owned());
-                    }
+                    Ok(None) => return DisconnectReason::StreamEnded("the peer closed it".to_owned()),
                     Err(error) => {
                         let reason = DisconnectReason::from(error);
                         if matches!(reason, DisconnectReason::Misbehaved(_)) {
@@ -360,19 +351,16 @@ impl PeerTask {
 
     fn retire(&self, connection: ConnectionId, retired: &mut HashSet<ConnectionId>) {
         retired.insert(connection);
-        self.tell(Request::Close { peer: self.peer, connection });
+        self.request(Request::Close { peer: self.peer, connection });
     }
 
-    fn tell(&self, request: Request) {
-        // Fails only while the network stops; then this task is about to be stopped too.
+    fn request(&self, request: Request) {
+        // This fails only during shutdown, which also ends this task.
         let _ = self.requests.send(request);
     }
 }
 
-async fn acknowledge<W>(stream: &mut W) -> std::io::Result<()>
-where
-    W: AsyncWrite + Unpin,
-{
+async fn acknowledge(stream: &mut Stream) -> std::io::Result<()> {
     timeout(ACCEPT_TIMEOUT, async {
         stream.write_all(&[ACCEPTED]).await?;
         stream.flush().await
@@ -381,11 +369,8 @@ where
     .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
 }
 
-/// Writes queued frames until that fails, and returns how.
-async fn write_frames<S>(mut stream: S, link: &Link, traffic: &Traffic, total: &Traffic) -> std::io::Error
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
+/// Writes queued frames until a write fails, and returns its error.
+async fn write_frames(mut stream: Stream, link: &SendQueue, traffic: &Traffic, total: &Traffic) -> std::io::Error {
     let mut buffer = Vec::new();
     loop {
         let batch = link.take(WRITE_BATCH_BYTES).await;
@@ -404,13 +389,11 @@ where
         if let Err(error) = written.await {
             return error;
         }
-        let mut bytes = 0usize;
         for frame in &batch {
             traffic.sent(frame.len());
             total.sent(frame.len());
-            bytes = bytes.saturating_add(frame.len());
         }
-        link.written(bytes);
+        link.written(batch.iter().map(Vec::len).sum());
         // A single long frame must not leave a long buffer behind for the rest of the session.
         buffer.shrink_to(WRITE_BATCH_BYTES);
     }

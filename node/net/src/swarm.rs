@@ -4,7 +4,7 @@
 //! until the event queue has capacity.
 
 use std::{
-    collections::{BTreeSet, HashMap, VecDeque, hash_map::Entry},
+    collections::{BTreeMap, BTreeSet, HashMap, VecDeque},
     io::ErrorKind,
     net::{Ipv6Addr, TcpListener},
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -26,26 +26,27 @@ use tokio::{
     task::{Id, JoinError, JoinSet},
     time::{Instant, MissedTickBehavior, interval, timeout, timeout_at},
 };
-use tracing::{debug, info, warn};
+use tracing::{debug, debug_span, info, instrument, warn};
 
 use super::{
     addr::{Address, AddressError, Scope, dialable, is_relayed, scope, tcp_socket, without_peer},
-    behaviour::{InboundStream, Refusal},
+    admission::{InboundStream, Refusal},
     config::{NetworkConfig, NetworkLimits},
-    connection::{Connection, Heard},
-    dht::{Dht, DhtKey},
+    connection::{Activity, Connection},
+    dht::Dht,
     dial::{Attempt, transport_error_text},
     event::{DialError, DialTarget, DisconnectReason, NetworkEvent, StartError},
     identity::{PeerKey, from_peer_id, peer_id_text, to_peer_id},
-    link::Registry,
     memory_limit::MemoryLimitExceeded,
-    reach::{Relays, Serving},
+    reach::Relays,
+    registry::Registry,
     session::{Arrival, PeerTask, Request},
+    status::{DhtKey, Serving},
     transport::{Behaviour, BehaviourEvent, build_swarm},
 };
 
-/// Events of the swarm task that may wait for room in the event queue before hints (discovered, identified) are
-/// left out. Other events are few: dials are bounded, and addresses to listen on come from the configuration.
+/// The outbox length at which hints (discovered, found, identified) are dropped. Other events are bounded by the dial
+/// limit and the configured listen addresses.
 const OUTBOX_HINTS: usize = 256;
 
 /// Inbound streams that may wait for a peer's task. A peer opens one a session.
@@ -54,10 +55,10 @@ const ARRIVALS: usize = 4;
 /// How long a shutdown waits for a reader to take the last events.
 const LAST_EVENTS_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How long a shutdown waits for connections to be closed in good order.
-const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a shutdown waits for connections to close gracefully.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What the handles ask for.
+/// A request from a handle.
 pub(super) enum Command {
     Dial { target: DialTarget, addresses: Vec<Address>, expected: Option<PeerKey>, permit: OwnedSemaphorePermit },
     Close(PeerKey),
@@ -67,8 +68,8 @@ pub(super) enum Command {
     Shutdown,
 }
 
-/// What is kept of a peer while it has a connection, or a task that is winding up.
-pub(super) struct Peer {
+/// A peer that has a connection, or a session task that is still ending.
+struct Peer {
     connections: watch::Sender<Vec<Connection>>,
     arrivals: mpsc::Sender<Arrival>,
     session_up: bool,
@@ -78,17 +79,17 @@ pub(super) struct Peer {
 
 /// The state of the swarm task.
 pub(super) struct Driver {
-    pub(super) swarm: Swarm<Behaviour>,
+    swarm: Swarm<Behaviour>,
     limits: NetworkLimits,
     dead_after: Duration,
     events: mpsc::Sender<NetworkEvent>,
-    /// A place among the pending dials is given back when the outcome has been handed over, not before.
+    /// A failed dial's permit is released only when its event is delivered.
     outbox: VecDeque<(NetworkEvent, Option<OwnedSemaphorePermit>)>,
     commands: mpsc::UnboundedReceiver<Command>,
     request_sender: mpsc::UnboundedSender<Request>,
     requests: mpsc::UnboundedReceiver<Request>,
-    pub(super) registry: Arc<Registry>,
-    pub(super) peers: HashMap<PeerKey, Peer>,
+    registry: Arc<Registry>,
+    peers: HashMap<PeerKey, Peer>,
     tasks: JoinSet<()>,
     task_peers: HashMap<Id, PeerKey>,
     lookups: JoinSet<Lookup>,
@@ -96,17 +97,17 @@ pub(super) struct Driver {
     listeners: HashMap<ListenerId, String>,
     /// TCP ports that are this node's own.
     ports: BTreeSet<u16>,
-    pub(super) listening: Vec<Multiaddr>,
-    pub(super) relays: Relays,
-    pub(super) dht: Dht,
-    /// Whether what is listened on is offered as the address of circuits: for a relay that was told of no other.
+    listening: Vec<Multiaddr>,
+    relays: Relays,
+    dht: Dht,
+    /// Whether listen addresses are advertised for circuits, as on a relay without configured external addresses.
     offers_listening: bool,
     /// Addresses dialled from the port that is listened on.
     via: Vec<String>,
     metrics: Option<Arc<Metrics>>,
 }
 
-/// A finished look-up of names, off the swarm task.
+/// The result of a DNS lookup, which runs in a task of its own.
 enum Lookup {
     Dial(Attempt),
     Listen { text: String, found: Result<Vec<Multiaddr>, AddressError> },
@@ -129,7 +130,9 @@ impl Driver {
         for (text, address) in listen {
             lookups.spawn(async move { Lookup::Listen { found: address.resolve().await, text } });
         }
-        let relays = Relays::new(config.use_relays && config.relay.is_none() && config.announce.is_empty());
+        let relays =
+            Relays::new(config.use_relays && config.relay.is_none() && config.announce.is_empty(), registry.clone());
+        let dht = Dht::new(config.dht, config.dht_interval, registry.clone());
         registry.change_reach(|reach| {
             reach.external = config.announce.clone();
             reach.serving = config.relay.as_ref().map(|_| Serving::default());
@@ -154,7 +157,7 @@ impl Driver {
             ports: BTreeSet::new(),
             listening: Vec::new(),
             relays,
-            dht: Dht::new(config.dht, config.dht_interval),
+            dht,
             offers_listening: config.relay.is_some() && config.announce.is_empty(),
             via,
             metrics: config.metrics.clone(),
@@ -164,7 +167,7 @@ impl Driver {
     /// Runs until told to stop, until every handle is gone, or until nobody reads the events any more.
     pub(super) async fn run(mut self) {
         let events = self.events.clone();
-        // A fraction, so that a dead link is noticed soon after its time is up.
+        // Frequent enough to notice a dead connection soon after its timeout.
         let every = (self.dead_after / 20).clamp(Duration::from_millis(20), Duration::from_millis(SILENCE_CHECK_MS));
         let mut tick = interval(every);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -177,7 +180,7 @@ impl Driver {
                 },
                 Some(request) = self.requests.recv() => self.on_request(request),
                 permit = events.reserve(), if !self.outbox.is_empty() => match permit {
-                    Ok(permit) => if let Some((event, _place)) = self.outbox.pop_front() {
+                    Ok(permit) => if let Some((event, _permit)) = self.outbox.pop_front() {
                         permit.send(event);
                     },
                     Err(_) => break,
@@ -187,17 +190,17 @@ impl Driver {
                 Some(found) = self.lookups.join_next() => self.on_lookup(found),
                 _ = tick.tick() => {
                     self.close_silent();
-                    self.take_places();
-                    self.tick_dht();
+                    self.relays.reserve(&mut self.swarm);
+                    self.dht.tick(&mut self.swarm.behaviour_mut().dht);
                 }
             }
         }
-        self.wind_down().await;
+        self.shut_down().await;
     }
 
-    /// Ends every task and closes every connection, in good order where the peers answer in time.
-    async fn wind_down(mut self) {
-        // Tells the peers' tasks that it is over. Those that cannot hand over their last event are stopped.
+    /// Ends every task and closes every connection, gracefully if the peers answer in time.
+    async fn shut_down(mut self) {
+        // Signals the session tasks to end. Those that cannot deliver their last event are aborted.
         self.peers.clear();
         let ending = async { while self.tasks.join_next().await.is_some() {} };
         let _ = timeout(LAST_EVENTS_TIMEOUT, ending).await;
@@ -210,7 +213,7 @@ impl Driver {
         for peer in connected {
             let _ = self.swarm.disconnect_peer_id(peer);
         }
-        let deadline = Instant::now() + GOODBYE_TIMEOUT;
+        let deadline = Instant::now() + CLOSE_TIMEOUT;
         while self.swarm.connected_peers().next().is_some() {
             if timeout_at(deadline, self.swarm.select_next_some()).await.is_err() {
                 break;
@@ -229,10 +232,13 @@ impl Driver {
                     .spawn(async move { Lookup::Dial(Attempt::resolve(target, addresses, expected, permit).await) });
             }
             Command::Close(peer) => self.close_all(&peer),
-            Command::Publish(keys) => self.publish(keys),
-            Command::LookFor(keys) => self.look_for(keys),
+            Command::Publish(keys) => {
+                self.dht.publish(&mut self.swarm.behaviour_mut().dht, keys);
+                self.update_dht_mode();
+            }
+            Command::LookFor(keys) => self.dht.look_for(&mut self.swarm.behaviour_mut().dht, keys),
             Command::Block(peer, block) => {
-                self.swarm.behaviour_mut().carrier.block(to_peer_id(&peer), block);
+                self.swarm.behaviour_mut().admission.block(to_peer_id(&peer), block);
                 if block {
                     self.close_all(&peer);
                 }
@@ -244,12 +250,12 @@ impl Driver {
     fn on_request(&mut self, request: Request) {
         match request {
             Request::Open { peer, connection, reply } => {
-                self.swarm.behaviour_mut().carrier.open(to_peer_id(&peer), connection, reply)
+                self.swarm.behaviour_mut().admission.open(to_peer_id(&peer), connection, reply)
             }
-            // The session has ended and said why.
-            Request::Close { peer, connection } => self.close(&peer, connection, None),
+            // The session has already reported its reason.
+            Request::Close { peer, connection } => self.close(&peer, connection, DisconnectReason::ConnectionClosed),
             Request::Session { peer, up } => {
-                self.swarm.behaviour_mut().carrier.set_up(to_peer_id(&peer), up);
+                self.swarm.behaviour_mut().admission.set_up(to_peer_id(&peer), up);
                 if let Some(entry) = self.peers.get_mut(&peer) {
                     entry.session_up = up;
                     if up {
@@ -263,25 +269,21 @@ impl Driver {
     fn on_lookup(&mut self, found: Result<Lookup, JoinError>) {
         match found {
             Ok(Lookup::Dial(attempt)) => self.dial(attempt),
-            Ok(Lookup::Listen { text, found }) => match found {
-                Ok(addresses) => {
-                    for address in addresses {
-                        self.listen(text.clone(), address);
-                    }
-                }
-                Err(error) => self.listen_failed(text, error.to_string()),
-            },
+            Ok(Lookup::Listen { text, found: Ok(found) }) => {
+                found.into_iter().for_each(|it| self.listen(text.clone(), it))
+            }
+            Ok(Lookup::Listen { text, found: Err(error) }) => self.listen_failed(text, error.to_string()),
             Err(error) => warn!(%error, "DNS lookup task failed"),
         }
     }
 
     fn listen(&mut self, text: String, address: Multiaddr) {
-        // libp2p lets several sockets listen on one port, to dial from it: another process would take some of the peers that mean
-        // this node, without a word.
+        // libp2p sets `SO_REUSEPORT`, so another process on the same port would silently take some of this node's
+        // inbound connections. Probe for one first.
         if let Some(asked) =
             tcp_socket(&address).filter(|asked| asked.port() != 0 && !self.ports.contains(&asked.port()))
         {
-            // All addresses of IPv6 would be those of IPv4 too, which libp2p leaves to others: one of them tells as much.
+            // Binding `[::]` would also cover IPv4, which libp2p's socket does not, so probe `[::1]` instead.
             let probe =
                 if asked.ip() == Ipv6Addr::UNSPECIFIED { (Ipv6Addr::LOCALHOST, asked.port()).into() } else { asked };
             if let Some(error) = TcpListener::bind(probe).err().filter(|error| error.kind() == ErrorKind::AddrInUse) {
@@ -291,9 +293,7 @@ impl Driver {
             self.ports.insert(asked.port());
         }
         match self.swarm.listen_on(address) {
-            Ok(id) => {
-                self.listeners.insert(id, text);
-            }
+            Ok(id) => _ = self.listeners.insert(id, text),
             Err(error) => self.listen_failed(text, transport_error_text(&error)),
         }
     }
@@ -303,12 +303,12 @@ impl Driver {
         self.outbox.push_back((NetworkEvent::ListenFailed { address, error }, None));
     }
 
-    /// Makes the next dial of an attempt, or tells that it came to nothing.
+    /// Starts an attempt's next dial, or reports its failure.
+    #[instrument(level = "debug", skip_all, fields(peer = attempt.expected().as_ref().map(peer_id_text)))]
     fn dial(&mut self, mut attempt: Attempt) {
         if let Some(peer) = attempt.expected() {
-            // Judged here and not by libp2p, for which a dead connection counts until it is closed in full.
-            let connected = self.peers.get(&peer).is_some_and(|entry| !entry.connections.borrow().is_empty());
-            if connected {
+            // libp2p's own check would count a dead connection until it is fully closed.
+            if !self.connections(&peer).is_empty() {
                 attempt.refuse(DialError::AlreadyConnected(peer));
             } else if self.attempts.values().any(|other| other.expected() == Some(peer)) {
                 attempt.refuse(DialError::AlreadyDialing);
@@ -317,7 +317,7 @@ impl Driver {
         let from_listening = attempt.target.addresses.iter().any(|a| self.is_via(a));
         while let Some(options) = attempt.next(from_listening) {
             let id = options.connection_id();
-            self.swarm.behaviour_mut().carrier.own_dial(id);
+            self.swarm.behaviour_mut().admission.own_dial(id);
             match self.swarm.dial(options) {
                 Ok(()) => {
                     self.attempts.insert(id, attempt);
@@ -325,7 +325,7 @@ impl Driver {
                 }
                 Err(error) => {
                     self.note_dial_error(&error);
-                    attempt.failed(error, |address| self.registry.was_half_met(address));
+                    attempt.failed(error, |address| self.registry.take_psk_handshake(address));
                 }
             }
         }
@@ -337,7 +337,7 @@ impl Driver {
         Address::parse(address).is_ok_and(|address| self.via.contains(&address.to_text()))
     }
 
-    /// Counts a dial that a bound forbade.
+    /// Counts a dial that a limit refused.
     fn note_dial_error(&self, error: &SwarmDialError) {
         if let SwarmDialError::Denied { cause } = error {
             self.note_denial(cause);
@@ -353,18 +353,13 @@ impl Driver {
         }
     }
 
-    /// Closes one connection. For the peer's task it is gone at once, whatever the transport still does to close it. The
-    /// reason is there before anything ends, so that it is the one that is told.
-    fn close(&mut self, key: &PeerKey, id: ConnectionId, reason: Option<DisconnectReason>) {
+    /// Closes one connection. The session task sees it gone at once, with `reason`, while the transport may take
+    /// longer.
+    fn close(&mut self, key: &PeerKey, id: ConnectionId, reason: DisconnectReason) {
         if let Some(entry) = self.peers.get(key) {
             entry.connections.send_modify(|list| {
-                list.retain(|connection| {
-                    if connection.id == id {
-                        // Closed twice: the first reason stays.
-                        let _ = connection.given_up.set(reason.clone().unwrap_or(DisconnectReason::ConnectionClosed));
-                    }
-                    connection.id != id
-                });
+                // If it is closed twice, the first reason stays.
+                list.extract_if(.., |c| c.id == id).for_each(|closed| _ = closed.close_reason.set(reason.clone()));
             });
         }
         self.swarm.close_connection(id);
@@ -372,43 +367,46 @@ impl Driver {
 
     /// Closes all connections of a peer.
     fn close_all(&mut self, key: &PeerKey) {
-        let ids: Vec<ConnectionId> = self
-            .peers
-            .get(key)
-            .map(|entry| entry.connections.borrow().iter().map(|c| c.id).collect())
-            .unwrap_or_default();
-        for id in ids {
-            self.close(key, id, Some(DisconnectReason::ClosedHere));
-        }
-        // Also those that have just come about and are not in the table yet.
-        self.swarm.behaviour_mut().carrier.close_peer(to_peer_id(key));
+        self.connections(key).iter().for_each(|c| self.close(key, c.id, DisconnectReason::ClosedHere));
+        // Also closes connections that are not in the table yet.
+        self.swarm.behaviour_mut().admission.close_peer(to_peer_id(key));
     }
 
     fn on_behaviour_event(&mut self, event: BehaviourEvent) {
         match event {
-            BehaviourEvent::Carrier(stream) => self.on_stream(stream),
+            BehaviourEvent::Admission(stream) => self.on_stream(stream),
             BehaviourEvent::Ping(ping) => self.on_ping(ping),
             BehaviourEvent::Identify(event) => self.on_identify(event),
             BehaviourEvent::Mdns(event) => self.on_mdns(event),
-            BehaviourEvent::Relay(event) => self.on_relay(event),
-            BehaviourEvent::Circuits(event) => self.on_circuit(event),
+            BehaviourEvent::Relay(event) => self.relays.on_server_event(&self.swarm, event),
+            BehaviourEvent::Circuits(event) => self.relays.on_client_event(&self.swarm, event),
             BehaviourEvent::Punching(event) => debug!(?event, "hole punching"),
-            BehaviourEvent::Nat(event) => self.on_nat(event),
+            BehaviourEvent::Nat(event) => {
+                self.relays.on_nat_event(&self.swarm, event);
+                self.update_dht_mode();
+            }
             BehaviourEvent::DialBack(event) => debug!(?event, "performed an AutoNAT dial-back"),
-            BehaviourEvent::Dht(event) => self.on_dht(event),
+            BehaviourEvent::Dht(event) => {
+                let local = from_peer_id(self.swarm.local_peer_id());
+                let is_known = |peer: &PeerKey| local == Some(*peer) || self.peers.contains_key(peer);
+                if let Some(found) = self.dht.on_event(&mut self.swarm.behaviour_mut().dht, event, is_known) {
+                    self.hint(found);
+                }
+            }
         }
     }
 
     fn on_identify(&mut self, event: identify::Event) {
         let identify::Event::Received { peer_id, connection_id, info } = event else { return };
+        let _span = debug_span!("identify", peer = %peer_id).entered();
         let Some(peer) = from_peer_id(&peer_id) else { return };
-        let Some(connection) = self.connection(&peer, connection_id) else { return };
+        let Some(connection) = self.connections(&peer).into_iter().find(|c| c.id == connection_id) else { return };
         let address: Option<Multiaddr> = connection.address.parse().ok();
         let near = address.as_ref().and_then(scope);
         let dialled = address.filter(|_| connection.dialer && !connection.route.is_relayed());
-        self.try_directly(peer, &connection, &info.listen_addrs, near);
-        self.meet_relay(peer, &info, dialled);
-        self.meet_dht_node(peer, &info, near);
+        self.relays.try_directly(&mut self.swarm, peer, &connection, &info.listen_addrs, near);
+        self.relays.on_identified(&mut self.swarm, peer, &info, dialled);
+        self.dht.on_identified(&mut self.swarm.behaviour_mut().dht, peer, &info, near);
         let listen_addresses = dialable(info.listen_addrs.iter());
         self.hint(NetworkEvent::Identified { peer, address: connection.address, listen_addresses });
     }
@@ -421,7 +419,7 @@ impl Driver {
                 self.on_established(peer_id, connection_id, &endpoint)
             }
             SwarmEvent::ConnectionClosed { peer_id, connection_id, cause, .. } => {
-                debug!(%peer_id, %connection_id, ?cause, "connection closed");
+                debug!(peer = %peer_id, %connection_id, ?cause, "connection closed");
                 if let Some(entry) = from_peer_id(&peer_id).and_then(|key| self.peers.get(&key)) {
                     entry.connections.send_modify(|list| list.retain(|c| c.id != connection_id));
                 }
@@ -429,7 +427,7 @@ impl Driver {
             SwarmEvent::OutgoingConnectionError { connection_id, error, .. } => {
                 self.note_dial_error(&error);
                 if let Some(mut attempt) = self.attempts.remove(&connection_id) {
-                    attempt.failed(error, |address| self.registry.was_half_met(address));
+                    attempt.failed(error, |address| self.registry.take_psk_handshake(address));
                     self.dial(attempt);
                 }
             }
@@ -437,9 +435,7 @@ impl Driver {
                 debug!(%send_back_addr, %error, "an inbound connection was refused or failed");
                 match &error {
                     ListenError::Denied { cause } => self.note_denial(cause),
-                    _ => {
-                        self.registry.hits.failed_handshakes.fetch_add(1, Relaxed);
-                    }
+                    _ => _ = self.registry.hits.failed_handshakes.fetch_add(1, Relaxed),
                 }
             }
             SwarmEvent::NewListenAddr { address, listener_id } => self.on_listening(listener_id, &address),
@@ -452,19 +448,15 @@ impl Driver {
                 let addresses: Vec<Multiaddr> = addresses.iter().map(without_peer).collect();
                 self.listening.retain(|a| !addresses.contains(a));
                 self.publish_listening();
-                let error = match reason {
-                    Ok(()) => "the listener closed".to_owned(),
-                    Err(error) => error.to_string(),
-                };
-                if self.relays.holds(&listener_id) {
-                    self.lost_place(&listener_id, &error);
-                } else if let Some(text) = self.listeners.remove(&listener_id) {
+                let error = reason.map_or_else(|error| error.to_string(), |()| "the listener closed".to_owned());
+                self.relays.on_listener_closed(&self.swarm, &listener_id, &error);
+                if let Some(text) = self.listeners.remove(&listener_id) {
                     self.listen_failed(text, error);
                 }
             }
             SwarmEvent::ExternalAddrConfirmed { .. } | SwarmEvent::ExternalAddrExpired { .. } => {
-                self.publish_reach();
-                self.settle_dht_mode();
+                self.relays.report(&self.swarm);
+                self.update_dht_mode();
             }
             SwarmEvent::ListenerError { error, .. } => warn!(%error, "a listener reports an error"),
             _ => {}
@@ -481,19 +473,19 @@ impl Driver {
         if is_relayed(&address) {
             return; // No address of the configuration.
         }
-        // A circuit's address begins with one of the relay's. Loopback is of use only where nothing else was asked for.
+        // Circuit addresses start with the relay's address. Loopback is advertised only if it was configured
+        // explicitly.
         let asked = self.listeners.get(&listener).and_then(|text| Address::parse(text).ok());
         let exactly = asked.is_some_and(|asked| asked.has_host_of(&address));
         if self.offers_listening && (exactly || scope(&address) != Some(Scope::Loopback)) {
             self.swarm.add_external_address(address.clone());
         }
-        self.settle_dht_mode();
+        self.update_dht_mode();
         self.outbox.push_back((NetworkEvent::Listening { address: address.to_string() }, None));
     }
 
-    /// A connection that stands.
-    fn connection(&self, peer: &PeerKey, connection: ConnectionId) -> Option<Connection> {
-        self.peers.get(peer)?.connections.borrow().iter().find(|c| c.id == connection).cloned()
+    fn connections(&self, peer: &PeerKey) -> Vec<Connection> {
+        self.peers.get(peer).map(|entry| entry.connections.borrow().clone()).unwrap_or_default()
     }
 
     fn on_established(&mut self, id: PeerId, connection: ConnectionId, endpoint: &ConnectedPoint) {
@@ -501,68 +493,56 @@ impl Driver {
         let Some(key) = from_peer_id(&id) else { return };
         let address = match endpoint {
             ConnectedPoint::Dialer { address, .. } => address,
-            // Of one who came through a relay only its name is known; what tells more is through which.
+            // The remote address of an inbound circuit is only a peer id, whereas the local one names the relay.
             ConnectedPoint::Listener { local_addr, .. } if is_relayed(local_addr) => local_addr,
             ConnectedPoint::Listener { send_back_addr, .. } => send_back_addr,
         };
         let attempt = self.attempts.remove(&connection);
-        self.registry.was_half_met(address);
-        let standing = |entry: &Peer| entry.connections.borrow().iter().any(|c| c.route.is_relayed());
-        let punched = attempt.is_none() && self.peers.get(&key).is_some_and(standing);
+        self.registry.take_psk_handshake(address);
+        let punched = attempt.is_none() && self.connections(&key).iter().any(|c| c.route.is_relayed());
         let connection = Connection {
             id: connection,
             address: without_peer(address).to_string(),
             dialer: endpoint.is_dialer(),
-            route: self.route_of(&key, address, endpoint.is_dialer(), punched),
-            heard: Heard::now(),
-            given_up: Arc::default(),
+            route: self.relays.route_of(&key, address, endpoint.is_dialer(), punched),
+            activity: Activity::now(),
+            close_reason: Arc::default(),
         };
         debug!(peer = %id, address = connection.address, dialer = connection.dialer, "connection established");
-        self.swarm.behaviour_mut().carrier.set_live(id, true);
-        match self.peers.entry(key) {
-            Entry::Occupied(entry) => {
-                let peer = entry.into_mut();
-                peer.connections.send_modify(|list| list.push(connection));
-                if !peer.session_up {
-                    peer.dials.extend(attempt);
-                }
-            }
-            Entry::Vacant(entry) => {
-                let (arrivals, arrived) = mpsc::channel(ARRIVALS);
-                let peer = entry.insert(Peer {
-                    connections: watch::Sender::new(vec![connection]),
-                    arrivals,
-                    session_up: false,
-                    dials: attempt.into_iter().collect(),
-                });
-                let listed = peer.connections.subscribe();
-                self.spawn(key, listed, arrived);
-            }
+        self.swarm.behaviour_mut().admission.set_live(id, true);
+        if let Some(peer) = self.peers.get_mut(&key) {
+            peer.connections.send_modify(|list| list.push(connection));
+            peer.dials.extend(attempt.filter(|_| !peer.session_up));
+        } else {
+            self.spawn(key, watch::Sender::new(vec![connection]), false, attempt.into_iter().collect());
         }
     }
 
+    /// Starts a peer's session task and enters the peer in the table.
     fn spawn(
         &mut self,
         peer: PeerKey,
-        connections: watch::Receiver<Vec<Connection>>,
-        arrivals: mpsc::Receiver<Arrival>,
+        connections: watch::Sender<Vec<Connection>>,
+        session_up: bool,
+        dials: Vec<Attempt>,
     ) {
+        let (arrivals, arrived) = mpsc::channel(ARRIVALS);
         let task = PeerTask {
             peer,
-            connections,
-            arrivals,
+            connections: connections.subscribe(),
+            arrivals: arrived,
             events: self.events.clone(),
             requests: self.request_sender.clone(),
             registry: self.registry.clone(),
             outbound_frames: self.limits.outbound_frames,
             outbound_bytes: self.limits.outbound_bytes,
         };
-        let id = self.tasks.spawn(task.run()).id();
-        self.task_peers.insert(id, peer);
+        self.task_peers.insert(self.tasks.spawn(task.run()).id(), peer);
+        self.peers.insert(peer, Peer { connections, arrivals, session_up, dials });
     }
 
-    /// A peer's task ended because it saw no connection left. If one has come since, the peer gets a new task;
-    /// only so do the events of two sessions never overlap.
+    /// A session task ends when its peer has no connection. If one has appeared since, a new task starts only now, so
+    /// that the events of two sessions never overlap.
     fn on_task_ended(&mut self, ended: Result<(Id, ()), JoinError>) {
         let id = match ended {
             Ok((id, ())) => id,
@@ -571,39 +551,28 @@ impl Driver {
                 error.id()
             }
         };
-        let Some(key) = self.task_peers.remove(&id) else {
-            return;
-        };
-        let Some(peer) = self.peers.get_mut(&key) else {
+        let Some((key, peer)) = self.task_peers.remove(&id).and_then(|key| self.peers.remove_entry(&key)) else {
             return;
         };
         if !peer.connections.borrow().is_empty() {
-            let (arrivals, arrived) = mpsc::channel(ARRIVALS);
-            peer.arrivals = arrivals;
-            let listed = peer.connections.subscribe();
-            self.spawn(key, listed, arrived);
-            return;
+            return self.spawn(key, peer.connections, peer.session_up, peer.dials);
         }
-        let failed = self.peers.remove(&key).map(|peer| peer.dials).unwrap_or_default();
-        for attempt in failed {
-            self.outbox.push_back((
-                NetworkEvent::DialFailed { target: attempt.target, error: DialError::NoSession },
-                Some(attempt.permit),
-            ));
+        for Attempt { target, permit, .. } in peer.dials {
+            self.outbox.push_back((NetworkEvent::DialFailed { target, error: DialError::NoSession }, Some(permit)));
         }
         self.registry.remove(&key);
         self.relays.gone(&key);
         self.dht.gone(&key);
-        let carrier = &mut self.swarm.behaviour_mut().carrier;
-        carrier.set_up(to_peer_id(&key), false);
-        carrier.set_live(to_peer_id(&key), false);
+        let admission = &mut self.swarm.behaviour_mut().admission;
+        admission.set_up(to_peer_id(&key), false);
+        admission.set_live(to_peer_id(&key), false);
     }
 
     fn on_stream(&mut self, inbound: InboundStream) {
         let Some(peer) = from_peer_id(&inbound.peer).and_then(|key| self.peers.get(&key)) else {
             return;
         };
-        // Where there is no room the stream is dropped unacknowledged, and the peer tries again.
+        // If the queue is full, the stream is dropped unacknowledged and the peer retries.
         if peer.arrivals.try_send((inbound.connection, inbound.stream)).is_err() {
             debug!(peer = %inbound.peer, "dropped an inbound stream");
         }
@@ -612,49 +581,35 @@ impl Driver {
     fn on_ping(&mut self, ping: ping::Event) {
         match ping.result {
             Ok(_) => {
-                if let Some(peer) = from_peer_id(&ping.peer).and_then(|key| self.peers.get(&key))
-                    && let Some(connection) = peer.connections.borrow().iter().find(|c| c.id == ping.connection)
-                {
-                    connection.heard.stamp();
-                }
+                let connections = from_peer_id(&ping.peer).map(|peer| self.connections(&peer)).unwrap_or_default();
+                connections.iter().filter(|c| c.id == ping.connection).for_each(|c| c.activity.touch());
             }
-            // Said once a connection; the silence will end it, if no frames come either.
+            // Reported once per connection, which then times out unless frames arrive.
             Err(ping::Failure::Unsupported) => debug!(peer = %ping.peer, "peer does not answer pings"),
-            // Only reported from the second failure on, which with the defaults is too late; what usually ends a
-            // dead connection is `close_silent`.
+            // libp2p reports only the second failure, so `close_silent` usually ends a dead connection first.
             Err(error) => debug!(peer = %ping.peer, %error, "a ping failed"),
         }
     }
 
-    /// Closes connections on which nothing has been heard for too long.
+    /// Closes connections that have received nothing for too long.
     fn close_silent(&mut self) {
         let mut silent = Vec::new();
         for (key, peer) in &self.peers {
-            for connection in peer.connections.borrow().iter() {
-                if connection.heard.silence() > self.dead_after {
-                    silent.push((*key, connection.id));
-                }
-            }
+            let connections = peer.connections.borrow();
+            silent
+                .extend(connections.iter().filter(|c| c.activity.idle_time() > self.dead_after).map(|c| (*key, c.id)));
         }
         for (key, id) in silent {
             info!(peer = peer_id_text(&key), "peer timed out; closing the connection");
-            self.close(&key, id, Some(DisconnectReason::Silent));
+            self.close(&key, id, DisconnectReason::Silent);
         }
     }
 
     fn on_mdns(&mut self, event: mdns::Event) {
-        let mdns::Event::Discovered(found) = event else {
-            return;
-        };
-        let mut peers: Vec<(PeerKey, Vec<Multiaddr>)> = Vec::new();
-        for (id, address) in found {
-            let Some(key) = from_peer_id(&id) else {
-                continue;
-            };
-            match peers.iter_mut().find(|(known, _)| *known == key) {
-                Some((_, addresses)) => addresses.push(without_peer(&address)),
-                None => peers.push((key, vec![without_peer(&address)])),
-            }
+        let mdns::Event::Discovered(found) = event else { return };
+        let mut peers = BTreeMap::<PeerKey, Vec<Multiaddr>>::new();
+        for (peer, address) in found.iter().filter_map(|(id, address)| Some((from_peer_id(id)?, address))) {
+            peers.entry(peer).or_default().push(without_peer(address));
         }
         for (peer, addresses) in peers {
             let addresses = dialable(addresses.iter());
@@ -664,8 +619,7 @@ impl Driver {
         }
     }
 
-    /// Counts an event in libp2p's metrics. What strangers can make up is left out, since each kind of address would become a
-    /// series of its own.
+    /// Records an event in libp2p's metrics, without addresses that peers can make up: each kind would add a series.
     fn record(&self, event: &SwarmEvent<BehaviourEvent>) {
         let Some(metrics) = &self.metrics else { return };
         match event {
@@ -691,12 +645,18 @@ impl Driver {
         }
     }
 
+    fn update_dht_mode(&mut self) {
+        let is_reachable = !self.listening.is_empty() || self.swarm.external_addresses().next().is_some();
+        self.dht.update_mode(&mut self.swarm.behaviour_mut().dht, is_reachable);
+    }
+
     fn publish_listening(&self) {
         let texts = self.listening.iter().map(ToString::to_string).collect();
         self.registry.set_listening(texts);
     }
 
-    pub(super) fn hint(&mut self, event: NetworkEvent) {
+    /// Queues an event that may be dropped if the reader is slow.
+    fn hint(&mut self, event: NetworkEvent) {
         if self.outbox.len() < OUTBOX_HINTS {
             self.outbox.push_back((event, None));
         }

@@ -24,7 +24,7 @@ pub struct TrafficCount {
 /// All counts at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Over all peers, those gone and forgotten included.
+    /// The sum over all peers, including disconnected and evicted ones.
     pub total: TrafficCount,
     /// For each peer that is connected or was lately.
     pub peers: BTreeMap<PeerKey, TrafficCount>,

@@ -13,7 +13,7 @@ use libp2p::{
     },
     dcutr, identify,
     identity::Keypair,
-    kad, mdns, noise, ping,
+    mdns, noise, ping,
     pnet::{PnetConfig, PnetError},
     quic, relay,
     swarm::{self, NetworkBehaviour, behaviour::toggle::Toggle},
@@ -22,16 +22,15 @@ use libp2p::{
 use rand_chacha::{ChaCha20Rng, rand_core::SeedableRng};
 
 use super::{
-    behaviour::{Carrier, PROTOCOL},
+    admission::{Admission, PROTOCOL},
     candidates::Capped,
     config::{NetworkConfig, RelayLimits},
     dht,
     event::StartError,
     identity::keypair,
-    link::Registry,
     memory_limit::MemoryLimit,
-    providers::Providers,
-    stall::Stalling,
+    registry::Registry,
+    write_timeout::WriteTimeout,
 };
 
 /// Inbound streams of one connection that may be under negotiation: ours, ping, identify and its push, relay, AutoNAT, DHT.
@@ -47,7 +46,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(DIAL_TIMEOUT_MS);
 #[derive(NetworkBehaviour)]
 pub(super) struct Behaviour {
     // First, so that they refuse before the others prepare anything.
-    pub(super) carrier: Carrier,
+    pub(super) admission: Admission,
     pub(super) memory: MemoryLimit,
     pub(super) ping: ping::Behaviour,
     pub(super) identify: identify::Behaviour,
@@ -57,26 +56,21 @@ pub(super) struct Behaviour {
     pub(super) punching: dcutr::Behaviour,
     pub(super) nat: Capped<autonat::v2::client::Behaviour<ChaCha20Rng>>,
     pub(super) dial_back: Toggle<autonat::v2::server::Behaviour>,
-    pub(super) dht: kad::Behaviour<Providers>,
+    pub(super) dht: dht::Kademlia,
 }
 
-/// A swarm with the behaviour and the transports of the carrier, listening nowhere yet.
+/// Builds a swarm that is not listening yet.
 pub(super) fn build_swarm(config: &NetworkConfig, registry: &Arc<Registry>) -> Result<Swarm<Behaviour>, StartError> {
     let keypair = keypair(&config.keypair_secret).ok_or(StartError::Key)?;
     let local = keypair.public().to_peer_id();
 
-    let mdns = if config.mdns {
-        let found = mdns::tokio::Behaviour::new(mdns::Config::default(), local)
-            .map_err(|error| StartError::Mdns(error.to_string()))?;
-        Some(found)
-    } else {
-        None
-    };
+    let mdns = config.mdns.then(|| mdns::tokio::Behaviour::new(mdns::Config::default(), local));
+    let mdns = mdns.transpose().map_err(|error| StartError::Mdns(error.to_string()))?;
     let identify = identify::Behaviour::new(
         identify::Config::new(PROTOCOL.to_string(), keypair.public())
             .with_agent_version(concat!("folklore/", env!("CARGO_PKG_VERSION")).to_owned())
             .with_push_listen_addr_updates(true)
-            // The address book above is the only place where addresses of peers are kept.
+            // Only the caller's address book stores peers' addresses.
             .with_cache_size(0)
             .with_hide_listen_addrs(!config.announce.is_empty()),
     );
@@ -85,7 +79,7 @@ pub(super) fn build_swarm(config: &NetworkConfig, registry: &Arc<Registry>) -> R
     let nat = autonat::v2::client::Config::default().with_probe_interval(config.nat_interval);
     let (relayed, circuits) = relay::client::new(local);
     let behaviour = Behaviour {
-        carrier: Carrier::new(&config.limits),
+        admission: Admission::new(&config.limits),
         memory: MemoryLimit::new(config.limits.memory_bytes),
         ping,
         identify,
@@ -97,27 +91,27 @@ pub(super) fn build_swarm(config: &NetworkConfig, registry: &Arc<Registry>) -> R
         dial_back: config.relay.as_ref().map(|_| autonat::v2::server::Behaviour::default()).into(),
         dht: dht::behaviour(local),
     };
-    let transport = transports(config, &keypair, relayed, registry.clone()).map_err(StartError::Transport)?;
+    let transport = transports(config, &keypair, relayed, registry.clone())?;
     let settings = swarm::Config::with_tokio_executor().with_max_negotiating_inbound_streams(NEGOTIATING_STREAMS);
     Ok(Swarm::new(transport, behaviour, local, settings))
 }
 
 type Transports = Boxed<(PeerId, StreamMuxerBox)>;
 
-/// TCP, under the pre-shared key where there is one; QUIC where it is on; and circuits through relays over these. What a
-/// behaviour dials by itself goes through here too, so what is off is not here at all.
+/// TCP with the optional pre-shared key, QUIC if enabled, and relay circuits over both. Behaviours dial through these
+/// too, so a disabled transport is left out entirely.
 fn transports(
     config: &NetworkConfig,
     keypair: &Keypair,
     relayed: relay::client::Transport,
     registry: Arc<Registry>,
-) -> Result<Transports, String> {
-    let noise = || noise::Config::new(keypair).map_err(|error| error.to_string());
+) -> Result<Transports, StartError> {
+    let noise = || noise::Config::new(keypair).map_err(|error| StartError::Transport(error.to_string()));
     let mut muxer = yamux::Config::default();
     muxer.set_max_num_streams(YAMUX_STREAMS);
     let stall_after = config.ping_interval.saturating_add(config.ping_timeout);
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
-        .map(move |stream, _| Stalling::new(stream, stall_after));
+        .map(move |stream, _| WriteTimeout::new(stream, stall_after));
     let mut transport: Transports = match config.psk {
         None => tcp
             .upgrade(upgrade::Version::V1Lazy)
@@ -130,9 +124,10 @@ fn transports(
                 let registry = registry.clone();
                 async move {
                     let stream = PnetConfig::new(key).handshake(stream).await?;
-                    // Only numbers have been exchanged: with another key both now read noise, and mostly wait for more of it.
+                    // Only nonces have been exchanged. With different keys, both sides now read garbage and usually
+                    // time out.
                     if let ConnectedPoint::Dialer { address, .. } = &point {
-                        registry.half_met(address);
+                        registry.note_psk_handshake(address);
                     }
                     Ok::<_, PnetError>(stream)
                 }
@@ -151,7 +146,7 @@ fn transports(
             .map(|either, _| either.into_inner())
             .boxed();
     }
-    // End to end under a handshake of its own: a relay carries what it cannot read.
+    // Circuits have their own end-to-end handshake, so a relay cannot read them.
     let relayed = relayed
         .upgrade(upgrade::Version::V1Lazy)
         .authenticate(noise()?)
@@ -161,7 +156,7 @@ fn transports(
     Ok(TransportTimeout::new(transport, HANDSHAKE_TIMEOUT).boxed())
 }
 
-/// Nonces of AutoNAT come from here: whoever guesses one can claim to have been dialled back.
+/// The source of AutoNAT nonces. A peer that guesses one can fake a dial-back.
 fn random() -> Result<ChaCha20Rng, StartError> {
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).map_err(|error| StartError::Transport(format!("no randomness: {error}")))?;

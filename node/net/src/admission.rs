@@ -28,10 +28,10 @@ use super::{
     identity::{PeerKey, from_peer_id},
 };
 
-/// The one protocol id of the carrier. What is said on it is versioned inside the frames.
+/// The id of the stream protocol. Messages are versioned inside the frames.
 pub const PROTOCOL: StreamProtocol = StreamProtocol::new("/folklore/1");
 
-/// Inbound streams that wait on one connection to be picked up. A peer opens one a session.
+/// Maximum number of inbound streams queued per connection. A peer opens one per session.
 const MAX_WAITING_STREAMS: usize = 4;
 
 /// Why a connection is refused.
@@ -52,14 +52,13 @@ pub(super) enum Refusal {
     #[error("a session with this peer already exists")]
     Redundant(PeerKey),
     #[error("a remote peer advertised a local network address")]
-    NotItsNetwork,
+    ForeignLocalAddress,
 }
 
-/// One established connection, as admission sees it.
 #[derive(Debug, Clone, Copy)]
-struct Standing {
+struct Established {
     id: ConnectionId,
-    /// Over what network; of the relay, where it goes through one. `None` where that is not known.
+    /// The scope of the remote address or of its relay, if known.
     scope: Option<Scope>,
     relayed: bool,
 }
@@ -72,58 +71,36 @@ pub(super) struct InboundStream {
     pub(super) stream: Stream,
 }
 
-/// Admission and streams; see the module.
-pub(super) struct Carrier {
-    max_peers: usize,
-    max_inbound_peers: usize,
-    max_connections_per_peer: usize,
-    pending_inbound_limit: usize,
-    pending_dials_limit: usize,
+#[derive(Default)]
+pub(super) struct Admission {
+    limits: NetworkLimits,
     blocked: HashSet<PeerId>,
     pending_inbound: HashSet<ConnectionId>,
-    /// Dials of the swarm task, until they have an outcome.
+    /// Pending dials of the swarm task.
     own_dials: HashSet<ConnectionId>,
-    /// Dials of other behaviours, until they have an outcome.
+    /// Pending dials of other behaviours.
     other_dials: HashSet<ConnectionId>,
-    connections: HashMap<PeerId, Vec<Standing>>,
-    /// Peers that take a place: connected, or their last session is not yet wound up.
+    connections: HashMap<PeerId, Vec<Established>>,
+    /// Peers that count against the limit: connected, or with a session that is still ending.
     live: HashSet<PeerId>,
-    /// Peers with a session that works both ways.
+    /// Peers with an established session.
     up: HashSet<PeerId>,
     actions: VecDeque<ToSwarm<InboundStream, OpenStream>>,
 }
 
-impl Carrier {
+impl Admission {
     pub(super) fn new(limits: &NetworkLimits) -> Self {
-        Self {
-            max_peers: limits.max_peers,
-            max_inbound_peers: limits.max_inbound_peers.min(limits.max_peers),
-            max_connections_per_peer: limits.connections_per_peer,
-            pending_inbound_limit: limits.pending_inbound,
-            pending_dials_limit: limits.pending_dials,
-            blocked: HashSet::new(),
-            pending_inbound: HashSet::new(),
-            own_dials: HashSet::new(),
-            other_dials: HashSet::new(),
-            connections: HashMap::new(),
-            live: HashSet::new(),
-            up: HashSet::new(),
-            actions: VecDeque::new(),
-        }
+        Self { limits: limits.clone(), ..Self::default() }
     }
 
-    // The mutators below wake nobody: the swarm task polls the swarm again after every command.
+    // These methods need no waker: the swarm task polls the swarm after every command.
 
-    /// Refuses `peer` from now on, or lets it in again.
+    /// Blocks or unblocks `peer`.
     pub(super) fn block(&mut self, peer: PeerId, block: bool) {
-        if block {
-            self.blocked.insert(peer);
-        } else {
-            self.blocked.remove(&peer);
-        }
+        set_member(&mut self.blocked, peer, block);
     }
 
-    /// Notes that a dial is the swarm task's own, which bounds and judges those itself.
+    /// Marks a dial as the swarm task's, which limits and validates its own dials.
     pub(super) fn own_dial(&mut self, connection: ConnectionId) {
         self.own_dials.insert(connection);
     }
@@ -133,7 +110,7 @@ impl Carrier {
         self.actions.push_back(ToSwarm::CloseConnection { peer_id: peer, connection: CloseConnection::All });
     }
 
-    /// Asks for an outbound stream on one connection. If that comes to nothing, `reply` is dropped.
+    /// Requests an outbound stream on one connection. `reply` is dropped on failure.
     pub(super) fn open(&mut self, peer: PeerId, connection: ConnectionId, reply: oneshot::Sender<Stream>) {
         self.actions.push_back(ToSwarm::NotifyHandler {
             peer_id: peer,
@@ -142,50 +119,46 @@ impl Carrier {
         });
     }
 
-    /// Whether a place is taken for `peer`.
+    /// Sets whether `peer` counts against the peer limit.
     pub(super) fn set_live(&mut self, peer: PeerId, live: bool) {
-        if live {
-            self.live.insert(peer);
-        } else {
-            self.live.remove(&peer);
-        }
+        set_member(&mut self.live, peer, live);
     }
 
-    /// Whether a session with `peer` works both ways.
+    /// Sets whether a session with `peer` is established.
     pub(super) fn set_up(&mut self, peer: PeerId, up: bool) {
-        if up {
-            self.up.insert(peer);
-        } else {
-            self.up.remove(&peer);
-        }
+        set_member(&mut self.up, peer, up);
     }
 
-    fn admit(&self, peer: &PeerId, places: usize) -> Result<PeerKey, Refusal> {
+    fn admit(&self, peer: &PeerId, max_peers: usize) -> Result<PeerKey, Refusal> {
         let key = from_peer_id(peer).ok_or(Refusal::NotEd25519)?;
         if self.blocked.contains(peer) {
             return Err(Refusal::Blocked);
         }
-        if self.connections.get(peer).map_or(0, Vec::len) >= self.max_connections_per_peer {
+        if self.connections.get(peer).map_or(0, Vec::len) >= self.limits.connections_per_peer {
             return Err(Refusal::TooManyConnections);
         }
-        if !self.live.contains(peer) && self.live.len() >= places {
+        if !self.live.contains(peer) && self.live.len() >= max_peers {
             return Err(Refusal::Full);
         }
         Ok(key)
     }
 
-    fn standing(&self, peer: &PeerId) -> impl Iterator<Item = &Standing> {
+    fn established(&self, peer: &PeerId) -> impl Iterator<Item = &Established> {
         self.connections.get(peer).into_iter().flatten()
     }
 
-    /// Whether an address that a peer gave leads into a network over which it is not connected itself.
-    fn leads_inside(&self, peer: &PeerId, address: &Multiaddr) -> bool {
+    /// Whether a peer advertised an address in a more local network than any that it is connected through.
+    fn is_foreign_local(&self, peer: &PeerId, address: &Multiaddr) -> bool {
         let Some(wanted) = scope(address) else { return false };
-        wanted != Scope::Global && !self.standing(peer).any(|c| c.scope.is_some_and(|s| s <= wanted))
+        wanted != Scope::Global && !self.established(peer).any(|c| c.scope.is_some_and(|s| s <= wanted))
     }
 }
 
-impl NetworkBehaviour for Carrier {
+fn set_member(set: &mut HashSet<PeerId>, peer: PeerId, is_member: bool) {
+    _ = if is_member { set.insert(peer) } else { set.remove(&peer) };
+}
+
+impl NetworkBehaviour for Admission {
     type ConnectionHandler = StreamHandler;
     type ToSwarm = InboundStream;
 
@@ -195,7 +168,7 @@ impl NetworkBehaviour for Carrier {
         _: &Multiaddr,
         _: &Multiaddr,
     ) -> Result<(), ConnectionDenied> {
-        if self.pending_inbound.len() >= self.pending_inbound_limit {
+        if self.pending_inbound.len() >= self.limits.pending_inbound {
             return Err(ConnectionDenied::new(Refusal::TooManyHandshakes));
         }
         self.pending_inbound.insert(connection);
@@ -210,7 +183,7 @@ impl NetworkBehaviour for Carrier {
         _: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
         self.pending_inbound.remove(&connection);
-        self.admit(&peer, self.max_inbound_peers).map_err(ConnectionDenied::new)?;
+        self.admit(&peer, self.limits.max_inbound_peers.min(self.limits.max_peers)).map_err(ConnectionDenied::new)?;
         Ok(StreamHandler::default())
     }
 
@@ -222,15 +195,15 @@ impl NetworkBehaviour for Carrier {
         _: Endpoint,
     ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
         if let Some(peer) = peer {
-            self.admit(&peer, self.max_peers).map_err(ConnectionDenied::new)?;
+            self.admit(&peer, self.limits.max_peers).map_err(ConnectionDenied::new)?;
         }
         if !self.own_dials.contains(&connection) {
-            // A behaviour that dials a peer it is connected with was given the addresses by that peer.
+            // A behaviour that dials a connected peer got the addresses from that peer.
             let connected = peer.filter(|peer| self.connections.contains_key(peer));
-            if connected.is_some_and(|peer| addresses.iter().any(|a| self.leads_inside(&peer, a))) {
-                return Err(ConnectionDenied::new(Refusal::NotItsNetwork));
+            if connected.is_some_and(|peer| addresses.iter().any(|a| self.is_foreign_local(&peer, a))) {
+                return Err(ConnectionDenied::new(Refusal::ForeignLocalAddress));
             }
-            if self.other_dials.len() >= self.pending_dials_limit {
+            if self.other_dials.len() >= self.limits.pending_dials {
                 return Err(ConnectionDenied::new(Refusal::TooManyDials));
             }
             self.other_dials.insert(connection);
@@ -246,17 +219,16 @@ impl NetworkBehaviour for Carrier {
         _: Endpoint,
         _: PortUse,
     ) -> Result<THandler<Self>, ConnectionDenied> {
-        let key = self.admit(&peer, self.max_peers).map_err(ConnectionDenied::new)?;
+        let key = self.admit(&peer, self.limits.max_peers).map_err(ConnectionDenied::new)?;
         if !self.own_dials.contains(&connection) {
-            // A direct connection beside another is a dial-back of AutoNAT: of use for a moment, and let go when quiet.
-            let spare = self.standing(&peer).any(|c| !c.relayed);
-            return Ok(StreamHandler { keep: !spare, ..StreamHandler::default() });
+            // A second direct connection is an AutoNAT dial-back, and is closed once idle.
+            let spare = self.established(&peer).any(|c| !c.relayed);
+            return Ok(StreamHandler { closes_when_idle: spare, ..StreamHandler::default() });
         }
-        // Happens when an address is dialled without knowing who is there. When both sides dial at the same moment
-        // they cannot both end up here: a session is up only after the other side took a stream on a connection
-        // that it keeps.
-        // A direct connection beside a relayed session is no such case: the session moves to it.
-        if self.up.contains(&peer) && self.standing(&peer).any(|c| !c.relayed) {
+        // This happens when an address is dialled without a peer id. A simultaneous dial cannot bring both sides here,
+        // because a session is up only after the other side accepted a stream on a connection that it keeps. A relayed
+        // session does not count, because it moves to the direct connection.
+        if self.up.contains(&peer) && self.established(&peer).any(|c| !c.relayed) {
             return Err(ConnectionDenied::new(Refusal::Redundant(key)));
         }
         Ok(StreamHandler::default())
@@ -269,17 +241,17 @@ impl NetworkBehaviour for Carrier {
                 self.other_dials.remove(&connection_id);
                 let (ConnectedPoint::Dialer { address, .. } | ConnectedPoint::Listener { local_addr: address, .. }) =
                     endpoint;
-                // The scope of what the peer can reach too: of its own address, or of the relay's.
+                // The peer can reach the scope of its own address, or that of the relay.
                 let relayed = is_relayed(address);
                 let seen = if relayed { address } else { endpoint.get_remote_address() };
-                let standing = Standing { id: connection_id, scope: scope(seen), relayed };
-                self.connections.entry(peer_id).or_default().push(standing);
+                let established = Established { id: connection_id, scope: scope(seen), relayed };
+                self.connections.entry(peer_id).or_default().push(established);
                 self.live.insert(peer_id);
             }
             FromSwarm::ConnectionClosed(ConnectionClosed { peer_id, connection_id, .. }) => {
-                if let Some(standing) = self.connections.get_mut(&peer_id) {
-                    standing.retain(|c| c.id != connection_id);
-                    if standing.is_empty() {
+                if let Some(established) = self.connections.get_mut(&peer_id) {
+                    established.retain(|c| c.id != connection_id);
+                    if established.is_empty() {
                         self.connections.remove(&peer_id);
                     }
                 }
@@ -300,29 +272,20 @@ impl NetworkBehaviour for Carrier {
     }
 
     fn poll(&mut self, _: &mut Context<'_>) -> Poll<ToSwarm<Self::ToSwarm, THandlerInEvent<Self>>> {
-        match self.actions.pop_front() {
-            Some(action) => Poll::Ready(action),
-            None => Poll::Pending,
-        }
+        self.actions.pop_front().map_or(Poll::Pending, Poll::Ready)
     }
 }
 
-/// The wish for an outbound stream, with the place to put it.
+/// A request for an outbound stream.
 #[derive(Debug)]
 pub(super) struct OpenStream(oneshot::Sender<Stream>);
 
 /// Negotiates streams of our protocol on one connection and hands them over.
+#[derive(Default)]
 pub(super) struct StreamHandler {
-    /// Whether the connection stays when nothing is under way on it.
-    keep: bool,
+    closes_when_idle: bool,
     wanted: VecDeque<oneshot::Sender<Stream>>,
     arrived: VecDeque<Stream>,
-}
-
-impl Default for StreamHandler {
-    fn default() -> Self {
-        Self { keep: true, wanted: VecDeque::new(), arrived: VecDeque::new() }
-    }
 }
 
 impl ConnectionHandler for StreamHandler {
@@ -337,9 +300,9 @@ impl ConnectionHandler for StreamHandler {
         SubstreamProtocol::new(ReadyUpgrade::new(PROTOCOL), ())
     }
 
-    /// Whether a quiet connection that is kept stays is decided above, and by the pings.
+    /// Otherwise only the swarm task closes an idle connection, on request or after a ping timeout.
     fn connection_keep_alive(&self) -> bool {
-        self.keep
+        !self.closes_when_idle
     }
 
     fn poll(
@@ -378,11 +341,11 @@ impl ConnectionHandler for StreamHandler {
                 self.arrived.push_back(stream)
             }
             ConnectionEvent::FullyNegotiatedOutbound(FullyNegotiatedOutbound { protocol: stream, info: reply }) => {
-                // The asker may have given up; then the stream is dropped, which tells the peer.
+                // If the requester has timed out, dropping the stream notifies the peer.
                 let _ = reply.send(stream);
             }
-            // An inbound stream beyond the bound is dropped, and the peer tries again. A failed outbound upgrade drops
-            // its `reply`, and so tells the asker.
+            // An inbound stream above the limit is dropped, and the peer retries. A failed outbound upgrade drops its
+            // `reply`, which notifies the requester.
             _ => {}
         }
     }
@@ -392,10 +355,10 @@ impl ConnectionHandler for StreamHandler {
 mod tests {
     use super::*;
 
-    fn connect(carrier: &mut Carrier, peer: PeerId, id: usize, address: &str) {
+    fn connect(admission: &mut Admission, peer: PeerId, id: usize, address: &str) {
         let address: Multiaddr = address.parse().expect("a multiaddr");
         let endpoint = ConnectedPoint::Dialer { address, role_override: Endpoint::Dialer, port_use: PortUse::New };
-        carrier.on_swarm_event(FromSwarm::ConnectionEstablished(ConnectionEstablished {
+        admission.on_swarm_event(FromSwarm::ConnectionEstablished(ConnectionEstablished {
             peer_id: peer,
             connection_id: ConnectionId::new_unchecked(id),
             endpoint: &endpoint,
@@ -405,21 +368,21 @@ mod tests {
     }
 
     /// Whether another behaviour may dial `peer` at `address`.
-    fn may_dial(carrier: &mut Carrier, peer: PeerId, id: usize, address: &str) -> bool {
+    fn may_dial(admission: &mut Admission, peer: PeerId, id: usize, address: &str) -> bool {
         let address = address.parse().expect("a multiaddr");
         let id = ConnectionId::new_unchecked(id);
-        carrier.handle_pending_outbound_connection(id, Some(peer), &[address], Endpoint::Dialer).is_ok()
+        admission.handle_pending_outbound_connection(id, Some(peer), &[address], Endpoint::Dialer).is_ok()
     }
 
     #[test]
     fn a_peer_from_afar_cannot_have_this_node_knock_at_doors_of_its_own_network() {
-        let mut carrier = Carrier::new(&NetworkLimits::default());
+        let mut admission = Admission::new(&NetworkLimits::default());
         let peer = |n: u8| super::super::identity::to_peer_id(&[n; 32]);
         let relay = super::super::peer_id_text(&[9; 32]);
-        connect(&mut carrier, peer(1), 1, "/ip4/8.8.8.8/tcp/1");
-        connect(&mut carrier, peer(2), 2, "/ip4/192.168.1.7/tcp/1");
-        connect(&mut carrier, peer(3), 3, "/ip4/127.0.0.1/tcp/1");
-        connect(&mut carrier, peer(4), 4, &format!("/ip4/8.8.4.4/tcp/1/p2p/{relay}/p2p-circuit"));
+        connect(&mut admission, peer(1), 1, "/ip4/8.8.8.8/tcp/1");
+        connect(&mut admission, peer(2), 2, "/ip4/192.168.1.7/tcp/1");
+        connect(&mut admission, peer(3), 3, "/ip4/127.0.0.1/tcp/1");
+        connect(&mut admission, peer(4), 4, &format!("/ip4/8.8.4.4/tcp/1/p2p/{relay}/p2p-circuit"));
         let mut id = 10;
         for (host, allowed) in [
             ("8.8.4.4", [true, true, true, true]),
@@ -429,40 +392,44 @@ mod tests {
         ] {
             for (n, allowed) in (1..).zip(allowed) {
                 id += 1;
-                assert_eq!(may_dial(&mut carrier, peer(n), id, &format!("/ip4/{host}/tcp/22")), allowed, "{n} {host}");
+                assert_eq!(
+                    may_dial(&mut admission, peer(n), id, &format!("/ip4/{host}/tcp/22")),
+                    allowed,
+                    "{n} {host}"
+                );
             }
         }
-        // What this node was told to dial itself is not judged so.
-        carrier.own_dial(ConnectionId::new_unchecked(99));
-        assert!(may_dial(&mut carrier, peer(1), 99, "/ip4/127.0.0.1/tcp/22"));
+        // The swarm task's own dials are exempt.
+        admission.own_dial(ConnectionId::new_unchecked(99));
+        assert!(may_dial(&mut admission, peer(1), 99, "/ip4/127.0.0.1/tcp/22"));
     }
 
     #[test]
     fn dials_of_other_behaviours_are_bounded_and_their_places_come_back() {
-        let mut carrier = Carrier::new(&NetworkLimits { pending_dials: 3, ..NetworkLimits::default() });
+        let mut admission = Admission::new(&NetworkLimits { pending_dials: 3, ..NetworkLimits::default() });
         let peer = super::super::identity::to_peer_id(&[1; 32]);
-        let taken = (0..10).filter(|id| may_dial(&mut carrier, peer, *id, "/ip4/8.8.8.8/tcp/1")).count();
+        let taken = (0..10).filter(|id| may_dial(&mut admission, peer, *id, "/ip4/8.8.8.8/tcp/1")).count();
         assert_eq!(taken, 3);
-        connect(&mut carrier, peer, 0, "/ip4/8.8.8.8/tcp/1");
-        assert!(may_dial(&mut carrier, peer, 20, "/ip4/8.8.8.8/tcp/1"));
+        connect(&mut admission, peer, 0, "/ip4/8.8.8.8/tcp/1");
+        assert!(may_dial(&mut admission, peer, 20, "/ip4/8.8.8.8/tcp/1"));
     }
 
     #[test]
     fn a_dial_back_beside_a_direct_connection_is_not_kept() {
-        let mut carrier = Carrier::new(&NetworkLimits::default());
+        let mut admission = Admission::new(&NetworkLimits::default());
         let peer = super::super::identity::to_peer_id(&[1; 32]);
         let address: Multiaddr = "/ip4/8.8.8.8/tcp/1".parse().expect("a multiaddr");
-        let dialled = |carrier: &mut Carrier, id: usize| {
+        let dialled = |admission: &mut Admission, id: usize| {
             let id = ConnectionId::new_unchecked(id);
             let handler =
-                carrier.handle_established_outbound_connection(id, peer, &address, Endpoint::Dialer, PortUse::New);
+                admission.handle_established_outbound_connection(id, peer, &address, Endpoint::Dialer, PortUse::New);
             handler.expect("it is admitted").connection_keep_alive()
         };
-        assert!(dialled(&mut carrier, 1), "the first is a connection like any other");
+        assert!(dialled(&mut admission, 1), "the first is a connection like any other");
         let relay = super::super::peer_id_text(&[9; 32]);
-        connect(&mut carrier, peer, 2, &format!("/ip4/8.8.4.4/tcp/1/p2p/{relay}/p2p-circuit"));
-        assert!(dialled(&mut carrier, 3), "a punched hole takes the place of the circuit");
-        connect(&mut carrier, peer, 3, "/ip4/8.8.8.8/tcp/1");
-        assert!(!dialled(&mut carrier, 4));
+        connect(&mut admission, peer, 2, &format!("/ip4/8.8.4.4/tcp/1/p2p/{relay}/p2p-circuit"));
+        assert!(dialled(&mut admission, 3), "a punched hole takes the place of the circuit");
+        connect(&mut admission, peer, 3, "/ip4/8.8.8.8/tcp/1");
+        assert!(!dialled(&mut admission, 4));
     }
 }

@@ -16,18 +16,18 @@ use futures::{AsyncRead, AsyncWrite};
 use tokio::time::{Sleep, sleep};
 
 /// A stream whose writes, flushes and close fail with `TimedOut` when they make no progress for `limit`.
-pub(super) struct Stalling<S> {
+pub(super) struct WriteTimeout<S> {
     stream: S,
     limit: Duration,
     waiting: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> Stalling<S> {
+impl<S> WriteTimeout<S> {
     pub(super) fn new(stream: S, limit: Duration) -> Self {
         Self { stream, limit, waiting: None }
     }
 
-    fn judge<T>(&mut self, progress: Poll<io::Result<T>>, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
+    fn check_progress<T>(&mut self, progress: Poll<io::Result<T>>, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
         if progress.is_ready() {
             self.waiting = None;
             return progress;
@@ -39,26 +39,26 @@ impl<S> Stalling<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Stalling<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_read(cx, buffer)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Stalling<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let progress = Pin::new(&mut self.stream).poll_write(cx, bytes);
-        self.judge(progress, cx)
+        self.check_progress(progress, cx)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let progress = Pin::new(&mut self.stream).poll_flush(cx);
-        self.judge(progress, cx)
+        self.check_progress(progress, cx)
     }
 
     fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let progress = Pin::new(&mut self.stream).poll_close(cx);
-        self.judge(progress, cx)
+        self.check_progress(progress, cx)
     }
 }
 
@@ -97,7 +97,7 @@ mod tests {
     #[tokio::test]
     async fn what_nobody_takes_fails_after_the_limit() {
         for close in [false, true] {
-            let mut stream = Stalling::new(Valve(None), LIMIT);
+            let mut stream = WriteTimeout::new(Valve(None), LIMIT);
             let begun = Instant::now();
             let ended = if close { stream.close().await } else { stream.write_all(&[0; 8]).await };
             let error = ended.expect_err("nothing is taken");
@@ -108,7 +108,7 @@ mod tests {
 
     #[tokio::test]
     async fn slow_progress_is_no_stall() {
-        let mut stream = Stalling::new(Valve(Some(interval(LIMIT / 4))), LIMIT);
+        let mut stream = WriteTimeout::new(Valve(Some(interval(LIMIT / 4))), LIMIT);
         let begun = Instant::now();
         stream.write_all(&[0; 8]).await.expect("it goes on, slowly");
         stream.flush().await.expect("it goes on");
