@@ -10,12 +10,13 @@ use parking_lot::Mutex;
 use reqwest::{Client, ClientBuilder, RequestBuilder, StatusCode, Url, redirect};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{Cause, Endpoint, Secret, diagnosis, endpoint::is_loopback};
+pub use super::auth::Auth;
+use super::{Cause, Endpoint, diagnosis, endpoint::is_loopback, error::ConfigError};
 
 /// Longest answer read, bytes: 2,048 vectors of 4,096 components in decimal text stay below.
 const MAX_ANSWER_BYTES: usize = 128 * 1024 * 1024;
 /// Longest part of a service's own words that is passed on, characters.
-const MAX_WORDS: usize = 400;
+const MAX_EXCERPT_CHARS: usize = 400;
 /// Longest error body that is read. Google's `retryDelay` comes at the end.
 const MAX_ERROR_BYTES: usize = 16 * 1024;
 /// Longest requested wait within a call. A longer one ends the call and is left to [`Service::retry_delay`].
@@ -65,7 +66,7 @@ pub enum CallError {
         unsent: bool,
     },
     /// The service says that it is too busy or out of order.
-    #[error("{url} is busy or unavailable (HTTP {status}{}); the request will be retried", said(.words))]
+    #[error("{url} is busy or unavailable (HTTP {status}{}); the request will be retried", detail(.words))]
     Busy {
         /// What was called.
         url: String,
@@ -75,7 +76,7 @@ pub enum CallError {
         words: String,
     },
     /// The service will not do it, now or later.
-    #[error("{url} refuses the request (HTTP {status}{}); {}", said(.words), remedy(.words, CHECK_MODEL))]
+    #[error("{url} refuses the request (HTTP {status}{}); {}", detail(.words), remedy(.words, CHECK_MODEL))]
     Refused {
         /// What was called.
         url: String,
@@ -135,19 +136,8 @@ fn remedy(message: &str, otherwise: &'static str) -> &'static str {
     Cause::of(message).map_or(otherwise, Cause::remedy)
 }
 
-fn said(words: &str) -> String {
+fn detail(words: &str) -> String {
     if words.is_empty() { String::new() } else { format!(": {words}") }
-}
-
-/// How a key is handed over.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Auth {
-    /// None is needed, as with a service of one's own.
-    None,
-    /// `Authorization: Bearer …`.
-    Bearer(Secret),
-    /// In a header of this name.
-    Header(&'static str, Secret),
 }
 
 /// A service and the way to it.
@@ -205,7 +195,7 @@ impl Service {
     pub(super) async fn get(&self, path: &str) -> Option<serde_json::Value> {
         let url = self.endpoint.join(path);
         let request = self.authorised(self.http.get(&url).timeout(Patience::BACKGROUND.timeout)).ok()?;
-        serde_json::from_slice(&one_try(request, &url, self.max_answer).await.ok()?).ok()
+        serde_json::from_slice(&send_once(request, &url, self.max_answer).await.ok()?).ok()
     }
 
     /// Posts JSON to a path below the base and reads the JSON that comes back.
@@ -240,9 +230,10 @@ impl Service {
         loop {
             left -= 1;
             let request = self.authorised(self.http.post(&with_query).json(body).timeout(patience.timeout));
-            let request =
-                request.map_err(|reason| CallError::Unreachable { url: url.clone(), reason, unsent: true })?;
-            let (error, asked) = match one_try(request, &url, self.max_answer).await {
+            let unsent =
+                |error: ConfigError| CallError::Unreachable { url: url.clone(), reason: error.into(), unsent: true };
+            let request = request.map_err(unsent)?;
+            let (error, asked) = match send_once(request, &url, self.max_answer).await {
                 Ok(bytes) => {
                     return serde_json::from_slice(&bytes)
                         .map_err(|error| CallError::BadAnswer { url, reason: format!("unexpected JSON: {error}") });
@@ -262,7 +253,7 @@ impl Service {
         }
     }
 
-    fn authorised(&self, request: RequestBuilder) -> Result<RequestBuilder, String> {
+    fn authorised(&self, request: RequestBuilder) -> Result<RequestBuilder, ConfigError> {
         let request = match self.header {
             Some((name, value)) => request.header(name, value),
             None => request,
@@ -290,7 +281,7 @@ pub fn client_for(url: &Url, configure: impl Fn(ClientBuilder) -> ClientBuilder)
 }
 
 /// The bytes of a good answer; or what went wrong, and how long the service wants to be left alone.
-async fn one_try(
+async fn send_once(
     request: RequestBuilder,
     url: &str,
     max_answer: usize,
@@ -323,7 +314,7 @@ async fn one_try(
     if status.is_success() {
         return Ok(bytes);
     }
-    let (url, words) = (url.to_owned(), words(&bytes));
+    let (url, words) = (url.to_owned(), excerpt(&bytes));
     let passing = status.is_server_error()
         || matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT | StatusCode::CONFLICT);
     let status = status.as_u16();
@@ -338,12 +329,12 @@ async fn one_try(
 }
 
 /// A service's own words on one line, cut; control characters and credentials do not get through.
-pub(super) fn words(bytes: &[u8]) -> String {
+pub(super) fn excerpt(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     let visible: String = text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     let line = visible.split_whitespace().collect::<Vec<_>>().join(" ");
     let clean = folklore_store::redact::redact(&line, folklore_store::redact::Classes::CREDENTIAL).text;
-    clean.chars().take(MAX_WORDS).collect()
+    clean.chars().take(MAX_EXCERPT_CHARS).collect()
 }
 
 /// The innermost reason of an error, without the address that the message names already.

@@ -31,7 +31,7 @@ pub use self::dialect::Manner;
 #[doc(hidden)]
 pub use self::request::{Sampling, Schemas};
 use self::{dialect::Dialect, request::Ordered};
-use super::{CallError, Cause, Endpoint, Patience, Secret, Service, diagnosis};
+use super::{CallError, Cause, Endpoint, Patience, Secret, Service, diagnosis, error::ConfigError};
 
 /// Longest answer that is read, bytes: a few lessons have some thousand, reasoning before them some hundred thousand.
 const MAX_ANSWER_BYTES: usize = 4 * 1024 * 1024;
@@ -145,10 +145,10 @@ pub(super) fn outgoing(text: &str) -> String {
 
 /// A model's name becomes part of a URL or a command line, so it must not be able to lead elsewhere.
 #[doc(hidden)]
-pub fn check_model_name(name: &str) -> Result<(), String> {
+pub fn check_model_name(name: &str) -> Result<(), ConfigError> {
     let sound = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/' | '@');
     if name.is_empty() || !name.chars().all(sound) || name.contains("..") {
-        return Err("the model needs a name of letters, digits and -_.:/@: --model NAME".into());
+        return Err(ConfigError::ModelName);
     }
     Ok(())
 }

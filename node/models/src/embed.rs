@@ -18,14 +18,11 @@
 use std::sync::OnceLock;
 
 use folklore_protocol::canonical::shorten;
-use folklore_store::{
-    embed::EmbedderIdentity,
-    redact::{Classes, redact},
-};
+use folklore_store::embed::EmbedderIdentity;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{CallError, ChatProvider, Endpoint, Patience, Provider, Secret, Service};
+use super::{CallError, ChatProvider, Endpoint, Patience, Provider, Secret, Service, chat};
 
 /// Texts of one request when the configuration does not say: below the published limits of the services known (Gemini
 /// takes 100, TEI 32 by default, and a batch that is refused as too large is halved).
@@ -193,17 +190,13 @@ impl RemoteEmbedder {
         let raw = match self.config.provider {
             Provider::OpenAi => {
                 let mut body = json!({"model": self.config.model, "input": texts, "encoding_format": "float"});
-                if let Some(dim) = self.config.dim {
-                    body["dimensions"] = dim.into();
-                }
+                self.set_dim(&mut body, "dimensions");
                 let answer: OpenAiAnswer = self.service.post("/v1/embeddings", &body, patience).await?;
-                in_order(answer, texts.len()).map_err(|reason| self.bad(reason))?
+                in_order(answer, texts.len()).map_err(|error| self.invalid(error))?
             }
             Provider::Gemini if self.service.endpoint.is_vertex() && refuses_predict(&self.config.model) => {
                 let mut options = json!({"taskType": task, "autoTruncate": true});
-                if let Some(dim) = self.config.dim {
-                    options["outputDimensionality"] = dim.into();
-                }
+                self.set_dim(&mut options, "outputDimensionality");
                 let (path, mut vectors) = (format!("{model_path}:embedContent"), Vec::new());
                 for text in texts {
                     let body = json!({"content": {"parts": [{"text": text}]}, "embedContentConfig": options});
@@ -214,9 +207,7 @@ impl RemoteEmbedder {
             Provider::Gemini if self.service.endpoint.is_vertex() => {
                 let instances: Value = texts.iter().map(|text| json!({"content": text, "task_type": task})).collect();
                 let mut body = json!({"instances": instances, "parameters": {"autoTruncate": true}});
-                if let Some(dim) = self.config.dim {
-                    body["parameters"]["outputDimensionality"] = dim.into();
-                }
+                self.set_dim(&mut body["parameters"], "outputDimensionality");
                 let answer: VertexAnswer = self.service.post(&format!("{model_path}:predict"), &body, patience).await?;
                 answer.predictions.into_iter().map(|one| one.embeddings.values).collect()
             }
@@ -226,9 +217,7 @@ impl RemoteEmbedder {
                     .iter()
                     .map(|text| {
                         let mut one = json!({"model": model, "content": {"parts": [{"text": text}]}, "taskType": task});
-                        if let Some(dim) = self.config.dim {
-                            one["outputDimensionality"] = dim.into();
-                        }
+                        self.set_dim(&mut one, "outputDimensionality");
                         one
                     })
                     .collect();
@@ -237,44 +226,74 @@ impl RemoteEmbedder {
                 answer.embeddings.into_iter().map(|one| one.values).collect()
             }
         };
-        self.checked(raw, texts.len()).map_err(|reason| self.bad(reason))
+        self.checked(raw, texts.len()).map_err(|error| self.invalid(error))
     }
 
     /// What came back as unit vectors, if it is what was asked for. The first good answer settles the dimension.
-    fn checked(&self, raw: Vec<Vec<f32>>, wanted: usize) -> Result<Vec<Vec<f32>>, String> {
+    fn checked(&self, raw: Vec<Vec<f32>>, wanted: usize) -> Result<Vec<Vec<f32>>, VectorError> {
         if raw.len() != wanted {
-            return Err(format!("{} vectors for {wanted} texts", raw.len()));
+            return Err(VectorError::Count(raw.len(), wanted));
         }
         let Some(given) = raw.first().map(Vec::len) else { return Ok(raw) };
         let expected = self.dim.get().copied().unwrap_or(given);
         if expected == 0 || expected > MAX_DIM {
-            return Err(format!("vectors of {expected} components"));
+            return Err(VectorError::Dimension(expected));
         }
         let mut vectors = raw;
         for vector in &mut vectors {
             if vector.len() != expected {
-                return Err(format!("a vector of {} components where {expected} were expected", vector.len()));
+                return Err(VectorError::Length(vector.len(), expected));
             }
             // In f64, so that neither the squares of large components nor of small ones are lost.
             let norm = vector.iter().map(|x| f64::from(*x) * f64::from(*x)).sum::<f64>().sqrt();
             if !norm.is_finite() {
-                return Err("a vector that is not finite".into());
+                return Err(VectorError::NotFinite);
             }
             if norm == 0.0 {
-                return Err("a vector of zeros".into());
+                return Err(VectorError::Zero);
             }
             vector.iter_mut().for_each(|x| *x = (f64::from(*x) / norm) as f32);
         }
         // Another answer may have settled it meanwhile.
         if *self.dim.get_or_init(|| expected) != expected {
-            return Err(format!("the vector dimension changed to {expected}"));
+            return Err(VectorError::DimensionChanged(expected));
         }
         Ok(vectors)
     }
 
-    fn bad(&self, reason: String) -> CallError {
-        CallError::BadAnswer { url: self.service.base().to_owned(), reason }
+    /// Adds the configured dimension to a request, if there is one.
+    fn set_dim(&self, object: &mut Value, field: &str) {
+        if let Some(dim) = self.config.dim {
+            object[field] = dim.into();
+        }
     }
+
+    fn invalid(&self, error: VectorError) -> CallError {
+        CallError::BadAnswer { url: self.service.base().to_owned(), reason: error.to_string() }
+    }
+}
+
+/// What is wrong with the vectors in a response.
+#[derive(Debug, thiserror::Error)]
+enum VectorError {
+    #[error("{0} vectors for {1} texts")]
+    Count(usize, usize),
+    #[error("vectors of {0} components")]
+    Dimension(usize),
+    #[error("a vector of {0} components where {1} were expected")]
+    Length(usize, usize),
+    #[error("the vector dimension changed to {0}")]
+    DimensionChanged(usize),
+    #[error("a vector that is not finite")]
+    NotFinite,
+    #[error("a vector of zeros")]
+    Zero,
+    #[error("a vector index outside the batch")]
+    Index,
+    #[error("two vectors for one text")]
+    Duplicate,
+    #[error("a text without a vector")]
+    Missing,
 }
 
 /// Whether Vertex AI serves a model only through `:embedContent`, as it does Gemini's from the second generation on.
@@ -286,10 +305,7 @@ fn refuses_predict(model: &str) -> bool {
 /// A text as it may leave the node: no credentials, nothing that tells who or where, within the limit, never empty (some
 /// services refuse a whole batch for one empty text).
 fn outgoing(text: &str) -> String {
-    // What shows nothing goes first: it could hide a secret from the rules.
-    let seen = folklore_store::run::clean(text);
-    let clean = redact(&seen, Classes::ALL).text;
-    let cut = shorten(&clean, MAX_TEXT_BYTES);
+    let cut = shorten(&chat::outgoing(text), MAX_TEXT_BYTES);
     if cut.trim().is_empty() { ".".into() } else { cut }
 }
 
@@ -330,9 +346,9 @@ struct VertexContent {
 }
 
 /// The vectors by their numbers, or as they come where no one is numbered.
-fn in_order(answer: OpenAiAnswer, wanted: usize) -> Result<Vec<Vec<f32>>, String> {
+fn in_order(answer: OpenAiAnswer, wanted: usize) -> Result<Vec<Vec<f32>>, VectorError> {
     if answer.data.len() != wanted {
-        return Err(format!("{} vectors for {wanted} texts", answer.data.len()));
+        return Err(VectorError::Count(answer.data.len(), wanted));
     }
     if answer.data.iter().all(|one| one.index.is_none()) {
         return Ok(answer.data.into_iter().map(|one| one.embedding).collect());
@@ -340,10 +356,10 @@ fn in_order(answer: OpenAiAnswer, wanted: usize) -> Result<Vec<Vec<f32>>, String
     let mut places: Vec<Option<Vec<f32>>> = vec![None; wanted];
     for one in answer.data {
         // Services that derive their JSON from protocol buffers omit a zero.
-        let place = places.get_mut(one.index.unwrap_or(0)).ok_or("a vector index outside the batch")?;
+        let place = places.get_mut(one.index.unwrap_or(0)).ok_or(VectorError::Index)?;
         if place.replace(one.embedding).is_some() {
-            return Err("two vectors for one text".into());
+            return Err(VectorError::Duplicate);
         }
     }
-    places.into_iter().collect::<Option<Vec<_>>>().ok_or_else(|| "a text without a vector".into())
+    places.into_iter().collect::<Option<Vec<_>>>().ok_or(VectorError::Missing)
 }

@@ -4,7 +4,11 @@ use std::net::IpAddr;
 
 use reqwest::Url;
 
-use super::{ChatProvider, Secret, call::Auth};
+use super::{
+    ChatProvider,
+    auth::{Auth, Secret},
+    error::ConfigError,
+};
 
 /// Operations that users paste along with the base URL.
 const OPERATIONS: [&str; 3] = ["/chat/completions", "/embeddings", "/messages"];
@@ -21,16 +25,16 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// Accepts an HTTP URL that holds no credentials.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let url = Url::parse(text).map_err(|error| format!("{text} is not a valid URL: {error}"))?;
+    pub fn parse(text: &str) -> Result<Self, ConfigError> {
+        let url = Url::parse(text).map_err(|error| ConfigError::InvalidUrl(text.to_owned(), error))?;
         if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
-            return Err(format!("{text} is not a service URL: expected http:// or https:// and a host"));
+            return Err(ConfigError::NotHttp(text.to_owned()));
         }
         if !url.username().is_empty()
             || url.password().is_some()
             || url.query_pairs().any(|(name, _)| name.to_lowercase().ends_with("key") || name.ends_with("token"))
         {
-            return Err("a password or key in the URL would appear in messages: supply the key separately".into());
+            return Err(ConfigError::CredentialsInUrl);
         }
         let path = url.path().trim_end_matches('/');
         let without_operation = OPERATIONS.iter().find_map(|operation| path.strip_suffix(operation));

@@ -5,7 +5,7 @@ use std::process::Output;
 use serde_json::{Deserializer, Value};
 
 use super::{Client, ClientError, Completion};
-use crate::call::words;
+use crate::call::excerpt;
 
 const TOKEN_FIELDS: [&str; 4] =
     ["input_tokens", "output_tokens", "cache_creation_input_tokens", "cache_read_input_tokens"];
@@ -25,7 +25,7 @@ pub(super) fn read(client: Client, output: &Output) -> Result<Completion, Client
             .or_else(|| self::events(&stderr).iter().rev().find_map(error))
             .or_else(|| last_line(&stderr).or_else(|| last_line(&stdout)))
             .unwrap_or_else(|| output.status.to_string());
-        return Err(ClientError::Failed { client, message: words(message.as_bytes()) });
+        return Err(ClientError::Failed { client, message: excerpt(message.as_bytes()) });
     }
     // A wrapper script may print the bare answer.
     let is_bare = !events.iter().any(|event| event.get("type").or(event.get("session_id")).is_some());
