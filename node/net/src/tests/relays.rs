@@ -1,9 +1,7 @@
 //! Nodes behind NATs: relays, circuits that end, hole punching, AutoNAT; and private networks and limits.
 
-use std::os::unix::fs::OpenOptionsExt;
-
 use super::{
-    super::{DialError, DisconnectReason, Nat, RelayLimits, Route, StartError, peer_id_text, read_psk},
+    super::{DialError, DisconnectReason, Nat, RelayLimits, Route, StartError, peer_id_text},
     *,
 };
 
@@ -209,8 +207,13 @@ async fn without_the_pre_shared_key_nobody_gets_in_and_it_is_said() {
     }
 }
 
+#[cfg(unix)]
 #[tokio::test]
 async fn the_key_file_is_the_usual_one_and_private() {
+    use std::os::unix::fs::OpenOptionsExt;
+
+    use crate::read_psk;
+
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("swarm.key");
     let write = |mode: u32, text: &str| {
