@@ -90,7 +90,8 @@ wine taskkill /F /PID "$pid" >/dev/null
 is_warned windows
 expect ".pid != $pid" windows status
 expect '.lessons | length == 2' windows list --bank team
-expect .ok windows doctor --verify
+# Only the checks that miss the stopped peer may fail.
+expect '[.checks[] | select(.ok | not) | .name[:4]] - ["peer", "sync"] == []' windows doctor --verify
 ok "after a kill, a hook restarts it and both lessons are there"
 
 windows forget "$id" >/dev/null

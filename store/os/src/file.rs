@@ -19,6 +19,9 @@ pub struct Identity {
     pub device: u64,
     /// The inode or file index.
     pub inode: u64,
+    /// The creation time in nanoseconds since 1970, which tells files apart that had the same inode. 0 where it is
+    /// not kept, and on Windows, whose file index has a reuse counter instead.
+    pub birth_ns: u64,
     /// When the contents or attributes last changed: seconds since 1970, and nanoseconds.
     pub changed: (i64, i64),
 }

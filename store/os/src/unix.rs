@@ -14,7 +14,7 @@ use std::{
     },
     path::Path,
     process::{Child, Command},
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use rustix::{
@@ -50,7 +50,9 @@ pub(crate) fn sync(path: &Path) -> io::Result<()> {
 
 pub(crate) fn identity(path: &Path) -> io::Result<Identity> {
     let file = fs::metadata(path)?;
-    Ok(Identity { device: file.dev(), inode: file.ino(), changed: (file.ctime(), file.ctime_nsec()) })
+    let birth = file.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    let birth_ns = birth.map_or(0, |birth| birth.as_nanos() as u64);
+    Ok(Identity { device: file.dev(), inode: file.ino(), birth_ns, changed: (file.ctime(), file.ctime_nsec()) })
 }
 
 /// The bytes that this user can still write to the disk of `dir`.

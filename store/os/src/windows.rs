@@ -121,6 +121,7 @@ pub(crate) fn identity(path: &Path) -> io::Result<Identity> {
     Ok(Identity {
         device: info.dwVolumeSerialNumber.into(),
         inode: u64::from(info.nFileIndexHigh) << 32 | u64::from(info.nFileIndexLow),
+        birth_ns: 0,
         changed: (times.ChangeTime / TICKS_A_SECOND - SECONDS_TO_1970, times.ChangeTime % TICKS_A_SECOND * 100),
     })
 }

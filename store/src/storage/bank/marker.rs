@@ -5,12 +5,7 @@
 //! A rollback of the whole disk, such as a VM snapshot, is detected only from the sequence numbers that peers report.
 //! Device numbers are ignored because they change across reboots.
 
-use std::{
-    fs::{self, Metadata},
-    io::{self},
-    path::Path,
-    time::UNIX_EPOCH,
-};
+use std::{io, path::Path};
 
 use folklore_os::{Replacement, file};
 
@@ -29,25 +24,16 @@ pub(crate) fn renew(marker: &Path) -> io::Result<()> {
 
 /// The identity of the marker and the database file, `None` if there is no marker.
 pub(crate) fn identity(marker: &Path, database: &Path) -> io::Result<Option<Identity>> {
-    let seen = match fs::metadata(marker) {
+    let seen = match file::Identity::of(marker) {
         Ok(seen) => seen,
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(e),
     };
-    let db = fs::metadata(database)?;
-    let (id, db_id) = (file::Identity::of(marker)?, file::Identity::of(database)?);
-    let words = [id.inode, birth_ns(&seen), id.changed.0 as u64, id.changed.1 as u64, db_id.inode, birth_ns(&db)];
+    let db = file::Identity::of(database)?;
+    let words = [seen.inode, seen.birth_ns, seen.changed.0 as u64, seen.changed.1 as u64, db.inode, db.birth_ns];
     let mut out = [0; IDENTITY_BYTES];
     for (slot, word) in out.chunks_exact_mut(8).zip(words) {
         slot.copy_from_slice(&word.to_le_bytes());
     }
     Ok(Some(out))
-}
-
-/// Nanoseconds since 1970; 0 where the file system keeps no birth time.
-fn birth_ns(meta: &Metadata) -> u64 {
-    meta.created()
-        .ok()
-        .and_then(|t| t.duration_since(UNIX_EPOCH).ok())
-        .map_or(0, |d| d.as_secs().wrapping_mul(1_000_000_000).wrapping_add(u64::from(d.subsec_nanos())))
 }
