@@ -7,13 +7,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{
-    EXIT_USAGE,
-    client::{Client, typed},
-};
+use super::EXIT_USAGE;
 use crate::{
     api::{Answer, ApiError, ErrorCode, UpReady},
-    client::detach::{self, DetachError},
+    client::{
+        Client,
+        detach::{self, DetachError},
+        typed,
+    },
 };
 
 /// How long a daemon may take to open or close its store.

@@ -10,12 +10,12 @@ use serde_json::json;
 
 use super::{
     Context,
-    client::Client,
     files::{is_stdio, open_seekable, replacement},
     words::{bytes, count},
 };
 use crate::{
     api::{Answer, ErrorCode},
+    client::Client,
     config::home::Home,
     transfer::{
         backup::{self, Restored},

@@ -9,14 +9,15 @@ use serde_json::value::RawValue;
 
 pub(super) use self::members::refusals;
 use super::{
-    Context,
-    client::{Client, typed},
-    prompt,
+    Context, prompt,
     words::{bank_label, count, fields, short_hash, table},
 };
-use crate::api::{
-    Answer, BankCreateRequest, BankInfo, BankRequest, DefaultChange, DetailedBankList, JoinRequest, Joined, LeftBank,
-    NamedBankRequest, ResolvedBank,
+use crate::{
+    api::{
+        Answer, BankCreateRequest, BankInfo, BankRequest, DefaultChange, DetailedBankList, JoinRequest, Joined,
+        LeftBank, NamedBankRequest, ResolvedBank,
+    },
+    client::{Client, typed},
 };
 
 #[derive(Debug, Subcommand)]

@@ -3,11 +3,12 @@
 use clap::Args;
 
 use super::{
-    Context, bank, client, read_input,
+    Context, bank, read_input,
     words::{bank_label, removed},
 };
 use crate::{
     api::{Answer, BeginRequest, BeginResponse},
+    client,
     http::MAX_BODY_BYTES,
 };
 

@@ -10,12 +10,12 @@ use serde_json::json;
 
 use super::{
     Context, EXIT_SKIPPED,
-    client::typed,
     files::{is_stdio, open_seekable, replacement},
     words::{bytes, count, short_hash},
 };
 use crate::{
     api::{Answer, BundleReport, BundleRequest},
+    client::typed,
     transfer::{
         bundle, cannot,
         container::{Container, Kind},

@@ -8,14 +8,10 @@ use clap::Args;
 use folklore_store::bank::{VerifyProgress, verify_files};
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::{
-    Context,
-    client::{self, Client},
-    words::table,
-};
+use super::{Context, words::table};
 use crate::{
     api::{Answer, ApiError, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
-    client::outdated::Outdated,
+    client::{self, Client, outdated::Outdated},
     config::{
         Config,
         home::{Home, HomeError, HomeLock},

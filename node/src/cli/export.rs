@@ -17,12 +17,12 @@ use serde_json::{Value, json};
 
 use super::{
     Context,
-    client::Events,
     files::{is_stdio, replacement},
     words::count,
 };
 use crate::{
     api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine},
+    client::Download,
     project::Project,
     transfer::cannot,
 };
@@ -68,7 +68,7 @@ struct Report {
 
 /// The daemon's response, counted as it is read.
 struct Lessons {
-    lines: Events,
+    lines: Download,
     report: Report,
 }
 

@@ -78,12 +78,12 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let request = ShardedImportRequest { request, shard };
     let mut events = match context.remote()? {
         Some(_) => client.upload(upload::body(request, &mut unsent, &mut notes)?).await?,
-        None => client.import(&request).await?,
+        None => client.download("import", Some(serde_json::json!(request))).await?,
     };
     let mut shown = Shown::new(context, events_wanted, dry_run);
     unsent.iter().for_each(|item| shown.skipped(item));
     let mut done = loop {
-        let Some((event, json)) = events.next().await? else {
+        let Some((event, json)) = events.next_event().await? else {
             return Err(ApiError::failed(
                 "lost the connection to the daemon during the import: the reported files are saved; \
                  import the rest again",

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::{
-    Context, attempts, client, read_input,
+    Context, attempts, read_input,
     recall::ScopeArg,
     words::{count, len, replaced},
 };
@@ -14,6 +14,7 @@ use crate::{
         Answer, ApiError, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
         MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView,
     },
+    client,
     induction::Ask,
 };
 

@@ -6,17 +6,13 @@ use clap::Args;
 use folklore_protocol::Denial;
 use serde::Serialize;
 
-use super::{
-    Context, bank,
-    client::{Client, typed},
-    prompt,
-    words::fields,
-};
+use super::{Context, bank, prompt, words::fields};
 use crate::{
     api::{
         Answer, ApiError, DefaultChange, JoinRequest, Joined, TimeMs,
         ticket::{Ticket, TicketError},
     },
+    client::{Client, typed},
     config::home::{DEFAULT_BANK, Home, HomeError},
 };
 

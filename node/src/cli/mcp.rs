@@ -1,22 +1,16 @@
 //! `folklore mcp`: serves MCP on stdin and stdout, and forwards the tools' requests to the daemon.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use parking_lot::Mutex;
 use rmcp::{service::ServerInitializeError, transport::io::stdio_pipes};
 
-use super::{
-    Context,
-    background::await_ready,
-    client::{Client, typed},
-};
+use super::{Context, background::await_ready};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
-    client::{detach::Invocation, outdated, remote::Remote},
+    client::{Client, detach::Invocation, outdated, remote::Remote, typed},
+    config::environment::STARTED_BY_MCP,
     mcp::{Backend, Operation, Server, Workspace},
 };
 
@@ -51,7 +45,7 @@ pub(super) async fn run(args: McpArgs, context: &mut Context) -> Answer<u8> {
 /// Connects on first use, so the handshake never waits for a large store to open.
 struct Daemon {
     location: Location,
-    client: Mutex<Option<Arc<Client>>>,
+    client: Mutex<Option<Client>>,
 }
 
 enum Location {
@@ -63,7 +57,7 @@ impl Daemon {
     async fn connect(&self) -> Answer<Client> {
         match &self.location {
             Location::Home(home) => connect_local(home).await,
-            Location::Remote(remote) => Client::remote(remote.clone()),
+            Location::Remote(remote) => Ok(Client::remote(remote)?),
         }
     }
 }
@@ -74,7 +68,7 @@ async fn connect_local(home: &Path) -> Answer<Client> {
         tracing::warn!("{warning}");
     }
     let mut invocation = Invocation::new(&[]);
-    invocation.variables.insert(outdated::STARTED_BY_MCP.into(), "1".into());
+    invocation.variables.insert(STARTED_BY_MCP.into(), "1".into());
     await_ready(home, None, || invocation.spawn(home, None)).await?;
     Client::find(home)
 }
@@ -94,7 +88,7 @@ impl Backend for Daemon {
                 response => return typed(&response?),
             }
         }
-        let client = Arc::new(self.connect().await?);
+        let client = self.connect().await?;
         *self.client.lock() = Some(client.clone());
         typed(&client.post(Q::PATH, &request).await?)
     }

@@ -10,7 +10,6 @@ mod backup;
 mod bank;
 mod begin;
 mod bundle;
-mod client;
 mod config;
 mod demo;
 mod doctor;
@@ -72,10 +71,9 @@ use serde_json::value::RawValue;
 
 use crate::{
     api::{Answer, ApiError, ErrorBody, ErrorCode, version},
-    client::{outdated, remote::Remote},
+    client::{self, Client, outdated, remote::Remote},
     config::home::Home,
 };
-use client::Client;
 use output::Output;
 use remote::RemoteArgs;
 
@@ -273,7 +271,7 @@ impl Context {
 
     fn client(&self) -> Answer<Client> {
         match self.remote()? {
-            Some(remote) => Client::remote(remote),
+            Some(remote) => Ok(Client::remote(&remote)?),
             None => Client::find(&self.data()?),
         }
     }

@@ -9,7 +9,7 @@ use clap::{
 use folklore_protocol::lesson::LessonKind;
 
 use super::{
-    Context, client,
+    Context,
     words::{count, fields, indent, len, standing},
 };
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
         Answer, ApiError, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason, Hit, HitExplanation, MAX_K,
         MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, RecallResponse, Scope,
     },
+    client,
     recall::compact,
 };
 

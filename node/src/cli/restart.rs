@@ -19,9 +19,9 @@ use crate::{
     api::{Answer, ApiError},
     client::{
         detach::{self, Invocation, RestartLock},
-        outdated::{self, Outdated},
+        outdated::Outdated,
     },
-    config::home::Home,
+    config::{environment, home::Home},
 };
 
 /// The settings that name files which `config show` does not open.
@@ -60,7 +60,7 @@ async fn prepare(dir: &Path, daemon: &Outdated) -> Answer<Invocation> {
     }
     let mut invocation = invocation_of(daemon.pid)
         .ok_or_else(|| ApiError::failed("its options cannot be read from this user or container"))?;
-    for (name, value) in outdated::service_variables().filter(|_| daemon.lacks_variables) {
+    for (name, value) in environment::service_variables().filter(|_| daemon.lacks_variables) {
         let own = invocation.variables.entry(name.into()).or_default();
         if own.is_empty() {
             *own = value;

@@ -6,10 +6,12 @@ use clap::Args;
 
 use super::{
     Context,
-    client::typed,
     words::{bytes, count, fields},
 };
-use crate::api::{Answer, RetentionPolicy, RetentionReport, RetentionRequest};
+use crate::{
+    api::{Answer, RetentionPolicy, RetentionReport, RetentionRequest},
+    client::typed,
+};
 
 /// Erasing compacts the database, which takes minutes for a large one.
 pub(super) const ERASE_TIMEOUT: Duration = Duration::from_secs(3600);

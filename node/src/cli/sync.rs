@@ -5,10 +5,13 @@ use std::time::Duration;
 use clap::Args;
 
 use super::{
-    Context, client,
+    Context,
     words::{count, table},
 };
-use crate::api::{Answer, ErrorCode, SyncRequest, SyncResponse, SyncedPeer};
+use crate::{
+    api::{Answer, ErrorCode, SyncRequest, SyncResponse, SyncedPeer},
+    client,
+};
 
 #[derive(Debug, Args)]
 pub(super) struct SyncArgs {

@@ -10,8 +10,11 @@ use clap::Args;
 use reqwest::Url;
 use serde::Serialize;
 
-use super::{Context, client, words::seconds};
-use crate::api::{Answer, LoginLink, LoginLinkRequest, TimeMs};
+use super::{Context, words::seconds};
+use crate::{
+    api::{Answer, LoginLink, LoginLinkRequest, TimeMs},
+    client,
+};
 
 #[derive(Debug, Args)]
 pub(super) struct UiArgs {

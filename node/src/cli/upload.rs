@@ -15,10 +15,9 @@ use crate::{
         Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ShardedImportRequest,
         Skipped, UploadFile, UploadManifest,
     },
+    client::UPLOAD_CHUNK_BYTES,
     formats::{self, Outcomes},
 };
-
-const CHUNK_BYTES: usize = 64 * 1024;
 
 /// A local file and its entry in the manifest.
 struct Source {
@@ -72,7 +71,7 @@ pub(super) fn body(
     let contents = stream::iter(files).then(|Source { path, entry }| async move {
         // A transcript may still be growing. If a file shrinks, the daemon refuses the short body.
         let file = tokio::fs::File::open(path).await?.take(entry.size);
-        io::Result::Ok(ReaderStream::with_capacity(file, CHUNK_BYTES))
+        io::Result::Ok(ReaderStream::with_capacity(file, UPLOAD_CHUNK_BYTES))
     });
     Ok(reqwest::Body::wrap_stream(stream::iter([Ok(head.into())]).chain(contents.try_flatten())))
 }

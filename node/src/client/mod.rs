@@ -1,5 +1,12 @@
 //! Reaches a daemon from another process, and starts or replaces it.
 
 pub(crate) mod detach;
+mod http;
 pub(crate) mod outdated;
 pub(crate) mod remote;
+mod stream;
+
+pub(crate) use self::{
+    http::{CallError, Client, no_daemon, typed},
+    stream::{Download, UPLOAD_CHUNK_BYTES},
+};

@@ -4,31 +4,16 @@
 //! disk now decides whether the daemon is older, not a caller that has outlived an upgrade or a downgrade.
 
 use std::{
-    env,
-    ffi::OsString,
     io,
     path::Path,
     process::{Command, Stdio},
 };
 
-use crate::{api::version::Build, client::detach, config::home::Home};
-
-/// Set for a daemon that `folklore mcp` starts. MCP clients give their servers only a few variables.
-pub(crate) const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";
-const KEY_VARIABLES: [&str; 5] =
-    ["FOLKLORE_LLM_KEY", "FOLKLORE_EMBEDDER_KEY", "OPENAI_API_KEY", "GEMINI_API_KEY", "ANTHROPIC_API_KEY"];
-const NETWORK_VARIABLES: [&str; 10] = [
-    "HTTPS_PROXY",
-    "https_proxy",
-    "HTTP_PROXY",
-    "http_proxy",
-    "ALL_PROXY",
-    "all_proxy",
-    "NO_PROXY",
-    "no_proxy",
-    "SSL_CERT_FILE",
-    "SSL_CERT_DIR",
-];
+use super::detach;
+use crate::{
+    api::version::Build,
+    config::{environment::service_variables, home::Home},
+};
 
 /// A running daemon that is older than this program, or lacks variables that this process could give it.
 pub(crate) struct Outdated {
@@ -95,26 +80,4 @@ fn restart_command(dir: &Path) -> io::Result<Command> {
     let mut command = detach::command(dir)?;
     command.arg("restart-outdated").stdout(Stdio::null());
     Ok(command)
-}
-
-/// Called by a daemon: the variables whose absence justifies a restart. Each restart shortens the list.
-pub(crate) fn missing_variables(uses_service: bool) -> Vec<String> {
-    let wanted = KEY_VARIABLES.into_iter().chain(NETWORK_VARIABLES.into_iter().filter(|_| uses_service));
-    wanted.filter(|name| value(STARTED_BY_MCP).is_some() && value(name).is_none()).map(str::to_owned).collect()
-}
-
-/// This process's variables for reaching model and embedding services.
-pub(crate) fn service_variables() -> impl Iterator<Item = (&'static str, OsString)> {
-    KEY_VARIABLES.into_iter().chain(NETWORK_VARIABLES).filter_map(|name| Some((name, value(name)?)))
-}
-
-/// Whether an error message is how a daemon of any release refuses a route or field that it does not know.
-pub(crate) fn is_symptom(message: &str) -> bool {
-    ["no endpoint at /", "there is nothing at /", "unknown field", "unknown variant"]
-        .iter()
-        .any(|symptom| message.contains(symptom))
-}
-
-fn value(name: &str) -> Option<OsString> {
-    env::var_os(name).filter(|value| !value.is_empty())
 }

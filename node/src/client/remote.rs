@@ -1,4 +1,4 @@
-//! The address of a daemon that is reached by URL, and the HTTP client for it.
+//! The address of a daemon that is reached by URL, with its token and trusted certificates.
 
 use std::{
     env,
@@ -6,16 +6,14 @@ use std::{
     ffi::OsString,
     fmt, fs, iter,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
-use reqwest::{Certificate, Url, redirect};
+use reqwest::{Certificate, Url};
 
 use crate::api::{ApiError, version::Build};
 
 /// The token has no flag, because other users of a machine can read command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "FOLKLORE_TOKEN";
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Invalid connection settings. No message repeats the URL, which may hold a secret by mistake.
 #[derive(Debug, thiserror::Error)]
@@ -57,17 +55,13 @@ impl Remote {
         Ok(Self { url, ca_file: ca_file.transpose()? })
     }
 
-    /// A client that sends requests to the given host alone: it uses no proxy and follows no redirect.
-    pub(crate) fn http(&self) -> Result<reqwest::Client, RemoteError> {
-        let builder =
-            reqwest::Client::builder().no_proxy().redirect(redirect::Policy::none()).connect_timeout(CONNECT_TIMEOUT);
-        let builder = match &self.ca_file {
-            Some(path) => builder.tls_certs_only(certificates(path)?),
+    /// The certificates that replace the system's, if any do.
+    pub(super) fn roots(&self) -> Result<Option<Vec<Certificate>>, RemoteError> {
+        match &self.ca_file {
+            Some(path) => certificates(path).map(Some),
             // The system's certificates are slow to load, and a minimal container has none.
-            None if self.url.scheme() == "http" => builder.tls_certs_only([]),
-            None => builder,
-        };
-        Ok(builder.build()?)
+            None => Ok((self.url.scheme() == "http").then(Vec::new)),
+        }
     }
 
     /// The flags that select this daemon in another `folklore` process.
@@ -76,29 +70,9 @@ impl Remote {
         ["--url".into(), self.to_string().into()].into_iter().chain(ca_file).collect()
     }
 
-    /// Explains why a request got no response.
-    pub(crate) fn failure(&self, error: &reqwest::Error) -> ApiError {
-        let cause = root_cause(error);
-        let remedy = if cause.contains("certificate") {
-            "check the host name, and give a private CA with --ca-file"
-        } else {
-            "check the URL, including its scheme, and that the daemon is running"
-        };
-        if error.is_connect() {
-            ApiError::unavailable(format!("cannot connect to {self} ({cause}): {remedy}"))
-        } else {
-            ApiError::failed(format!("the request to {self} failed ({cause}): {remedy}"))
-        }
-    }
-
     /// The likely reason why the daemon does not know a route or field.
     pub(crate) fn may_be_older(&self) -> String {
         format!("the daemon at {self} may be older than this program, {}: upgrade and restart it", Build::current())
-    }
-
-    /// The error for status 401.
-    pub(crate) fn unauthorized(&self) -> ApiError {
-        ApiError::refused(format!("{self} rejected {TOKEN_VARIABLE}: the token is wrong or has been revoked"))
     }
 }
 
@@ -109,7 +83,7 @@ impl fmt::Display for Remote {
 }
 
 /// Reads the bearer token from the environment.
-pub(crate) fn token() -> Result<String, RemoteError> {
+pub(super) fn token() -> Result<String, RemoteError> {
     let token = env::var(TOKEN_VARIABLE).unwrap_or_default().trim().to_owned();
     let is_valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
     is_valid.then_some(token).ok_or(RemoteError::Token)
@@ -126,6 +100,6 @@ fn bad_ca_file(path: &Path, reason: impl fmt::Display) -> RemoteError {
 }
 
 /// The outer errors of `reqwest` only say that a request failed.
-fn root_cause(error: &reqwest::Error) -> String {
+pub(super) fn root_cause(error: &reqwest::Error) -> String {
     iter::successors(error.source(), |&cause| cause.source()).last().unwrap_or(error).to_string()
 }

@@ -44,9 +44,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     api::{ApiError, ErrorCode, json, ticket::Ticket, version::Build},
-    client::outdated,
     config::{
-        Config,
+        Config, environment,
         settings::{NetworkSettings, ServeSettings},
     },
     embedding::{EmbedderOptions, EmbedderSettings},
@@ -207,7 +206,7 @@ pub(crate) struct DaemonFile {
     pub notice: DaemonNotice,
     #[serde(flatten)]
     pub build: Build,
-    /// See [`outdated::missing_variables`].
+    /// See [`environment::missing_variables`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_variables: Vec<String>,
     /// `DEVICE:INODE` of the home that the daemon serves. Older daemons do not write it.
@@ -571,7 +570,7 @@ impl Home {
         let file = DaemonFile {
             notice: notice.clone(),
             build: Build::current(),
-            missing_variables: outdated::missing_variables(uses_service),
+            missing_variables: environment::missing_variables(uses_service),
             directory: Some(self.directory_id()?),
         };
         self.write_json(DAEMON, &file)

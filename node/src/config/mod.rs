@@ -3,6 +3,7 @@
 //! `schema` lists the settings and `layer` reads each source. A merged section has the shape of its JSON file, so the
 //! module that uses it keeps one parser for all sources. See `docs/configuration.md`.
 
+pub(crate) mod environment;
 pub mod home;
 mod layer;
 pub(crate) mod private_files;

@@ -1,12 +1,14 @@
 //! One site of the demo: a daemon in a child process, and a client of its HTTP API.
 
 use std::{
+    error::Error,
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
 };
 
-use serde::{Serialize, de::DeserializeOwned};
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{json, value::RawValue};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, Command},
@@ -14,8 +16,9 @@ use tokio::{
 
 use super::{DemoError, Step};
 use crate::{
-    api::{BlockRequest, BlockResponse, Status},
-    config::home::{DEFAULT_BANK, DaemonNotice, Home},
+    api::{Answer, BankInviteResponse, BlockRequest, Status},
+    client::{Client, typed},
+    config::home::{DEFAULT_BANK, Home},
 };
 
 /// A clean stop takes milliseconds; a process that does not end is killed.
@@ -26,24 +29,23 @@ pub(super) struct Site {
     pub name: &'static str,
     pub dir: PathBuf,
     id: String,
-    notice: DaemonNotice,
-    client: reqwest::Client,
+    client: Client,
     process: Child,
 }
 
 impl Site {
-    /// Makes a home, with a ticket to join if there is one, and starts a daemon of this very program on it.
+    /// Creates a home that joins `ticket`, and runs this program as its daemon.
     pub(super) async fn start(name: &'static str, base: &Path, ticket: Option<&str>) -> Step<Self> {
-        let fail = |what: String| DemoError::new(format!("{name}: {what}"));
-        let dir: PathBuf = base.join(name);
-        let (home, _) = Home::create(&dir, DEFAULT_BANK).map_err(|error| fail(error.to_string()))?;
+        Self::try_start(name, base, ticket).await.map_err(|error| DemoError::new(format!("{name}: {error}")))
+    }
+
+    async fn try_start(name: &'static str, base: &Path, ticket: Option<&str>) -> Result<Self, Box<dyn Error>> {
+        let dir = base.join(name);
+        let (home, _) = Home::create(&dir, DEFAULT_BANK)?;
         if let Some(ticket) = ticket {
-            let ticket = ticket.parse().map_err(|error: crate::api::ticket::TicketError| fail(error.to_string()))?;
-            home.add_ticket(&ticket).map_err(|error| fail(error.to_string()))?;
+            home.add_ticket(&ticket.parse()?)?;
         }
-        let program = std::env::current_exe().map_err(|error| fail(error.to_string()))?;
-        let log = std::fs::File::create(base.join(format!("{name}.log"))).map_err(|error| fail(error.to_string()))?;
-        let mut process = Command::new(program)
+        let mut process = Command::new(std::env::current_exe()?)
             .args(["up", "--json", "--data"])
             .arg(&dir)
             // The user's settings could make it join a real bank.
@@ -51,25 +53,13 @@ impl Site {
             .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"FOLKLORE_")))
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(log)
+            .stderr(std::fs::File::create(base.join(format!("{name}.log")))?)
             .kill_on_drop(true)
-            .spawn()
-            .map_err(|error| fail(error.to_string()))?;
-        let stdout = process.stdout.take().ok_or_else(|| fail("no output".into()))?;
-        // The first line says that it answers.
-        let ready = BufReader::new(stdout).lines().next_line().await.map_err(|error| fail(error.to_string()))?;
-        if ready.is_none() {
-            return Err(fail("the daemon ended before it answered".into()));
-        }
-        let notice = home.daemon().map_err(|error| fail(error.to_string()))?;
-        let notice = notice.ok_or_else(|| fail("the daemon did not say where it answers".into()))?;
-        let client = reqwest::Client::builder()
-            .no_proxy()
-            .tls_certs_only([])
-            .build()
-            .map_err(|error| fail(error.to_string()))?;
-        let id = home.node().map_err(|error| fail(error.to_string()))?.to_string();
-        Ok(Self { name, dir, id, notice, client, process })
+            .spawn()?;
+        // The first line reports readiness.
+        let mut output = BufReader::new(process.stdout.take().ok_or("no output")?).lines();
+        output.next_line().await?.ok_or("the daemon ended before it answered")?;
+        Ok(Self { name, id: home.node()?.to_string(), client: Client::find(&dir)?, dir, process })
     }
 
     /// Asks the daemon to stop, and waits for a clean exit.
@@ -85,39 +75,26 @@ impl Site {
         }
     }
 
-    async fn send(&self, request: reqwest::RequestBuilder) -> Step<String> {
-        let fail = |what: String| DemoError::new(format!("{}: {what}", self.name));
-        let answer = request.bearer_auth(&self.notice.token).send().await.map_err(|error| fail(error.to_string()))?;
-        let ok = answer.status().is_success();
-        let text = answer.text().await.map_err(|error| fail(error.to_string()))?;
-        if ok { Ok(text) } else { Err(fail(text)) }
-    }
-
-    async fn call<R: DeserializeOwned>(&self, verb: &str, request: &impl Serialize) -> Step<R> {
-        let url = format!("http://{}/v1/{verb}", self.notice.http);
-        let text = self.send(self.client.post(url).json(request)).await?;
-        serde_json::from_str(&text).map_err(|error| DemoError::new(format!("{}: {verb}: {error}", self.name)))
+    fn parse<T: DeserializeOwned>(&self, answer: Answer<Box<RawValue>>) -> Step<T> {
+        answer.and_then(|answer| typed(&answer)).map_err(|error| DemoError::new(format!("{}: {error}", self.name)))
     }
 
     pub(super) async fn status(&self) -> Step<Status> {
-        let text = self.send(self.client.get(format!("http://{}/v1/status", self.notice.http))).await?;
-        serde_json::from_str(&text).map_err(|error| DemoError::new(format!("{}: status: {error}", self.name)))
+        self.parse(self.client.get("status").await)
     }
 
     pub(super) async fn invite(&self) -> Step<String> {
-        let answer: crate::api::BankInviteResponse = self.call("bank/invite", &serde_json::json!({})).await?;
-        Ok(answer.ticket)
+        Ok(self.parse::<BankInviteResponse>(self.client.post("bank/invite", &json!({})).await)?.ticket)
     }
 
-    pub(super) async fn block(&self, other: &Self, blocked: bool) -> Step<()> {
-        let _: BlockResponse = self.call("block", &BlockRequest { peer: other.id.clone(), blocked }).await?;
-        Ok(())
+    pub(super) async fn block(&self, other: &Self, blocked: bool) -> Step<IgnoredAny> {
+        self.parse(self.client.post("block", &BlockRequest { peer: other.id.clone(), blocked }).await)
     }
 
     /// Answers a request for a lesson, as the MCP tool `teach` does.
     pub(super) async fn teach(&self, episode: &str, content: &str) -> Step<()> {
-        let lesson = serde_json::json!({"episode": episode, "content": content});
-        self.call::<serde_json::Value>("teach", &lesson).await.map(drop)
+        let lesson = json!({"episode": episode, "content": content});
+        self.parse::<IgnoredAny>(self.client.post("teach", &lesson).await).map(drop)
     }
 
     pub(super) async fn connected(&self) -> Step<usize> {

@@ -6,7 +6,6 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use reqwest::StatusCode;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -22,8 +21,8 @@ use super::{
     spool::{Spool, Spooled},
 };
 use crate::{
-    api::{ErrorBody, json::strip_bom},
-    client::{detach, remote::Remote},
+    api::json::strip_bom,
+    client::{CallError, Client, detach, remote::Remote},
     config::home::Home,
     project::Project,
 };
@@ -78,9 +77,7 @@ pub(crate) fn run(
         if let Some(remote) = remote {
             return runtime.block_on(Forwarder::new(remote, home)?.deliver(event, deadline));
         }
-        // Plain HTTP on loopback: loading the system's certificates would take longer than the call.
-        let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).tls_certs_only([]);
-        let delivery = Delivery { http: http.build()?, home, event, time: SystemTime::now(), deadline };
+        let delivery = Delivery { home, event, time: SystemTime::now(), deadline };
         let mut reply = runtime.block_on(delivery.run());
         older_daemon::handle_outdated(home, &delivery.event.kind, reply.as_mut().ok());
         reply
@@ -154,7 +151,6 @@ fn event_id(report: &Report) -> io::Result<String> {
 }
 
 struct Delivery<'a> {
-    http: reqwest::Client,
     home: &'a Path,
     event: Event,
     time: SystemTime,
@@ -184,20 +180,16 @@ impl Delivery<'_> {
 
     /// Returns `None` if no daemon runs. Spools the event if one runs and does not acknowledge it.
     async fn send(&self) -> Result<Option<Reply>, ClientError> {
-        let Ok(Some(daemon)) = Home::open(self.home).and_then(|home| home.daemon()) else { return Ok(None) };
+        let Ok(client) = Client::find(self.home) else { return Ok(None) };
         // After a crash the notice is stale, and its port may belong to another program.
         if !detach::is_active(self.home)? {
             return Ok(None);
         }
-        let request = || self.http.post(format!("http://{}/v1/hook", daemon.http)).bearer_auth(&daemon.token);
-        let call = older_daemon::post(request, &self.event);
-        let reason = match timeout_at(self.deadline, call).await {
-            Ok(Ok((StatusCode::OK, body))) => return Ok(Some(serde_json::from_slice(&body)?)),
-            Ok(Ok((status, body))) => {
-                serde_json::from_slice(&body).map_or(status.to_string(), |body: ErrorBody| body.error.message)
-            }
-            Ok(Err(error)) if error.is_connect() => return Ok(None),
-            Ok(Err(_)) | Err(_) => format!("the daemon (pid {}) did not answer in time", daemon.pid),
+        let reason = match timeout_at(self.deadline, older_daemon::post(&client, &self.event)).await {
+            Ok(Ok(reply)) => return Ok(Some(reply)),
+            Ok(Err(CallError::Status(status, error))) => error.map_or(status.to_string(), |error| error.message),
+            Ok(Err(CallError::Transport(error))) if error.is_connect() => return Ok(None),
+            Ok(Err(_)) | Err(_) => format!("{client} did not answer in time"),
         };
         self.spool(true)?;
         Err(ClientError::Queued(reason))

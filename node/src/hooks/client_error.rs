@@ -24,7 +24,5 @@ pub(crate) enum ClientError {
     #[error(transparent)]
     Start(#[from] DetachError),
     #[error(transparent)]
-    Http(#[from] reqwest::Error),
-    #[error(transparent)]
     Io(#[from] io::Error),
 }

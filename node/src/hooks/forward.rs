@@ -12,18 +12,11 @@ use super::{
     older_daemon,
     spool::{Spool, Spooled},
 };
-use crate::{
-    api::ErrorBody,
-    client::{
-        outdated,
-        remote::{self, Remote},
-    },
-};
+use crate::client::{CallError, Client, remote::Remote};
 
 pub(super) struct Forwarder<'a> {
     remote: &'a Remote,
-    http: reqwest::Client,
-    token: String,
+    client: Client,
     home: &'a Path,
 }
 
@@ -39,7 +32,7 @@ enum Failure {
 
 impl<'a> Forwarder<'a> {
     pub fn new(remote: &'a Remote, home: &'a Path) -> Result<Self, ClientError> {
-        Ok(Self { remote, token: remote::token()?, http: remote.http()?, home })
+        Ok(Self { remote, client: Client::remote(remote)?, home })
     }
 
     /// Sends the queued events and then `event`, which is queued in turn if the daemon does not answer by `deadline`.
@@ -47,7 +40,7 @@ impl<'a> Forwarder<'a> {
         let time = SystemTime::now();
         event.redact();
         // A token may select the bank, so an event that names none is never sent with another token.
-        let of_token = self.outbox(&[&self.token]);
+        let of_token = self.outbox(&[self.client.token()]);
         let of_bank = event.bank().map(|bank| self.outbox(&["bank", bank]));
         let delivery = async {
             for outbox in [&of_token].into_iter().chain(&of_bank) {
@@ -91,25 +84,23 @@ impl<'a> Forwarder<'a> {
     }
 
     async fn send(&self, event: &Event) -> Result<Reply, Failure> {
-        let request = || self.http.post(format!("{}/v1/hook", self.remote)).bearer_auth(&self.token);
-        let answer = older_daemon::post(request, event).await;
-        let (status, body) = answer.map_err(|error| Failure::Outage(self.remote.failure(&error).message))?;
-        let unexpected = || format!("{} answered {status}", self.remote);
-        let error = serde_json::from_slice::<ErrorBody>(&body).ok().map(|body| body.error.message);
-        Err(match (status, error) {
-            (StatusCode::OK, _) => return serde_json::from_slice(&body).map_err(|_| Failure::Outage(unexpected())),
-            (StatusCode::UNAUTHORIZED, _) => Failure::Denied(self.remote.unauthorized().message),
-            (StatusCode::PAYLOAD_TOO_LARGE, error) => Failure::Invalid(error.unwrap_or_else(unexpected)),
-            // A token for another bank is told that the event's bank does not exist.
-            (StatusCode::FORBIDDEN | StatusCode::NOT_FOUND, Some(error)) => Failure::Denied(error),
-            (StatusCode::BAD_REQUEST, Some(error)) if outdated::is_symptom(&error) => {
-                Failure::Invalid(self.remote.may_be_older())
+        older_daemon::post(&self.client, event).await.map_err(|error| match error {
+            _ if older_daemon::is_unknown_format(&error) => Failure::Invalid(self.remote.may_be_older()),
+            CallError::Status(StatusCode::UNAUTHORIZED, _) => Failure::Denied(self.client.explain(error).message),
+            CallError::Status(status, error) => {
+                let is_daemon = error.is_some();
+                let reason = error.map_or_else(|| format!("{} answered {status}", self.remote), |error| error.message);
+                match status {
+                    StatusCode::PAYLOAD_TOO_LARGE => Failure::Invalid(reason),
+                    // A proxy may answer with any status while the daemon restarts, but not with the daemon's JSON.
+                    _ if !is_daemon || !status.is_client_error() => Failure::Outage(reason),
+                    StatusCode::REQUEST_TIMEOUT => Failure::Outage(reason),
+                    // A token for another bank is told that the event's bank does not exist.
+                    StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => Failure::Denied(reason),
+                    _ => Failure::Invalid(reason),
+                }
             }
-            // A proxy may answer with any status while the daemon restarts, but not with the daemon's JSON.
-            (_, Some(error)) if status.is_client_error() && status != StatusCode::REQUEST_TIMEOUT => {
-                Failure::Invalid(error)
-            }
-            (_, error) => Failure::Outage(error.unwrap_or_else(unexpected)),
+            _ => Failure::Outage(self.client.explain(error).message),
         })
     }
 }

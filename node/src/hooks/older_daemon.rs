@@ -4,13 +4,13 @@
 
 use std::path::Path;
 
-use reqwest::{RequestBuilder, StatusCode};
+use reqwest::StatusCode;
 use serde_json::{Value, json};
 
 use super::event::{Event, Kind, Reply};
-use crate::{
-    api::ErrorBody,
-    client::outdated::{self, Outdated},
+use crate::client::{
+    CallError, Client,
+    outdated::{self, Outdated},
 };
 
 /// The event format of the first release that had hooks.
@@ -19,22 +19,16 @@ const ORIGIN_FIELDS: [&str; 5] = ["agent", "session", "project", "bank", "confin
 const KINDS: [&str; 5] = ["session-start", "prompt", "tool", "turn-end", "session-end"];
 
 /// Posts `event`. If the daemon refuses its format, posts what the first format can carry of it.
-pub(super) async fn post(
-    request: impl Fn() -> RequestBuilder,
-    event: &Event,
-) -> reqwest::Result<(StatusCode, Vec<u8>)> {
-    let send = async |request: RequestBuilder| {
-        let response = request.send().await?;
-        Ok((response.status(), response.bytes().await?.to_vec()))
-    };
-    let answer: reqwest::Result<_> = send(request().json(event)).await;
-    if let Ok((StatusCode::BAD_REQUEST, body)) = &answer
-        && serde_json::from_slice(body).is_ok_and(|body: ErrorBody| outdated::is_symptom(&body.error.message))
-        && let Some(reduced) = in_first_format(event)
-    {
-        return send(request().json(&reduced)).await;
+pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallError> {
+    let answer = client.try_post("hook", event).await;
+    match answer.as_ref().is_err_and(is_unknown_format).then(|| in_first_format(event)).flatten() {
+        Some(reduced) => client.try_post("hook", &reduced).await,
+        None => answer,
     }
-    answer
+}
+
+pub(super) fn is_unknown_format(error: &CallError) -> bool {
+    matches!(error, CallError::Status(StatusCode::BAD_REQUEST, _)) && error.is_unknown_request()
 }
 
 /// Whether a daemon of any release can read `event`.

@@ -6,7 +6,8 @@ use clap::Args;
 
 use crate::{
     api::{Answer, InviteRequest, Invited},
-    cli::{Context, client::Client, words::seconds},
+    cli::{Context, words::seconds},
+    client::Client,
 };
 
 #[derive(Debug, Args)]

@@ -6,9 +6,9 @@ use crate::{
     api::{self, Answer, BankChange, InvitationInfo, MemberInfo, MemberList},
     cli::{
         Context,
-        client::{Client, typed},
         words::{bank_label, count, indent, short_hash, table},
     },
+    client::{Client, typed},
 };
 
 #[derive(Debug, Subcommand)]

@@ -7,9 +7,9 @@ use crate::{
     api::{Answer, BankChange, BankPolicy, BankRequest, PolicyUpdate},
     cli::{
         Context,
-        client::Client,
         words::{bank_label, fields},
     },
+    client::Client,
 };
 
 /// Stands for an empty list.

@@ -7,7 +7,8 @@ use folklore_os::{dirs, process};
 
 use crate::{
     api::{BankRequest, Check, ErrorCode},
-    cli::{client::Client, words::count},
+    cli::words::count,
+    client::Client,
     config::home::Home,
     hooks::{Agent, FailureLog},
     install::{InstalledHook, installed_hooks, transcripts_dir, untrusted_events},

@@ -7,7 +7,8 @@ use serde::Serialize;
 use super::InstallArgs;
 use crate::{
     api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX, ticket::Ticket},
-    cli::{Context, client::typed, prompt::ask, words::short_node},
+    cli::{Context, prompt::ask, words::short_node},
+    client::typed,
     config::home::{Home, HomeError},
     engine::local_bank,
 };

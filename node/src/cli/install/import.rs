@@ -9,10 +9,10 @@ use crate::{
     api::{Answer, ImportResponse, PrivateImportRequest, Skipped},
     cli::{
         Context, background,
-        client::typed,
         prompt::ask,
         words::{count, len},
     },
+    client::typed,
     engine::local_bank,
     install::{Transcripts, find_transcripts, transcripts_dir},
 };

@@ -1,0 +1,35 @@
+//! The variables with which a daemon reaches model and embedding services.
+
+use std::{env, ffi::OsString};
+
+/// Set for a daemon that `folklore mcp` starts. MCP clients give their servers only a few variables.
+pub(crate) const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";
+const KEY_VARIABLES: [&str; 5] =
+    ["FOLKLORE_LLM_KEY", "FOLKLORE_EMBEDDER_KEY", "OPENAI_API_KEY", "GEMINI_API_KEY", "ANTHROPIC_API_KEY"];
+const NETWORK_VARIABLES: [&str; 10] = [
+    "HTTPS_PROXY",
+    "https_proxy",
+    "HTTP_PROXY",
+    "http_proxy",
+    "ALL_PROXY",
+    "all_proxy",
+    "NO_PROXY",
+    "no_proxy",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+];
+
+/// Called by a daemon: the variables whose absence justifies a restart. Each restart shortens the list.
+pub(crate) fn missing_variables(uses_service: bool) -> Vec<String> {
+    let wanted = KEY_VARIABLES.into_iter().chain(NETWORK_VARIABLES.into_iter().filter(|_| uses_service));
+    wanted.filter(|name| value(STARTED_BY_MCP).is_some() && value(name).is_none()).map(str::to_owned).collect()
+}
+
+/// This process's variables for reaching model and embedding services.
+pub(crate) fn service_variables() -> impl Iterator<Item = (&'static str, OsString)> {
+    KEY_VARIABLES.into_iter().chain(NETWORK_VARIABLES).filter_map(|name| Some((name, value(name)?)))
+}
+
+fn value(name: &str) -> Option<OsString> {
+    env::var_os(name).filter(|value| !value.is_empty())
+}
