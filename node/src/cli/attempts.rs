@@ -4,12 +4,12 @@ use clap::Args;
 
 use super::{
     Context,
-    recall::ScopeArg,
-    words::{count, len, short_id, short_node, table},
+    input::scopes,
+    words::{count, len, one_line, short_id, short_node, table},
 };
 use crate::api::{
     Answer, AskedPeers, AttemptView, AttemptsRequest, AttemptsResponse, ElsewhereView, RefineRequest, RefineResponse,
-    TaskAttempts,
+    Scope, TaskAttempts,
 };
 
 /// Characters of a judge's reason shown in text output.
@@ -24,16 +24,13 @@ pub(super) struct AttemptsArgs {
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
     /// Search this node only, or also its connected peers
-    #[arg(long, value_enum, default_value_t = ScopeArg::Network)]
-    scope: ScopeArg,
+    #[arg(long, default_value = "network", value_parser = scopes())]
+    scope: Scope,
 }
 
 pub(super) async fn run(args: AttemptsArgs, context: &mut Context) -> Answer<u8> {
-    let (task, scope) = (args.task.join(" "), args.scope.into());
-    let request = AttemptsRequest { task, bank: args.bank, scope, deadline_ms: None };
-    let answer = context.client()?.post("attempts", &request).await?;
-    context.show(&answer, text)?;
-    Ok(0)
+    let request = AttemptsRequest { task: args.task.join(" "), bank: args.bank, scope: args.scope, deadline_ms: None };
+    context.post("attempts", &request, text).await
 }
 
 fn text(response: &AttemptsResponse) -> String {
@@ -68,7 +65,7 @@ fn task(task: &TaskAttempts) -> String {
     if task.runs.is_empty() {
         parts.push("  no runs found locally or on responding peers".to_owned());
     } else {
-        parts.push(table(&task.runs.iter().map(row).collect::<Vec<_>>()));
+        parts.push(table(task.runs.iter().map(row)));
     }
     if task.more > 0 {
         parts.push(format!("  and {}", count(task.more, "more run")));
@@ -85,7 +82,7 @@ fn task(task: &TaskAttempts) -> String {
     };
     if !task.elsewhere.is_empty() {
         parts.push("attempts known from other nodes' lessons".to_owned());
-        parts.push(table(&task.elsewhere.iter().map(row).collect::<Vec<_>>()));
+        parts.push(table(task.elsewhere.iter().map(row)));
     }
     parts.extend(task.contrasts.iter().map(|id| format!("  contrast {id}")));
     if task.mixed && task.contrasts.is_empty() {
@@ -102,7 +99,7 @@ fn shown_id(run: &AttemptView) -> &str {
 /// The judge's reason on one line.
 fn said(run: &AttemptView) -> Option<String> {
     let (reason, judge) = (run.reason.as_deref()?, run.judged_by.as_deref().unwrap_or("its judge"));
-    let mut line = reason.split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut line = one_line(reason);
     if let Some((end, _)) = line.char_indices().nth(SHOWN_REASON_CHARS) {
         line.truncate(end);
         line.push('…');
@@ -125,7 +122,5 @@ pub(super) struct RefineArgs {
 
 pub(super) async fn refine(args: RefineArgs, context: &mut Context) -> Answer<u8> {
     let request = RefineRequest { run: args.run, round: args.round, lessons: args.lessons };
-    let answer = context.client()?.post("refine", &request).await?;
-    context.show(&answer, |response: &RefineResponse| response.prompt.clone())?;
-    Ok(0)
+    context.post("refine", &request, |response: &RefineResponse| response.prompt.clone()).await
 }

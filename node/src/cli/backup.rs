@@ -55,8 +55,7 @@ pub(super) async fn backup(BackupArgs { file }: BackupArgs, context: &mut Contex
     let size = out.commit().and_then(|file| file.metadata()).map_err(&failed)?.len();
     context.show_own(&json!({"file": file.to_string_lossy(), "bytes": size}), |_| {
         format!("wrote {} ({}); keep it secret: it contains this node's private key", file.display(), bytes(size))
-    })?;
-    Ok(0)
+    })
 }
 
 async fn write(dir: &Path, out: &mut dyn Write) -> Answer<()> {
@@ -70,7 +69,7 @@ async fn write(dir: &Path, out: &mut dyn Write) -> Answer<()> {
 pub(super) fn restore(args: &RestoreArgs, context: &mut Context) -> Answer<u8> {
     let file = open_seekable(&args.file, &mut context.input)?;
     let restored = backup::restore(&file, &context.data()?, args.force)?;
-    context.show_own(&restored, describe).map(|()| 0)
+    context.show_own(&restored, describe)
 }
 
 fn describe(restored: &Restored) -> String {

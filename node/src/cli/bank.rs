@@ -69,39 +69,34 @@ pub(super) enum BankCommand {
 }
 
 pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u8> {
-    let client = context.client()?;
     match command {
         BankCommand::Create { name, public } => {
-            let answer = client.post("bank/create", &BankCreateRequest { name, public }).await?;
-            let kind = |bank: &BankInfo| if bank.public { "public bank" } else { "bank" };
-            context.show(&answer, |bank: &BankInfo| format!("made {} {} ({})", kind(bank), bank.name, bank.id))?;
+            context.post("bank/create", &BankCreateRequest { name, public }, created).await
         }
-        BankCommand::Invite(args) => invite::run(args, &client, context).await?,
-        BankCommand::Policy(args) => policy::run(args, &client, context).await?,
-        BankCommand::Member(command) => members::run(command, &client, context).await?,
-        BankCommand::Leave { bank } => {
-            context.show(&client.post("bank/leave", &NamedBankRequest { bank }).await?, left)?
-        }
+        BankCommand::Invite(args) => invite::run(args, context).await,
+        BankCommand::Policy(args) => policy::run(args, context).await,
+        BankCommand::Member(command) => members::run(command, context).await,
+        BankCommand::Leave { bank } => context.post("bank/leave", &NamedBankRequest { bank }, left).await,
         BankCommand::Join { ticket, keep_default, query_only, hook_queries, cache_lessons } => {
             let request =
                 JoinRequest { ticket, keep_default, keep_mode: false, query_only, hook_queries, cache_lessons };
-            let answer = join(&client, request, context).await?;
-            context.show(&answer, joined)?;
+            let answer = join(&context.client()?, request, context).await?;
+            context.show(&answer, joined)
         }
         BankCommand::Use { bank: Some(bank) } => {
-            context.show(&client.post("bank/use", &NamedBankRequest { bank }).await?, default_bank)?;
+            context.post("bank/use", &NamedBankRequest { bank }, default_bank).await
         }
-        BankCommand::Use { bank: None } => context.show_own(&resolve(&client, None).await?, default_bank)?,
-        BankCommand::List => {
-            let answer = client.get("banks").await?;
-            context.show(&answer, list)?;
-        }
+        BankCommand::Use { bank: None } => context.show_own(&resolve(&context.client()?, None).await?, default_bank),
+        BankCommand::List => context.get("banks", list).await,
     }
-    Ok(0)
 }
 
 pub(super) async fn resolve(client: &Client, bank: Option<String>) -> Answer<ResolvedBank> {
     typed(&client.post("bank/resolve", &BankRequest { bank }).await?)
+}
+
+fn created(bank: &BankInfo) -> String {
+    format!("made {} {} ({})", if bank.public { "public bank" } else { "bank" }, bank.name, bank.id)
 }
 
 fn left(left: &LeftBank) -> String {
@@ -150,22 +145,20 @@ fn joined(response: &Joined) -> String {
     format!("joined bank {}\n{about}{notice}{change}", response.name)
 }
 
-fn list(DetailedBankList { list: response, query_only }: &DetailedBankList) -> String {
-    let row = |bank: &BankInfo| {
-        vec![
-            bank.name.clone(),
-            count(bank.records, "record"),
-            count(bank.lessons, "lesson"),
-            if query_only.contains(&bank.id) {
-                "query-only".to_owned()
-            } else {
-                format!("held {}", short_hash(&bank.held_root))
-            },
-            format!("of {}", bank.owner),
-            if bank.default { "default" } else { "" }.to_owned(),
-            if bank.public { "public" } else { "" }.to_owned(),
-            bank.id.clone(),
-        ]
-    };
-    table(&response.banks.iter().map(row).collect::<Vec<_>>())
+fn list(DetailedBankList { list, query_only }: &DetailedBankList) -> String {
+    table(list.banks.iter().map(|bank| row(bank, query_only.contains(&bank.id), format!("of {}", bank.owner))))
+}
+
+/// A bank in `bank list` and `status`.
+pub(super) fn row(bank: &BankInfo, query_only: bool, owner: String) -> Vec<String> {
+    vec![
+        bank.name.clone(),
+        count(bank.records, "record"),
+        count(bank.lessons, "lesson"),
+        if query_only { "query-only".to_owned() } else { format!("held {}", short_hash(&bank.held_root)) },
+        owner,
+        if bank.default { "default" } else { "" }.to_owned(),
+        if bank.public { "public" } else { "" }.to_owned(),
+        bank.id.clone(),
+    ]
 }

@@ -3,7 +3,8 @@
 use clap::Args;
 
 use super::{
-    Context, bank, read_input,
+    Context, bank,
+    input::read_text,
     words::{bank_label, removed},
 };
 use crate::{
@@ -41,7 +42,7 @@ pub(super) struct BeginArgs {
 pub(super) async fn run(args: BeginArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let words = args.task.join(" ");
-    let task = if words == "-" { read_input(&mut *context.input, MAX_BODY_BYTES / 2, "the task")? } else { words };
+    let task = if words == "-" { read_text(&mut context.input, MAX_BODY_BYTES / 2, "the task")? } else { words };
     let BeginArgs { task: _, name, task_key, bank, domain, agent, tag: tags } = args;
     let request = BeginRequest { task, task_key, name, bank, domain, agent, tags };
     let answer = client.post("begin", &request).await?;

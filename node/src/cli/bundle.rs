@@ -41,15 +41,15 @@ pub(super) enum BundleCommand {
 
 pub(super) async fn run(command: BundleCommand, context: &mut Context) -> Answer<u8> {
     match command {
-        BundleCommand::Write { file, bank } => write(&file, bank, context).await.map(|()| 0),
+        BundleCommand::Write { file, bank } => write(&file, bank, context).await,
         BundleCommand::Read { file } => read(&file, context).await,
     }
 }
 
-async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answer<()> {
+async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answer<u8> {
     let download = context.client()?.download("bundle/write", Some(json!(BundleRequest { bank }))).await?;
     if is_stdio(path) {
-        return download.copy_to(&mut io::stdout()).await;
+        return download.copy_to(&mut io::stdout()).await.map(|()| 0);
     }
     let failed = cannot(format!("write {}", path.display()));
     let out = replacement(path).map_err(&failed)?;

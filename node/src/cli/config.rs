@@ -28,8 +28,7 @@ pub(super) fn run(ConfigCommand::Show(args): ConfigCommand, context: &mut Contex
     config.warnings().for_each(|warning| context.out.note(&format!("folklore: warning: {warning}")));
     let settings = config.show()?;
     Provision::read(&Home::at(&dir).with_config(config))?;
-    context.show_own(&Shown { settings }, |shown| table(&shown.settings.iter().map(row).collect::<Vec<_>>()))?;
-    Ok(0)
+    context.show_own(&Shown { settings }, |shown| table(shown.settings.iter().map(row)))
 }
 
 fn row(ShownSetting { key, value, source }: &ShownSetting) -> Vec<String> {

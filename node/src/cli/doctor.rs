@@ -2,15 +2,15 @@
 
 mod hooks;
 
-use std::{path::Path, time::Duration};
+use std::{convert::Infallible, path::Path, time::Duration};
 
 use clap::Args;
 use folklore_store::bank::{VerifyProgress, verify_files};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 
 use super::{Context, words::table};
 use crate::{
-    api::{Answer, ApiError, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
+    api::{Answer, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
     client::{self, Client, outdated::Outdated},
     config::{
         Config,
@@ -38,17 +38,10 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
     let mut checks = Vec::new();
     let request = DoctorRequest { verify: args.verify, secrets: args.secrets };
     if context.remote()?.is_some() {
-        let answer = context.client()?.post_long("doctor", &request, VERIFY_TIMEOUT).await?;
-        checks = client::typed::<DoctorResponse>(&answer)?.checks;
+        checks = ask(&context.client()?, &request, None).await?;
     } else if let Some(home) = look_at_home(&context.data()?, &mut checks) {
-        let bar = (args.verify && context.progress && !context.out.is_json()).then(|| {
-            let style = ProgressStyle::with_template("checking {bar:30} {pos}/{len} values, {eta} left");
-            ProgressBar::no_length().with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-        });
+        let bar = context.progress_bar("checking {bar:30} {pos}/{len} values, {eta} left").filter(|_| args.verify);
         look_at_daemon(&home, request, bar.as_ref(), &mut checks).await;
-        if let Some(bar) = bar {
-            bar.finish_and_clear();
-        }
     }
     if let Ok(dir) = context.data() {
         checks.extend(hooks::check(&dir).await);
@@ -59,13 +52,7 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
 }
 
 fn look_at_home(dir: &Path, checks: &mut Vec<Check>) -> Option<Home> {
-    let home = match Home::open(dir) {
-        Ok(home) => home,
-        Err(error) => {
-            checks.push(Check::new("home", false, error.to_string()));
-            return None;
-        }
-    };
+    let home = Home::open(dir).inspect_err(|error| checks.push(Check::new("home", false, error.to_string()))).ok()?;
     checks.push(match home.bank() {
         Ok(own) => Check::new("home", true, format!("{}, owns bank {} ({})", dir.display(), own.name, own.id)),
         Err(error) => Check::new("home", false, error.to_string()),
@@ -85,8 +72,16 @@ fn look_at_home(dir: &Path, checks: &mut Vec<Check>) -> Option<Home> {
     Some(home)
 }
 
+/// Has the daemon run its checks.
+async fn ask(client: &Client, request: &DoctorRequest, bar: Option<&ProgressBar>) -> Answer<Vec<Check>> {
+    tokio::select! {
+        answer = client.post_long("doctor", request, VERIFY_TIMEOUT) => Ok(client::typed::<DoctorResponse>(&answer?)?.checks),
+        Some(never) = async { Some(watch(client, bar?).await) } => match never {},
+    }
+}
+
 /// Updates the progress bar until the future is dropped.
-async fn watch(client: &Client, bar: &ProgressBar) {
+async fn watch(client: &Client, bar: &ProgressBar) -> Infallible {
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let status = client.get("status").await.and_then(|answer| client::typed::<Status>(&answer));
@@ -103,10 +98,7 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
     let free = match home.lock() {
         Ok(lock) => Some(lock),
         Err(HomeError::Served { .. }) => None,
-        Err(error) => {
-            checks.push(Check::new("lock", false, error.to_string()));
-            return;
-        }
+        Err(error) => return checks.push(Check::new("lock", false, error.to_string())),
     };
     if let Some(lock) = free {
         let mut detail = client::no_daemon(home.dir()).message;
@@ -124,26 +116,12 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
         return;
     }
     checks.extend(Outdated::find(home.dir()).map(|daemon| Check::new("version", false, daemon.advice())));
-    let asked = match Client::find(home.dir()) {
-        Ok(client) => {
-            let asked = client.post_long("doctor", &request, VERIFY_TIMEOUT);
-            match bar {
-                Some(bar) => tokio::select! {
-                    answer = asked => answer,
-                    () = watch(&client, bar) => Err(ApiError::failed("stopped waiting for the check")),
-                },
-                None => asked.await,
-            }
-        }
-        Err(error) => Err(error),
-    };
-    match asked.and_then(|answer| client::typed::<DoctorResponse>(&answer)) {
-        Ok(response) => {
+    match async { ask(&Client::find(home.dir())?, &request, bar).await }.await {
+        Ok(remote) => {
             // Drop passing local checks that the daemon repeated.
-            let again = |check: &Check| check.ok && response.checks.iter().any(|other| other.name == check.name);
-            checks.retain(|check| !again(check));
+            checks.retain(|check| !check.ok || remote.iter().all(|other| other.name != check.name));
             checks.push(Check::new("daemon", true, "it answers"));
-            checks.extend(response.checks);
+            checks.extend(remote);
         }
         Err(error) => {
             let detail =
@@ -170,11 +148,8 @@ async fn verify_alone(home: &Home, lock: HomeLock, bar: Option<&ProgressBar>) ->
         Ok(Err(error)) => (false, error.to_string()),
         Err(_) => (false, "the check was aborted".to_owned()),
     };
-    Check::new(
-        "hashes and signatures",
-        ok,
-        format!("read from the files, since no daemon runs; nothing was changed: {found}"),
-    )
+    let detail = format!("read from the files, since no daemon runs; nothing was changed: {found}");
+    Check::new("hashes and signatures", ok, detail)
 }
 
 fn text(response: &DoctorResponse) -> String {
@@ -182,5 +157,5 @@ fn text(response: &DoctorResponse) -> String {
         let state = if check.ok { "ok" } else { "TROUBLE" };
         vec![state.to_owned(), check.name.clone(), check.detail.clone()]
     };
-    table(&response.checks.iter().map(row).collect::<Vec<_>>())
+    table(response.checks.iter().map(row))
 }

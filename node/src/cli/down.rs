@@ -26,8 +26,7 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     context.show_own(&Report { stopped: pid.is_some(), pid }, |report| match report.pid {
         Some(pid) => format!("stopped the daemon (pid {pid})"),
         None => "no daemon is running".to_owned(),
-    })?;
-    Ok(0)
+    })
 }
 
 /// The pid comes from the daemon's own answer: the one in a stale `daemon.json` may belong to another process by now.

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use folklore_store::{
     embed::{BuiltinEmbedder, Embedder},
     eval::{self, EvalOptions, Half, Interval, OWN, SYSTEMS, Set, SetError, SetReport},
@@ -15,12 +15,14 @@ use serde::Serialize;
 
 use super::{
     Context,
+    input::one_of,
     words::{count, table},
 };
 use crate::api::{Answer, ApiError, EmbedderInfo};
 
 /// More resamples take minutes without improving the intervals.
 const MAX_RESAMPLES: usize = 100_000;
+const HALVES: [(&str, Half); 3] = [("all", Half::All), ("fitted", Half::Fitted), ("held-out", Half::HeldOut)];
 
 #[derive(Debug, Args)]
 pub(super) struct EvalArgs {
@@ -37,11 +39,11 @@ pub(super) struct EvalArgs {
     #[arg(long, value_name = "DIR", env = "FOLKLORE_SHARED_DATA")]
     labelled: Option<PathBuf>,
     /// Which half of the queries to use. They are split by hash, and ranking was tuned on one half of some sets
-    #[arg(long, value_enum, default_value_t = HalfArg::All)]
-    half: HalfArg,
+    #[arg(long, default_value = "all", value_parser = one_of(HALVES))]
+    half: Half,
     /// The embedder to evaluate
-    #[arg(long, value_enum, default_value_t = EmbedderArg::Builtin)]
-    embedder: EmbedderArg,
+    #[arg(long, default_value = "builtin", value_parser = ["builtin", "local"])]
+    embedder: String,
     /// Name or folder of the model for '--embedder local'
     #[arg(long, value_name = "MODEL")]
     embedder_model: Option<String>,
@@ -51,19 +53,6 @@ pub(super) struct EvalArgs {
     /// Number of bootstrap resamples per confidence interval
     #[arg(long, value_name = "N", default_value_t = EvalOptions::default().resamples, value_parser = resamples)]
     resamples: usize,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum HalfArg {
-    All,
-    Fitted,
-    HeldOut,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum EmbedderArg {
-    Builtin,
-    Local,
 }
 
 fn resamples(text: &str) -> Result<usize, String> {
@@ -131,25 +120,16 @@ struct EvalResponse {
 }
 
 pub(super) fn run(args: EvalArgs, context: &mut Context) -> Answer<u8> {
-    let half = match args.half {
-        HalfArg::All => Half::All,
-        HalfArg::Fitted => Half::Fitted,
-        HalfArg::HeldOut => Half::HeldOut,
-    };
-    let options = EvalOptions { seed: args.seed, resamples: args.resamples, half };
+    let options = EvalOptions { seed: args.seed, resamples: args.resamples, half: args.half };
     let (sets, skipped) = sets(&args)?;
-    let embedder: Arc<dyn Embedder> = match (args.embedder, args.embedder_model.as_deref()) {
-        (EmbedderArg::Local, model) => {
-            crate::embedding::local::open(model, context.progress).map_err(ApiError::failed)?
-        }
-        (EmbedderArg::Builtin, None) => Arc::new(BuiltinEmbedder::new()),
-        (EmbedderArg::Builtin, Some(_)) => {
-            return Err(ApiError::bad_request("--embedder-model needs --embedder local"));
-        }
+    let embedder: Arc<dyn Embedder> = match (args.embedder.as_str(), args.embedder_model.as_deref()) {
+        ("local", model) => crate::embedding::local::open(model, context.progress).map_err(ApiError::failed)?,
+        (_, None) => Arc::new(BuiltinEmbedder::new()),
+        (_, Some(_)) => return Err(ApiError::bad_request("--embedder-model needs --embedder local")),
     };
     let mut reports = Vec::new();
     for set in &sets {
-        if context.progress && !context.out.is_json() {
+        if context.shows_progress() {
             context.out.note(&format!("evaluating {}: {}", set.name, queries(set.queries.len())));
         }
         let report = eval::evaluate(set, &embedder, &options);
@@ -161,15 +141,14 @@ pub(super) fn run(args: EvalArgs, context: &mut Context) -> Answer<u8> {
     let response = EvalResponse {
         defaults: reports.iter().map(Defaults::of).collect(),
         embedder: EmbedderInfo { name: identity.name.clone(), revision: identity.revision.clone(), dim: identity.dim },
-        half,
+        half: options.half,
         seed: options.seed,
         resamples: options.resamples,
         mean: SYSTEMS.into_iter().enumerate().map(mean).collect(),
         sets: reports,
         skipped,
     };
-    context.show_own(&response, text)?;
-    Ok(0)
+    context.show_own(&response, text)
 }
 
 /// Returns the loaded and the skipped sets. A missing set is an error if it was requested by name.
@@ -220,9 +199,7 @@ fn own_set(file: &Path) -> Answer<Set> {
 
 fn text(response: &EvalResponse) -> String {
     let header = ["default settings", "hit@1", "BM25 hit@1", "suppressed", "off-topic answered"].map(str::to_owned);
-    let defaults: Vec<_> =
-        std::iter::once(header.to_vec()).chain(response.defaults.iter().map(Defaults::row)).collect();
-    let mut parts = vec![table(&defaults)];
+    let mut parts = vec![table([header.to_vec()].into_iter().chain(response.defaults.iter().map(Defaults::row)))];
     for report in &response.sets {
         let mut rows =
             vec![["no threshold", "recall@1", "recall@5", "recall@10", "MRR", "nDCG@10"].map(str::to_owned).to_vec()];
@@ -233,7 +210,7 @@ fn text(response: &EvalResponse) -> String {
         let mut lines = vec![
             format!("{}: {}", report.set, report.about),
             format!("{}, {}", count(report.docs as u64, "lesson"), queries(report.queries)),
-            table(&rows),
+            table(rows),
             format!("hybrid gain over the better single method, nDCG@10: {}", signed(report.hybrid_gain)),
         ];
         lines.retain(|line| !line.is_empty());

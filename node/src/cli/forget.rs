@@ -19,9 +19,7 @@ pub(super) struct ForgetArgs {
 
 pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> Answer<u8> {
     let request = DetailedForgetRequest { id: args.id, everywhere: args.everywhere };
-    let answer = context.client()?.post("forget", &request).await?;
-    context.show(&answer, text)?;
-    Ok(0)
+    context.post("forget", &request, text).await
 }
 
 fn text(DetailedForget { forgotten: response, banks }: &DetailedForget) -> String {

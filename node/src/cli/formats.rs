@@ -26,8 +26,7 @@ pub(super) fn run(context: &mut Context) -> Answer<u8> {
         Shown { name, shape, gives, from_description }
     };
     let known = Known { formats: formats::formats().iter().map(shown).collect() };
-    context.show_own(&known, text)?;
-    Ok(0)
+    context.show_own(&known, text)
 }
 
 fn text(known: &Known) -> String {
@@ -40,5 +39,5 @@ fn text(known: &Known) -> String {
         };
         vec![format.name.to_owned(), gives.to_owned(), format!("{}{note}", format.shape)]
     };
-    table(&known.formats.iter().map(row).collect::<Vec<_>>())
+    table(known.formats.iter().map(row))
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use tempfile::TempDir;
 
 use super::{
@@ -80,7 +80,8 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         Some(_) => client.upload(upload::body(request, &mut unsent, &mut notes)?).await?,
         None => client.download("import", Some(serde_json::json!(request))).await?,
     };
-    let mut shown = Shown::new(context, events_wanted, dry_run);
+    let bar = context.progress_bar("{bar:30} {bytes}/{total_bytes} {wide_msg}").filter(|_| !events_wanted);
+    let mut shown = Shown { context, bar, events: events_wanted, dry_run };
     unsent.iter().for_each(|item| shown.skipped(item));
     let mut done = loop {
         let Some((event, json)) = events.next_event().await? else {
@@ -169,20 +170,9 @@ fn request(args: ImportArgs) -> Answer<(ImportRequest, Vec<Skipped>)> {
     if let Some(path) = outcomes.iter().find(|path| path.to_str().is_none()) {
         return Err(ApiError::bad_request(format!("the name of '{}' is not UTF-8 text: rename it", path.display())));
     }
-    Ok((
-        ImportRequest {
-            paths,
-            format: args.format,
-            outcomes,
-            induce: args.induce,
-            model: args.model.into(),
-            bank: args.bank,
-            max_calls: args.max_calls,
-            max_tokens: args.max_tokens,
-            dry_run: args.dry_run,
-        },
-        skipped,
-    ))
+    let ImportArgs { format, induce, model, bank, max_calls, max_tokens, dry_run, .. } = args;
+    let model = model.into();
+    Ok((ImportRequest { paths, format, outcomes, induce, model, bank, max_calls, max_tokens, dry_run }, skipped))
 }
 
 /// Displays progress: a bar on a terminal, otherwise one line per file. With `--json`, only skipped items are printed,
@@ -194,15 +184,7 @@ struct Shown<'a> {
     dry_run: bool,
 }
 
-impl<'a> Shown<'a> {
-    fn new(context: &'a mut Context, events: bool, dry_run: bool) -> Self {
-        let bar = (context.progress && !context.out.is_json() && !events).then(|| {
-            let style = ProgressStyle::with_template("{bar:30} {bytes}/{total_bytes} {wide_msg}");
-            ProgressBar::no_length().with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-        });
-        Self { context, bar, events, dry_run }
-    }
-
+impl Shown<'_> {
     fn event(&mut self, event: &ImportEvent, json: &str) {
         if self.events {
             self.context.out.json_text(json);
@@ -235,14 +217,6 @@ impl<'a> Shown<'a> {
         match &self.bar {
             Some(bar) => bar.suspend(|| out.note(&line)),
             None => out.note(&line),
-        }
-    }
-}
-
-impl Drop for Shown<'_> {
-    fn drop(&mut self) {
-        if let Some(bar) = &self.bar {
-            bar.finish_and_clear();
         }
     }
 }
@@ -336,14 +310,10 @@ fn asked(done: &ImportResponse) -> Vec<String> {
         lines.push(format!("  budget: at most {}; further jobs are held (see 'folklore jobs')", named.join(" and ")));
     }
     if let Some(dry) = &done.dry_run {
-        let tasks = dry.uncompared;
-        let uncompared = || {
-            format!(
-                "  {} too large to compare in a dry run: the estimate excludes their contrasts",
-                count(tasks, "task")
-            )
-        };
-        lines.extend((tasks > 0).then(uncompared));
+        if dry.uncompared > 0 {
+            let tasks = count(dry.uncompared, "task");
+            lines.push(format!("  {tasks} too large to compare in a dry run: the estimate excludes their contrasts"));
+        }
         lines.push("  nothing was written and no model was called".to_owned());
     }
     lines

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::{
-    Context, attempts, read_input,
-    recall::ScopeArg,
+    Context, attempts,
+    input::{read_text, scopes},
     words::{count, len, replaced},
 };
 use crate::{
     api::{
         Answer, ApiError, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
-        MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView,
+        MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView, Scope,
     },
     client,
     induction::Ask,
@@ -69,8 +69,8 @@ pub(super) struct InduceArgs {
     #[arg(long)]
     dry_run: bool,
     /// For a contrast, compare local runs only, or also those of connected peers
-    #[arg(long, value_enum, default_value_t = ScopeArg::Network)]
-    scope: ScopeArg,
+    #[arg(long, default_value = "network", value_parser = scopes())]
+    scope: Scope,
     /// Read your own model's reply from this file ('-' for stdin). RUN must list the runs of its prompt
     #[arg(long, value_name = "FILE", conflicts_with_all = ["backend", "dry_run", "scope"])]
     #[arg(conflicts_with_all = ["model", "base_url", "no_judge", "procedures", "prompt_bytes"])]
@@ -90,26 +90,18 @@ pub(super) async fn run(args: InduceArgs, context: &mut Context) -> Answer<u8> {
         let nothing = response.lessons.is_empty() && response.verdict.is_none() && !response.problems.is_empty();
         return Ok(if nothing { crate::api::ErrorCode::Failed.exit_code() } else { 0 });
     }
-    let request = InduceRequest {
-        runs: args.runs,
-        ask: args.ask,
-        backend: args.backend,
-        model: args.model.into(),
-        dry_run: args.dry_run,
-        scope: args.scope.into(),
-    };
-    let answer = context.client()?.post("induce", &request).await?;
-    context.show(&answer, text)?;
-    Ok(0)
+    let InduceArgs { runs, ask, backend, model, dry_run, scope, .. } = args;
+    let request = InduceRequest { runs, ask, backend, model: model.into(), dry_run, scope };
+    context.post("induce", &request, text).await
 }
 
 fn read_answer(file: &PathBuf, context: &mut Context) -> Answer<String> {
     if file.as_os_str() == "-" {
-        return read_input(&mut *context.input, MAX_INDUCED_ANSWER_BYTES, "the answer");
+        return read_text(&mut context.input, MAX_INDUCED_ANSWER_BYTES, "the answer");
     }
     let mut opened = std::fs::File::open(file)
         .map_err(|error| ApiError::not_found(format!("cannot read {}: {error}", file.display())))?;
-    read_input(&mut opened, MAX_INDUCED_ANSWER_BYTES, "the answer")
+    read_text(&mut opened, MAX_INDUCED_ANSWER_BYTES, "the answer")
 }
 
 fn text(response: &InduceResponse) -> String {

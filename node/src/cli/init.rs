@@ -70,8 +70,7 @@ pub(super) async fn run(args: InitArgs, context: &mut Context) -> Answer<u8> {
         joins,
         default_moved,
     };
-    context.show_own(&made, text)?;
-    Ok(0)
+    context.show_own(&made, text)
 }
 
 /// Start-up scripts repeat `init --join` long after the invitation was redeemed.

@@ -137,8 +137,7 @@ pub(super) fn uninstall(target: &Target, context: &mut Context) -> Answer<u8> {
         (false, _) => format!("Found nothing to remove in {files}."),
         (true, true) => format!("Would remove Folklore from {files}."),
         (true, false) => format!("Removed Folklore from {files}.\nLessons are kept. 'folklore down' stops the daemon."),
-    })?;
-    Ok(0)
+    })
 }
 
 /// Prefers a link on `PATH` to the file behind it, which a package manager moves with each version.

@@ -32,29 +32,19 @@ struct JobArgs {
 }
 
 pub(super) async fn run(args: JobsArgs, context: &mut Context) -> Answer<u8> {
-    let client = context.client()?;
-    match args.command.unwrap_or(JobsCommand::List) {
-        JobsCommand::List => {
-            let answer = client.get("jobs").await?;
-            context.show(&answer, text)?;
-        }
-        JobsCommand::Retry(JobArgs { id }) => {
-            let answer = client.post("jobs/retry", &JobRequest { id }).await?;
-            context.show(&answer, |response: &JobResponse| told(response, "waits again"))?;
-        }
-        JobsCommand::Drop(JobArgs { id }) => {
-            let answer = client.post("jobs/drop", &JobRequest { id }).await?;
-            context.show(&answer, |response: &JobResponse| told(response, "is dropped"))?;
-        }
-    }
-    Ok(0)
+    let (route, id, effect) = match args.command.unwrap_or(JobsCommand::List) {
+        JobsCommand::List => return context.get("jobs", text).await,
+        JobsCommand::Retry(JobArgs { id }) => ("jobs/retry", id, "waits again"),
+        JobsCommand::Drop(JobArgs { id }) => ("jobs/drop", id, "is dropped"),
+    };
+    context.post(route, &JobRequest { id }, |response| changed(response, effect)).await
 }
 
-fn told(response: &JobResponse, what: &str) -> String {
+fn changed(response: &JobResponse, effect: &str) -> String {
     if response.jobs.is_empty() {
         return "no job has failed or is held".to_owned();
     }
-    response.jobs.iter().map(|id| format!("{id} {what}")).collect::<Vec<_>>().join("\n")
+    response.jobs.iter().map(|id| format!("{id} {effect}")).collect::<Vec<_>>().join("\n")
 }
 
 fn text(response: &JobsResponse) -> String {
@@ -83,7 +73,7 @@ fn text(response: &JobsResponse) -> String {
         ]
     };
     if !response.jobs.is_empty() {
-        parts.push(table(&response.jobs.iter().map(row).collect::<Vec<_>>()));
+        parts.push(table(response.jobs.iter().map(row)));
     }
     parts.join("\n")
 }

@@ -46,6 +46,5 @@ pub(super) fn run(command: KeyCommand, context: &mut Context) -> Answer<u8> {
     };
     context.show_own(&Rotated { node: home.node()?.to_string(), previous }, |Rotated { node, previous }| {
         format!("this node is now {node} (was {previous})\n{advice}")
-    })?;
-    Ok(0)
+    })
 }

@@ -5,7 +5,7 @@ use folklore_protocol::lesson::LessonKind;
 
 use super::{
     Context,
-    recall::kinds,
+    input::{kinds, number},
     words::{short_id, table},
 };
 use crate::api::{Answer, DEFAULT_LIST_LIMIT, LessonSummary, ListRequest, ListResponse, MAX_LIST_LIMIT};
@@ -22,23 +22,16 @@ pub(super) struct ListArgs {
     #[arg(long, value_name = "DOMAIN")]
     domain: Option<String>,
     /// Maximum number of lessons
-    #[arg(long, value_name = "N", default_value_t = DEFAULT_LIST_LIMIT, value_parser = limit)]
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_LIST_LIMIT, value_parser = number(1..=MAX_LIST_LIMIT))]
     limit: usize,
     /// Number of lessons to skip
     #[arg(long, value_name = "N", default_value_t = 0)]
     offset: usize,
 }
 
-fn limit(text: &str) -> Result<usize, String> {
-    let within = |n: &usize| (1..=MAX_LIST_LIMIT).contains(n);
-    text.parse().ok().filter(within).ok_or_else(|| format!("expected a number from 1 to {MAX_LIST_LIMIT}"))
-}
-
 pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
     let ListArgs { bank, kind, domain, limit, offset } = args;
-    let answer = context.client()?.post("list", &ListRequest { bank, kind, domain, limit, offset }).await?;
-    context.show(&answer, text)?;
-    Ok(0)
+    context.post("list", &ListRequest { bank, kind, domain, limit, offset }, text).await
 }
 
 fn text(response: &ListResponse) -> String {
@@ -46,15 +39,10 @@ fn text(response: &ListResponse) -> String {
         return format!("no lessons on this page ({} in all)", response.total);
     }
     let row = |lesson: &LessonSummary| {
-        vec![
-            short_id(&lesson.id).to_owned(),
-            lesson.kind.to_string(),
-            lesson.state.as_str().to_owned(),
-            lesson.domain.clone(),
-            lesson.title.clone(),
-        ]
+        let (id, state) = (short_id(&lesson.id).to_owned(), lesson.state.as_str().to_owned());
+        vec![id, lesson.kind.to_string(), state, lesson.domain.clone(), lesson.title.clone()]
     };
-    let page = table(&response.lessons.iter().map(row).collect::<Vec<_>>());
+    let page = table(response.lessons.iter().map(row));
     let next = response.next.map_or_else(String::new, |next| format!("; the next page: --offset {next}"));
     format!("{page}\n{} of {} lessons{next}", response.lessons.len(), response.total)
 }

@@ -24,6 +24,7 @@ mod hook;
 mod import;
 mod induce;
 mod init;
+mod input;
 mod install;
 mod jobs;
 mod key;
@@ -54,7 +55,6 @@ mod token;
 mod ui;
 mod up;
 mod upload;
-mod withdraw;
 mod words;
 
 use std::{
@@ -66,6 +66,7 @@ use std::{
 };
 
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
@@ -181,7 +182,7 @@ enum Command {
     /// Mark a lesson as wrong
     Dispute(review::DisputeArgs),
     /// Retract a lesson
-    Withdraw(withdraw::WithdrawArgs),
+    Withdraw(rate::WithdrawArgs),
     /// Erase the text of a lesson from this node
     Forget(forget::ForgetArgs),
     /// Create, share, join and manage banks
@@ -258,10 +259,7 @@ struct Context {
 
 impl Context {
     fn data(&self) -> Answer<PathBuf> {
-        match &self.data {
-            Some(dir) => Ok(dir.clone()),
-            None => Ok(Home::default_dir()?),
-        }
+        Ok(self.data.clone().map_or_else(Home::default_dir, Ok)?)
     }
 
     /// The daemon to use instead of the home's, if any.
@@ -276,15 +274,41 @@ impl Context {
         }
     }
 
-    /// Prints a daemon response as raw JSON or as text.
-    fn show<T: DeserializeOwned>(&mut self, answer: &RawValue, text: impl FnOnce(&T) -> String) -> Answer<()> {
-        if self.out.is_json() {
-            self.out.json_text(answer.get());
-        } else {
-            let shown = text(&client::typed(answer)?);
-            self.out.text(&shown);
+    /// Whether a person is watching stderr.
+    fn shows_progress(&self) -> bool {
+        self.progress && !self.out.is_json()
+    }
+
+    /// A bar that clears itself when dropped.
+    fn progress_bar(&self, template: &str) -> Option<ProgressBar> {
+        let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
+        self.shows_progress().then(|| ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear))
+    }
+
+    /// Calls a `GET` route and [shows](Self::show) its response.
+    async fn get<T: DeserializeOwned>(&mut self, route: &str, text: impl FnOnce(&T) -> String) -> Answer<u8> {
+        let answer = self.client()?.get(route).await?;
+        self.show(&answer, text)
+    }
+
+    /// Calls a `POST` route and [shows](Self::show) its response.
+    async fn post<T: DeserializeOwned>(
+        &mut self,
+        route: &str,
+        request: &impl Serialize,
+        text: impl FnOnce(&T) -> String,
+    ) -> Answer<u8> {
+        let answer = self.client()?.post(route, request).await?;
+        self.show(&answer, text)
+    }
+
+    /// Prints a daemon's response as raw JSON or as text, and returns the exit code of success.
+    fn show<T: DeserializeOwned>(&mut self, answer: &RawValue, text: impl FnOnce(&T) -> String) -> Answer<u8> {
+        match self.out.is_json() {
+            true => self.out.json_text(answer.get()),
+            false => self.out.text(&text(&client::typed(answer)?)),
         }
-        Ok(())
+        Ok(0)
     }
 
     /// Like [`Self::show`], and prints the response's `warnings` to stderr.
@@ -292,24 +316,22 @@ impl Context {
         &mut self,
         answer: &RawValue,
         text: impl FnOnce(&T) -> String,
-    ) -> Answer<()> {
+    ) -> Answer<u8> {
         self.show(answer, text)?;
         let answer: serde_json::Value = client::typed(answer)?;
         for warning in answer["warnings"].as_array().into_iter().flatten().filter_map(|it| it.as_str()) {
             self.out.note(&format!("folklore: warning: {warning}"));
         }
-        Ok(())
+        Ok(0)
     }
 
-    /// Prints a locally computed result as JSON or as text.
-    fn show_own<T: Serialize>(&mut self, value: &T, text: impl FnOnce(&T) -> String) -> Answer<()> {
-        if self.out.is_json() {
-            self.out.json(value)
-        } else {
-            let shown = text(value);
-            self.out.text(&shown);
-            Ok(())
+    /// Like [`Self::show`], for a result that this process computed.
+    fn show_own<T: Serialize>(&mut self, value: &T, text: impl FnOnce(&T) -> String) -> Answer<u8> {
+        match self.out.is_json() {
+            true => self.out.json(value)?,
+            false => self.out.text(&text(value)),
         }
+        Ok(0)
     }
 }
 
@@ -363,7 +385,7 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Init(args) => wait(init::run(args, context)),
         Command::Install(args) => wait(install::install(args, context)),
         Command::Uninstall(target) => install::uninstall(&target, context),
-        Command::Status => wait(status::run(context)),
+        Command::Status => wait(context.get("status", status::text)),
         Command::Ui(args) => wait(ui::run(args, context)),
         Command::Stats(args) => wait(stats::run(args, context)),
         Command::Begin(args) => wait(begin::run(args, context)),
@@ -387,7 +409,7 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Show(args) => wait(show::run(args, context)),
         Command::List(args) => wait(list::run(args, context)),
         Command::Rate(args) => wait(rate::run(args, context)),
-        Command::Withdraw(args) => wait(withdraw::run(args, context)),
+        Command::Withdraw(args) => wait(rate::withdraw(args, context)),
         Command::Forget(args) => wait(forget::run(args, context)),
         Command::Bank(command) => wait(bank::run(command, context)),
         Command::Token(command) => wait(token::run(command, context)),
@@ -411,28 +433,13 @@ fn wait(verb: impl Future<Output = Answer<u8>>) -> Answer<u8> {
         .block_on(verb)
 }
 
-/// Reads all of `input`, at most `limit` bytes of text; `what` names it in errors.
-fn read_input(input: &mut dyn Read, limit: usize, what: &str) -> Answer<String> {
-    let mut bytes = Vec::new();
-    let bound = u64::try_from(limit).unwrap_or(u64::MAX).saturating_add(1);
-    input
-        .take(bound)
-        .read_to_end(&mut bytes)
-        .map_err(|error| ApiError::failed(format!("cannot read {what} from stdin: {error}")))?;
-    if bytes.len() > limit {
-        return Err(ApiError::bad_request(format!("{what} is longer than {limit} bytes, the limit: make it shorter")));
-    }
-    String::from_utf8(bytes).map_err(|_| ApiError::bad_request(format!("{what} on stdin is not UTF-8 text")))
-}
-
 /// One line on stderr, and with `--json` the error as JSON on stdout.
 fn report(error: &ApiError, context: &mut Context) -> u8 {
     if context.out.is_json() {
         // Errors always serialise, and `Output::finish` reports write failures.
         let _ = context.out.json(&ErrorBody { error: error.clone() });
     }
-    let line = error.message.split_whitespace().collect::<Vec<_>>().join(" ");
-    context.out.note(&format!("folklore: {line}"));
+    context.out.note(&format!("folklore: {}", words::one_line(&error.message)));
     error.code.exit_code()
 }
 
@@ -450,8 +457,7 @@ fn usage(error: &clap::Error, args: &[OsString], context: &mut Context) -> u8 {
     if args.iter().any(|arg| arg == "--json") {
         // clap lists missing arguments between the first line and the usage.
         let said = text.split("\n\nUsage:").next().unwrap_or_default().trim_start_matches("error: ");
-        let message = said.split_whitespace().collect::<Vec<_>>().join(" ");
-        let _ = context.out.json(&ErrorBody { error: ApiError::bad_request(message) });
+        let _ = context.out.json(&ErrorBody { error: ApiError::bad_request(words::one_line(said)) });
     }
     context.out.note(text.trim_end());
     EXIT_USAGE

@@ -71,29 +71,17 @@ impl Output {
 
 /// Escapes control, invisible and bidirectional formatting characters.
 pub(super) fn clean(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for c in text.chars() {
-        if is_hidden(c) && !matches!(c, '\n' | '\t') {
-            shown.extend(c.escape_unicode());
-        } else {
-            shown.push(c);
-        }
-    }
-    shown
+    escape(text, |c| if matches!(c, '\n' | '\t') { c.into() } else { c.escape_unicode().collect() })
 }
 
 /// Like [`clean`], with JSON escapes. These characters occur only in strings, so the value is unchanged.
 fn escape_json(json: &str) -> String {
-    let mut shown = String::with_capacity(json.len());
-    for c in json.chars() {
-        if is_hidden(c) {
-            for unit in c.encode_utf16(&mut [0; 2]) {
-                shown.push_str(&format!("\\u{unit:04x}"));
-            }
-        } else {
-            shown.push(c);
-        }
-    }
+    escape(json, |c| c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")).collect())
+}
+
+fn escape(text: &str, escaped: fn(char) -> String) -> String {
+    let mut shown = String::with_capacity(text.len());
+    text.chars().for_each(|c| if is_hidden(c) { shown.push_str(&escaped(c)) } else { shown.push(c) });
     shown
 }
 

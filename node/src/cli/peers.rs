@@ -24,29 +24,22 @@ enum PeersCommand {
 }
 
 pub(super) async fn run(args: PeersArgs, context: &mut Context) -> Answer<u8> {
-    let client = context.client()?;
-    match args.command {
-        None => context.show(&client.get("peers").await?, text)?,
-        Some(PeersCommand::Drop { peer }) => {
-            let answer = client.post("peers/drop", &DropPeer { peer }).await?;
-            context.show(&answer, |dropped: &DropPeer| format!("dropped {}", dropped.peer))?;
-        }
-    }
-    Ok(0)
+    let Some(PeersCommand::Drop { peer }) = args.command else { return context.get("peers", text).await };
+    context.post("peers/drop", &DropPeer { peer }, |dropped: &DropPeer| format!("dropped {}", dropped.peer)).await
 }
 
 fn text(response: &PeersResponse) -> String {
     if response.peers.is_empty() && response.dialing.is_empty() {
         return "no peers: 'folklore bank invite' at another node prints a ticket to join".to_owned();
     }
-    listing(&response.peers, &response.dialing, "")
+    listing(&response.peers, &response.dialing)
 }
 
 /// One row per peer, then one line per pending dial. Also used by `status`.
-pub(super) fn listing(peers: &[PeerInfo], dialing: &[DialInfo], margin: &str) -> String {
+pub(super) fn listing(peers: &[PeerInfo], dialing: &[DialInfo]) -> String {
     let row = |peer: &PeerInfo| {
         vec![
-            format!("{margin}{}", peer.id),
+            peer.id.clone(),
             state(peer),
             format!("last sync {}", when(peer.last_sync)),
             complete(peer),
@@ -54,20 +47,13 @@ pub(super) fn listing(peers: &[PeerInfo], dialing: &[DialInfo], margin: &str) ->
             peer.addresses.join(" "),
         ]
     };
-    let mut lines = Vec::new();
-    if !peers.is_empty() {
-        lines.push(table(&peers.iter().map(row).collect::<Vec<_>>()));
-    }
+    let mut lines = Vec::from_iter((!peers.is_empty()).then(|| table(peers.iter().map(row))));
     for peer in peers.iter().filter(|p| !p.connected && (p.failed_attempts > 0 || p.last_error.is_some())) {
-        lines.push(format!(
-            "{margin}{}: {}",
-            peer.id,
-            attempts(peer.failed_attempts, peer.next_attempt, &peer.last_error)
-        ));
+        lines.push(format!("{}: {}", peer.id, attempts(peer.failed_attempts, peer.next_attempt, &peer.last_error)));
     }
     for dial in dialing {
         let tried = attempts(dial.failed_attempts, dial.next_attempt, &dial.last_error);
-        lines.push(format!("{margin}no response yet from {}: {tried}", dial.address));
+        lines.push(format!("no response yet from {}: {tried}", dial.address));
     }
     lines.join("\n")
 }

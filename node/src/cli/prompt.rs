@@ -8,7 +8,7 @@ use crate::{
 };
 
 pub(super) fn is_interactive(context: &Context) -> bool {
-    context.progress && !context.out.is_json() && io::stdin().is_terminal()
+    context.shows_progress() && io::stdin().is_terminal()
 }
 
 /// Asks a question whose default answer is no.

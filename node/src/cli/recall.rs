@@ -1,15 +1,13 @@
 //! `folklore recall`: find lessons for a task or an error.
 
-use std::{ffi::OsString, io::Read, time::Duration};
+use std::{ffi::OsString, time::Duration};
 
-use clap::{
-    Args, ValueEnum,
-    builder::{PossibleValuesParser, TypedValueParser},
-};
+use clap::{Args, ValueEnum};
 use folklore_protocol::lesson::LessonKind;
 
 use super::{
     Context,
+    input::{kinds, number, read_bytes, scopes},
     words::{count, fields, indent, len, standing},
 };
 use crate::{
@@ -33,11 +31,11 @@ pub(super) struct RecallArgs {
     #[arg(required = true, value_name = "TASK")]
     task: Vec<String>,
     /// Maximum number of lessons
-    #[arg(short, value_name = "N", default_value_t = DEFAULT_K, value_parser = k)]
+    #[arg(short, value_name = "N", default_value_t = DEFAULT_K, value_parser = number(1..=MAX_K))]
     k: usize,
     /// Search this node only, or also its connected peers [default: local, and the holders of query-only banks]
-    #[arg(long, value_enum)]
-    scope: Option<ScopeArg>,
+    #[arg(long, value_parser = scopes())]
+    scope: Option<Scope>,
     /// Minimum score, 0 to 1, in addition to the relevance threshold. 0 disables that threshold, for listings and
     /// evaluations
     #[arg(long, value_name = "X", value_parser = score)]
@@ -81,35 +79,11 @@ pub(super) struct RecallArgs {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum ScopeArg {
-    Local,
-    Network,
-}
-
-impl From<ScopeArg> for Scope {
-    fn from(scope: ScopeArg) -> Self {
-        match scope {
-            ScopeArg::Local => Self::Local,
-            ScopeArg::Network => Self::Network,
-        }
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Format {
     Text,
     Prompt,
     Json,
     Compact,
-}
-
-/// Parses a lesson kind and lists the possible values in `--help`.
-pub(super) fn kinds() -> impl TypedValueParser<Value = LessonKind> {
-    PossibleValuesParser::new(LessonKind::ALL.map(LessonKind::as_str)).try_map(|word| word.parse::<LessonKind>())
-}
-
-fn k(text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|k| (1..=MAX_K).contains(k)).ok_or_else(|| format!("expected a number from 1 to {MAX_K}"))
 }
 
 fn budget(text: &str) -> Result<usize, String> {
@@ -184,8 +158,7 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         context.out.note("folklore: no peer was asked: none is connected ('folklore peers' tells why)");
     }
     if context.out.is_json() || format == Format::Text {
-        context.show(&answer, text)?;
-        return Ok(0);
+        return context.show(&answer, text);
     }
     let response: DetailedRecall = client::typed(&answer)?;
     if response.hits.is_empty() {
@@ -218,41 +191,35 @@ fn compact_block(hits: &[Hit], budget: usize, context: &mut Context) -> Option<S
     Some(block.text)
 }
 
-/// Reads the query from stdin. Tool output need not be valid UTF-8.
-fn read_query(input: &mut dyn Read) -> Answer<String> {
-    let (mut bytes, limit) = (Vec::new(), MAX_RECALL_QUERY_BYTES);
-    let read = input.take(limit as u64 + 1).read_to_end(&mut bytes);
-    if read.map_err(|error| ApiError::failed(format!("cannot read the task from stdin: {error}")))? > limit {
-        return Err(ApiError::bad_request(format!("the task is longer than {limit} bytes, the limit: shorten it")));
-    }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
 fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {
     let words = args.task.join(" ");
-    let task = if words == "-" { read_query(&mut *context.input)? } else { words };
+    let task = match words.as_str() {
+        // Tool output need not be valid UTF-8.
+        "-" => {
+            String::from_utf8_lossy(&read_bytes(&mut context.input, MAX_RECALL_QUERY_BYTES, "the task")?).into_owned()
+        }
+        _ => words,
+    };
     if task.trim().is_empty() {
         return Err(ApiError::bad_request("the task is empty: describe a task or pass an error message"));
     }
-    let scope = args.scope.map_or(Scope::Local, Into::into);
+    let (diverse, attempts) = match args.diverse {
+        Some(Diverse::Share(share)) => (Some(share), None),
+        Some(Diverse::Attempts(attempts)) => (None, Some(attempts)),
+        None => (None, None),
+    };
     let asked = task.trim().to_owned();
     let excluded = |text: String| if text.is_empty() { asked.clone() } else { text };
     Ok(RecallRequest {
         exclude_tasks: args.exclude_task.into_iter().map(excluded).collect(),
-        diverse: match args.diverse {
-            Some(Diverse::Share(share)) => Some(share),
-            _ => None,
-        },
-        attempts: match args.diverse {
-            Some(Diverse::Attempts(attempts)) => Some(attempts),
-            _ => None,
-        },
+        diverse,
+        attempts,
         explain: args.explain,
         step: args.step,
         run: args.run,
         task: asked.clone(),
         k: args.k,
-        scope,
+        scope: args.scope.unwrap_or_default(),
         min_score: args.min_score,
         bank: args.bank,
         kinds: args.kind,
@@ -340,26 +307,14 @@ fn hit_text(number: usize, detailed: &DetailedHit) -> String {
 fn explanation(score: f32, lexical: f32, explain: &HitExplanation) -> String {
     let cosine = |x: Option<f32>| x.map_or_else(|| "none".to_owned(), |x| format!("{x:.3}"));
     let gate = &explain.gate;
+    let (task, text, both) = (explain.task_bm25, explain.text_bm25, explain.bm25);
+    let (verdict, covered) = (if gate.passes { "passed" } else { "held back" }, 100.0 * gate.coverage);
+    let reached = format!("reached {:.3} of {:.3}", gate.reached, gate.bar);
     fields(&[
         ("score", &format!("{score:.3} = {:.3} × {:.2} for its standing", explain.fused, explain.standing_factor)),
         ("cosine", &format!("task {}, text {}", cosine(explain.task_cosine), cosine(explain.text_cosine))),
-        (
-            "BM25",
-            &format!(
-                "task {:.2}, text {:.2}, both {:.2}: {lexical:.3} of the best",
-                explain.task_bm25, explain.text_bm25, explain.bm25
-            ),
-        ),
-        (
-            "gate",
-            &format!(
-                "{}: reached {:.3} of {:.3}, {:.0} % of the query covered",
-                if gate.passes { "passed" } else { "held back" },
-                gate.reached,
-                gate.bar,
-                100.0 * gate.coverage
-            ),
-        ),
+        ("BM25", &format!("task {task:.2}, text {text:.2}, both {both:.2}: {lexical:.3} of the best")),
+        ("gate", &format!("{verdict}: {reached}, {covered:.0} % of the query covered")),
     ])
 }
 

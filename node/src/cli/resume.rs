@@ -4,9 +4,12 @@ use clap::Args;
 
 use super::{
     Context, recall,
-    words::{count, indent, len},
+    words::{count, indent, len, one_line},
 };
 use crate::api::{Answer, DEFAULT_K, ResumeRequest, ResumeResponse, StepView};
+
+const UNCERTAIN_ADVICE: &str = "uncertain steps may have taken effect: check before repeating one, and list its \
+                                number in \"settles\" of the step that checks";
 
 #[derive(Debug, Args)]
 pub(super) struct ResumeArgs {
@@ -23,61 +26,39 @@ pub(super) struct ResumeArgs {
 
 pub(super) async fn run(args: ResumeArgs, context: &mut Context) -> Answer<u8> {
     let request = ResumeRequest { run: args.run, task: args.task, k: args.k };
-    let answer = context.client()?.post("resume", &request).await?;
-    context.show(&answer, shown)?;
-    Ok(0)
+    context.post("resume", &request, shown).await
 }
 
 fn shown(run: &ResumeResponse) -> String {
-    let mut text = format!("{}\ntask   {}\nstate  {}\nnext   {}", run.run, one_line(&run.task), run.state, run.next);
+    let mut lines =
+        vec![format!("{}\ntask   {}\nstate  {}\nnext   {}", run.run, one_line(&run.task), run.state, run.next)];
     if let Some(branch) = &run.branch {
-        text.push_str(&format!("\nbranch of a run of {}, taken over after step {}", branch.from, branch.steps));
+        lines.push(format!("branch of a run of {}, taken over after step {}", branch.from, branch.steps));
     }
     if let Some(after) = run.lost_after {
-        text.push_str(&format!("\nstep {} was lost to disk corruption; later steps:", after.saturating_add(1)));
+        lines.push(format!("step {} was lost to disk corruption; later steps:", after.saturating_add(1)));
     }
-    for step in &run.beyond {
-        text.push_str(&format!("\nstep {}, before the loss\n{}", step.n, texts(step)));
-    }
-    for step in &run.steps {
-        text.push_str(&format!("\nstep {}\n{}", step.n, texts(step)));
-    }
+    lines.extend(run.beyond.iter().map(|step| format!("step {}, before the loss\n{}", step.n, texts(step))));
+    lines.extend(run.steps.iter().map(|step| format!("step {}\n{}", step.n, texts(step))));
     for mark in &run.uncertain {
-        text.push_str(&format!("\nuncertain: step {} was started at {}\n{}", mark.n, mark.at, texts(mark)));
+        lines.push(format!("uncertain: step {} was started at {}\n{}", mark.n, mark.at, texts(mark)));
     }
-    if !run.uncertain.is_empty() {
-        text.push_str(
-            "\nuncertain steps may have taken effect: check before repeating one, and list its number in \
-             \"settles\" of the step that checks",
-        );
-    }
+    lines.extend((!run.uncertain.is_empty()).then(|| UNCERTAIN_ADVICE.to_owned()));
     if !run.lessons.is_empty() {
-        text.push_str(&format!("\n{}\n", count(len(&run.lessons), "lesson")));
-        text.push_str(&recall::hits(&run.lessons));
+        lines.extend([count(len(&run.lessons), "lesson"), recall::hits(&run.lessons)]);
     }
     if !run.given.is_empty() {
-        text.push_str(&format!("\n{} more that the run was given before", count(len(&run.given), "lesson")));
-        for lesson in &run.given {
-            text.push_str(&format!(
-                "\n{}  {}\n{}",
-                lesson.id,
-                lesson.fields.title,
-                indent(&lesson.fields.content, "    ")
-            ));
-        }
+        lines.push(format!("{} more that the run was given before", count(len(&run.given), "lesson")));
     }
-    if let Some(note) = &run.note {
-        text.push_str(&format!("\n\n{note}"));
+    for lesson in &run.given {
+        lines.push(format!("{}  {}\n{}", lesson.id, lesson.fields.title, indent(&lesson.fields.content, "    ")));
     }
-    text
+    lines.extend(run.note.iter().map(|note| format!("\n{note}")));
+    lines.join("\n")
 }
 
 fn texts(step: &StepView) -> String {
     let parts = [("think", &step.think), ("action", &step.action), ("observation", &step.observation)];
     let part = |(name, text): (&str, &String)| format!("  {name}\n{}", indent(text, "    "));
     parts.into_iter().filter(|(_, text)| !text.is_empty()).map(part).collect::<Vec<_>>().join("\n")
-}
-
-fn one_line(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

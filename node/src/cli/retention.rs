@@ -78,6 +78,5 @@ pub(super) async fn run(args: RetentionArgs, context: &mut Context) -> Answer<u8
             (if is_change && !args.dry_run { "erased" } else { "over limit" }, &count(report.expired, "run")),
             ("warning", &report.left.join("\n")),
         ])
-    })?;
-    Ok(0)
+    })
 }

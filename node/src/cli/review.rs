@@ -55,28 +55,23 @@ pub(super) struct DisputeArgs {
 }
 
 pub(super) async fn run(ReviewArgs { bank, all, limit, offset }: ReviewArgs, context: &mut Context) -> Answer<u8> {
-    let answer =
-        context.client()?.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }).await?;
-    context.show(&answer, queue).map(|()| 0)
+    context.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }, queue).await
 }
 
 pub(super) async fn approve(ApproveArgs { id, revoke }: ApproveArgs, context: &mut Context) -> Answer<u8> {
     let Some(id) = id else {
         return run(ReviewArgs { bank: None, all: true, limit: Some(MAX_LIST_LIMIT), offset: 0 }, context).await;
     };
-    let answer = context.client()?.post("hook/approve", &ApproveRequest { id, revoke }).await?;
-    context.show(&answer, |it: &HeldLesson| quoted(it.approved, &it.id, &it.reason, &it.text)).map(|()| 0)
+    let text = |it: &HeldLesson| quoted(it.approved, &it.id, &it.reason, &it.text);
+    context.post("hook/approve", &ApproveRequest { id, revoke }, text).await
 }
 
 pub(super) async fn endorse(LessonArgs { id, bank }: LessonArgs, context: &mut Context) -> Answer<u8> {
-    let answer = context.client()?.post("endorse", &EndorseRequest { id, bank }).await?;
-    context.show(&answer, rate::text).map(|()| 0)
+    context.post("endorse", &EndorseRequest { id, bank }, rate::text).await
 }
 
 pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context: &mut Context) -> Answer<u8> {
-    let answer =
-        context.client()?.post("dispute", &DisputeRequest { id: lesson.id, reason, bank: lesson.bank }).await?;
-    context.show(&answer, rate::text).map(|()| 0)
+    context.post("dispute", &DisputeRequest { id: lesson.id, reason, bank: lesson.bank }, rate::text).await
 }
 
 fn queue(queue: &ReviewQueue) -> String {

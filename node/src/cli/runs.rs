@@ -35,10 +35,10 @@ pub(super) async fn run(args: RunsArgs, context: &mut Context) -> Answer<u8> {
     match args.command {
         Some(RunsCommand::Drop { run }) => {
             let answer = context.client()?.post_long("runs/drop", &DropRunRequest { run }, ERASE_TIMEOUT).await?;
-            context.show(&answer, dropped).map(|()| 0)
+            context.show(&answer, dropped)
         }
         Some(RunsCommand::Retention(args)) => retention::run(args, context).await,
-        None => list(args.all, context).await,
+        None => context.post("runs", &RunsRequest { all: args.all }, list).await,
     }
 }
 
@@ -54,15 +54,8 @@ fn dropped(DroppedRun { run, lessons, left }: &DroppedRun) -> String {
     lines.join("\n")
 }
 
-async fn list(all: bool, context: &mut Context) -> Answer<u8> {
-    let answer = context.client()?.post("runs", &RunsRequest { all }).await?;
-    context.show(&answer, |answer: &RunsResponse| {
-        if answer.runs.is_empty() {
-            return "no run is under way".to_owned();
-        }
-        table(&answer.runs.iter().map(row).collect::<Vec<_>>())
-    })?;
-    Ok(0)
+fn list(RunsResponse { runs, .. }: &RunsResponse) -> String {
+    if runs.is_empty() { "no run is under way".to_owned() } else { table(runs.iter().map(row)) }
 }
 
 fn row(run: &RunSummary) -> Vec<String> {

@@ -4,6 +4,7 @@ use clap::Args;
 
 use super::{
     Context,
+    input::number,
     words::{count, fields, indent, short_node, standing, table},
 };
 use crate::api::{
@@ -16,7 +17,7 @@ pub(super) struct ShowArgs {
     /// Lesson id or prefix
     id: String,
     /// Maximum number of claims
-    #[arg(long, value_name = "N", default_value_t = DEFAULT_CLAIMS_LIMIT, value_parser = limit)]
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_CLAIMS_LIMIT, value_parser = number(0..=MAX_CLAIMS_LIMIT))]
     limit: usize,
     /// Number of claims to skip
     #[arg(long, value_name = "N", default_value_t = 0)]
@@ -29,18 +30,11 @@ pub(super) struct ShowArgs {
     bank: Option<String>,
 }
 
-fn limit(text: &str) -> Result<usize, String> {
-    let limit = text.parse().ok().filter(|n| *n <= MAX_CLAIMS_LIMIT);
-    limit.ok_or_else(|| format!("expected a number from 0 to {MAX_CLAIMS_LIMIT}"))
-}
-
 pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let ShowArgs { id, limit, offset, why, bank } = args;
     let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
-    let answer = context.client()?.post("show", &request).await?;
-    context
-        .show(&answer, |it: &DetailedShow| text(&it.shown) + &it.why.as_ref().map(explanation).unwrap_or_default())?;
-    Ok(0)
+    let shown = |it: &DetailedShow| text(&it.shown) + &it.why.as_ref().map(explanation).unwrap_or_default();
+    context.post("show", &request, shown).await
 }
 
 fn text(response: &ShowResponse) -> String {
@@ -76,7 +70,7 @@ fn explanation(why: &TrustExplanation) -> String {
         let ignored = vote.ignored.as_ref().map(|reason| format!("ignored: {reason}")).unwrap_or_default();
         vec![vote.vote.clone(), short_node(&vote.node), vote.voice.clone(), ignored]
     };
-    let mut votes = table(&why.votes.iter().map(row).collect::<Vec<_>>());
+    let mut votes = table(why.votes.iter().map(row));
     if why.total_votes > why.votes.len() {
         votes += &format!("\n{} more: raise --limit", why.total_votes - why.votes.len());
     }
@@ -89,24 +83,13 @@ fn explanation(why: &TrustExplanation) -> String {
 fn claim_text(claim: &ClaimView) -> String {
     let mut lines = vec![format!("  {}  {}  {} #{}", claim.at, claim.claim, claim.author, claim.seq)];
     if let Some(evidence) = &claim.evidence {
-        let mut parts = Vec::new();
         // A directly taught lesson has no run.
-        if evidence.attempts > 0 {
-            parts.push(format!("{} of {}", evidence.outcome, count(u64::from(evidence.attempts), "run")));
-        }
-        for (word, name) in
-            [("by", &evidence.agent), ("judged by", &evidence.judged_by), ("drawn by", &evidence.induced_by)]
-        {
-            if !name.is_empty() {
-                parts.push(format!("{word} {name}"));
-            }
-        }
-        if !parts.is_empty() {
-            lines.push(indent(&parts.join(", "), "      "));
-        }
+        let runs = (evidence.attempts > 0).then(|| count(evidence.attempts.into(), "run"));
+        let mut parts = Vec::from_iter(runs.map(|runs| format!("{} of {runs}", evidence.outcome)));
+        let names = [("by", &evidence.agent), ("judged by", &evidence.judged_by), ("drawn by", &evidence.induced_by)];
+        parts.extend(names.iter().filter(|(_, name)| !name.is_empty()).map(|(role, name)| format!("{role} {name}")));
+        lines.extend((!parts.is_empty()).then(|| indent(&parts.join(", "), "      ")));
     }
-    if let Some(reason) = &claim.reason {
-        lines.push(indent(reason, "      "));
-    }
+    lines.extend(claim.reason.iter().map(|reason| indent(reason, "      ")));
     lines.join("\n")
 }

@@ -19,9 +19,7 @@ pub(super) struct StatsArgs {
 }
 
 pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
-    let answer = context.client()?.post("stats", &StatsRequest { bank: args.bank, days: Some(args.days) }).await?;
-    context.show(&answer, text)?;
-    Ok(0)
+    context.post("stats", &StatsRequest { bank: args.bank, days: Some(args.days) }, text).await
 }
 
 fn text(stats: &Stats) -> String {
@@ -34,12 +32,12 @@ fn text(stats: &Stats) -> String {
     let active = stats.days.iter().filter(|day| day.counts != UsageCounts::default());
     rows.extend(active.map(|day| row(&day.date, day.counts)));
     rows.push(row(&format!("total, {period}"), stats.totals));
-    let mut sections = vec![table(&rows)];
+    let mut sections = vec![table(rows)];
     for (word, has_fix) in [("without", false), ("with", true)] {
         let errors = stats.top_errors.iter().filter(|error| error.fix.is_some() == has_fix);
         let rows: Vec<_> = errors.flat_map(error_rows).collect();
         if !rows.is_empty() {
-            sections.push(format!("most repeated errors {word} a known fix:\n{}", indent(&table(&rows), "  ")));
+            sections.push(format!("most repeated errors {word} a known fix:\n{}", indent(&table(rows), "  ")));
         }
     }
     sections.join("\n\n")

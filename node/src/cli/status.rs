@@ -1,18 +1,12 @@
 //! `folklore status`: print the node's identity, banks, peers and health.
 
 use super::{
-    Context, peers,
-    words::{bytes, count, fields, short_hash, short_node, table},
+    bank, peers,
+    words::{bytes, count, fields, indent, short_node, table, with_lines},
 };
-use crate::api::{Answer, BankInfo, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo};
+use crate::api::{EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo};
 
-pub(super) async fn run(context: &mut Context) -> Answer<u8> {
-    let answer = context.client()?.get("status").await?;
-    context.show(&answer, text)?;
-    Ok(0)
-}
-
-fn text(StatusResponse { status: s, commit }: &StatusResponse) -> String {
+pub(super) fn text(StatusResponse { status: s, commit }: &StatusResponse) -> String {
     let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
     let listening = if s.listening.is_empty() { "nowhere".to_owned() } else { s.listening.join("\n") };
     let about = fields(&[
@@ -35,22 +29,11 @@ fn text(StatusResponse { status: s, commit }: &StatusResponse) -> String {
         ("database", &storage(&s.storage)),
         ("recovery", &s.recovery.as_ref().map(|lines| lines.join("\n")).unwrap_or_default()),
     ]);
-    let bank = |bank: &BankInfo| {
-        vec![
-            format!("  {}", bank.name),
-            count(bank.records, "record"),
-            count(bank.lessons, "lesson"),
-            format!("held {}", short_hash(&bank.held_root)),
-            if bank.owner == s.node { "own".to_owned() } else { format!("of {}", short_node(&bank.owner)) },
-            if bank.default { "default" } else { "" }.to_owned(),
-            if bank.public { "public" } else { "" }.to_owned(),
-            bank.id.clone(),
-        ]
-    };
-    let banks = section("banks", &s.banks.iter().map(bank).collect::<Vec<_>>());
-    let peers = peers::listing(&s.peers, &s.network.dialing, "  ");
-    let peers = if peers.is_empty() { section("peers", &[]) } else { format!("peers\n{peers}") };
-    format!("{about}\n{banks}\n{peers}")
+    let owner = |id: &str| if id == s.node { "own".to_owned() } else { format!("of {}", short_node(id)) };
+    let banks = table(s.banks.iter().map(|it| bank::row(it, false, owner(&it.owner))));
+    let section = |rows: &str| indent(if rows.is_empty() { "none" } else { rows }, "  ");
+    let peers = peers::listing(&s.peers, &s.network.dialing);
+    format!("{about}\nbanks\n{}\npeers\n{}", section(&banks), section(&peers))
 }
 
 /// Formats the status of the embedding service.
@@ -92,9 +75,7 @@ fn reachable(network: &NetworkInfo) -> String {
         true => String::new(),
         false => format!("; through {}", network.relays.iter().map(|r| short_node(r)).collect::<Vec<_>>().join(" ")),
     };
-    let mut lines = vec![format!("{nat}{through}")];
-    lines.extend(network.external.iter().cloned());
-    lines.join("\n")
+    with_lines(format!("{nat}{through}"), network.external.iter().cloned())
 }
 
 fn relaying(reservations: u64, circuits: u64) -> String {
@@ -126,8 +107,4 @@ fn storage(s: &StorageInfo) -> String {
     lines.extend(s.unreadable.iter().map(|value| format!("cannot be read: {value}")));
     lines.extend(s.verifying.map(|v| format!("verifying: {} of {}", v.done, v.total)));
     lines.join("\n")
-}
-
-fn section(name: &str, rows: &[Vec<String>]) -> String {
-    if rows.is_empty() { format!("{name}\n  none") } else { format!("{name}\n{}", table(rows)) }
 }

@@ -4,8 +4,9 @@ use clap::Args;
 use serde_json::{Map, Value};
 
 use super::{
-    Context, read_input,
-    words::{removed, short_hash},
+    Context,
+    input::read_text,
+    words::{removed, short_hash, with_lines},
 };
 use crate::{
     api::{Answer, ApiError, StepResponse, json},
@@ -22,7 +23,7 @@ pub(super) struct StepArgs {
 
 pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
-    let text = read_input(&mut *context.input, MAX_STEP_BODY_BYTES - args.run.len().min(1024), "the step")?;
+    let text = read_text(&mut context.input, MAX_STEP_BODY_BYTES - args.run.len().min(1024), "the step")?;
     let wrong = |why: String| ApiError::bad_request(format!("expected a step as a JSON object on stdin: {why}"));
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
@@ -31,8 +32,7 @@ pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
     let mut step: Map<String, Value> = json::read(text.as_bytes()).map_err(|error| wrong(error.to_string()))?;
     step.insert("run".into(), Value::String(args.run));
     let answer = client.post("step", &step).await?;
-    context.show(&answer, shown)?;
-    Ok(0)
+    context.show(&answer, shown)
 }
 
 fn shown(done: &StepResponse) -> String {
@@ -42,9 +42,5 @@ fn shown(done: &StepResponse) -> String {
         (false, true) => format!("step {n} is recorded already"),
         (false, false) => format!("recorded step {n}"),
     };
-    let mut text = format!("{said}; next {}, state {}", done.next, short_hash(&done.state));
-    for line in removed(&done.redacted) {
-        text.push_str(&format!("\n{line}"));
-    }
-    text
+    with_lines(format!("{said}; next {}, state {}", done.next, short_hash(&done.state)), removed(&done.redacted))
 }

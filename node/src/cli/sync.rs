@@ -54,7 +54,7 @@ fn text(response: &SyncResponse) -> String {
         let moved = format!("{} received, {} sent", count(peer.received, "record"), count(peer.sent, "record"));
         vec![peer.id.clone(), state.to_owned(), moved]
     };
-    let rows = table(&response.peers.iter().map(row).collect::<Vec<_>>());
+    let rows = table(response.peers.iter().map(row));
     if response.missing.is_empty() {
         rows
     } else {

@@ -5,8 +5,9 @@ use folklore_store::run::clean;
 use serde_json::{Map, Value};
 
 use super::{
-    Context, read_input,
-    words::{in_bank, len, removed, replaced},
+    Context,
+    input::read_text,
+    words::{in_bank, len, removed, replaced, with_lines},
 };
 use crate::{
     api::{Answer, ApiError, BankLabel, LessonState, SupersedeEffect, SupersedeResponse, json},
@@ -41,12 +42,11 @@ pub(super) struct TeachArgs {
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let text = match args.text.is_empty() {
-        true => read_input(&mut *context.input, MAX_TEACH_BYTES, "the lesson")?,
+        true => read_text(&mut context.input, MAX_TEACH_BYTES, "the lesson")?,
         false => args.text.join(" "),
     };
     let answer = client.post("teach", &request(&text, args)?).await?;
-    context.show(&answer, shown)?;
-    Ok(0)
+    context.show(&answer, shown)
 }
 
 /// Builds the request. The daemon validates the fields, because it may be newer than this client.
@@ -96,9 +96,7 @@ fn shown(SupersedeResponse { taught: response, superseded, bank, bank_name, warn
         }
         Some(LessonState::Trusted | LessonState::Unproven | LessonState::Disputed) | None => None,
     };
-    if let Some(line) = hidden {
-        text.push_str(&format!("\n  {line}"));
-    }
+    text.extend(hidden.map(|line| format!("\n  {line}")));
     text.extend(warning.iter().map(|warning| format!("\n  warning: {warning}")));
     if let Some(old) = superseded {
         let effect = match old.effect {
@@ -108,11 +106,6 @@ fn shown(SupersedeResponse { taught: response, superseded, bank, bank_name, warn
         };
         text.push_str(&format!("\n  the old lesson {} {effect}", old.id));
     }
-    for line in replaced(&response.replaced, len(&response.replaced)) {
-        text.push_str(&format!("\n{line}"));
-    }
-    for line in removed(&response.redacted) {
-        text.push_str(&format!("\n{line}"));
-    }
-    text
+    let merged = replaced(&response.replaced, len(&response.replaced));
+    with_lines(text, merged.into_iter().chain(removed(&response.redacted)))
 }

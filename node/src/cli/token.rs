@@ -28,20 +28,18 @@ pub(super) enum TokenCommand {
 }
 
 pub(super) async fn run(command: TokenCommand, context: &mut Context) -> Answer<u8> {
-    let client = context.client()?;
     match command {
         TokenCommand::Create { name, scope, bank } => {
-            let answer = client.post("token/create", &TokenCreateRequest { name, scope, bank }).await?;
             // Nothing but the token, so that it can go straight into a variable.
-            context.show(&answer, |created: &CreatedToken| created.token.clone())?;
+            let text = |created: &CreatedToken| created.token.clone();
+            context.post("token/create", &TokenCreateRequest { name, scope, bank }, text).await
         }
-        TokenCommand::List => context.show(&client.get("tokens").await?, list)?,
+        TokenCommand::List => context.get("tokens", list).await,
         TokenCommand::Revoke { name } => {
-            let answer = client.post("token/revoke", &TokenRevokeRequest { name }).await?;
-            context.show(&answer, |token: &TokenInfo| format!("revoked token {}", token.name))?;
+            let text = |token: &TokenInfo| format!("revoked token {}", token.name);
+            context.post("token/revoke", &TokenRevokeRequest { name }, text).await
         }
     }
-    Ok(0)
 }
 
 fn list(response: &TokenList) -> String {
@@ -52,5 +50,5 @@ fn list(response: &TokenList) -> String {
         let bank = token.bank.as_ref().map_or_else(|| "all banks".into(), |name| format!("bank {name}"));
         vec![token.name.clone(), token.scope.as_str().into(), bank, format!("created {}", token.created)]
     };
-    table(&response.tokens.iter().map(row).collect::<Vec<_>>())
+    table(response.tokens.iter().map(row))
 }

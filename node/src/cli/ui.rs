@@ -10,7 +10,7 @@ use clap::Args;
 use reqwest::Url;
 use serde::Serialize;
 
-use super::{Context, words::seconds};
+use super::{Context, input::seconds};
 use crate::{
     api::{Answer, LoginLink, LoginLinkRequest, TimeMs},
     client,

@@ -1,7 +1,5 @@
 //! Formatting helpers for text output.
 
-use std::num::NonZeroU64;
-
 use crate::api::{BankLabel, Redacted, Replaced, Standing, TimeMs};
 
 /// Characters of a lesson id in a list: 7 are the same for all, 13 remain to tell a million apart.
@@ -28,14 +26,6 @@ pub(super) fn replaced(list: &[Replaced], all: u64) -> Vec<String> {
 /// Lists redactions, one line per rule.
 pub(super) fn removed(list: &[Redacted]) -> impl Iterator<Item = String> {
     list.iter().map(|one| format!("removed a secret: {} ({})", one.rule, count(one.count, "place")))
-}
-
-/// Parses a duration such as `30m`.
-pub(super) fn seconds(text: &str) -> Result<NonZeroU64, &'static str> {
-    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
-    let parse =
-        |(unit, factor)| NonZeroU64::new(text.strip_suffix::<char>(unit)?.parse::<u64>().ok()?.checked_mul(factor)?);
-    units.into_iter().find_map(parse).ok_or("expected a positive number followed by s, m, h, d or w")
 }
 
 /// `1 run`, `2 runs`.
@@ -98,6 +88,16 @@ pub(super) fn standing(s: &Standing) -> String {
     )
 }
 
+/// Collapses white space.
+pub(super) fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Appends each of `lines` to `text`, on a line of its own.
+pub(super) fn with_lines(text: String, lines: impl IntoIterator<Item = String>) -> String {
+    lines.into_iter().fold(text, |text, line| text + "\n" + &line)
+}
+
 /// Prefixes every line of `text`.
 pub(super) fn indent(text: &str, prefix: &str) -> String {
     text.lines().map(|line| format!("{prefix}{line}").trim_end().to_owned()).collect::<Vec<_>>().join("\n")
@@ -112,17 +112,10 @@ pub(super) fn fields(fields: &[(&str, &str)]) -> String {
 }
 
 /// Aligns rows in columns. The last column is not padded.
-pub(super) fn table(rows: &[Vec<String>]) -> String {
-    let mut widths: Vec<usize> = Vec::new();
-    for row in rows {
-        for (at, cell) in row.iter().enumerate() {
-            let len = cell.chars().count();
-            match widths.get_mut(at) {
-                Some(width) => *width = len.max(*width),
-                None => widths.push(len),
-            }
-        }
-    }
+pub(super) fn table(rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    let rows: Vec<_> = rows.into_iter().collect();
+    let width = |at: usize| rows.iter().filter_map(|row| Some(row.get(at)?.chars().count())).max();
+    let widths: Vec<usize> = (0..).map_while(width).collect();
     let line = |row: &Vec<String>| {
         let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
         cells.join("  ").trim_end().to_owned()
@@ -137,8 +130,8 @@ mod tests {
     #[test]
     fn columns_stand_under_each_other() {
         let rows = [["é", "x", "last"], ["abc", "", "end"]].map(|row| row.map(str::to_owned).to_vec());
-        assert_eq!(table(&rows), "é    x  last\nabc     end");
-        assert_eq!(table(&[]), "");
+        assert_eq!(table(rows), "é    x  last\nabc     end");
+        assert_eq!(table([]), "");
         assert_eq!(fields(&[("a", "1\n2"), ("none", ""), ("long", "3")]), "a     1\n      2\nlong  3");
     }
 

@@ -6,8 +6,7 @@ use clap::Args;
 
 use crate::{
     api::{Answer, InviteRequest, Invited},
-    cli::{Context, words::seconds},
-    client::Client,
+    cli::{Context, input::seconds},
 };
 
 #[derive(Debug, Args)]
@@ -31,10 +30,11 @@ pub(in crate::cli) struct InviteArgs {
     uses: Option<NonZeroU32>,
 }
 
-pub(super) async fn run(args: InviteArgs, client: &Client, context: &mut Context) -> Answer<()> {
+pub(super) async fn run(args: InviteArgs, context: &mut Context) -> Answer<u8> {
     let InviteArgs { bank, name, read_only, expires, single_use, uses } = args;
     let max_uses = uses.or(single_use.then_some(NonZeroU32::MIN));
     let request = InviteRequest { bank, name, read_only, expires_in_seconds: expires, max_uses };
+    let answer = context.client()?.post("bank/invite", &request).await?;
     // Nothing but the ticket on stdout, so that it can go straight into a variable.
-    context.show_with_warnings(&client.post("bank/invite", &request).await?, |it: &Invited| it.ticket.ticket.clone())
+    context.show_with_warnings(&answer, |it: &Invited| it.ticket.ticket.clone())
 }

@@ -47,7 +47,8 @@ pub(in crate::cli) enum MemberCommand {
     },
 }
 
-pub(super) async fn run(command: MemberCommand, client: &Client, context: &mut Context) -> Answer<()> {
+pub(super) async fn run(command: MemberCommand, context: &mut Context) -> Answer<u8> {
+    let client = context.client()?;
     let (done, answer) = match command {
         MemberCommand::Members { bank } => {
             return context.show_with_warnings(&client.post("bank/members", &api::BankRequest { bank }).await?, list);
@@ -92,9 +93,9 @@ pub(super) fn consequences(change: &BankChange) -> String {
 
 fn list(list: &MemberList) -> String {
     let mut lines = vec![format!("{}, {}", bank_label(&list.bank), if list.closed { "closed" } else { "open" })];
-    lines.push(indent(&table(&list.members.iter().map(member).collect::<Vec<_>>()), "  "));
+    lines.push(indent(&table(list.members.iter().map(member)), "  "));
     if !list.invitations.is_empty() {
-        let rows = table(&list.invitations.iter().map(invitation).collect::<Vec<_>>());
+        let rows = table(list.invitations.iter().map(invitation));
         lines.push(format!("invitations\n{}", indent(&rows, "  ")));
     }
     lines.extend(list.refusal.clone());

@@ -9,7 +9,6 @@ use crate::{
         Context,
         words::{bank_label, fields},
     },
-    client::Client,
 };
 
 /// Stands for an empty list.
@@ -45,16 +44,16 @@ pub(in crate::cli) struct PolicyArgs {
     unvouched_quota: Option<u32>,
 }
 
-pub(super) async fn run(args: PolicyArgs, client: &Client, context: &mut Context) -> Answer<()> {
+pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
     let PolicyArgs { bank, close, open, readers, writers, curators, review, author_quota, unvouched_quota } = args;
     let [readers, writers, curators] =
         [readers, writers, curators].map(|list| list.map(|list| if list == [NONE] { Vec::new() } else { list }));
     let closed = (close || open).then_some(close);
     let update = PolicyUpdate { bank: None, closed, readers, writers, curators, review, author_quota, unvouched_quota };
     if update == PolicyUpdate::default() {
-        return context.show(&client.post("bank/policy", &BankRequest { bank }).await?, text);
+        return context.post("bank/policy", &BankRequest { bank }, text).await;
     }
-    let answer = client.post("bank/policy/set", &PolicyUpdate { bank, ..update }).await?;
+    let answer = context.client()?.post("bank/policy/set", &PolicyUpdate { bank, ..update }).await?;
     context.show_with_warnings(&answer, |change: &BankChange| text(&change.policy) + &consequences(change))
 }
 

@@ -30,12 +30,8 @@ pub(super) async fn check(dir: &Path) -> Vec<Check> {
             problems.extend(distrust.take());
         }
         problems.extend(FailureLog::new(dir, agent).current().map(|failure| {
-            format!(
-                "{} in a row, the last at {}: {}",
-                count(failure.count.into(), "failure"),
-                failure.time,
-                failure.message
-            )
+            let failures = count(failure.count.into(), "failure");
+            format!("{failures} in a row, the last at {}: {}", failure.time, failure.message)
         }));
         let name = format!("hooks {}", agent.name());
         if !problems.is_empty() {

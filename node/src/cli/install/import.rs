@@ -9,7 +9,7 @@ use crate::{
     api::{Answer, ImportResponse, PrivateImportRequest, Skipped},
     cli::{
         Context, background,
-        prompt::ask,
+        prompt::confirm,
         words::{count, len},
     },
     client::typed,
@@ -67,13 +67,13 @@ pub(super) async fn offer(args: &InstallArgs, sharing: &Sharing, context: &mut C
     let found = transcripts.by_project.values().map(|files| len(files)).sum();
     let mut report = Report { found, opted_out: transcripts.opted_out, ..Report::default() };
     let question = format!(
-        "Learn from {} of {} in {}? {} will see the lessons. [y/N]",
+        "Learn from {} of {} in {}? {} will see the lessons.",
         count(found, "transcript"),
         count(transcripts.by_project.len() as u64, "project"),
         dir.display(),
         if sharing.bank_id().is_some() { "Every member of the bank" } else { "Only you" },
     );
-    if !target.dry_run && (args.import || (found > 0 && matches!(ask(context, &question)?.as_str(), "y" | "yes"))) {
+    if !target.dry_run && (args.import || (found > 0 && confirm(context, &question)?)) {
         import(transcripts, sharing, &mut report, context).await?;
     }
     Ok(Some(report))

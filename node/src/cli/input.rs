@@ -1,0 +1,54 @@
+//! Parses values from the command line and from stdin.
+
+use std::{io::Read, num::NonZeroU64, ops::RangeInclusive};
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use folklore_protocol::LessonKind;
+
+use crate::api::{Answer, ApiError, Scope};
+
+/// Accepts the name of one of `choices`, and lists the names in `--help`.
+pub(super) fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
+    choices: [(&'static str, T); N],
+) -> impl TypedValueParser<Value = T> {
+    let find = move |word: String| choices.iter().find(|(name, _)| *name == word).map(|(_, value)| *value);
+    PossibleValuesParser::new(choices.map(|(name, _)| name)).try_map(move |word| find(word).ok_or("unknown value"))
+}
+
+pub(super) fn kinds() -> impl TypedValueParser<Value = LessonKind> {
+    one_of(LessonKind::ALL.map(|kind| (kind.as_str(), kind)))
+}
+
+pub(super) fn scopes() -> impl TypedValueParser<Value = Scope> {
+    one_of([("local", Scope::Local), ("network", Scope::Network)])
+}
+
+pub(super) fn number(range: RangeInclusive<usize>) -> impl TypedValueParser<Value = usize> {
+    move |text: &str| {
+        let number = text.parse::<usize>().ok().filter(|number| range.contains(number));
+        number.ok_or_else(|| format!("expected a number from {} to {}", range.start(), range.end()))
+    }
+}
+
+/// Parses a duration such as `30m`.
+pub(super) fn seconds(text: &str) -> Result<NonZeroU64, &'static str> {
+    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
+    let parse =
+        |(unit, factor)| NonZeroU64::new(text.strip_suffix::<char>(unit)?.parse::<u64>().ok()?.checked_mul(factor)?);
+    units.into_iter().find_map(parse).ok_or("expected a positive number followed by s, m, h, d or w")
+}
+
+/// Reads all of `input`, which may have up to `limit` bytes. `what` names it in errors.
+pub(super) fn read_bytes(input: &mut dyn Read, limit: usize, what: &str) -> Answer<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let read = input.take(limit as u64 + 1).read_to_end(&mut bytes);
+    if read.map_err(|error| ApiError::failed(format!("cannot read {what} from stdin: {error}")))? > limit {
+        return Err(ApiError::bad_request(format!("{what} is longer than {limit} bytes, the limit: make it shorter")));
+    }
+    Ok(bytes)
+}
+
+pub(super) fn read_text(input: &mut dyn Read, limit: usize, what: &str) -> Answer<String> {
+    String::from_utf8(read_bytes(input, limit, what)?)
+        .map_err(|_| ApiError::bad_request(format!("{what} on stdin is not UTF-8 text")))
+}
