@@ -24,10 +24,10 @@ struct Shown {
 
 pub(super) fn run(ConfigCommand::Show(args): ConfigCommand, context: &mut Context) -> Answer<u8> {
     let dir = context.data()?;
-    let config = args.load_config(&dir)?;
-    config.warnings().for_each(|warning| context.out.note(&format!("folklore: warning: {warning}")));
+    let config = args.config(&dir)?;
+    config.sources.warnings().for_each(|warning| context.out.note(&format!("folklore: warning: {warning}")));
     let settings = config.show()?;
-    Provision::read(&Home::at(&dir).with_config(config))?;
+    Provision::read(&Home::at(&dir).with_config(config.into()))?;
     context.show_own(&Shown { settings }, |shown| table(shown.settings.iter().map(row)))
 }
 

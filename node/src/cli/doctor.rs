@@ -13,7 +13,7 @@ use crate::{
     api::{Answer, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
     client::{self, Client, outdated::Outdated},
     config::{
-        Config,
+        self,
         home::{Home, HomeError, HomeLock},
     },
 };
@@ -57,7 +57,7 @@ fn look_at_home(dir: &Path, checks: &mut Vec<Check>) -> Option<Home> {
         Ok(own) => Check::new("home", true, format!("{}, owns bank {} ({})", dir.display(), own.name, own.id)),
         Err(error) => Check::new("home", false, error.to_string()),
     });
-    if let Err(error) = Config::check_file(dir) {
+    if let Err(error) = config::check_file(dir) {
         checks.push(Check::new("configuration", false, format!("the next start will fail: {error}")));
     }
     let key = home.node().and_then(|node| Ok((node, home.identity_exposure()?)));

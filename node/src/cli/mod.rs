@@ -225,7 +225,7 @@ impl Command {
     /// Whether an outdated daemon is restarted before this command runs. `hook` and `mcp` choose their own moment.
     fn needs_current_daemon(&self) -> bool {
         match self {
-            Self::Up(args) => args.detach,
+            Self::Up(args) => args.detaches(),
             Self::Down | Self::RestartOutdated | Self::Hook(_) | Self::Mcp(_) => false,
             // A backup is what a careful user takes before an upgrade.
             Self::Backup(_) | Self::Restore(_) | Self::Key(_) | Self::Uninstall(_) | Self::Config(_) => false,

@@ -148,10 +148,10 @@ fn flags_are_read_as_documented() {
         "--mdns",
     ];
     let Command::Up(args) = parse(&up).unwrap().command else { panic!() };
-    let options = UpOptions::from(*args);
+    let options = args.config(Path::new("/nonexistent")).unwrap().up_options();
     assert_eq!((options.listen.len(), options.peers.len(), options.http.port(), options.mdns), (2, 2, 4242, true));
     let Command::Up(args) = parse(&["up"]).unwrap().command else { panic!() };
-    assert_eq!(UpOptions::from(*args), UpOptions::default());
+    assert_eq!(args.config(Path::new("/nonexistent")).unwrap().up_options(), UpOptions::default());
     for args in [
         &["import", "a", "b", "--format", "f", "--outcomes", "o", "--induce", "extractive", "--bank", "b"][..],
         &["recall", "x", "--diverse", "--exclude-task", "--explain"],

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{ArgMatches, parser::ValueSource};
+use clap::{ArgMatches, Id, parser::ValueSource};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::de::{DeTable, ValueDeserializer};
@@ -72,7 +72,7 @@ impl Entry {
 }
 
 /// Reads UTF-8, or UTF-16 with a byte order mark as PowerShell writes it.
-pub(super) fn read_text(path: &Path) -> io::Result<String> {
+pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     let (mut file, mut bytes) = (File::open(path)?.take(MAX_FILE_BYTES + 1), Vec::new());
     file.read_to_end(&mut bytes)?;
     match encoding_rs::UTF_8.decode(&bytes) {
@@ -83,11 +83,8 @@ pub(super) fn read_text(path: &Path) -> io::Result<String> {
 }
 
 /// The JSON file of a section. Its values are checked later, by the section's own parser.
-pub(super) fn from_json(path: &Path, section: &str) -> io::Result<Layer> {
-    let mut fields: Map<String, Value> = match read_text(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Map::new(),
-        text => json::read(text?.as_bytes())?,
-    };
+pub(super) fn from_json(path: &Path, section: &str, text: &str) -> serde_json::Result<Layer> {
+    let mut fields: Map<String, Value> = json::read(text.as_bytes())?;
     if let Some(Value::Array(alias)) = fields.get("bootstrap").cloned()
         && let Value::Array(peers) = fields.entry("peers").or_insert(Value::Array(Vec::new()))
     {
@@ -163,15 +160,17 @@ pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) 
     Ok((layer, ignored))
 }
 
-/// The flags on a command line, which clap has validated.
+/// The flags on a command line, which clap has validated. The id of a flag is its key.
 pub(super) fn from_flags(matches: &ArgMatches) -> Layer {
     let entry = |setting: &Setting| {
-        let id = setting.flag.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine))?;
+        let id = matches.ids().map(Id::as_str).find(|id| *id == setting.key)?;
+        matches.value_source(id).filter(|source| *source == ValueSource::CommandLine)?;
         let mut words = matches.get_raw(id)?.map(|word| word.to_string_lossy());
         let value = match setting.kind {
             // A switch always selects the opposite of the default.
             Kind::Bool => (setting.default_value() == false).into(),
             Kind::List | Kind::Addresses => words.collect(),
+            Kind::Count => (*matches.get_one::<usize>(id)?).into(),
             kind => kind.parse(&words.next()?),
         };
         Some((setting.key.to_owned(), Entry::new(setting.kind, value, Source::Flag, Path::new(""))))

@@ -4,7 +4,13 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 
-use crate::{induction::config::PROVIDERS, network::Address, service::Endpoint};
+use super::settings::{BankSettings, HookSettings, LogFormat, LogLevel, ServeSettings, UpOptions};
+use crate::{
+    embedding::{DEFAULT_REVISION, DEFAULT_TEXTS_AN_HOUR},
+    induction::{DEFAULT_EPISODE_WAIT_S, config as induction},
+    network::Address,
+    service::{Endpoint, embed::DEFAULT_BATCH},
+};
 
 use Kind::{Addresses, Bool, Choice, Count, List, Loopback, Number, Path, Secret, Socket, Text, Url};
 
@@ -24,15 +30,12 @@ pub(super) enum Kind {
     Addresses,
 }
 
-#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Setting {
     /// `*` stands for a name that the user chooses.
     pub key: &'static str,
     pub kind: Kind,
-    /// For display, in the syntax of a variable. The module that uses the setting applies it.
-    pub default: Option<&'static str>,
-    /// The clap id of the flag of `up`.
-    pub flag: Option<&'static str>,
+    /// Reads the default from the type that applies it.
+    default: fn() -> Value,
     /// Whether the flag adds to the list instead of replacing it.
     pub flag_extends: bool,
     /// The value is discarded when a higher layer changes one of these keys of its section. For example, one service's
@@ -43,75 +46,75 @@ pub(super) struct Setting {
 const PROVIDER: &[&str] = &["provider"];
 
 pub(super) static SETTINGS: &[Setting] = &[
-    row("bank.name", Text).or("home"),
+    row("bank.name", Text).or(|| json!(BankSettings::default().name)),
     row("bank.ticket", Secret).tied(&["ticket_file"]),
     row("bank.ticket_file", Path).tied(&["ticket"]),
-    row("bank.query_only", Bool).or("false"),
-    row("log.format", Choice(&["text", "json"])).or("text").flag("log_format"),
-    row("log.level", Choice(&["warn", "info", "debug"])).or("warn"),
-    row("network.listen", Addresses).flag("listen"),
-    row("network.no_listen", Bool).or("false").flag("no_listen").tied(&["listen"]),
-    row("network.announce", Addresses).flag("announce"),
-    row("network.peers", Addresses).extended_by("peer"),
-    row("network.via", Addresses).extended_by("via"),
-    row("network.relay", Bool).or("false").flag("relay"),
-    row("network.use_relays", Bool).or("true"),
-    row("network.dht", Bool).or("false").flag("dht"),
-    row("network.mdns", Bool).or("false").flag("mdns"),
-    row("network.quic", Bool).or("true").flag("no_quic"),
-    row("network.introduce", Bool).or("true").flag("no_introductions"),
-    row("network.fetch_near", Bool).or("false").flag("fetch_near"),
-    row("network.psk", Path).flag("psk"),
-    row("network.http", Loopback).or("127.0.0.1:0").flag("http"),
-    row("network.limits.max_peers", Count).or("128"),
-    row("network.limits.max_inbound_peers", Count).or("96"),
-    row("network.limits.connections_per_peer", Count).or("4"),
-    row("network.limits.pending_inbound", Count).or("64"),
-    row("network.limits.pending_dials", Count).or("64"),
+    row("bank.query_only", Bool).or(|| json!(BankSettings::default().query_only)),
+    row("log.format", Choice(&["text", "json"])).or(|| json!(LogFormat::default())),
+    row("log.level", Choice(&["warn", "info", "debug"])).or(|| json!(LogLevel::default())),
+    row("network.listen", Addresses),
+    row("network.no_listen", Bool).or(|| json!(up().no_listen)).tied(&["listen"]),
+    row("network.announce", Addresses),
+    row("network.peers", Addresses).extended_by_flag(),
+    row("network.via", Addresses).extended_by_flag(),
+    row("network.relay", Bool).or(|| json!(up().relay)),
+    row("network.use_relays", Bool).or(|| json!(up().use_relays)),
+    row("network.dht", Bool).or(|| json!(up().dht)),
+    row("network.mdns", Bool).or(|| json!(up().mdns)),
+    row("network.quic", Bool).or(|| json!(up().quic)),
+    row("network.introduce", Bool).or(|| json!(up().introduces)),
+    row("network.fetch_near", Bool).or(|| json!(up().fetch_near)),
+    row("network.psk", Path),
+    row("network.http", Loopback).or(|| json!(up().http)),
+    row("network.limits.max_peers", Count).or(|| json!(up().limits.max_peers)),
+    row("network.limits.max_inbound_peers", Count).or(|| json!(up().limits.max_inbound_peers)),
+    row("network.limits.connections_per_peer", Count).or(|| json!(up().limits.connections_per_peer)),
+    row("network.limits.pending_inbound", Count).or(|| json!(up().limits.pending_inbound)),
+    row("network.limits.pending_dials", Count).or(|| json!(up().limits.pending_dials)),
     row("network.limits.memory_mib", Count),
-    row("network.relay_limits.reservations", Count).or("128"),
-    row("network.relay_limits.circuits", Count).or("64"),
-    row("network.relay_limits.circuits_per_peer", Count).or("8"),
-    row("network.relay_limits.circuit_seconds", Count).or("900"),
-    row("network.relay_limits.circuit_kib", Count).or("8192"),
-    row("serve.address", Socket).flag("address"),
-    row("serve.tls_cert", Path).flag("tls_cert"),
-    row("serve.tls_key", Path).flag("tls_key"),
-    row("serve.behind_proxy", Bool).or("false").flag("behind_proxy"),
-    row("serve.allowed_hosts", List).flag("allowed_hosts"),
+    row("network.relay_limits.reservations", Count).or(|| json!(up().relay_limits.reservations)),
+    row("network.relay_limits.circuits", Count).or(|| json!(up().relay_limits.circuits)),
+    row("network.relay_limits.circuits_per_peer", Count).or(|| json!(up().relay_limits.circuits_per_peer)),
+    row("network.relay_limits.circuit_seconds", Count).or(|| json!(up().relay_limits.circuit_time.as_secs())),
+    row("network.relay_limits.circuit_kib", Count).or(|| json!(up().relay_limits.circuit_bytes / 1024)),
+    row("serve.address", Socket),
+    row("serve.tls_cert", Path),
+    row("serve.tls_key", Path),
+    row("serve.behind_proxy", Bool).or(|| json!(ServeSettings::default().behind_proxy)),
+    row("serve.allowed_hosts", List),
     row("tokens.*.file", Path),
     row("tokens.*.scope", Choice(&["read", "write", "admin"])),
     row("tokens.*.bank", Text),
-    row("embedder.provider", Choice(&["builtin", "local", "openai", "gemini"])).or("builtin").flag("embedder"),
-    row("embedder.url", Url).flag("embedder_url").tied(PROVIDER),
-    row("embedder.model", Text).flag("embedder_model").tied(PROVIDER),
-    row("embedder.dim", Count).flag("embedder_dim").tied(PROVIDER),
-    row("embedder.revision", Text).or("1").tied(PROVIDER),
-    row("embedder.batch", Count).or("32").tied(PROVIDER),
-    row("embedder.texts_an_hour", Count).or("50000"),
+    row("embedder.provider", Choice(&["builtin", "local", "openai", "gemini"])).or(|| json!("builtin")),
+    row("embedder.url", Url).tied(PROVIDER),
+    row("embedder.model", Text).tied(PROVIDER),
+    row("embedder.dim", Count).tied(PROVIDER),
+    row("embedder.revision", Text).or(|| json!(DEFAULT_REVISION)).tied(PROVIDER),
+    row("embedder.batch", Count).or(|| json!(DEFAULT_BATCH)).tied(PROVIDER),
+    row("embedder.texts_an_hour", Count).or(|| json!(DEFAULT_TEXTS_AN_HOUR)),
     row("embedder.query_prefix", Text).tied(PROVIDER),
     row("embedder.document_prefix", Text).tied(PROVIDER),
-    row("induction.provider", Choice(&PROVIDERS)).flag("induce"),
-    row("induction.url", Url).flag("induce_url").tied(PROVIDER),
-    row("induction.model", Text).flag("induce_model").tied(PROVIDER),
-    row("induction.key_file", Path).flag("induce_key_file").tied(&["provider", "url"]),
-    row("induction.ended", Bool).or("true"),
+    row("induction.provider", Choice(&induction::PROVIDERS)),
+    row("induction.url", Url).tied(PROVIDER),
+    row("induction.model", Text).tied(PROVIDER),
+    row("induction.key_file", Path).tied(&["provider", "url"]),
+    row("induction.ended", Bool).or(|| json!(induction::DEFAULT_ENDED)),
     row("induction.episodes", Bool),
-    row("induction.episode_wait_s", Count).or("20"),
-    row("induction.judge", Bool).or("true"),
-    row("induction.procedures", Bool).or("false"),
-    row("induction.prompt_bytes", Count).or("49152"),
+    row("induction.episode_wait_s", Count).or(|| json!(DEFAULT_EPISODE_WAIT_S)),
+    row("induction.judge", Bool).or(|| json!(induction::DEFAULT_JUDGE)),
+    row("induction.procedures", Bool).or(|| json!(induction::DEFAULT_PROCEDURES)),
+    row("induction.prompt_bytes", Count).or(|| json!(induction::DEFAULT_PROMPT_BYTES)),
     row("induction.timeout_s", Count),
-    row("induction.calls_an_hour", Count).or("1000"),
-    row("induction.tokens_an_hour", Count).or("4000000"),
+    row("induction.calls_an_hour", Count).or(|| json!(induction::DEFAULT_CALLS_AN_HOUR)),
+    row("induction.tokens_an_hour", Count).or(|| json!(induction::DEFAULT_TOKENS_AN_HOUR)),
     row("induction.temperature", Number).tied(PROVIDER),
     row("induction.reasoning_effort", Text).tied(PROVIDER),
     row("induction.context_tokens", Count).tied(PROVIDER),
     row("induction.concurrency", Count).tied(PROVIDER),
-    row("hooks.ask", Bool).or("true"),
-    row("hooks.idle_seconds", Count).or("1800"),
-    row("hooks.keep_seconds", Count).or("604800"),
-    row("hooks.max_bytes", Count).or("268435456"),
+    row("hooks.ask", Bool).or(|| json!(HookSettings::default().ask)),
+    row("hooks.idle_seconds", Count).or(|| json!(HookSettings::default().idle_seconds)),
+    row("hooks.keep_seconds", Count).or(|| json!(HookSettings::default().keep_seconds)),
+    row("hooks.max_bytes", Count).or(|| json!(HookSettings::default().max_bytes)),
 ];
 
 /// A key, the values for which the rule holds (empty for any), and the keys of which one must then be set too.
@@ -124,20 +127,20 @@ pub(super) const REQUIREMENTS: &[(&str, &[&str], &[&str])] = &[
 ];
 
 const fn row(key: &'static str, kind: Kind) -> Setting {
-    Setting { key, kind, default: None, flag: None, flag_extends: false, tied_to: &[] }
+    Setting { key, kind, default: || Value::Null, flag_extends: false, tied_to: &[] }
+}
+
+fn up() -> UpOptions {
+    UpOptions::default()
 }
 
 impl Setting {
-    const fn or(self, default: &'static str) -> Self {
-        Self { default: Some(default), ..self }
+    const fn or(self, default: fn() -> Value) -> Self {
+        Self { default, ..self }
     }
 
-    const fn flag(self, id: &'static str) -> Self {
-        Self { flag: Some(id), ..self }
-    }
-
-    const fn extended_by(self, id: &'static str) -> Self {
-        Self { flag_extends: true, ..self.flag(id) }
+    const fn extended_by_flag(self) -> Self {
+        Self { flag_extends: true, ..self }
     }
 
     const fn tied(self, tied_to: &'static [&'static str]) -> Self {
@@ -145,7 +148,11 @@ impl Setting {
     }
 
     pub fn find(key: &str) -> Option<&'static Self> {
-        SETTINGS.iter().find(|setting| capture(setting.key, key).is_some())
+        SETTINGS.iter().find(|setting| setting.matches(key))
+    }
+
+    pub fn matches(&self, key: &str) -> bool {
+        capture(self.key, key).is_some()
     }
 
     /// The key that a variable sets.
@@ -157,7 +164,7 @@ impl Setting {
     }
 
     pub fn default_value(&self) -> Value {
-        self.default.map_or(Value::Null, |text| self.kind.parse(text))
+        (self.default)()
     }
 }
 
@@ -174,6 +181,10 @@ pub(super) fn variable(key: &str) -> String {
 pub(super) fn section_of(key: &str) -> &str {
     key.split_once('.').map_or(key, |(section, _)| section)
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("expected {0}")]
+pub(super) struct Expected(String);
 
 impl Kind {
     /// Converts the text of a variable. Invalid text stays a string, which [`Self::check`] rejects.
@@ -197,7 +208,7 @@ impl Kind {
     }
 
     /// The error never quotes the value, which may be a misplaced secret.
-    pub fn check(self, value: &Value) -> Result<(), String> {
+    pub fn check(self, value: &Value) -> Result<(), Expected> {
         let text = value.as_str();
         let socket = || text?.parse::<SocketAddr>().ok();
         let all = |test: fn(&str) -> bool| {
@@ -217,7 +228,7 @@ impl Kind {
             List => (all(|_| true), "a list of strings"),
             Addresses => (all(|it| Address::parse(it).is_ok()), "a list of addresses, such as [\"host:4001\"]"),
         };
-        if is_valid { Ok(()) } else { Err(format!("expected {expected}")) }
+        if is_valid { Ok(()) } else { Err(Expected(expected.to_owned())) }
     }
 }
 
@@ -225,4 +236,20 @@ impl Kind {
 pub(super) fn is_credential(text: &str) -> bool {
     let body = text.strip_prefix("folklore1").or(text.strip_prefix("flk_"));
     body.is_some_and(|body| body.len() >= 32 && body.trim_end().bytes().all(|byte| byte.is_ascii_alphanumeric()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::embedding::EmbedderOptions;
+
+    #[test]
+    fn every_default_is_a_valid_value_and_every_embedder_option_has_a_row() {
+        for setting in SETTINGS.iter().filter(|setting| !setting.default_value().is_null()) {
+            assert!(setting.kind.check(&setting.default_value()).is_ok(), "{}", setting.key);
+        }
+        for field in json!(EmbedderOptions::default()).as_object().unwrap().keys() {
+            assert!(Setting::find(&format!("embedder.{field}")).is_some(), "{field}");
+        }
+    }
 }

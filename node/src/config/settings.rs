@@ -16,7 +16,7 @@
 //! alias of `peers`. Command-line flags replace `listen` and `announce` and extend the other lists. A switch applies if
 //! either source sets it.
 
-mod serve;
+mod sections;
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -26,12 +26,14 @@ use std::{
 
 use serde::Deserialize;
 
-pub(crate) use self::serve::ServeSettings;
+pub(crate) use self::sections::{
+    BankSettings, DEFAULT_BANK_NAME, HookSettings, LogFormat, LogLevel, LogSettings, ServeSettings, TokenSettings,
+};
 use crate::{
     api::json,
     embedding::EmbedderOptions,
     induction::InductionOptions,
-    network::{NetworkLimits, RelayLimits},
+    network::{Address, AddressError, NetworkLimits, RelayLimits},
 };
 
 /// How a daemon is to run.
@@ -115,12 +117,12 @@ pub const RAISED_BY: [(&str, &str); 6] = [
     ("relay", "relay_limits"),
 ];
 
-/// What the file says.
+/// The `network` section of the configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NetworkSettings {
     listen: Vec<String>,
-    no_listen: bool,
+    pub(crate) no_listen: bool,
     http: Option<SocketAddr>,
     fetch_near: bool,
     announce: Vec<String>,
@@ -134,7 +136,7 @@ pub struct NetworkSettings {
     use_relays: Option<bool>,
     dht: bool,
     introduce: Option<bool>,
-    psk: Option<PathBuf>,
+    pub(super) psk: Option<PathBuf>,
     limits: Limits,
     relay_limits: Relayed,
 }
@@ -160,33 +162,37 @@ struct Relayed {
     circuit_kib: Option<u64>,
 }
 
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NetworkError {
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    #[error("{0} is 0, which would prevent all connections: omit it or use a positive number")]
+    ZeroLimit(&'static str),
+}
+
 impl NetworkSettings {
-    /// Reads the file's text.
+    /// Parses the text of `network.json`.
     pub fn parse(text: &[u8]) -> Result<Self, String> {
-        let settings: Self = json::read(text).map_err(|error| error.to_string())?;
-        let addresses = [&settings.listen, &settings.announce, &settings.peers, &settings.bootstrap, &settings.via];
-        for address in addresses.into_iter().flatten() {
-            crate::network::Address::parse(address).map_err(|error| error.to_string())?;
-        }
-        let l = &settings.limits;
-        for (name, value) in [
-            ("max_peers", l.max_peers),
-            ("max_inbound_peers", l.max_inbound_peers),
-            ("connections_per_peer", l.connections_per_peer),
-            ("pending_inbound", l.pending_inbound),
-            ("pending_dials", l.pending_dials),
-            ("memory_mib", l.memory_mib),
-        ] {
-            if value == Some(0) {
-                return Err(format!(
-                    "{name} is 0, which would prevent all connections: omit it or use a positive number"
-                ));
-            }
-        }
-        Ok(settings)
+        json::read::<Self>(text).map_err(|error| error.to_string())?.checked().map_err(|error| error.to_string())
     }
 
-    /// What the command line says, on top of the file. `psk` in the file is relative to the home.
+    pub(super) fn checked(self) -> Result<Self, NetworkError> {
+        for address in [&self.listen, &self.announce, &self.peers, &self.bootstrap, &self.via].into_iter().flatten() {
+            Address::parse(address)?;
+        }
+        let limits = [
+            ("max_peers", self.limits.max_peers),
+            ("max_inbound_peers", self.limits.max_inbound_peers),
+            ("connections_per_peer", self.limits.connections_per_peer),
+            ("pending_inbound", self.limits.pending_inbound),
+            ("pending_dials", self.limits.pending_dials),
+            ("memory_mib", self.limits.memory_mib),
+        ];
+        let zero = limits.into_iter().find(|(_, limit)| *limit == Some(0));
+        zero.map_or(Ok(self), |(name, _)| Err(NetworkError::ZeroLimit(name)))
+    }
+
+    /// Fills in what `options` leave at their defaults. A relative `psk` in these settings is resolved against `home`.
     pub fn under(self, mut options: UpOptions, home: &std::path::Path) -> UpOptions {
         if options.listen.is_empty() && !options.no_listen {
             options.no_listen = self.no_listen;

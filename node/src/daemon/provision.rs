@@ -1,13 +1,11 @@
 //! Unattended set-up: joins the bank and enables the tokens that the configuration names.
 
-use std::{collections::BTreeSet, io};
-
-use clap::ValueEnum;
+use std::{collections::BTreeSet, io, path::Path};
 
 use crate::{
     access::Tokens,
-    api::{Answer, JoinRequest, TimeMs, TokenInfo, TokenScope, ticket::Ticket},
-    config::{Config, home::Home},
+    api::{Answer, JoinRequest, TimeMs, TokenInfo, ticket::Ticket},
+    config::{Config, home::Home, read_text, settings::TokenSettings},
     memory::Memory,
 };
 
@@ -30,15 +28,16 @@ impl Provision {
     pub fn read(home: &Home) -> Answer<Self> {
         let config = home.config();
         let applied: BTreeSet<String> = home.read_json(APPLIED, "remove it")?.unwrap_or_default();
-        let tokens = config.names("tokens").into_iter().map(|name| read_token(config, name)).collect::<Answer<_>>()?;
-        let ticket = read_ticket(config, !applied.is_empty())?;
+        let tokens =
+            config.tokens.iter().map(|(name, token)| read_token(&config, name, token)).collect::<Answer<_>>()?;
+        let ticket = read_ticket(&config, !applied.is_empty())?;
         // A home that has run before may be a member already.
         if let Some((key, ticket)) = &ticket
             && ticket.is_expired(TimeMs::now().0)
             && !applied.contains(&hash(ticket))
             && !home.store_dir().exists()
         {
-            return Err(config.error(key, "the invitation has expired: ask the bank's owner for a new ticket"));
+            return Err(config.sources.error(key, "the invitation has expired: ask the bank's owner for a new ticket"));
         }
         Ok(Self { ticket, applied, tokens })
     }
@@ -59,7 +58,7 @@ impl Provision {
         if let Some((key, ticket)) = &self.ticket
             && self.applied.insert(hash(ticket))
         {
-            join(memory, ticket).map_err(|error| config.error(key, error))?;
+            join(memory, ticket).map_err(|error| config.sources.error(key, error))?;
             memory.home().write_json(APPLIED, &self.applied)?;
         }
         // The ticket's bank may have the same name as the node's own.
@@ -73,13 +72,13 @@ impl Provision {
                 Ok(bank) => {
                     let (bank, id) = bank.map(|bank| (bank.name, bank.id)).unzip();
                     let enabled = tokens.add_configured(TokenInfo { bank, ..info }, id, &secret);
-                    enabled.map_err(|error| config.error(&format!("{key}.file"), error))?;
+                    enabled.map_err(|error| config.sources.error(&format!("{key}.file"), error))?;
                 }
                 // Not fatal: creating or joining the bank needs a running daemon.
                 Err(_) => {
                     let reason =
                         "this names no bank here, or several, so the token is disabled: correct it and restart";
-                    tokens.report_disabled(config.error(&format!("{key}.bank"), reason).message);
+                    tokens.report_disabled(config.sources.error(&format!("{key}.bank"), reason).message);
                 }
             }
         }
@@ -101,7 +100,7 @@ fn join(memory: &Memory, ticket: &Ticket) -> Answer<()> {
             ticket: ticket.to_string(),
             keep_default: is_held,
             keep_mode: true,
-            query_only: memory.home().config().is_on("bank.query_only"),
+            query_only: memory.home().config().bank.query_only,
             ..JoinRequest::default()
         })?;
         tracing::info!("joined the bank of the configured ticket");
@@ -110,33 +109,39 @@ fn join(memory: &Memory, ticket: &Ticket) -> Answer<()> {
 }
 
 fn read_ticket(config: &Config, has_joined: bool) -> Answer<Option<(&'static str, Ticket)>> {
-    let (key, text) = match (config.text(TICKET), config.file_content(TICKET_FILE)) {
+    let (key, text) = match (&config.bank.ticket, read_secret(config.bank.ticket_file.as_deref())) {
         (None, Ok(None)) => return Ok(None),
         (Some(text), Ok(None)) => (TICKET, text.to_owned()),
-        (Some(_), _) => return Err(config.error(TICKET_FILE, format!("{TICKET} is set too: remove one of them"))),
+        (Some(_), _) => {
+            return Err(config.sources.error(TICKET_FILE, format!("{TICKET} is set too: remove one of them")));
+        }
         // A ticket is a secret, and may be deleted once it has been used.
         (None, Err(error)) if has_joined && error.kind() == io::ErrorKind::NotFound => return Ok(None),
         (None, Ok(Some(text))) if has_joined && text.trim().is_empty() => return Ok(None),
         (None, Ok(Some(text))) => (TICKET_FILE, text),
-        (None, Err(error)) => return Err(config.error(TICKET_FILE, error)),
+        (None, Err(error)) => return Err(config.sources.error(TICKET_FILE, error)),
     };
     // Terminals and mail programs wrap long lines.
     let ticket = text.split_whitespace().collect::<String>().parse::<Ticket>();
-    Ok(Some((key, ticket.map_err(|error| config.error(key, error))?)))
+    Ok(Some((key, ticket.map_err(|error| config.sources.error(key, error))?)))
 }
 
-fn read_token(config: &Config, name: &str) -> Answer<(TokenInfo, String)> {
-    let [file, scope, bank] = ["file", "scope", "bank"].map(|field| format!("tokens.{name}.{field}"));
-    let Some(secret) = config.file_content(&file).map_err(|error| config.error(&file, error))? else {
-        let given = if config.text(&scope).is_some() { &scope } else { &bank };
-        return Err(config.error(given, format!("{file} must be set too")));
+fn read_token(config: &Config, name: &str, token: &TokenSettings) -> Answer<(TokenInfo, String)> {
+    let error = |field: &str, reason: String| config.sources.error(&format!("tokens.{name}.{field}"), reason);
+    let Some(secret) = read_secret(token.file.as_deref()).map_err(|reason| error("file", reason.to_string()))? else {
+        let given = if token.scope.is_some() { "scope" } else { "bank" };
+        return Err(error(given, format!("tokens.{name}.file must be set too")));
     };
     let secret = secret.trim();
     if secret.len() < MIN_TOKEN_BYTES || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
         let reason = format!("expected one word of {MIN_TOKEN_BYTES} or more characters: try 'openssl rand -hex 32'");
-        return Err(config.error(&file, reason));
+        return Err(error("file", reason));
     }
-    let scope = config.text(&scope).and_then(|scope| TokenScope::from_str(scope, false).ok()).unwrap_or_default();
-    let info = TokenInfo { name: name.into(), scope, bank: config.text(&bank).map(Into::into), created: TimeMs::now() };
-    Ok((info, secret.into()))
+    let (scope, bank) = (token.scope.unwrap_or_default(), token.bank.clone());
+    Ok((TokenInfo { name: name.into(), scope, bank, created: TimeMs::now() }, secret.into()))
+}
+
+fn read_secret(file: Option<&Path>) -> io::Result<Option<String>> {
+    let read = file.map(read_text).transpose();
+    read.map_err(|error| io::Error::new(error.kind(), format!("cannot read the file: {error}")))
 }

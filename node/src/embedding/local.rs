@@ -24,7 +24,8 @@ const NOT_BUILT: &str = "this build has no local embedder: reinstall with 'cargo
 /// # Errors
 /// A message for the user, if the model cannot be downloaded or loaded.
 pub fn open(name_or_folder: Option<&str>, show_progress: bool) -> Result<Arc<dyn Embedder>, String> {
-    let options = LocalOptions::named(name_or_folder).relative_to(Path::new("."));
+    let options = LocalOptions { model: name_or_folder.map(str::to_owned), ..LocalOptions::default() };
+    let options = options.relative_to(Path::new("."));
     options.load(&options.fetch_blocking(show_progress)?)
 }
 
@@ -39,10 +40,6 @@ pub(crate) struct LocalOptions {
 }
 
 impl LocalOptions {
-    pub fn named(model: Option<&str>) -> Self {
-        Self { model: model.map(str::to_owned), ..Self::default() }
-    }
-
     /// Makes the model an absolute path if it names a folder under `base`.
     pub fn relative_to(mut self, base: &Path) -> Self {
         if let Some(model) = &mut self.model

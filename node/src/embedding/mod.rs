@@ -31,7 +31,11 @@ use folklore_store::{
 use parking_lot::Mutex;
 
 pub use self::options::{DEFAULT_TEXTS_AN_HOUR, EmbedderOptions};
-pub(crate) use self::{backend::Backend, settings::EmbedderSettings};
+pub(crate) use self::{
+    backend::Backend,
+    options::{DEFAULT_REVISION, EmbedderError},
+    settings::EmbedderSettings,
+};
 use self::{options::KEYS, texts::Texts};
 use crate::service::{CallError, Purpose, RemoteEmbedder};
 

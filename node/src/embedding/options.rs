@@ -9,8 +9,22 @@ use crate::{
 
 /// Texts sent in an hour when the configuration does not say: a stranger who floods the bank costs no more than this.
 pub const DEFAULT_TEXTS_AN_HOUR: u32 = 50_000;
+pub(crate) const DEFAULT_REVISION: &str = "1";
 /// Holds the key of the service that answered before the one configured, where that is at another address.
 const FORMER_KEY: &str = "FOLKLORE_FORMER_EMBEDDER_KEY";
+
+/// Why settings select no usable embedder.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EmbedderError {
+    #[error(transparent)]
+    Field(#[from] serde_path_to_error::Error<serde_json::Error>),
+    #[error("it names no provider: local, openai or gemini")]
+    NoProvider,
+    #[error("an embedding model or URL needs a provider: --embedder local, openai or gemini")]
+    NeedsProvider,
+    #[error("the local embedder takes no URL or dimension; for a mirror, set HF_ENDPOINT")]
+    LocalAsService,
+}
 
 /// A second embedder as `embedder.json` in the home, or the command line, names it.
 ///
@@ -48,10 +62,7 @@ impl EmbedderOptions {
     /// Reads the text of `embedder.json`.
     pub fn parse(text: &[u8]) -> Result<Self, String> {
         let options: Self = json::read(text).map_err(|error| error.to_string())?;
-        match options.provider {
-            Some(_) => Ok(options),
-            None => Err("it names no provider: local, openai or gemini".into()),
-        }
+        options.provider.map(|_| options).ok_or_else(|| EmbedderError::NoProvider.to_string())
     }
 
     /// These, where they say something, on top of `file`. What `file` says of another provider's service is no default for this
@@ -78,11 +89,7 @@ impl EmbedderOptions {
     /// When they are not valid, in words for the user.
     pub fn embedder(self, variable: impl Fn(&str) -> Option<String>) -> Result<Option<(RemoteEmbedder, u32)>, String> {
         let Some(provider) = self.provider else {
-            return if self == Self::default() {
-                Ok(None)
-            } else {
-                Err("an embedding model or URL needs a provider: --embedder local, openai or gemini".into())
-            };
+            return if self == Self::default() { Ok(None) } else { Err(EmbedderError::NeedsProvider.to_string()) };
         };
         let key = match variable("FOLKLORE_EMBEDDER_KEY_FILE").filter(|file| !file.is_empty()) {
             Some(file) => Some(Secret::from_file(file.as_ref())?),
@@ -98,7 +105,7 @@ impl EmbedderOptions {
             provider,
             url: self.url.unwrap_or_else(|| provider.default_url().into()),
             model: self.model.ok_or("an embedding service needs a model: --embedder-model NAME")?,
-            revision: self.revision.unwrap_or_else(|| "1".into()),
+            revision: self.revision.unwrap_or_else(|| DEFAULT_REVISION.into()),
             dim: self.dim,
             key,
             batch: self.batch.unwrap_or(DEFAULT_BATCH),

@@ -1,10 +1,16 @@
-//! The choice between a service and a local model, in `embedder.json`, `answering.json` and flags.
+//! The choice between a service and a local model: the `embedder` section, and `answering.json`.
 
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
+use serde_path_to_error::deserialize;
 
-use super::{backend::Backend, local::LocalOptions, options::EmbedderOptions, texts::UNLIMITED};
+use super::{
+    backend::Backend,
+    local::LocalOptions,
+    options::{EmbedderError, EmbedderOptions},
+    texts::UNLIMITED,
+};
 
 const LOCAL: &str = "local";
 
@@ -22,17 +28,21 @@ impl Default for EmbedderSettings {
 }
 
 impl EmbedderSettings {
-    /// Parses a file of `home`, to which a model folder is relative.
-    pub fn parse(text: &[u8], home: &Path) -> Result<Self, String> {
-        let mut fields: Map<String, Value> = crate::api::json::read(text).unwrap_or_default();
-        match fields.remove("provider").as_ref().and_then(Value::as_str) {
-            Some("builtin") => return Ok(Self::default()),
-            // A spending limit stays configured when the provider changes, but means nothing to a local model.
-            Some(LOCAL) => fields.remove("texts_an_hour"),
-            _ => return EmbedderOptions::parse(text).map(Self::Service),
-        };
-        let options: LocalOptions = serde_json::from_value(fields.into()).map_err(|error| error.to_string())?;
-        Ok(Self::Local(options.relative_to(home)))
+    /// The folder of a local model is relative to `base`.
+    pub fn from_fields(mut fields: Map<String, Value>, base: &Path) -> Result<Self, EmbedderError> {
+        match fields.get("provider").and_then(Value::as_str) {
+            None => Err(EmbedderError::NoProvider),
+            Some("builtin") => Ok(Self::default()),
+            Some(LOCAL) if fields.contains_key("url") || fields.contains_key("dim") => {
+                Err(EmbedderError::LocalAsService)
+            }
+            Some(LOCAL) => {
+                // A spending limit stays configured when the provider changes, but means nothing to a local model.
+                fields.retain(|key, _| key != "provider" && key != "texts_an_hour");
+                Ok(Self::Local(deserialize::<_, LocalOptions>(Value::from(fields))?.relative_to(base)))
+            }
+            Some(_) => Ok(Self::Service(deserialize(Value::from(fields))?)),
+        }
     }
 
     pub fn to_json(&self) -> Value {
@@ -46,23 +56,21 @@ impl EmbedderSettings {
         }
     }
 
-    /// Applies `--embedder local`.
-    pub fn into_local(self) -> Self {
+    /// Empty for a local model.
+    pub fn into_service(self) -> EmbedderOptions {
         match self {
-            Self::Service(_) => Self::Local(LocalOptions::default()),
-            local @ Self::Local(_) => local,
+            Self::Service(options) => options,
+            Self::Local(_) => EmbedderOptions::default(),
         }
     }
 
-    /// Applies the other flags.
-    pub fn with_flags(self, flags: EmbedderOptions) -> Result<Self, String> {
+    /// Applies the options of a program that runs the daemon as a library.
+    pub fn under(self, options: EmbedderOptions) -> Result<Self, EmbedderError> {
         match self {
-            Self::Service(file) => Ok(Self::Service(flags.over(file))),
-            Self::Local(_) if flags.provider.is_some() => Ok(Self::Service(flags)),
-            Self::Local(_) if flags.url.is_some() || flags.dim.is_some() => {
-                Err("the local embedder takes no URL or dimension; for a mirror, set HF_ENDPOINT".into())
-            }
-            Self::Local(file) => Ok(Self::Local(LocalOptions { model: flags.model.or(file.model), ..file })),
+            Self::Service(lower) => Ok(Self::Service(options.over(lower))),
+            Self::Local(_) if options.provider.is_some() => Ok(Self::Service(options)),
+            Self::Local(_) if options.url.is_some() || options.dim.is_some() => Err(EmbedderError::LocalAsService),
+            Self::Local(lower) => Ok(Self::Local(LocalOptions { model: options.model.or(lower.model), ..lower })),
         }
     }
 

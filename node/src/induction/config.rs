@@ -1,18 +1,13 @@
 //! Model and budget settings for induction: `induction.json` in the home, with per-request overrides.
 
-use std::path::PathBuf;
+use std::{fmt::Display, ops::RangeInclusive, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 
-use super::Tuning;
-use crate::{
-    api::json,
-    service::{
-        ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
-        chat::{MAX_ANSWER_TOKENS, check_model_name},
-        headless::Client,
-    },
+use crate::service::{
+    ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
+    chat::{MAX_ANSWER_TOKENS, check_model_name},
+    headless::Client,
 };
 
 /// The names of the APIs and clients that can be asked.
@@ -30,7 +25,54 @@ const MAX_TIMEOUT_S: u64 = 3_600;
 /// Bytes of a prompt's material when the configuration does not say. A small context window lowers it.
 pub const DEFAULT_PROMPT_BYTES: usize = 48 * 1024;
 /// Least and most bytes of a prompt's material.
-pub const PROMPT_BYTES: std::ops::RangeInclusive<usize> = 4 * 1024..=1024 * 1024;
+pub const PROMPT_BYTES: RangeInclusive<usize> = 4 * 1024..=1024 * 1024;
+pub(crate) const DEFAULT_ENDED: bool = true;
+pub(crate) const DEFAULT_JUDGE: bool = true;
+pub(crate) const DEFAULT_PROCEDURES: bool = false;
+
+/// Why induction settings are invalid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InductionError {
+    #[error(transparent)]
+    Field(#[from] serde_path_to_error::Error<serde_json::Error>),
+    #[error("no provider is named: {}", PROVIDERS.join(", "))]
+    NoProvider,
+    #[error("provider must be one of {}", PROVIDERS.join(", "))]
+    UnknownProvider,
+    #[error("{0} uses its own login and settings, so it takes no URL or key file")]
+    ClientAsService(&'static str),
+    #[error("{key} must be {allowed}")]
+    Range { key: &'static str, allowed: String },
+    #[error("the hourly budget must allow at least one call and {0} tokens")]
+    Budget(u64),
+}
+
+/// The public functions report errors as text.
+impl From<InductionError> for String {
+    fn from(error: InductionError) -> Self {
+        error.to_string()
+    }
+}
+
+pub(super) fn check_range<T>(
+    key: &'static str,
+    value: Option<T>,
+    range: RangeInclusive<T>,
+) -> Result<(), InductionError>
+where
+    T: PartialOrd + Display,
+{
+    if value.is_some_and(|value| !range.contains(&value)) {
+        return Err(InductionError::Range { key, allowed: format!("{} to {}", range.start(), range.end()) });
+    }
+    Ok(())
+}
+
+/// Whether two base URLs of `provider` name one service. `None` is the provider's own URL.
+pub(crate) fn is_same_address(provider: Option<ChatProvider>, a: Option<&str>, b: Option<&str>) -> bool {
+    let [a, b] = [a, b].map(|url| Some(url.or(provider.map(ChatProvider::default_url))?.trim_end_matches('/')));
+    a == b
+}
 
 /// A model as `induction.json` in the home, the command line or a request names it.
 ///
@@ -83,31 +125,15 @@ pub struct InductionOptions {
 }
 
 impl InductionOptions {
-    /// Reads the text of `induction.json`.
-    ///
-    /// # Errors
-    /// What is wrong with it, in words.
-    pub fn parse(text: &[u8]) -> Result<Self, String> {
-        let mut fields: Map<String, Value> = json::read(text).map_err(|error| error.to_string())?;
-        json::read::<Tuning>(text).map_err(|error| error.to_string())?.check()?;
-        fields.retain(|key, _| !Tuning::KEYS.contains(&key.as_str()));
-        let provider = fields.remove("provider").unwrap_or_default();
-        let options: Self = serde_path_to_error::deserialize(Value::from(fields)).map_err(|error| error.to_string())?;
-        let options = options.with_provider(provider.as_str().unwrap_or_default())?;
-        options.check()?;
-        Ok(options)
-    }
-
     /// Selects one of [`PROVIDERS`].
-    pub(crate) fn with_provider(self, name: &str) -> Result<Self, String> {
+    pub(crate) fn with_provider(self, name: &str) -> Result<Self, InductionError> {
         if let Some(client) = Client::named(name) {
             if self.url.is_some() || self.key_file.is_some() {
-                return Err(format!("{name} uses its own login and settings, so it takes no URL or key file"));
+                return Err(InductionError::ClientAsService(client.name()));
             }
             return Ok(Self { provider: Some(client.provider()), url: Some(client.url()), ..self });
         }
-        let unknown = || format!("provider must be one of {}", PROVIDERS.join(", "));
-        Ok(Self { provider: Some(ChatProvider::named(name).ok_or_else(unknown)?), ..self })
+        Ok(Self { provider: Some(ChatProvider::named(name).ok_or(InductionError::UnknownProvider)?), ..self })
     }
 
     /// The name of the API or client, as in [`PROVIDERS`].
@@ -130,15 +156,11 @@ impl InductionOptions {
         self.provider == other.provider && self.named_client() == other.named_client()
     }
 
-    fn check(&self) -> Result<(), String> {
-        if self.prompt_bytes.is_some_and(|bytes| !PROMPT_BYTES.contains(&bytes)) {
-            return Err(format!("prompt_bytes must be {} to {}", PROMPT_BYTES.start(), PROMPT_BYTES.end()));
-        }
-        if self.timeout_s.is_some_and(|seconds| !(1..=MAX_TIMEOUT_S).contains(&seconds)) {
-            return Err(format!("timeout_s must be 1 to {MAX_TIMEOUT_S}"));
-        }
+    pub(super) fn check(&self) -> Result<(), InductionError> {
+        check_range("prompt_bytes", self.prompt_bytes, PROMPT_BYTES)?;
+        check_range("timeout_s", self.timeout_s, 1..=MAX_TIMEOUT_S)?;
         if self.calls_an_hour == Some(0) || self.tokens_an_hour.is_some_and(|tokens| tokens < MIN_TOKENS) {
-            return Err(format!("the hourly budget must allow at least one call and {MIN_TOKENS} tokens"));
+            return Err(InductionError::Budget(MIN_TOKENS));
         }
         Ok(())
     }
@@ -149,13 +171,8 @@ impl InductionOptions {
     pub fn over(self, file: Self) -> Self {
         let provider = self.provider.or(file.provider);
         let same = self.provider.is_none() || self.has_provider_of(&file);
-        let address = |url: Option<&String>| {
-            let url = url.map(String::as_str).or(provider.map(ChatProvider::default_url));
-            url.map(|url| url.trim_end_matches('/').to_owned())
-        };
-        let of_file = address(file.url.as_ref());
-        let url = self.url.or(file.url.filter(|_| same));
-        let there = same && address(url.as_ref()) == of_file;
+        let url = self.url.or(file.url.clone().filter(|_| same));
+        let there = same && is_same_address(provider, url.as_deref(), file.url.as_deref());
         Self {
             provider,
             url,
@@ -188,7 +205,7 @@ impl InductionOptions {
             let model = self.model.clone().unwrap_or_default();
             return Ok(Target { provider: client.provider(), url: client.url(), model });
         }
-        let provider = self.provider.ok_or_else(|| format!("no provider is named: {}", PROVIDERS.join(", ")))?;
+        let provider = self.provider.ok_or(InductionError::NoProvider)?;
         let model = self.model.clone().ok_or_else(|| format!("{} needs a model: --model NAME", provider.as_str()))?;
         let target = Target { provider, url: self.url.clone().unwrap_or_else(|| provider.default_url().into()), model };
         target.chat(None).map(|_| target)

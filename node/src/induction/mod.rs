@@ -32,9 +32,10 @@ pub mod worker;
 use folklore_protocol::{BankId, canonical, claim::RunDigest};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use config::InductionError;
 pub use config::{InductionOptions, Target};
 pub use prompt::Ask;
-pub(crate) use tuning::Tuning;
+pub(crate) use tuning::{DEFAULT_EPISODE_WAIT_S, InductionSettings, Tuning};
 pub use worker::{Induction, Meter, Used};
 
 /// The backend without a model.
@@ -123,8 +124,8 @@ impl Plan {
     pub fn of(options: &InductionOptions) -> Result<Self, String> {
         Ok(Self {
             target: options.target()?,
-            judge: options.judge.unwrap_or(true),
-            procedures: options.procedures.unwrap_or(false),
+            judge: options.judge.unwrap_or(config::DEFAULT_JUDGE),
+            procedures: options.procedures.unwrap_or(config::DEFAULT_PROCEDURES),
             prompt_bytes: options.prompt_bytes(),
             import: None,
         })

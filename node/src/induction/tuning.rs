@@ -1,11 +1,16 @@
-//! The keys of `induction.json` that adapt calls to one model and server, or control the background author.
+//! The `induction` section, with the keys that adapt calls to one model and server or control the background author.
 
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde_json::{Map, Value};
+use serde_path_to_error::deserialize;
 
-use super::{InductionOptions, Target};
-use crate::service::{chat::Sampling, headless::Client};
+use super::config::{DEFAULT_ENDED, InductionError, InductionOptions, Target, check_range};
+use crate::{
+    api::json,
+    service::{chat::Sampling, headless::Client},
+};
 
 /// The most jobs that run at once, over all services.
 pub(super) const MAX_CONCURRENCY: usize = 16;
@@ -14,9 +19,37 @@ const HOSTED_CONCURRENCY: usize = 4;
 /// Holds the instructions, a few steps and an answer.
 const MIN_CONTEXT_TOKENS: u64 = 1024;
 /// An agent answers a request in its next step or not at all.
-const DEFAULT_EPISODE_WAIT_S: u32 = 20;
+pub(crate) const DEFAULT_EPISODE_WAIT_S: u32 = 20;
 
-/// Separate from [`InductionOptions`](super::InductionOptions), whose public fields are fixed.
+/// The `induction` section of the configuration.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct InductionSettings {
+    pub options: InductionOptions,
+    pub tuning: Tuning,
+}
+
+impl InductionSettings {
+    pub fn from_fields(mut fields: Map<String, Value>) -> Result<Self, InductionError> {
+        let tuning: Tuning = deserialize(&fields)?;
+        tuning.check()?;
+        fields.retain(|key, _| key != "provider" && !Tuning::KEYS.contains(&key.as_str()));
+        let options: InductionOptions = deserialize(&fields)?;
+        let options = options.with_provider(tuning.provider.as_deref().unwrap_or_default())?;
+        options.check().map(|()| Self { options, tuning })
+    }
+}
+
+impl InductionOptions {
+    /// Parses the text of `induction.json`.
+    ///
+    /// # Errors
+    /// A message for the user, if the text is invalid.
+    pub fn parse(text: &[u8]) -> Result<Self, String> {
+        Ok(InductionSettings::from_fields(json::read(text).map_err(|error| error.to_string())?)?.options)
+    }
+}
+
+/// Separate from [`InductionOptions`], whose public fields are fixed.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(crate) struct Tuning {
     provider: Option<String>,
@@ -29,25 +62,21 @@ pub(crate) struct Tuning {
 }
 
 impl Tuning {
-    pub(super) const KEYS: [&str; 6] =
+    const KEYS: [&str; 6] =
         ["temperature", "reasoning_effort", "context_tokens", "concurrency", "episodes", "episode_wait_s"];
 
-    pub(super) fn check(&self) -> Result<(), String> {
-        if self.temperature.is_some_and(|temperature| !(0.0..=2.0).contains(&temperature)) {
-            return Err("temperature must be 0 to 2".into());
-        }
+    fn check(&self) -> Result<(), InductionError> {
+        check_range("temperature", self.temperature, 0.0..=2.0)?;
         if self.context_tokens.is_some_and(|tokens| tokens < MIN_CONTEXT_TOKENS) {
-            return Err(format!("context_tokens must be at least {MIN_CONTEXT_TOKENS}"));
+            let allowed = format!("at least {MIN_CONTEXT_TOKENS}");
+            return Err(InductionError::Range { key: "context_tokens", allowed });
         }
-        if self.concurrency.is_some_and(|jobs| !(1..=MAX_CONCURRENCY).contains(&jobs)) {
-            return Err(format!("concurrency must be 1 to {MAX_CONCURRENCY}"));
-        }
-        Ok(())
+        check_range("concurrency", self.concurrency, 1..=MAX_CONCURRENCY)
     }
 
     /// How long an episode is left to its agent. `None` if the background author is off.
     pub(super) fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
-        let is_on = options.provider.is_some() && self.episodes.or(options.ended).unwrap_or(true);
+        let is_on = options.provider.is_some() && self.episodes.or(options.ended).unwrap_or(DEFAULT_ENDED);
         is_on.then(|| Duration::from_secs(self.episode_wait_s.unwrap_or(DEFAULT_EPISODE_WAIT_S).into()))
     }
 

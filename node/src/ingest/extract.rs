@@ -5,7 +5,10 @@ use folklore_protocol::{BankId, LessonDraft, Outcome, RunDigest};
 
 use crate::{
     api::{self, Answer, ApiError},
-    induction::{AGENT, Ask, EXTRACTIVE, Induction, InductionOptions, Plan, Work, config::PROVIDERS},
+    induction::{
+        AGENT, Ask, EXTRACTIVE, Induction, InductionOptions, Plan, Work,
+        config::{DEFAULT_ENDED, PROVIDERS},
+    },
     sanitize::brief,
 };
 
@@ -66,7 +69,7 @@ impl Backend {
     /// The configured backend for runs that end on this node.
     pub fn for_ended_runs(induction: &Induction) -> Self {
         let options = &induction.configured;
-        let wanted = options.provider.is_some() && options.ended.unwrap_or(true);
+        let wanted = options.provider.is_some() && options.ended.unwrap_or(DEFAULT_ENDED);
         wanted.then(|| Plan::of(options).ok()).flatten().map_or(Self::Extractive, Self::Model)
     }
 }

@@ -68,6 +68,31 @@ fn a_key_file_does_not_follow_a_changed_url() {
 }
 
 #[test]
+fn a_flag_keeps_the_key_file_only_for_the_same_address() {
+    let mut node = Node::new("node");
+    let file = json!({"provider": "openai", "url": "http://127.0.0.1:1", "model": "m", "key_file": "key"});
+    write(node.data(), "induction.json", file.to_string().as_bytes());
+    for (url, key_file) in [("http://127.0.0.1:1/", json!("key")), ("http://127.0.0.1:2", Value::Null)] {
+        node.up_args = vec![format!("--induce-url={url}").into()];
+        assert_eq!(setting(&node, "induction.key_file").0, key_file, "{url}");
+    }
+}
+
+#[test]
+fn flags_override_the_json_files_and_a_damaged_file_stops_only_what_needs_it() {
+    let mut node = Node::new("node");
+    for (flag, expected) in [("--embedder-model=m", "needs a provider"), ("--induce-model=m", "no provider is named")] {
+        assert!(node.run(["up", flag]).code(2).stderr.contains(expected), "{flag}");
+    }
+    write(node.data(), "network.json", br#"{"listen": ["127.0.0.1:0"], "no_listen": true}"#);
+    write(node.data(), "embedder.json", br#"{"provider": "openai", "dim": "many"}"#);
+    assert!(node.run(["up"]).code(1).stderr.contains("embedder.json is damaged (dim: "));
+    node.up_args = vec!["--embedder=builtin".into(), "--listen=127.0.0.1:0".into()];
+    node.up();
+    assert_ne!(node.status()["listening"], json!([]));
+}
+
+#[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn errors_name_the_file_line_and_key_but_no_secret() {
     for (toml, expected) in [

@@ -26,7 +26,7 @@ impl Admin {
         checks.extend(self.check_storage(snapshot));
         checks.extend(self.check_banks());
         let info = self.peers.network_info(snapshot);
-        if self.banks.home.config().is_on("network.no_listen") {
+        if self.banks.home.config().network.as_ref().is_ok_and(|network| network.no_listen) {
             let relays = format!("no direct connections are accepted; reachable through {} relays", info.relays.len());
             checks.push(Check::new("listening", true, "off, as configured: this node dials its peers"));
             checks.push(Check::new("reachable", true, relays));

@@ -1,0 +1,72 @@
+//! The settings of a home, and the record of its active embedder.
+
+use folklore_store::redact::Allow;
+
+use super::{
+    directory::Home,
+    error::{CORRECT_OR_REMOVE, HomeError},
+    serving::HomeLock,
+};
+use crate::{
+    config::{Config, settings::NetworkSettings},
+    embedding::{EmbedderOptions, EmbedderSettings},
+    induction::InductionOptions,
+};
+
+const ANSWERING: &str = "answering.json";
+/// Values that redaction leaves alone, one a line.
+const ALLOW: &str = "redact.allow";
+
+impl Home {
+    /// The configured network settings.
+    pub fn network_settings(&self) -> Result<NetworkSettings, HomeError> {
+        Ok(self.config().network.clone()?)
+    }
+
+    /// The configured induction model; empty if there is none.
+    pub fn induction_options(&self) -> Result<InductionOptions, HomeError> {
+        Ok(self.config().induction.clone()?.options)
+    }
+
+    /// The configured embedding service; empty if there is none, or a local model is configured.
+    pub fn embedder_options(&self) -> Result<EmbedderOptions, HomeError> {
+        self.embedder_settings().map(EmbedderSettings::into_service)
+    }
+
+    /// The embedder that the home names. That of `embedder.json` counts even if a flag keeps this daemon from using it.
+    pub(crate) fn embedder_settings(&self) -> Result<EmbedderSettings, HomeError> {
+        let overriding = self.config.as_ref().filter(|config| config.sources.is_overridden("embedder"));
+        Ok(overriding.map_or_else(|| Config::from_files(&self.dir).embedder, |config| config.embedder.clone())?)
+    }
+
+    /// The embedding service that last served queries; empty if the built-in embedder did.
+    pub fn answering_embedder(&self) -> Result<EmbedderOptions, HomeError> {
+        Ok(self.read_json(ANSWERING, "remove it")?.unwrap_or_default())
+    }
+
+    /// Records which embedding service serves queries.
+    pub fn mark_answering(&self, lock: &HomeLock, options: &EmbedderOptions) -> Result<(), HomeError> {
+        self.set_active_embedder(lock, &EmbedderSettings::Service(options.clone()))
+    }
+
+    /// The service or local model that last served queries.
+    pub(crate) fn active_embedder(&self) -> Result<EmbedderSettings, HomeError> {
+        let Some(fields) = self.read_json(ANSWERING, CORRECT_OR_REMOVE)? else { return Ok(Default::default()) };
+        EmbedderSettings::from_fields(fields, &self.dir).map_err(|it| self.damaged(ANSWERING, it, CORRECT_OR_REMOVE))
+    }
+
+    pub(crate) fn set_active_embedder(&self, _lock: &HomeLock, settings: &EmbedderSettings) -> Result<(), HomeError> {
+        if self.active_embedder().is_ok_and(|active| active == *settings) {
+            return Ok(());
+        }
+        self.write_json(ANSWERING, &settings.to_json())
+    }
+
+    /// The contents of `redact.allow`, if that file exists.
+    pub fn allow_list(&self) -> Result<Option<Allow>, HomeError> {
+        let Some(bytes) = self.read(ALLOW)? else { return Ok(None) };
+        let text =
+            str::from_utf8(&bytes).map_err(|_| self.damaged(ALLOW, "it is not UTF-8 text", CORRECT_OR_REMOVE))?;
+        Allow::parse(text).map(Some).map_err(|error| self.damaged(ALLOW, error, CORRECT_OR_REMOVE))
+    }
+}

@@ -1,0 +1,124 @@
+//! Locates a home, and reads and writes its files.
+
+use std::{
+    fmt::Display,
+    fs::{self, File},
+    io::{self, Read},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use folklore_os::{Replacement, dirs};
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::error::HomeError;
+use crate::{
+    api::json,
+    config::{Config, private_files::optional},
+};
+
+pub(crate) const IDENTITY: &str = "identity.key";
+pub(crate) const STORE: &str = "store";
+/// The largest file that is read whole. It holds the most tickets at their largest.
+const MAX_FILE_BYTES: u64 = 2 * 1024 * 1024;
+
+/// An existing home. Cheap to clone; holds no lock and no key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Home {
+    pub(super) dir: PathBuf,
+    /// Set for a daemon. Otherwise settings come from the JSON files alone.
+    pub(super) config: Option<Arc<Config>>,
+}
+
+impl Home {
+    /// The default location: `$XDG_DATA_HOME/folklore`, else `~/.local/share/folklore`, or
+    /// `%LOCALAPPDATA%\folklore` on Windows.
+    pub fn default_dir() -> Result<PathBuf, HomeError> {
+        dirs::data().map(|share| share.join("folklore")).ok_or(HomeError::NoPlace)
+    }
+
+    /// Refers to `dir`, which need not hold a home yet.
+    pub(crate) fn at(dir: &Path) -> Self {
+        Self { dir: dir.to_owned(), config: None }
+    }
+
+    /// Opens the home in `dir`.
+    pub fn open(dir: &Path) -> Result<Self, HomeError> {
+        let home = Self::at(dir);
+        match fs::metadata(home.dir.join(IDENTITY)) {
+            Ok(_) => Ok(home),
+            // A home may exist, so the user must not be told to create one.
+            Err(source) if source.kind() == io::ErrorKind::PermissionDenied => {
+                Err(HomeError::Io { path: dir.to_owned(), source })
+            }
+            Err(_) => Err(home.without_key()),
+        }
+    }
+
+    /// Tells a home that was never created from one whose key was lost.
+    pub(super) fn without_key(&self) -> HomeError {
+        let dir = self.dir.clone();
+        if self.store_dir().exists() { HomeError::KeyLost(dir) } else { HomeError::NotMade(dir) }
+    }
+
+    /// The directory, as it was named.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// The store's directory, which exists once a daemon has run.
+    pub fn store_dir(&self) -> PathBuf {
+        self.dir.join(STORE)
+    }
+
+    pub(crate) fn vectors_dir(&self) -> PathBuf {
+        self.store_dir().join("vectors")
+    }
+
+    pub(crate) fn with_config(self, config: Arc<Config>) -> Self {
+        Self { config: Some(config), ..self }
+    }
+
+    /// The daemon's configuration, or else what the JSON files say now.
+    pub(crate) fn config(&self) -> Arc<Config> {
+        self.config.clone().unwrap_or_else(|| Arc::new(Config::from_files(&self.dir)))
+    }
+
+    pub(super) fn damaged(&self, name: &str, reason: impl Display, remedy: &'static str) -> HomeError {
+        HomeError::Damaged { path: self.dir.join(name), reason: reason.to_string(), remedy }
+    }
+
+    pub(super) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, HomeError> {
+        let (path, mut bytes) = (self.dir.join(name), Vec::new());
+        let read = File::open(&path).and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut bytes));
+        Ok(optional(read).map_err(HomeError::io(&path))?.map(|_| bytes))
+    }
+
+    /// Returns `None` if the file does not exist.
+    pub(crate) fn read_json<T: DeserializeOwned>(
+        &self,
+        name: &str,
+        remedy: &'static str,
+    ) -> Result<Option<T>, HomeError> {
+        self.read(name)?.map(|bytes| json::read(&bytes).map_err(|error| self.damaged(name, error, remedy))).transpose()
+    }
+
+    pub(crate) fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
+        let text = serde_json::to_string_pretty(value)
+            .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
+        self.write(name, format!("{text}\n").as_bytes())
+    }
+
+    /// Replaces a private file atomically and durably.
+    pub(super) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), HomeError> {
+        let path = self.dir.join(name);
+        // Only the holder of the lock writes.
+        let staged = Replacement::via(&self.dir.join(format!("{name}.new")), &path);
+        staged.and_then(|staged| staged.with(bytes)?.commit()).map(drop).map_err(HomeError::io(&path))
+    }
+
+    pub(super) fn remove(&self, name: &str) -> Result<(), HomeError> {
+        let path = self.dir.join(name);
+        optional(fs::remove_file(&path)).map(drop).map_err(HomeError::io(&path))
+    }
+}

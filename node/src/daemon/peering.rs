@@ -1,0 +1,107 @@
+//! Starts the network of a daemon.
+
+use std::{
+    net::{Ipv4Addr, TcpListener},
+    time::Duration,
+};
+
+use folklore_protocol::Keypair;
+use folklore_store::bank::Store;
+use tokio::sync::mpsc;
+
+use super::error::{DaemonError, blocking, system};
+use crate::{
+    config::{home::Home, settings::UpOptions},
+    metrics::Metrics,
+    network::{Network, NetworkConfig, NetworkEvent, NetworkHandle, read_psk},
+};
+
+/// The store setting with the default listen port, which peers remember.
+const PORT: &str = "listen-port";
+/// The pre-shared key of a private network, if the home has one.
+const KEY_FILE: &str = "swarm.key";
+const LISTEN_WAIT: Duration = Duration::from_secs(5);
+
+/// Returns once the network listens.
+pub(super) async fn start(
+    home: &Home,
+    options: &UpOptions,
+    key: &Keypair,
+    store: &Store,
+    metrics: &Metrics,
+) -> Result<Network, DaemonError> {
+    let by_default = options.listen.is_empty() && !options.no_listen;
+    let mut config = NetworkConfig::new(key.seed());
+    let key_file = options.psk.clone().or(Some(home.dir().join(KEY_FILE)).filter(|file| file.exists()));
+    config.psk = key_file.map(|path| read_psk(&path)).transpose()?;
+    if config.psk.is_some() {
+        tracing::info!("a pre-shared key is in use: only nodes with the same one can connect, and QUIC is off");
+    }
+    config.mdns = options.mdns;
+    config.quic = options.quic && config.psk.is_none();
+    config.announce = options.announce.clone();
+    config.relay = options.relay.then(|| options.relay_limits.clone());
+    config.use_relays = options.use_relays;
+    config.via = options.via.clone();
+    config.dht = options.dht;
+    config.limits = options.limits.clone();
+    config.listen = if by_default { vec![default_listen(store)] } else { options.listen.clone() };
+    config.metrics = Some(metrics.libp2p());
+    let addresses = config.listen.len();
+    let network = await_listeners(Network::start(config)?, addresses).await?;
+    if by_default {
+        let (store, handle) = (store.clone(), network.handle.clone());
+        // A thread keeps sled's write buffers, megabytes of them, until it ends, and the runtime's own never do.
+        blocking("save the listen port", move || remember_port(&store, &handle)).await?;
+    }
+    Ok(network)
+}
+
+/// Loopback, at the previous port if it is free.
+fn default_listen(store: &Store) -> String {
+    let last = store.setting(PORT).and_then(|bytes| bytes.try_into().ok()).map_or(0, u16::from_le_bytes);
+    let port = if last != 0 && TcpListener::bind((Ipv4Addr::LOCALHOST, last)).is_ok() { last } else { 0 };
+    format!("/ip4/127.0.0.1/tcp/{port}")
+}
+
+fn remember_port(store: &Store, network: &NetworkHandle) {
+    let port = network.listening().iter().find_map(|a| a.rsplit_once("/tcp/")?.1.parse::<u16>().ok());
+    if let Some(port) = port
+        && store.setting(PORT).as_deref() != Some(&port.to_le_bytes())
+        && let Err(error) = store.set_setting(PORT, &port.to_le_bytes())
+    {
+        tracing::warn!(%error, "cannot save the listen port");
+    }
+}
+
+/// Waits until `addresses` listeners are up. Other events are passed on in order.
+async fn await_listeners(mut network: Network, addresses: usize) -> Result<Network, DaemonError> {
+    let (sender, events) = mpsc::channel(1024);
+    let mut listening = 0;
+    let deadline = tokio::time::Instant::now() + LISTEN_WAIT;
+    while listening < addresses {
+        let Ok(event) = tokio::time::timeout_at(deadline, network.events.recv()).await else { break };
+        match event {
+            Some(NetworkEvent::Listening { address }) => {
+                tracing::info!(address, "listening");
+                listening += 1;
+            }
+            Some(NetworkEvent::ListenFailed { address, error }) => {
+                return Err(DaemonError::Listen { address, reason: error });
+            }
+            Some(other) => {
+                let _ = sender.try_send(other);
+            }
+            None => return Err(system("the network stopped while starting")),
+        }
+    }
+    let mut rest = std::mem::replace(&mut network.events, events);
+    tokio::spawn(async move {
+        while let Some(event) = rest.recv().await {
+            if sender.send(event).await.is_err() {
+                break;
+            }
+        }
+    });
+    Ok(network)
+}
