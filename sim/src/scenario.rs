@@ -24,15 +24,15 @@
 //! Unknown keys and invalid values are errors with a line number. Nodes are indexed across sites in file order, and
 //! selected by site: `"a"` is all of site a, `"a/0"` its first node, `"a/0-3"` its first four, `"*"` all nodes.
 
+mod codec;
 mod expect;
 mod fault;
 mod nodes;
 mod options;
-mod read;
+mod schema;
 pub mod shipped;
 mod table;
 pub mod units;
-mod write;
 
 use std::path::{Path, PathBuf};
 
@@ -277,7 +277,8 @@ impl From<Scenario> for Study {
 impl Study {
     /// Parses the text of a scenario file. Errors: [`ScenarioError::At`].
     pub fn parse(name: &str, text: &str) -> Result<Self, ScenarioError> {
-        read::study(name, text)
+        let mut study = schema::blank(name);
+        table::read(text, |root| schema::study(root, &mut study)).map(|()| study)
     }
 
     /// Reads a file. A relative task file path is resolved against its directory.
@@ -294,7 +295,7 @@ impl Study {
 
     /// The inverse of [`Study::parse`]. Omits default values.
     pub fn to_toml(&self) -> String {
-        write::study(&self.scenario, &self.options)
+        table::lines(table::write(|root| schema::study(root, &mut self.clone())))
     }
 }
 
@@ -311,7 +312,7 @@ impl Scenario {
 
     /// The inverse of [`Scenario::parse`]. Omits default values.
     pub fn to_toml(&self) -> String {
-        write::study(self, &Options::default())
+        Study::from(self.clone()).to_toml()
     }
 
     /// How many nodes.

@@ -5,8 +5,9 @@ use super::{ScenarioError, Site, table::Value};
 /// The nodes that a text, or a list of texts, names: ascending, each once, at least one.
 pub(super) fn read(value: &Value<'_>, sites: &[Site]) -> Result<Vec<usize>, ScenarioError> {
     let mut all = Vec::new();
-    for (line, text) in value.texts()? {
-        all.extend(named(text, sites).map_err(|message| ScenarioError::at(line, message))?);
+    let items = value.list().ok();
+    for item in items.as_deref().unwrap_or(std::slice::from_ref(value)) {
+        all.extend(named(item, sites)?);
     }
     all.sort_unstable();
     all.dedup();
@@ -24,20 +25,21 @@ pub(super) fn read_groups(value: &Value<'_>, sites: &[Site]) -> Result<Vec<Vec<u
     match seen.windows(2).find(|pair| pair[0] == pair[1]) {
         Some(twice) => {
             let name = write(&[twice[0]], sites);
-            Err(ScenarioError::at(value.line(), format!("node {} is in two groups", name.join(""))))
+            Err(ScenarioError::at(value.line, format!("node {} is in two groups", name.join(""))))
         }
         None => Ok(groups),
     }
 }
 
-fn named(text: &str, sites: &[Site]) -> Result<Vec<usize>, String> {
+fn named(value: &Value<'_>, sites: &[Site]) -> Result<Vec<usize>, ScenarioError> {
+    let (text, error) = (value.text()?, |message: String| Err(ScenarioError::at(value.line, message)));
     if text == "*" {
         return Ok((0..sites.iter().map(|site| site.nodes).sum()).collect());
     }
     let (name, part) = text.split_once('/').map_or((text, None), |(name, part)| (name, Some(part)));
     let Some(site) = sites.iter().position(|site| site.name == name) else {
         let known: Vec<&str> = sites.iter().map(|site| site.name.as_str()).collect();
-        return Err(format!("there is no site \"{name}\"; the sites are {}", known.join(", ")));
+        return error(format!("there is no site \"{name}\"; the sites are {}", known.join(", ")));
     };
     let first: usize = sites.iter().take(site).map(|site| site.nodes).sum();
     let nodes = sites.get(site).map_or(0, |site| site.nodes);
@@ -45,7 +47,7 @@ fn named(text: &str, sites: &[Site]) -> Result<Vec<usize>, String> {
     let (from, to) = part.split_once('-').unwrap_or((part, part));
     match (from.parse::<usize>(), to.parse::<usize>()) {
         (Ok(from), Ok(to)) if from <= to && to < nodes => Ok((first + from..=first + to).collect()),
-        _ => Err(format!("\"{text}\" names no nodes: site {name} has nodes {name}/0 to {name}/{}", nodes - 1)),
+        _ => error(format!("\"{text}\" names no nodes: site {name} has nodes {name}/0 to {name}/{}", nodes - 1)),
     }
 }
 

@@ -1,122 +1,53 @@
-//! Typed access to TOML tables. Errors give the line, and an unknown key lists the keys valid in its context.
+//! A TOML table that is either being read or being written, so that one [schema](super::schema) does both.
+//!
+//! Errors give the line and the key, and an unknown key lists the keys that are valid in its place.
 
-use std::{cell::RefCell, fmt::Display};
+use std::fmt::Display;
 
 use toml::{
     Spanned,
     de::{DeTable, DeValue},
 };
 
-use super::{ScenarioError, units};
+use super::ScenarioError;
 
-/// A table under way of being read.
-pub(super) struct Table<'a> {
-    text: &'a str,
-    /// As an error names it: `[run]`, `[[fault]]`.
-    name: String,
-    line: usize,
-    entries: &'a DeTable<'a>,
-    asked: RefCell<Vec<&'static str>>,
+pub(super) type Result<T = ()> = std::result::Result<T, ScenarioError>;
+type Decode<'a, T> = dyn Fn(&Value<'_>) -> Result<T> + 'a;
+
+/// Converts between a `T` and its TOML value.
+pub(super) struct Codec<'a, T> {
+    pub read: Box<Decode<'a, T>>,
+    pub write: Box<dyn Fn(&T) -> String + 'a>,
 }
 
-/// A value with the key it stands under.
+impl<'a, T: 'a> Codec<'a, T> {
+    pub fn new(read: impl Fn(&Value<'_>) -> Result<T> + 'a, write: impl Fn(&T) -> String + 'a) -> Self {
+        Self { read: Box::new(read), write: Box::new(write) }
+    }
+
+    /// Refuses values that fail `test`, saying that they "must be `expected`".
+    pub fn require(self, expected: impl Display + 'a, test: impl Fn(&T) -> bool + 'a) -> Self {
+        let Self { read, write } = self;
+        Self::new(move |value| Some(read(value)?).filter(&test).ok_or_else(|| value.wrong(&expected)), write)
+    }
+}
+
+/// A parsed value and its place in the file.
 pub(super) struct Value<'a> {
     text: &'a str,
+    /// As an error names it: `[run] seeds`.
     key: String,
-    line: usize,
-    value: &'a DeValue<'a>,
-}
-
-/// The line a byte stands on, from 1.
-fn line_at(text: &str, byte: usize) -> usize {
-    1 + text.bytes().take(byte).filter(|b| *b == b'\n').count()
-}
-
-/// The error of a text that is not TOML.
-pub(super) fn not_toml(text: &str, error: &toml::de::Error) -> ScenarioError {
-    let line = line_at(text, error.span().map_or(0, |span| span.start));
-    ScenarioError::at(line, error.message().replace('\n', "; "))
-}
-
-impl<'a> Table<'a> {
-    /// The whole file.
-    pub(super) fn root(text: &'a str, entries: &'a DeTable<'a>) -> Self {
-        Self { text, name: "the file".into(), line: 1, entries, asked: RefCell::default() }
-    }
-
-    /// The value under a key.
-    pub(super) fn get(&self, key: &'static str) -> Option<Value<'a>> {
-        self.asked.borrow_mut().push(key);
-        let (_, value) = self.entries.iter().find(|(name, _)| name.get_ref() == key)?;
-        let line = line_at(self.text, value.span().start);
-        let key = if self.name == "the file" { key.into() } else { format!("{} {key}", self.name) };
-        Some(Value { text: self.text, key, line, value: value.get_ref() })
-    }
-
-    /// The value under a key that must be there.
-    pub(super) fn need(&self, key: &'static str) -> Result<Value<'a>, ScenarioError> {
-        self.get(key).ok_or_else(|| ScenarioError::at(self.line, format!("{} needs the key `{key}`", self.name)))
-    }
-
-    /// What `read` makes of the value under a key, or `default` where there is none.
-    pub(super) fn or<T>(
-        &self,
-        key: &'static str,
-        default: T,
-        read: impl FnOnce(&Value<'a>) -> Result<T, ScenarioError>,
-    ) -> Result<T, ScenarioError> {
-        self.get(key).map_or(Ok(default), |value| read(&value))
-    }
-
-    /// A table of its own under a key.
-    pub(super) fn table(&self, key: &'static str) -> Result<Option<Table<'a>>, ScenarioError> {
-        let Some(value) = self.get(key) else { return Ok(None) };
-        value.table(&format!("[{key}]")).map(Some)
-    }
-
-    /// The tables written `[[key]]`.
-    pub(super) fn tables(&self, key: &'static str, name: &str) -> Result<Vec<Table<'a>>, ScenarioError> {
-        let Some(value) = self.get(key) else { return Ok(Vec::new()) };
-        let DeValue::Array(items) = value.value else {
-            return Err(value.wrong(format!("an array of tables, written `{name}`")));
-        };
-        items.iter().map(|item| value.part(item).table(name)).collect()
-    }
-
-    /// An error about the table as a whole.
-    pub(super) fn wrong(&self, message: impl Display) -> ScenarioError {
-        ScenarioError::at(self.line, format!("{} {message}", self.name))
-    }
-
-    /// Ends the reading: what stands there and was not asked for is an error.
-    pub(super) fn done(self) -> Result<(), ScenarioError> {
-        let asked = self.asked.into_inner();
-        let stray = self.entries.iter().map(|(key, _)| key).filter(|key| !asked.contains(&key.get_ref().as_ref()));
-        let Some(first) = stray.min_by_key(|key| key.span().start) else { return Ok(()) };
-        let line = line_at(self.text, first.span().start);
-        let known = asked.join(", ");
-        Err(ScenarioError::at(line, format!("{} has no key `{}`; it may have {known}", self.name, first.get_ref())))
-    }
+    pub line: usize,
+    pub value: &'a DeValue<'a>,
 }
 
 impl<'a> Value<'a> {
-    /// Where it stands.
-    pub(super) fn line(&self) -> usize {
-        self.line
-    }
-
-    fn part(&self, item: &'a Spanned<DeValue<'a>>) -> Value<'a> {
-        let line = line_at(self.text, item.span().start);
-        Value { text: self.text, key: self.key.clone(), line, value: item.get_ref() }
-    }
-
-    fn table(&self, name: &str) -> Result<Table<'a>, ScenarioError> {
-        let DeValue::Table(entries) = self.value else { return Err(self.wrong("a table")) };
-        Ok(Table { text: self.text, name: name.into(), line: self.line, entries, asked: RefCell::default() })
+    fn child(&self, key: String, value: &'a Spanned<DeValue<'a>>) -> Self {
+        Self { text: self.text, key, line: line_at(self.text, value.span().start), value: value.get_ref() }
     }
 
     /// The error that something else was expected here.
-    pub(super) fn wrong(&self, expected: impl Display) -> ScenarioError {
+    pub fn wrong(&self, expected: impl Display) -> ScenarioError {
         let found = match self.value {
             DeValue::String(text) => format!("\"{text}\""),
             DeValue::Integer(number) => number.to_string(),
@@ -127,105 +58,175 @@ impl<'a> Value<'a> {
         ScenarioError::at(self.line, format!("{} must be {expected}, not {found}", self.key))
     }
 
-    /// A text.
-    pub(super) fn text(&self) -> Result<&'a str, ScenarioError> {
+    pub fn text(&self) -> Result<&'a str> {
         self.value.as_str().ok_or_else(|| self.wrong("a quoted string"))
     }
 
-    /// Yes or no.
-    pub(super) fn truth(&self) -> Result<bool, ScenarioError> {
-        self.value.as_bool().ok_or_else(|| self.wrong("true or false"))
-    }
-
-    /// A whole number within a range.
-    pub(super) fn whole(&self, least: i64, most: i64) -> Result<i64, ScenarioError> {
-        let number = self.value.as_integer().and_then(|n| i64::from_str_radix(n.as_str(), n.radix()).ok());
-        let number = number.filter(|n| (least..=most).contains(n));
-        number.ok_or_else(|| self.wrong(format!("a whole number from {least} to {most}")))
-    }
-
-    /// A count within a range.
-    pub(super) fn count(&self, least: usize, most: usize) -> Result<usize, ScenarioError> {
-        self.whole(least as i64, most as i64).map(|n| n as usize)
-    }
-
-    /// A number, with or without a point, within a range.
-    pub(super) fn number(&self, least: f64, most: f64) -> Result<f64, ScenarioError> {
-        let number = match self.value {
-            DeValue::Integer(n) => n.as_str().parse().ok(),
-            DeValue::Float(n) => n.as_str().parse().ok(),
-            _ => None,
-        };
-        let number = number.filter(|n: &f64| (least..=most).contains(n));
-        number.ok_or_else(|| self.wrong(format!("a number from {least} to {most}")))
-    }
-
-    /// A duration, milliseconds.
-    pub(super) fn duration(&self) -> Result<u64, ScenarioError> {
-        let ms = self.value.as_str().and_then(units::duration_ms).filter(|ms| *ms <= super::MAX_DURATION_MS);
-        ms.ok_or_else(|| self.wrong("a duration such as \"8h\", \"1h30m\" or \"250ms\", at most \"3650d\""))
-    }
-
-    /// A duration that is not nothing, milliseconds.
-    pub(super) fn some_duration(&self) -> Result<u64, ScenarioError> {
-        self.duration().and_then(|ms| if ms > 0 { Ok(ms) } else { Err(self.wrong("a positive duration")) })
-    }
-
-    /// A duration forwards or, with a minus before it, backwards, milliseconds.
-    pub(super) fn signed_duration(&self) -> Result<i64, ScenarioError> {
-        let text = self.value.as_str().unwrap_or_default();
-        let (sign, ms) = match text.strip_prefix('-') {
-            Some(rest) => (-1, units::duration_ms(rest)),
-            None => (1, units::duration_ms(text)),
-        };
-        let ms = ms.filter(|ms| *ms <= super::MAX_DURATION_MS);
-        ms.map(|ms| sign * ms as i64).ok_or_else(|| self.wrong("a duration such as \"90s\" or \"-2h\""))
-    }
-
-    /// A size, bytes.
-    pub(super) fn size(&self) -> Result<u64, ScenarioError> {
-        self.value.as_str().and_then(units::size_bytes).ok_or_else(|| self.wrong("a size such as \"256KiB\""))
-    }
-
-    /// A rate, bytes a second.
-    pub(super) fn rate(&self) -> Result<u64, ScenarioError> {
-        let rate = self.value.as_str().and_then(units::rate_bytes_per_s).filter(|rate| *rate > 0);
-        rate.ok_or_else(|| self.wrong("a rate such as \"10Mbit/s\" or \"128KiB/s\""))
-    }
-
-    /// A share, parts per million.
-    pub(super) fn share(&self) -> Result<u32, ScenarioError> {
-        let ppm = match self.value {
-            DeValue::String(text) => units::percent_ppm(text),
-            _ => self.number(0.0, 1.0).ok().and_then(units::share_ppm),
-        };
-        ppm.ok_or_else(|| self.wrong("a share from 0 to 1, or a text such as \"2%\""))
-    }
-
-    /// The values of a list.
-    pub(super) fn list(&self) -> Result<Vec<Value<'a>>, ScenarioError> {
+    pub fn list(&self) -> Result<Vec<Self>> {
         let DeValue::Array(items) = self.value else { return Err(self.wrong("a list in brackets")) };
-        Ok(items.iter().map(|item| self.part(item)).collect())
+        Ok(items.iter().map(|item| self.child(self.key.clone(), item)).collect())
     }
 
-    /// A text, or the texts of a list, each with where it stands.
-    pub(super) fn texts(&self) -> Result<Vec<(usize, &'a str)>, ScenarioError> {
-        match self.value {
-            DeValue::Array(_) => self.list()?.iter().map(|item| Ok((item.line, item.text()?))).collect(),
-            _ => Ok(vec![(self.line, self.text()?)]),
+    /// Reads the value as the table `name`, which must have no key that `schema` does not know.
+    pub fn table(&self, name: &str, schema: impl FnOnce(&mut Table<'_>) -> Result) -> Result {
+        let DeValue::Table(entries) = self.value else { return Err(self.wrong("a table")) };
+        let mut table = Table { name, source: Some(self), ..Table::default() };
+        schema(&mut table)?;
+        let unknown = entries.keys().filter(|key| !table.known.contains(&key.get_ref().as_ref()));
+        let Some(key) = unknown.min_by_key(|key| key.span().start) else { return Ok(()) };
+        let message = format!("{name} has no key `{}`; it may have {}", key.get_ref(), table.known.join(", "));
+        Err(ScenarioError::at(line_at(self.text, key.span().start), message))
+    }
+}
+
+/// The line of a byte, from 1.
+fn line_at(text: &str, byte: usize) -> usize {
+    1 + text.bytes().take(byte).filter(|b| *b == b'\n').count()
+}
+
+/// The name of the root table.
+const ROOT: &str = "the file";
+
+/// Parses `text` and reads it with `schema`.
+pub(super) fn read(text: &str, schema: impl FnOnce(&mut Table<'_>) -> Result) -> Result {
+    let root = DeTable::parse(text).map_err(|error| {
+        ScenarioError::at(line_at(text, error.span().map_or(0, |span| span.start)), error.message().replace('\n', "; "))
+    })?;
+    Value { text, key: String::new(), line: 1, value: &DeValue::Table(root.into_inner()) }.table(ROOT, schema)
+}
+
+/// Writes a table with `schema`. Returns its `key = value` pairs, and its sections in the order of their first mention.
+pub(super) fn write(schema: impl FnOnce(&mut Table<'_>) -> Result) -> (Vec<String>, String) {
+    let mut table = Table::default();
+    // Only reading validates, so this cannot fail.
+    let _ = schema(&mut table);
+    table.sections.sort_by_key(|(key, _)| table.known.iter().position(|known| known == key));
+    (table.pairs, table.sections.into_iter().map(|(_, text)| text).collect())
+}
+
+/// The text of the root table, or of a section after its header.
+pub(super) fn lines((pairs, sections): (Vec<String>, String)) -> String {
+    pairs.into_iter().map(|pair| pair + "\n").chain([sections]).collect()
+}
+
+/// A table written in braces. Reading starts from `blank`.
+pub(super) fn inline<'a, T: Clone + 'a>(
+    blank: T,
+    schema: impl Fn(&mut Table<'_>, &mut T) -> Result + Copy + 'a,
+) -> Codec<'a, T> {
+    let read = move |value: &Value<'_>| {
+        let mut item = blank.clone();
+        value.table(&value.key, |table| schema(table, &mut item)).map(|()| item)
+    };
+    Codec::new(read, move |item| format!("{{ {} }}", write(|table| schema(table, &mut item.clone())).0.join(", ")))
+}
+
+/// Each method that takes a key sets its argument when reading, and outputs it when writing.
+#[derive(Default)]
+pub(super) struct Table<'a> {
+    /// As an error names it: `[run]`, `[[fault]]`.
+    name: &'a str,
+    /// `None` when writing.
+    source: Option<&'a Value<'a>>,
+    known: Vec<&'static str>,
+    pairs: Vec<String>,
+    sections: Vec<(&'static str, String)>,
+}
+
+impl<'a> Table<'a> {
+    fn get(&mut self, key: &'static str) -> Option<Value<'a>> {
+        self.known.extend((!self.known.contains(&key)).then_some(key));
+        let source = self.source?;
+        let (_, value) = source.value.as_table()?.iter().find(|(name, _)| name.get_ref() == key)?;
+        Some(source.child(if self.name == ROOT { key.into() } else { format!("{} {key}", self.name) }, value))
+    }
+
+    /// When reading, fails with a message about the whole table unless `condition` holds.
+    pub fn ensure(&self, condition: bool, message: impl Display) -> Result {
+        let source = self.source.filter(|_| !condition);
+        source.map_or(Ok(()), |source| Err(ScenarioError::at(source.line, format!("{} {message}", self.name))))
+    }
+
+    /// When reading, fails unless one of `keys` is present.
+    pub fn need(&mut self, keys: &[&'static str], what: impl Display) -> Result {
+        let is_present = keys.iter().any(|key| self.get(key).is_some());
+        self.ensure(is_present, format_args!("needs {what}"))
+    }
+
+    /// A key that is absent for `None`.
+    pub fn optional<T>(&mut self, key: &'static str, field: &mut Option<T>, codec: Codec<'_, T>) -> Result {
+        let value = self.get(key);
+        match self.source {
+            Some(_) => *field = value.map(|value| (codec.read)(&value)).transpose()?,
+            None => self.pairs.extend(field.as_ref().map(|it| format!("{key} = {}", (codec.write)(it)))),
         }
+        Ok(())
     }
 
-    /// One of several words.
-    pub(super) fn word<T: Copy>(&self, words: &[(&str, T)]) -> Result<T, ScenarioError> {
-        let text = self.value.as_str();
-        let found = words.iter().find(|(word, _)| Some(*word) == text);
-        let names = || words.iter().map(|(word, _)| *word).collect::<Vec<_>>().join(", ");
-        found.map(|(_, value)| *value).ok_or_else(|| self.wrong(format!("one of {}", names())))
+    /// A key that is absent for `default`.
+    pub fn or<T: Clone + PartialEq>(
+        &mut self,
+        key: &'static str,
+        field: &mut T,
+        default: T,
+        codec: Codec<'_, T>,
+    ) -> Result {
+        let mut given = (*field != default).then(|| field.clone());
+        self.optional(key, &mut given, codec).map(|()| *field = given.unwrap_or(default))
     }
 
-    /// A table written in braces.
-    pub(super) fn braces(&self) -> Result<Table<'a>, ScenarioError> {
-        self.table(&self.key)
+    pub fn required<T: Clone>(&mut self, key: &'static str, field: &mut T, codec: Codec<'_, T>) -> Result {
+        self.need(&[key], format_args!("the key `{key}`"))?;
+        let mut given = Some(field.clone());
+        self.optional(key, &mut given, codec).map(|()| given.into_iter().for_each(|given| *field = given))
+    }
+
+    /// The table `[key]`. If it is absent, `schema` does not run; if it is empty, it is not written.
+    pub fn section(&mut self, key: &'static str, schema: impl FnOnce(&mut Table<'_>) -> Result) -> Result {
+        let value = self.get(key);
+        if self.source.is_some() {
+            return value.map_or(Ok(()), |value| value.table(&format!("[{key}]"), schema));
+        }
+        let body = write(schema);
+        let header = if body.0.is_empty() { String::new() } else { format!("\n[{key}]\n") };
+        self.sections.push((key, header + &lines(body)));
+        Ok(())
+    }
+
+    /// Like [`Table::section`] for a table that is absent for `None`, and written even if empty.
+    pub fn optional_section<T>(
+        &mut self,
+        key: &'static str,
+        field: &mut Option<T>,
+        blank: T,
+        schema: fn(&mut Table<'_>, &mut T) -> Result,
+    ) -> Result {
+        if self.get(key).is_some() {
+            return self.section(key, |table| schema(table, field.insert(blank)));
+        }
+        self.sections
+            .extend(field.as_mut().map(|it| (key, format!("\n[{key}]\n{}", lines(write(|table| schema(table, it)))))));
+        Ok(())
+    }
+
+    /// The tables `[[path]]`. Reading starts each from `blank`, and `schema` also gets the items before it.
+    pub fn array<T: Clone>(
+        &mut self,
+        path: &'static str,
+        items: &mut Vec<T>,
+        blank: T,
+        schema: impl Fn(&mut Table<'_>, &mut T, &[T]) -> Result,
+    ) -> Result {
+        let (key, name) = (path.rsplit('.').next().unwrap_or(path), format!("[[{path}]]"));
+        for item in items.iter_mut().filter(|_| self.source.is_none()) {
+            self.sections.push((key, format!("\n{name}\n{}", lines(write(|table| schema(table, item, &[]))))));
+        }
+        let Some(value) = self.get(key) else { return Ok(()) };
+        for value in value.list().map_err(|_| value.wrong(format!("an array of tables, written `{name}`")))? {
+            let mut item = blank.clone();
+            value.table(&name, |table| schema(table, &mut item, items))?;
+            items.push(item);
+        }
+        Ok(())
     }
 }
