@@ -14,7 +14,7 @@ mod view;
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{BankId, Claim, Evidence, LessonId, RecordId, Root};
+use folklore_protocol::{BankId, LessonId, RecordId, Root};
 
 use crate::{
     agents::{self, Families, FamiliesError, Task},
@@ -26,7 +26,7 @@ use crate::{
     observe::{Class, Observed, Observer},
     scenario::{Arm, FaultKind, LinkSpec, Options, Scenario, Study},
     seeds::{self, Purpose},
-    world::{Counters, World, WorldConfig, lesson},
+    world::{Counters, World, WorldConfig, teaching},
 };
 use audit::Audit;
 use collusion::Colluder;
@@ -412,10 +412,7 @@ impl<'a> Experiment<'a> {
 
     /// Lessons about nothing that any task asks for, held by all nodes there are.
     fn preload(&mut self) -> Result<(), RunError> {
-        let claims = (0..self.scenario.workload.preload as u64).map(|number| {
-            let lesson = lesson(number);
-            (Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("sim") }, Some(lesson.bytes().clone()))
-        });
+        let claims = (0..self.scenario.workload.preload as u64).map(teaching);
         let items = self.world.sign(0, self.bank, claims);
         for n in (0..self.world.len()).filter(|n| self.down[*n] == 0) {
             self.world.put(n, self.bank, &items);

@@ -390,12 +390,7 @@ impl World {
 
     /// Node `n` teaches several lessons in one group.
     pub fn teach_all(&mut self, n: usize, bank: BankId, numbers: impl IntoIterator<Item = u64>) -> Vec<RecordId> {
-        let taught = |number| {
-            let lesson = lesson(number);
-            let claim = Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("sim") };
-            (claim, Some(lesson.bytes().clone()))
-        };
-        self.publish(n, bank, numbers.into_iter().map(taught))
+        self.publish(n, bank, numbers.into_iter().map(teaching))
     }
 
     /// Puts a record on the disk of node `n`, with the body it names or, as one that lost it would have it, without.
@@ -577,10 +572,6 @@ impl World {
     pub fn mend(&mut self, number: u64) {
         self.links.mend(number);
         self.release();
-    }
-
-    pub(crate) fn cut_link(&mut self, a: usize, b: usize) {
-        self.cut(&[a], &[b]);
     }
 
     /// Whether the link between two nodes is cut.
@@ -765,6 +756,12 @@ impl World {
             }
         }
     }
+}
+
+/// The claim that teaches [`lesson`] `number`, and its body.
+pub(crate) fn teaching(number: u64) -> (Claim, Option<Arc<[u8]>>) {
+    let lesson = lesson(number);
+    (Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("sim") }, Some(lesson.bytes().clone()))
 }
 
 /// The lesson that simulated nodes teach under a number: different text for every number.

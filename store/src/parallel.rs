@@ -2,7 +2,7 @@
 //!
 //! Rayon has no bounded, ordered streaming to the calling thread. Use it wherever results can be collected.
 
-use std::{sync::mpsc::sync_channel, thread};
+use std::{convert::Infallible, sync::mpsc::sync_channel, thread};
 
 /// Blocks of results that wait for whoever takes them in, for each thread. Bounds the memory.
 const WAITING: usize = 2;
@@ -65,6 +65,17 @@ pub(crate) fn in_order<T: Sync, S, R: Send, E>(
         }
         Ok(())
     })
+}
+
+/// Like [`in_order`], for a `take` that cannot fail.
+pub(crate) fn for_each_in_order<T: Sync, S, R: Send>(
+    items: &[T],
+    block: usize,
+    start: impl Fn() -> S + Sync,
+    work: impl Fn(&mut S, &T) -> R + Sync,
+    mut take: impl FnMut(R),
+) {
+    let Ok(()) = in_order(items, block, start, work, |result| Ok::<_, Infallible>(result).map(&mut take));
 }
 
 #[cfg(test)]

@@ -114,7 +114,7 @@ impl World {
         if let Some((left, (a, b))) = self.cut_after {
             self.cut_after = left.checked_sub(1).map(|left| (left, (a, b)));
             if left == 0 {
-                self.cut_link(a, b);
+                self.cut(&[a], &[b]);
                 let (from, to) = (from as u32, to as u32);
                 self.stopped(Passage::Cut, Happening::Deliver { from, to, slot, connection, message });
                 return;

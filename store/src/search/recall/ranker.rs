@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::gate::Gate;
@@ -45,23 +45,24 @@ pub(crate) fn erase_in_closed_spaces(
     open: &[EmbedderIdentity],
     ids: &HashSet<[u8; 32]>,
 ) -> Vec<String> {
-    let kinds = match DenseIndex::kinds(vectors) {
-        Ok(kinds) => kinds,
-        Err(error) => return vec![error.to_string()],
-    };
-    let of_kind = |kind: &Path| DenseIndex::erase_below(kind, if kind.ends_with(KEYS) { open } else { &[] }, ids);
-    kinds.iter().flat_map(|kind| of_kind(kind)).map(|error| error.to_string()).collect()
+    for_each_kind(vectors, open, |kind, spared| DenseIndex::erase_below(kind, spared, ids))
 }
 
-/// Deletes every space under `vectors` except those of the embedders `kept` with the current [`KEYS`]. Returns error
-/// messages.
+/// Deletes every space under `vectors` except those of the embedders `kept`. Returns error messages.
 pub(crate) fn remove_unused_spaces(vectors: &Path, kept: &[EmbedderIdentity]) -> Vec<String> {
-    let kinds = match DenseIndex::kinds(vectors) {
-        Ok(kinds) => kinds,
-        Err(error) => return vec![error.to_string()],
-    };
-    let of_kind = |kind: &Path| DenseIndex::remove_below(kind, if kind.ends_with(KEYS) { kept } else { &[] });
-    kinds.iter().flat_map(|kind| of_kind(kind)).map(|error| error.to_string()).collect()
+    for_each_kind(vectors, kept, DenseIndex::remove_below)
+}
+
+/// Calls `f` for each directory of spaces. `spared` applies only to that of the current [`KEYS`].
+fn for_each_kind(
+    vectors: &Path,
+    spared: &[EmbedderIdentity],
+    f: impl Fn(&Path, &[EmbedderIdentity]) -> Vec<VectorFileError>,
+) -> Vec<String> {
+    let of_kind = |kind: &PathBuf| f(kind, if kind.ends_with(KEYS) { spared } else { &[] });
+    let errors =
+        DenseIndex::kinds(vectors).map_or_else(|error| vec![error], |kinds| kinds.iter().flat_map(of_kind).collect());
+    errors.iter().map(ToString::to_string).collect()
 }
 
 /// Lists the vector spaces under `vectors`.
@@ -268,11 +269,7 @@ impl Ranker {
     /// See [`Ranker::add`].
     pub fn add_lesson(&mut self, slot: u32, id: &[u8; 32], task: &str, text: &str) -> Result<(), RankerError> {
         self.add_words(slot, task, text);
-        if self.space.dense.claim(slot, id) {
-            return Ok(());
-        }
-        let vectors: Vec<Vec<f32>> = self.embedder.embed(&[task, text])?.into_iter().flatten().collect();
-        Ok(add_keyed(&mut self.space.dense, slot, id, &vectors)?)
+        if self.space.dense.claim(slot, id) { Ok(()) } else { self.embed(slot, id, task, text) }
     }
 
     /// Like [`Ranker::add`], with precomputed vectors from the same [embedder](Ranker::identity).
@@ -345,10 +342,9 @@ impl Ranker {
 
     /// Removes the lesson in `slot` and returns whether there was one.
     pub fn remove(&mut self, slot: u32) -> bool {
-        self.space.dense.remove(slot);
-        self.others.iter_mut().for_each(|other| {
-            other.dense.remove(slot);
-        });
+        for dense in self.vector_indexes_mut() {
+            dense.remove(slot);
+        }
         self.lexical.remove(slot)
     }
 
@@ -358,7 +354,7 @@ impl Ranker {
     /// On an I/O error. The vectors are no longer searchable, but their bytes may remain.
     pub fn erase(&mut self, ids: &HashSet<[u8; 32]>) -> Result<(), VectorFileError> {
         // Try every space before reporting the first error.
-        let erased: Vec<_> = self.others.iter_mut().chain([&mut self.space]).map(|s| s.dense.erase(ids)).collect();
+        let erased: Vec<_> = self.vector_indexes_mut().map(|dense| dense.erase(ids)).collect();
         erased.into_iter().collect()
     }
 

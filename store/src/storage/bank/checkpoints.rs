@@ -13,7 +13,7 @@ use folklore_protocol::{
 use super::{
     Batch, Index, Store, Written,
     read::Reader,
-    run_logs::{Change, ChangeKind, Slot, StartedRef, State, StepRef, identity},
+    run_logs::{Change, ChangeKind, Slot, State, identity},
     write::{Plan, unreserved},
 };
 use crate::{
@@ -21,7 +21,7 @@ use crate::{
     run::{MAX_INJECTED, Step},
     storage::{
         error::{ReadError, WriteError},
-        frame::{Frame, HEADER_BYTES, Key, Kind, Tree},
+        frame::{HEADER_BYTES, Key, Tree},
         runs::log::{
             Branch, Checkpoint, Ended, Ending, Entry, Head, Lease, MAX_ENDED_KEPT, MAX_LOG_BYTES, MAX_OPEN_RUNS,
             MAX_RUN_STEPS, MAX_STARTED, MAX_STEP_BYTES, Mark, NewRun, Recorded, RunError, RunId, RunInfo, StepDone,
@@ -40,8 +40,15 @@ impl Plan<'_> {
         self.logs.get_or_insert_default()
     }
 
+    /// Writes a step, a started mark or given lessons.
+    pub(super) fn log_add(&mut self, entry: Entry) -> Result<(), WriteError> {
+        let slot = self.log_entry(&entry)?;
+        self.logs().what.push(ChangeKind::Added(slot, entry));
+        Ok(())
+    }
+
     /// Writes an entry to a free or new slot.
-    pub(super) fn log_entry(&mut self, entry: &Entry) -> Result<Slot, WriteError> {
+    fn log_entry(&mut self, entry: &Entry) -> Result<Slot, WriteError> {
         let value = entry.to_bytes();
         let bytes = value.len() as u64;
         let used = self.logs.as_ref().map_or(0, |change| change.used);
@@ -64,7 +71,7 @@ impl Plan<'_> {
         let value = entry.to_bytes();
         let generation = self.after(slot.generation);
         let parts = self.put_at(Tree::Log, slot.arrival, generation, &value)?;
-        self.drop_parts(slot, parts);
+        self.drop_parts(Key::first(Tree::Log, slot.arrival), parts..slot.parts);
         self.group.freed += slot.disk_bytes();
         Ok(Slot { generation, parts, bytes: value.len() as u64, ..slot })
     }
@@ -72,20 +79,10 @@ impl Plan<'_> {
     /// Erases entries. Their slots become free once the group is applied to the index.
     pub(super) fn log_erase(&mut self, slots: impl IntoIterator<Item = Slot>) {
         for slot in slots {
-            let generation = self.after(slot.generation);
             let key = Key::first(Tree::Log, slot.arrival);
-            let payload = identity(slot.arrival);
-            let frame = Frame { key, kind: Kind::Erased, parts: 1, generation, payload: &payload };
-            self.change(key.to_bytes().to_vec(), Some(frame.to_bytes()));
-            self.drop_parts(slot, 1);
+            let generation = self.put_tombstone(key, slot.generation, slot.parts, &identity(slot.arrival));
             self.group.freed += slot.disk_bytes();
             self.logs().freed.push((slot.arrival, generation));
-        }
-    }
-
-    fn drop_parts(&mut self, slot: Slot, kept: u16) {
-        for part in kept..slot.parts {
-            self.change(Key { tree: Tree::Log, arrival: slot.arrival, part }.to_bytes().to_vec(), None);
         }
     }
 
@@ -110,17 +107,11 @@ impl Plan<'_> {
     }
 
     /// Ends a run and forgets the oldest ended ones beyond the limit.
-    fn end_run(&mut self, ending: &Ending, at_ms: u64) -> Result<Result<(), RunError>, WriteError> {
+    fn end_run(&mut self, ending: &Ending, at_ms: u64) -> Result<(), RunError> {
         let index = self.index;
-        let state = match index.logs.get(&ending.lease.name) {
-            Ok(state) => state,
-            Err(error) => return Ok(Err(error)),
-        };
-        if let Err(error) = state.admit(&ending.lease) {
-            return Ok(Err(error));
-        }
+        let state = index.logs.leased(&ending.lease)?;
         if state.state() != ending.state {
-            return Ok(Err(RunError::Moved(ending.lease.name.clone())));
+            return Err(RunError::Moved(ending.lease.name.clone()));
         }
         let id = state.head.id;
         let (outcome, digest) = (ending.outcome, ending.digest);
@@ -130,14 +121,9 @@ impl Plan<'_> {
         self.log_erase(state.slots());
         self.logs().what.push(ChangeKind::Cleared(id));
         let over = (index.logs.ended.len() + 1).saturating_sub(MAX_ENDED_KEPT);
-        let oldest: Vec<RunId> = index.logs.ended.keys().take(over).map(|(_, id)| *id).collect();
-        for id in oldest {
-            if let Some(state) = index.logs.runs.get(&id) {
-                self.log_erase(state.slots().chain([state.slot]));
-                self.logs().what.push(ChangeKind::Forgotten(id));
-            }
-        }
-        Ok(Ok(()))
+        let oldest = index.logs.ended.keys().take(over).filter_map(|(_, id)| index.logs.runs.get(id));
+        oldest.for_each(|state| self.let_go(state));
+        Ok(())
     }
 }
 
@@ -145,11 +131,15 @@ impl Store {
     /// Plans and durably commits a change to the run logs. An error leaves the logs unchanged.
     pub(super) fn log_group<T>(
         &self,
-        plan: impl FnOnce(&mut Plan<'_>, &Index) -> Result<Result<T, RunError>, WriteError>,
+        plan: impl FnOnce(&mut Plan<'_>, &Index) -> Result<T, RunError>,
     ) -> Result<T, RunError> {
         self.group(|_, planned| {
             let index = planned.index;
-            plan(planned, index)
+            // A refusal may depend on queued writes, so it is reported only once those are durable.
+            match plan(planned, index) {
+                Err(RunError::Write(error)) => Err(error),
+                result => Ok(result),
+            }
         })?
     }
 
@@ -179,14 +169,14 @@ impl Store {
                 let shown = if held.head.task.is_empty() { &held.head.task_key } else { &held.head.task };
                 // Redact: the caller need not see the existing run's personal data.
                 let task = canonical::shorten(&redact(shown, Classes::ALL).text, SHOWN_TASK_BYTES);
-                return Ok(Err(RunError::Taken { name: new.name, task, hint }));
+                return Err(RunError::Taken { name: new.name, task, hint });
             }
             if logs.open().count() >= MAX_OPEN_RUNS {
                 let oldest = logs.open().min_by_key(|state| state.touched_ms);
-                return Ok(Err(RunError::TooManyRuns(oldest.map(|s| s.head.name.clone()).unwrap_or_default())));
+                return Err(RunError::TooManyRuns(oldest.map(|s| s.head.name.clone()).unwrap_or_default()));
             }
             if index.bank(&new.bank).is_none_or(|bank| bank.info.is_none()) {
-                return Err(WriteError::UnknownBank(new.bank));
+                return Err(WriteError::UnknownBank(new.bank).into());
             }
             let lease = Lease { name: new.name.clone(), number: 1 };
             let head = Head {
@@ -207,23 +197,17 @@ impl Store {
                 copy: None,
             };
             plan.log_head(None, head)?;
-            let Some((_, Checkpoint { info, steps, uncertain, .. })) = held else { return Ok(Ok(lease)) };
-            for Recorded { n, state, at_ms, step } in steps {
-                let (n, state, at_ms) = (*n, *state, *at_ms);
-                let slot = plan.log_entry(&Entry::Step { run: new.id, n, state, at_ms, step: step.clone() })?;
-                plan.logs().what.push(ChangeKind::Step(new.id, StepRef { slot, state, at_ms }));
+            let Some((_, Checkpoint { info, steps, uncertain, .. })) = held else { return Ok(lease) };
+            for Recorded { n, state, at_ms, step } in steps.iter().cloned() {
+                plan.log_add(Entry::Step { run: new.id, n, state, at_ms, step })?;
             }
-            for Uncertain { n, at_ms, what } in uncertain {
-                let (n, at_ms) = (*n, *at_ms);
-                let slot = plan.log_entry(&Entry::Started { run: new.id, n, at_ms, what: what.clone() })?;
-                plan.logs().what.push(ChangeKind::Started(new.id, StartedRef::new(slot, n, at_ms, what)));
+            for Uncertain { n, at_ms, what } in uncertain.iter().cloned() {
+                plan.log_add(Entry::Started { run: new.id, n, at_ms, what })?;
             }
             if !info.given.is_empty() {
-                let lessons = info.given.clone();
-                let slot = plan.log_entry(&Entry::Given { run: new.id, lessons: lessons.clone() })?;
-                plan.logs().what.push(ChangeKind::Given(new.id, slot, lessons));
+                plan.log_add(Entry::Given { run: new.id, lessons: info.given.clone() })?;
             }
-            Ok(Ok(lease))
+            Ok(lease)
         })
     }
 
@@ -245,37 +229,31 @@ impl Store {
         at_ms: u64,
     ) -> Result<StepDone, RunError> {
         self.log_group(|plan, index| {
-            let state = match index.logs.get(&lease.name).and_then(|state| state.admit(lease).map(|()| state)) {
-                Ok(state) => state,
-                Err(error) => return Ok(Err(error)),
-            };
+            let state = index.logs.leased(lease)?;
             let expected = state.count().saturating_add(1);
             let before = match n.checked_sub(2) {
                 Some(at) => state.steps.get(at as usize).map(|step| step.state),
                 None => Some(state.root),
             };
             let (Some(before), true) = (before, n > 0) else {
-                return Ok(Err(RunError::Gap { name: lease.name.clone(), expected, given: n }));
+                return Err(RunError::Gap { name: lease.name.clone(), expected, given: n });
             };
             let after = before.then(n, step);
             let run = state.head.id;
             if let Some(held) = state.steps.get(n as usize - 1) {
                 let held = held.state;
                 if held == after {
-                    return Ok(Ok(StepDone { state: after, known: true }));
+                    return Ok(StepDone { state: after, known: true });
                 }
                 let (name, given, next) = (lease.name.clone(), after, expected);
-                return Ok(Err(RunError::Conflict { name, n, held, given, next }));
+                return Err(RunError::Conflict { name, n, held, given, next });
             }
-            if let Err(error) = within_limits(state, lease, step, n) {
-                return Ok(Err(error));
-            }
-            let slot = plan.log_entry(&Entry::Step { run, n, state: after, at_ms, step: step.clone() })?;
+            within_limits(state, lease, step, n)?;
+            plan.log_add(Entry::Step { run, n, state: after, at_ms, step: step.clone() })?;
             plan.log_answered(run, &state.answered_by(n, step, settles));
             plan.log_erase(state.stray.iter().copied());
             plan.logs().what.push(ChangeKind::Stray(run));
-            plan.logs().what.push(ChangeKind::Step(run, StepRef { slot, state: after, at_ms }));
-            Ok(Ok(StepDone { state: after, known: false }))
+            Ok(StepDone { state: after, known: false })
         })
     }
 
@@ -283,35 +261,29 @@ impl Store {
     /// settles the mark. Idempotent.
     pub fn mark_started(&self, lease: &Lease, n: u32, what: &Step, at_ms: u64) -> Result<(), RunError> {
         self.log_group(|plan, index| {
-            let state = match index.logs.get(&lease.name).and_then(|state| state.admit(lease).map(|()| state)) {
-                Ok(state) => state,
-                Err(error) => return Ok(Err(error)),
-            };
+            let state = index.logs.leased(lease)?;
             let expected = state.count().saturating_add(1);
             let hash = mark_hash(n, what);
             if state.started.iter().any(|mark| mark.n == n && mark.hash == hash) {
-                return Ok(Ok(()));
+                return Ok(());
             }
             // Tools that run side by side become steps one after the other.
             if n < expected || n - expected >= MAX_STARTED as u32 {
-                return Ok(Err(RunError::Gap { name: lease.name.clone(), expected, given: n }));
+                return Err(RunError::Gap { name: lease.name.clone(), expected, given: n });
             }
             if state.started.len() >= MAX_STARTED {
-                return Ok(Err(RunError::Limit {
+                return Err(RunError::Limit {
                     name: lease.name.clone(),
                     what: "started marks without a step",
                     found: state.started.len() as u64 + 1,
                     limit: MAX_STARTED as u64,
                     hint: "record their steps, or list them in 'settles' of the step that determined their outcome",
-                }));
+                });
             }
-            if let Err(error) = within_limits(state, lease, what, n) {
-                return Ok(Err(error));
-            }
+            within_limits(state, lease, what, n)?;
             let run = state.head.id;
-            let slot = plan.log_entry(&Entry::Started { run, n, at_ms, what: what.clone() })?;
-            plan.logs().what.push(ChangeKind::Started(run, StartedRef::new(slot, n, at_ms, what)));
-            Ok(Ok(()))
+            plan.log_add(Entry::Started { run, n, at_ms, what: what.clone() })?;
+            Ok(())
         })
     }
 
@@ -319,10 +291,7 @@ impl Store {
     /// run. Skips duplicates and lessons beyond a finished run's limit. Returns whether any were new.
     pub fn note_given(&self, lease: &Lease, lessons: &[LessonId]) -> Result<bool, RunError> {
         self.log_group(|plan, index| {
-            let state = match index.logs.get(&lease.name).and_then(|state| state.admit(lease).map(|()| state)) {
-                Ok(state) => state,
-                Err(error) => return Ok(Err(error)),
-            };
+            let state = index.logs.leased(lease)?;
             let held: Vec<LessonId> = state.given().copied().collect();
             let mut fresh: Vec<LessonId> = Vec::new();
             for id in lessons {
@@ -332,29 +301,25 @@ impl Store {
             }
             fresh.truncate(MAX_INJECTED.saturating_sub(held.len()));
             if fresh.is_empty() {
-                return Ok(Ok(false));
+                return Ok(false);
             }
             let run = state.head.id;
-            let slot = plan.log_entry(&Entry::Given { run, lessons: fresh.clone() })?;
-            plan.logs().what.push(ChangeKind::Given(run, slot, fresh));
-            Ok(Ok(true))
+            plan.log_add(Entry::Given { run, lessons: fresh })?;
+            Ok(true)
         })
     }
 
     /// Durably takes a run's next lease, fencing off the previous holder.
     pub fn take_lease(&self, name: &str, at_ms: u64) -> Result<Lease, RunError> {
         self.log_group(|plan, index| {
-            let state = match index.logs.get(name) {
-                Ok(state) => state,
-                Err(error) => return Ok(Err(error)),
-            };
+            let state = index.logs.get(name)?;
             if let Some(ended) = state.head.ended {
                 let name = name.to_owned();
-                return Ok(Err(RunError::Ended { name, outcome: ended.outcome, steps: ended.steps }));
+                return Err(RunError::Ended { name, outcome: ended.outcome, steps: ended.steps });
             }
             let number = state.head.lease.saturating_add(1);
             plan.log_head(Some(state.slot), Head { lease: number, leased_ms: at_ms, ..state.head.clone() })?;
-            Ok(Ok(Lease { name: name.to_owned(), number }))
+            Ok(Lease { name: name.to_owned(), number })
         })
     }
 
@@ -371,13 +336,11 @@ impl Store {
     pub fn checkpoint_of(&self, id: &RunId) -> Result<Checkpoint, RunError> {
         // Waits for queued writes, so that only durable state is returned.
         let (info, root, steps, started, marks, stray) = self.log_group(|_, index| {
-            let Some(state) = index.logs.runs.get(id) else {
-                return Ok(Err(RunError::Unknown(id.to_string())));
-            };
+            let state = index.logs.by_id(id)?;
             let marks: Vec<Mark> = state.marks().cloned().collect();
             let steps: Vec<Slot> = state.steps.iter().map(|step| step.slot).collect();
             let started: Vec<Slot> = state.started.iter().map(|mark| mark.slot).collect();
-            Ok(Ok((state.info(), state.root, steps, started, marks, state.stray.clone())))
+            Ok((state.info(), state.root, steps, started, marks, state.stray.clone()))
         })?;
         let name = info.name.clone();
         let mut reader = Reader::new(self);
@@ -440,15 +403,12 @@ impl Store {
         ending: &Ending,
     ) -> Result<Written, RunError> {
         unreserved(settings)?;
-        let bank = {
-            let index = self.index();
-            index.logs.get(&ending.lease.name)?.head.bank
-        };
+        let bank = self.index().logs.get(&ending.lease.name)?.head.bank;
         self.adopt(keypair.author())?;
-        self.group(|_, plan| match plan.end_run(ending, at_ms)? {
-            Ok(()) => plan.write(bank, keypair, at_ms, batch, settings).map(Ok),
-            Err(error) => Ok(Err(error)),
-        })?
+        self.log_group(|plan, _| {
+            plan.end_run(ending, at_ms)?;
+            Ok(plan.write(bank, keypair, at_ms, batch, settings)?)
+        })
     }
 
     /// Lists open local runs, then remote copies, then retained ended runs, each most recently updated first.

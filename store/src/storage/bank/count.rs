@@ -58,9 +58,7 @@ impl ValueCount {
         let mut hasher = blake3::Hasher::new_keyed(HASH_KEY);
         hasher.update(&[tree.letter()]).update(&arrival.to_le_bytes()).update(identity);
         for (lane, bytes) in self.digest.iter_mut().zip(hasher.finalize().as_bytes().chunks_exact(8)) {
-            let mut word = [0; 8];
-            word.copy_from_slice(bytes);
-            *lane = lane.wrapping_add(u64::from_le_bytes(word));
+            *lane = lane.wrapping_add(word(bytes));
         }
         self.items += 1;
         self.kinds[place(tree)] += 1;
@@ -140,12 +138,8 @@ impl Count {
     pub fn to_bytes(self) -> Vec<u8> {
         let mut out = Vec::with_capacity(BODY_BYTES + 32);
         out.extend_from_slice(MAGIC);
-        for n in [self.session, self.turn, self.seq_bound, self.tally.next_arrival, self.tally.items] {
-            out.extend_from_slice(&n.to_le_bytes());
-        }
-        for lane in self.tally.digest {
-            out.extend_from_slice(&lane.to_le_bytes());
-        }
+        out.extend([self.session, self.turn, self.seq_bound].into_iter().flat_map(u64::to_le_bytes));
+        out.extend(self.tally.to_bytes());
         let hash = blake3::keyed_hash(HASH_KEY, &out);
         out.extend_from_slice(hash.as_bytes());
         self.tally.kinds.iter().for_each(|count| out.extend_from_slice(&count.to_le_bytes()));
@@ -163,9 +157,8 @@ impl Count {
         let mut words = body[8..].chunks_exact(8).map(word);
         let mut next = || words.next().unwrap_or(0);
         let (session, turn, seq_bound) = (next(), next(), next());
-        let mut tally = ValueCount { next_arrival: next(), items: next(), ..ValueCount::default() };
-        tally.digest = [next(), next(), next(), next()];
-        tally.kinds = kinds_from(bytes).unwrap_or_default();
+        let tally =
+            ValueCount { kinds: kinds_from(bytes).unwrap_or_default(), ..ValueCount::from_bytes(body.last_chunk()?) };
         Some(Self { session, turn, seq_bound, tally })
     }
 }

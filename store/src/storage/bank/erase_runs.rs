@@ -10,7 +10,7 @@ use folklore_protocol::claim::RunDigest;
 use super::{Forgotten, SETTING_REWRITE_OWED, Store, facts::Fact, write::Plan};
 use crate::storage::{
     error::WriteError,
-    frame::{Frame, Key, Kind, RUN_PART_BYTES, Tree},
+    frame::{Key, RUN_PART_BYTES, Tree},
 };
 
 /// Bounds the size of one atomic write.
@@ -68,10 +68,7 @@ impl Plan<'_> {
     fn erase_runs(&mut self, digests: &BTreeSet<&RunDigest>) -> Result<usize, WriteError> {
         let (index, mut erased) = (self.index, 0);
         for (digest, run) in digests.iter().filter_map(|digest| index.runs.get_key_value(*digest)) {
-            let (key, generation) = (Key::first(Tree::Run, run.arrival), self.after(run.generation));
-            let tombstone = Frame { key, kind: Kind::Erased, parts: 1, generation, payload: digest };
-            self.change(key.to_bytes().to_vec(), Some(tombstone.to_bytes()));
-            (1..run.parts).for_each(|part| self.change(Key { part, ..key }.to_bytes().to_vec(), None));
+            self.put_tombstone(Key::first(Tree::Run, run.arrival), run.generation, run.parts, digest);
             self.group.freed += u64::from(run.parts.saturating_sub(1)) * RUN_PART_BYTES as u64;
             self.group.facts.push(Fact::Erased(Tree::Run, run.arrival, *digest));
             erased += 1;

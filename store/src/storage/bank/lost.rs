@@ -2,11 +2,7 @@
 //!
 //! The intact part of the summary file maps arrival numbers to ids. The count file gives the totals per kind.
 
-use std::{
-    collections::BTreeMap,
-    fmt::{self, Write as _},
-    path::Path,
-};
+use std::{collections::BTreeMap, fmt, path::Path};
 
 use folklore_protocol::{claim::RunDigest, lesson::LessonId, record::RecordId};
 
@@ -133,13 +129,6 @@ impl fmt::Display for Lost {
 
 /// `3 records`, `1 value`.
 pub(super) fn count_of((tree, count): &(Option<Tree>, u64)) -> String {
-    let mut out = format!("{count} ");
-    let written = match tree {
-        Some(tree) => write!(out, "{tree}"),
-        None => write!(out, "value"),
-    };
-    if written.is_ok() && *count != 1 {
-        out.push('s');
-    }
-    out
+    let kind = tree.map_or_else(|| "value".to_owned(), |tree| tree.to_string());
+    format!("{count} {kind}{}", if *count == 1 { "" } else { "s" })
 }

@@ -313,13 +313,8 @@ impl Store {
         arrivals: &[(u64, RecordId)],
         mut f: impl FnMut(&Record),
     ) -> Result<(), ReadError> {
-        in_order(
-            arrivals,
-            BLOCK,
-            || Reader::new(self),
-            |reader, (arrival, id)| reader.record(*arrival, id),
-            |record| record.map(|record| f(&record)),
-        )
+        let read = |reader: &mut Reader<'_>, (arrival, id): &(u64, RecordId)| reader.record(*arrival, id);
+        in_order(arrivals, BLOCK, || Reader::new(self), read, |record| record.map(|record| f(&record)))
     }
 
     /// Calls `f` with each stored lesson body, in arrival order.
@@ -329,8 +324,7 @@ impl Store {
 
     /// As [`Store::for_each_lesson`], for a range of durable arrival numbers.
     pub(crate) fn for_each_lesson_in(&self, arrivals: Range<u64>, mut f: impl FnMut(&Lesson)) -> Result<(), ReadError> {
-        let mut lessons = self.lesson_arrivals(arrivals);
-        lessons.sort_unstable();
+        let lessons = self.lesson_arrivals(arrivals);
         let read = |reader: &mut Reader<'_>, (arrival, id): &(u64, LessonId)| reader.lesson(*arrival, id);
         in_order(
             &lessons,
@@ -343,9 +337,7 @@ impl Store {
 
     /// The ids of all stored lessons in arrival order.
     pub fn lesson_ids(&self) -> Vec<LessonId> {
-        let mut lessons = self.lesson_arrivals(0..self.durable());
-        lessons.sort_unstable();
-        lessons.into_iter().map(|(_, id)| id).collect()
+        self.lesson_arrivals(0..self.durable()).into_iter().map(|(_, id)| id).collect()
     }
 
     fn lesson_arrivals(&self, wanted: Range<u64>) -> Vec<(u64, LessonId)> {
@@ -353,7 +345,9 @@ impl Store {
         if wanted.is_empty() {
             return Vec::new();
         }
-        self.index().lessons.iter().filter(|(a, _)| wanted.contains(a)).collect()
+        let mut lessons: Vec<_> = self.index().lessons.iter().filter(|(a, _)| wanted.contains(a)).collect();
+        lessons.sort_unstable();
+        lessons
     }
 
     /// The arrival number below which all values are durable.
@@ -366,10 +360,10 @@ impl Store {
         &self,
         bank: &BankId,
         arrivals: Range<u64>,
-        mut f: impl FnMut(&Record),
+        f: impl FnMut(&Record),
     ) -> Result<(), ReadError> {
         let records: Vec<_> = self.index().records_of(bank, arrivals).collect();
-        self.read_records(&records, |record| f(record))
+        self.read_records(&records, f)
     }
 
     /// Digest of the durable contents below an arrival number.
@@ -454,16 +448,7 @@ impl Store {
 
     /// The digests of all stored runs, in arrival order.
     pub fn run_digests(&self) -> Vec<RunDigest> {
-        let durable = self.0.queue.durable();
-        let mut runs: Vec<(u64, RunDigest)> = self
-            .index()
-            .runs
-            .iter()
-            .map(|(digest, run)| (run.arrival, *digest))
-            .filter(|(at, _)| *at < durable)
-            .collect();
-        runs.sort_unstable();
-        runs.into_iter().map(|(_, digest)| digest).collect()
+        self.finished_runs().into_iter().map(|run| run.digest).collect()
     }
 
     /// Up to two run digests whose hex form starts with `prefix`. Two mean that the prefix is ambiguous.

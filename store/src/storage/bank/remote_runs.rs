@@ -18,7 +18,7 @@ use folklore_protocol::{
 use super::{
     Index, SETTING_DROPPED_COPIES, Store,
     read::Reader,
-    run_logs::{ChangeKind, State, StepRef},
+    run_logs::{ChangeKind, State},
     write::Plan,
 };
 use crate::{
@@ -209,18 +209,18 @@ impl Store {
             if let Some(state) = index.logs.runs.get(&id) {
                 let Some(copy) = state.head.copy.as_ref().filter(|copy| copy.from == from && state.head.bank == bank)
                 else {
-                    return Ok(Ok(None));
+                    return Ok(None);
                 };
                 if !wanted {
                     plan.let_go(state);
-                    return Ok(Ok(None));
+                    return Ok(None);
                 }
                 plan.note_head(state, copy, head, state.count(), at_ms)?;
-                return Ok(Ok(Some(state.count())));
+                return Ok(Some(state.count()));
             }
-            let Some(about) = about.filter(|_| wanted) else { return Ok(Ok(None)) };
+            let Some(about) = about.filter(|_| wanted) else { return Ok(None) };
             if !plan.make_room(index, from, None, 0) {
-                return Ok(Ok(None));
+                return Ok(None);
             }
             let branch = about.branch.map(|(from, steps, state)| Branch { from, steps, state: StateHash(state) });
             let copied = Head {
@@ -241,7 +241,7 @@ impl Store {
                 copy: Some(Copied { from, marks: marks_of(head, &[], 0), given: head.given.clone() }),
             };
             plan.log_head(None, copied)?;
-            Ok(Ok(Some(0)))
+            Ok(Some(0))
         })
     }
 
@@ -270,38 +270,30 @@ impl Store {
         self.log_group(|plan, index| {
             let state = index.logs.runs.get(&id).filter(|state| state.head.bank == bank);
             let copy = state.and_then(|state| state.head.copy.as_ref()).filter(|copy| copy.from == from);
-            let (Some(state), Some(copy)) = (state, copy) else { return Ok(Ok(None)) };
+            let (Some(state), Some(copy)) = (state, copy) else { return Ok(None) };
             let count = state.count();
             if first != count.saturating_add(1) {
-                return Ok(Ok(Some(count)));
+                return Ok(Some(count));
             }
             let bytes: u64 = steps.iter().map(|step| step.len() as u64).sum();
             let room = state.log_bytes().saturating_add(bytes) <= MAX_LOG_BYTES + steps.len() as u64 * 64;
             let (mut after, mut n) = (state.state(), count);
             let told = StateHash(head.state);
-            let mut good = room && clean && head.open && u64::from(count) + steps.len() as u64 <= u64::from(head.steps);
-            let chain: Vec<(u32, StateHash, Step)> = parsed
-                .unwrap_or_else(|| {
-                    good = false;
-                    Vec::new()
-                })
-                .into_iter()
-                .map(|step| {
-                    n = n.saturating_add(1);
-                    after = after.then(n, &step);
-                    (n, after, step)
-                })
-                .collect();
+            let is_advertised = head.open && u64::from(count) + steps.len() as u64 <= u64::from(head.steps);
+            let good = room && clean && is_advertised && parsed.is_some();
+            let mut chain = Vec::new();
+            for step in parsed.into_iter().flatten() {
+                n = n.saturating_add(1);
+                after = after.then(n, &step);
+                chain.push(Entry::Step { run: id, n, state: after, at_ms, step });
+            }
             if !good || (n == head.steps && after != told) || !plan.make_room(index, from, Some(id), bytes) {
                 plan.let_go(state);
-                return Ok(Ok(None));
+                return Ok(None);
             }
             plan.note_head(state, copy, head, n, at_ms)?;
-            for (n, state, step) in chain {
-                let slot = plan.log_entry(&Entry::Step { run: id, n, state, at_ms, step })?;
-                plan.logs().what.push(ChangeKind::Step(id, StepRef { slot, state, at_ms }));
-            }
-            Ok(Ok(Some(n)))
+            chain.into_iter().try_for_each(|entry| plan.log_add(entry))?;
+            Ok(Some(n))
         })
     }
 
@@ -312,9 +304,9 @@ impl Store {
     /// [`RunError::NotACopy`] for a local run. State unchanged.
     pub fn drop_copy(&self, id: &RunId) -> Result<(), RunError> {
         self.log_group(|plan, index| {
-            let Some(state) = index.logs.runs.get(id) else { return Ok(Err(RunError::Unknown(id.to_string()))) };
+            let state = index.logs.by_id(id)?;
             if state.head.copy.is_none() {
-                return Ok(Err(RunError::NotACopy(state.head.name.clone())));
+                return Err(RunError::NotACopy(state.head.name.clone()));
             }
             let dropped = index.settings.get(SETTING_DROPPED_COPIES).map(|held| held.value.clone());
             let mut dropped = dropped.unwrap_or_default();
@@ -322,7 +314,7 @@ impl Store {
             let beyond = dropped.len().saturating_sub(16 * MAX_DROPPED_COPIES);
             plan.setting(SETTING_DROPPED_COPIES, dropped.get(beyond..).unwrap_or_default())?;
             plan.let_go(state);
-            Ok(Ok(()))
+            Ok(())
         })
     }
 
@@ -334,7 +326,7 @@ impl Store {
         }
         self.log_group(|plan, index| {
             let lost = index.logs.copies().filter(lost);
-            Ok(Ok(lost.map(|state| plan.let_go(state)).count()))
+            Ok(lost.map(|state| plan.let_go(state)).count())
         })
     }
 
@@ -353,7 +345,7 @@ impl Store {
             let state = index.logs.runs.get(id).filter(own);
             let steps = state.map(|state| state.steps.as_slice()).unwrap_or_default();
             let from = (first as usize).saturating_sub(1);
-            Ok(Ok(steps.iter().skip(from).take(MAX_PIECES).map(|step| step.slot).collect::<Vec<_>>()))
+            Ok(steps.iter().skip(from).take(MAX_PIECES).map(|step| step.slot).collect::<Vec<_>>())
         })?;
         let (mut reader, mut pieces, mut left) = (Reader::new(self), Vec::new(), budget);
         let mut skip = offset as usize;
@@ -366,10 +358,8 @@ impl Store {
                 break;
             }
             left -= taken;
-            let piece = StepPiece { bytes: rest[..taken].to_vec(), left: (rest.len() - taken) as u32 };
-            let is_cut = piece.left > 0;
-            pieces.push(piece);
-            if is_cut {
+            pieces.push(StepPiece { bytes: rest[..taken].to_vec(), left: (rest.len() - taken) as u32 });
+            if taken < rest.len() {
                 break;
             }
         }

@@ -51,7 +51,7 @@ pub(super) struct StartedRef {
 }
 
 impl StartedRef {
-    pub fn new(slot: Slot, n: u32, at_ms: u64, what: &Step) -> Self {
+    fn new(slot: Slot, n: u32, at_ms: u64, what: &Step) -> Self {
         let action = canonical::shorten(&what.action, MAX_MARK_BYTES);
         Self { slot, n, hash: mark_hash(n, what), started: action_hash(&what.action), at_ms, action }
     }
@@ -133,7 +133,7 @@ impl State {
     }
 
     /// Whether a lease may write.
-    pub(super) fn admit(&self, lease: &Lease) -> Result<(), RunError> {
+    fn admit(&self, lease: &Lease) -> Result<(), RunError> {
         let (name, given, current) = (lease.name.clone(), lease.number, self.head.lease);
         if given > current || given == 0 {
             return Err(RunError::NoSuchLease { name, given, current });
@@ -200,11 +200,10 @@ pub(super) struct Change {
 #[derive(Debug)]
 pub(super) enum ChangeKind {
     Head(Slot, Box<Head>),
-    Step(RunId, StepRef),
+    /// A step, a started mark or given lessons.
+    Added(Slot, Entry),
     /// Resolved started marks, by slot.
     Answered(RunId, Vec<u64>),
-    Started(RunId, StartedRef),
-    Given(RunId, Slot, Vec<LessonId>),
     Cleared(RunId),
     Stray(RunId),
     Forgotten(RunId),
@@ -262,17 +261,7 @@ impl Logs {
                 state.steps.push(step);
             }
         }
-        for (slot, entry) in others {
-            match entry {
-                Entry::Started { run, .. } | Entry::Given { run, .. }
-                    if self.runs.get(&run).is_none_or(|state| state.head.ended.is_some()) => {}
-                Entry::Started { run, n, at_ms, what } => {
-                    self.apply(ChangeKind::Started(run, StartedRef::new(slot, n, at_ms, &what)));
-                }
-                Entry::Given { run, lessons } => self.apply(ChangeKind::Given(run, slot, lessons)),
-                Entry::Head(_) | Entry::Step { .. } => {}
-            }
-        }
+        others.into_iter().for_each(|(slot, entry)| self.add(slot, entry));
     }
 
     pub(super) fn learn(&mut self, change: Change) {
@@ -301,26 +290,10 @@ impl Logs {
                     }
                 }
             }
-            ChangeKind::Step(run, step) => {
-                if let Some(state) = self.runs.get_mut(&run) {
-                    state.touched_ms = state.touched_ms.max(step.at_ms);
-                    state.steps.push(step);
-                }
-            }
+            ChangeKind::Added(slot, entry) => self.add(slot, entry),
             ChangeKind::Answered(run, places) => {
                 if let Some(state) = self.runs.get_mut(&run) {
                     state.started.retain(|mark| !places.contains(&mark.slot.arrival));
-                }
-            }
-            ChangeKind::Started(run, mark) => {
-                if let Some(state) = self.runs.get_mut(&run) {
-                    state.touched_ms = state.touched_ms.max(mark.at_ms);
-                    state.started.push(mark);
-                }
-            }
-            ChangeKind::Given(run, slot, lessons) => {
-                if let Some(state) = self.runs.get_mut(&run) {
-                    state.given.push((slot, lessons));
                 }
             }
             ChangeKind::Cleared(run) => {
@@ -345,9 +318,32 @@ impl Logs {
         }
     }
 
+    /// Adds an entry other than a head to its run, unless that is unknown or has ended.
+    fn add(&mut self, slot: Slot, entry: Entry) {
+        let (Entry::Step { run, .. } | Entry::Started { run, .. } | Entry::Given { run, .. }) = &entry else { return };
+        let Some(run) = self.runs.get_mut(run).filter(|run| run.head.ended.is_none()) else { return };
+        if let Entry::Step { at_ms, .. } | Entry::Started { at_ms, .. } = entry {
+            run.touched_ms = run.touched_ms.max(at_ms);
+        }
+        match entry {
+            Entry::Step { state, at_ms, .. } => run.steps.push(StepRef { slot, state, at_ms }),
+            Entry::Started { n, at_ms, what, .. } => run.started.push(StartedRef::new(slot, n, at_ms, &what)),
+            Entry::Given { lessons, .. } => run.given.push((slot, lessons)),
+            Entry::Head(_) => {}
+        }
+    }
+
     pub(super) fn get(&self, name: &str) -> Result<&State, RunError> {
-        let id = self.names.get(name).ok_or_else(|| RunError::Unknown(name.to_owned()))?;
-        self.runs.get(id).ok_or_else(|| RunError::Unknown(name.to_owned()))
+        self.names.get(name).and_then(|id| self.runs.get(id)).ok_or_else(|| RunError::Unknown(name.to_owned()))
+    }
+
+    /// The run that `lease` may write to.
+    pub(super) fn leased(&self, lease: &Lease) -> Result<&State, RunError> {
+        self.get(&lease.name).and_then(|state| state.admit(lease).map(|()| state))
+    }
+
+    pub(super) fn by_id(&self, id: &RunId) -> Result<&State, RunError> {
+        self.runs.get(id).ok_or_else(|| RunError::Unknown(id.to_string()))
     }
 
     pub(super) fn open(&self) -> impl Iterator<Item = &State> {

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     thread,
 };
 
@@ -25,7 +24,7 @@ use super::{
     summary::{LoadedSummary, Names, Summary},
 };
 use crate::{
-    parallel::in_order,
+    parallel::for_each_in_order,
     storage::{
         frame::{self, Frame, Key, Kind, Tree},
         runs::RunHead,
@@ -113,11 +112,7 @@ impl Scan {
         let tally = loaded.tally;
         let mut scan = Self::default();
         for tree in [Tree::Setting, Tree::Bank, Tree::Note, Tree::Log] {
-            for entry in db.scan_prefix([tree.letter()]) {
-                let (key, value) = entry?;
-                scan.entry(&key, &value);
-            }
-            scan.finish();
+            scan.read_tree(db, tree)?;
         }
         scan.index.logs.settle();
         let alone = scan.tally.items;
@@ -185,15 +180,16 @@ impl Scan {
         }
     }
 
+    fn read_tree(&mut self, db: &sled::Db, tree: Tree) -> Result<(), sled::Error> {
+        db.scan_prefix([tree.letter()]).try_for_each(|entry| entry.map(|(key, value)| self.entry(&key, &value)))?;
+        self.finish();
+        Ok(())
+    }
+
     fn read(mut self, db: &sled::Db) -> Result<Self, sled::Error> {
         let scan = &mut self;
         // Read settings first: they identify the local authors.
-        let settings = [Tree::Setting.letter()];
-        for entry in db.scan_prefix(settings) {
-            let (key, value) = entry?;
-            scan.entry(&key, &value);
-        }
-        scan.finish();
+        scan.read_tree(db, Tree::Setting)?;
         let mut packs = Vec::with_capacity(PACKS_AT_ONCE);
         for entry in db.iter() {
             let (key, value) = entry?;
@@ -205,7 +201,7 @@ impl Scan {
                     scan.packs(&packs);
                     packs.clear();
                 }
-            } else if !key.starts_with(&settings) {
+            } else if !key.starts_with(&[Tree::Setting.letter()]) {
                 scan.entry(&key, &value);
             }
         }
@@ -349,24 +345,15 @@ impl Scan {
     fn packs(&mut self, packs: &[(u64, sled::IVec)]) {
         let counted = self.below.next_arrival;
         let work = |(): &mut (), (first, bytes): &(u64, sled::IVec)| PackRead::new(*first, bytes, counted);
-        let took: Result<(), Infallible> = in_order(
-            packs,
-            16,
-            || (),
-            work,
-            |read| {
-                self.session = self.session.max(read.session);
-                self.tally.merge(&read.tally);
-                self.below.merge(&read.below);
-                self.damaged.extend(read.damaged);
-                self.arrivals.extend(read.arrivals);
-                read.facts.iter().for_each(|fact| self.learn(fact));
-                Ok(())
-            },
-        );
-        match took {
-            Ok(()) => {}
-        }
+        let take = |read: PackRead| {
+            self.session = self.session.max(read.session);
+            self.tally.merge(&read.tally);
+            self.below.merge(&read.below);
+            self.damaged.extend(read.damaged);
+            self.arrivals.extend(read.arrivals);
+            read.facts.iter().for_each(|fact| self.learn(fact));
+        };
+        for_each_in_order(packs, 16, || (), work, take);
     }
 
     fn learn(&mut self, fact: &Fact) {
@@ -459,6 +446,7 @@ fn walk(db: &sled::Db) -> Result<Option<(Vec<u64>, u64)>, sled::Error> {
 }
 
 /// The decoded contents of one pack.
+#[derive(Default)]
 struct PackRead {
     session: u64,
     tally: ValueCount,
@@ -470,14 +458,7 @@ struct PackRead {
 
 impl PackRead {
     fn new(first: u64, bytes: &[u8], counted: u64) -> Self {
-        let mut read = Self {
-            session: 0,
-            tally: ValueCount::default(),
-            below: ValueCount::default(),
-            arrivals: Vec::new(),
-            facts: vec![Fact::Pack(first)],
-            damaged: Vec::new(),
-        };
+        let mut read = Self { facts: vec![Fact::Pack(first)], ..Self::default() };
         let mut next = first;
         for piece in frame::unpack(bytes) {
             let taken = piece.map_err(|(key, e)| (key, e.to_string())).and_then(|frame| {

@@ -34,6 +34,8 @@ use crate::storage::{frame::Tree, runs::MAX_TASK_KEY_BYTES};
 const MAGIC: &[u8; 8] = b"FLSUMRY\x01";
 const HASH_KEY: &[u8; 32] = b"folklore 2026 bank summary v1\0\0\0";
 const BLOCK_HEAD_BYTES: usize = 4 + 32;
+/// In the order of their stored numbers.
+const OUTCOMES: [Outcome; 4] = [Outcome::Unknown, Outcome::Success, Outcome::Failure, Outcome::Partial];
 /// Facts are written in blocks of about this size.
 const BLOCK_BYTES: usize = 64 * 1024;
 
@@ -260,12 +262,7 @@ impl Names {
                 out.extend_from_slice(identity);
             }
             Fact::Run(digest, task_key, run) => {
-                let outcome = match run.outcome {
-                    Outcome::Unknown => 0,
-                    Outcome::Success => 1,
-                    Outcome::Failure => 2,
-                    Outcome::Partial => 3,
-                };
+                let outcome = OUTCOMES.iter().position(|outcome| *outcome == run.outcome).unwrap_or_default() as u8;
                 out.push(tag::RUN);
                 out.extend_from_slice(digest);
                 out.extend_from_slice(&run.arrival.to_le_bytes());
@@ -432,13 +429,7 @@ impl Reading {
                 tag::RUN => {
                     let digest: RunDigest = fields.array()?;
                     let (arrival, generation) = (fields.u64()?, fields.u64()?);
-                    let outcome = match fields.byte()? {
-                        0 => Outcome::Unknown,
-                        1 => Outcome::Success,
-                        2 => Outcome::Failure,
-                        3 => Outcome::Partial,
-                        _ => return None,
-                    };
+                    let outcome = *OUTCOMES.get(usize::from(fields.byte()?))?;
                     let (parts, len) = (fields.u16()?, usize::from(fields.u16()?));
                     if len > MAX_TASK_KEY_BYTES {
                         return None;

@@ -1,6 +1,6 @@
 //! Full verification for `doctor`, of an open store or of a stopped node's files.
 
-use std::{collections::BTreeMap, convert::Infallible, fmt, path::Path, sync::atomic::Ordering};
+use std::{collections::BTreeMap, fmt, path::Path, sync::atomic::Ordering};
 
 use folklore_protocol::{
     claim::RunDigest,
@@ -21,7 +21,7 @@ use super::{
     summary::Summary,
 };
 use crate::{
-    parallel::in_order,
+    parallel::for_each_in_order,
     run::digest_hex,
     storage::{
         bank::recover::{self, Paths, Salvage, SalvagedValue},
@@ -75,6 +75,16 @@ pub struct VerifyProgress {
     pub total: usize,
 }
 
+impl VerifyProgress {
+    /// Counts one value, and reports now and then.
+    fn advance(&mut self, report: &mut impl FnMut(Self)) {
+        self.done += 1;
+        if self.done.is_multiple_of(PROGRESS_EVERY) || self.done == self.total {
+            report(*self);
+        }
+    }
+}
+
 /// Most problems listed in one line.
 const MAX_SHOWN: usize = 100;
 
@@ -102,28 +112,16 @@ impl Store {
         let mut at = VerifyProgress { done: 0, total: values.len() };
         let work =
             |reader: &mut Reader<'_>, (arrival, what): &(u64, CheckTarget)| (*what, check(reader, *arrival, what));
-        let checked: Result<(), Infallible> = in_order(
-            &values,
-            BLOCK,
-            || Reader::new(self),
-            work,
-            |(what, checked)| {
-                match (checked, what) {
-                    (Ok(()), CheckTarget::Record(_)) => report.records += 1,
-                    (Ok(()), CheckTarget::Lesson(_)) => report.lessons += 1,
-                    (Ok(()), CheckTarget::Run(_)) => report.runs += 1,
-                    (Err(detail), what) => report.wrong.push(format!("{what}: {detail}")),
-                }
-                at.done += 1;
-                if at.done.is_multiple_of(PROGRESS_EVERY) || at.done == at.total {
-                    progress(at);
-                }
-                Ok(())
-            },
-        );
-        match checked {
-            Ok(()) => {}
-        }
+        let take = |(what, checked): (CheckTarget, Result<(), String>)| {
+            match (checked, what) {
+                (Ok(()), CheckTarget::Record(_)) => report.records += 1,
+                (Ok(()), CheckTarget::Lesson(_)) => report.lessons += 1,
+                (Ok(()), CheckTarget::Run(_)) => report.runs += 1,
+                (Err(detail), what) => report.wrong.push(format!("{what}: {detail}")),
+            }
+            at.advance(&mut progress);
+        };
+        for_each_in_order(&values, BLOCK, || Reader::new(self), work, take);
         // Check the value count and the unindexed frames, including settings and notes.
         let covered = self.0.disk.tally();
         let db = self.0.disk.handle().ok_or_else(|| ReadError::Database(BETWEEN.into()))?;
@@ -157,40 +155,28 @@ pub fn verify_files(dir: &Path, mut progress: impl FnMut(VerifyProgress)) -> Res
     let mut bad = BTreeMap::new();
     let mut at = VerifyProgress { done: 0, total: carved.values.len() };
     let mut values = carved.values.iter();
-    let checked: Result<(), Infallible> = in_order(
-        &carved.values,
-        FILE_BLOCK,
-        || (),
-        |(), value| read_back(&carved, value),
-        |read| {
-            let Some(value) = values.next() else { return Ok(()) };
-            let key = Key::first(value.tree, value.arrival);
-            match read {
-                Ok(bytes) => {
-                    match value.tree {
-                        _ if value.kind == Kind::Erased => {}
-                        Tree::Record => report.records += 1,
-                        Tree::Lesson => report.lessons += 1,
-                        Tree::Run => report.runs += 1,
-                        Tree::Bank | Tree::Log | Tree::Note | Tree::Setting => {}
-                    }
-                    scan.meet(key, value.kind, value.generation, value.parts(), bytes);
+    let take = |read: Result<Vec<u8>, String>| {
+        let Some(value) = values.next() else { return };
+        let key = Key::first(value.tree, value.arrival);
+        match read {
+            Ok(bytes) => {
+                match value.tree {
+                    _ if value.kind == Kind::Erased => {}
+                    Tree::Record => report.records += 1,
+                    Tree::Lesson => report.lessons += 1,
+                    Tree::Run => report.runs += 1,
+                    Tree::Bank | Tree::Log | Tree::Note | Tree::Setting => {}
                 }
-                Err(detail) => {
-                    scan.pass_over(key);
-                    bad.insert(value.arrival, (key.to_string(), detail));
-                }
+                scan.meet(key, value.kind, value.generation, value.parts(), bytes);
             }
-            at.done += 1;
-            if at.done.is_multiple_of(PROGRESS_EVERY) || at.done == at.total {
-                progress(at);
+            Err(detail) => {
+                scan.pass_over(key);
+                bad.insert(value.arrival, (key.to_string(), detail));
             }
-            Ok(())
-        },
-    );
-    match checked {
-        Ok(()) => {}
-    }
+        }
+        at.advance(&mut progress);
+    };
+    for_each_in_order(&carved.values, FILE_BLOCK, || (), |(), value| read_back(&carved, value), take);
     name_wrong(&paths, &mut scan, bad, &mut report.wrong);
     report.wrong.extend(scan.damaged.iter().map(|Damaged { key, detail, .. }| format!("{key}: {detail}")));
     if scan.below.items < counted.items {

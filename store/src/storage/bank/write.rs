@@ -153,6 +153,19 @@ impl<'a> Plan<'a> {
         Ok(parts)
     }
 
+    /// Removes these parts of the value at `key`.
+    pub(super) fn drop_parts(&mut self, key: Key, parts: std::ops::Range<u16>) {
+        parts.for_each(|part| self.change(Key { part, ..key }.to_bytes().to_vec(), None));
+    }
+
+    /// Replaces a value of this generation and number of parts. Returns the tombstone's generation.
+    pub(super) fn put_tombstone(&mut self, key: Key, generation: u64, parts: u16, identity: &[u8; 32]) -> u64 {
+        let frame = Frame { key, kind: Kind::Erased, parts: 1, generation: self.after(generation), payload: identity };
+        self.change(key.to_bytes().to_vec(), Some(frame.to_bytes()));
+        self.drop_parts(key, 1..parts);
+        frame.generation
+    }
+
     /// The generation of a value that replaces one with `generation`.
     pub(super) fn after(&self, generation: u64) -> u64 {
         (generation + 1).max(self.session << 32)
@@ -207,10 +220,7 @@ impl<'a> Plan<'a> {
                 let generation = self.after(held.generation);
                 let parts = self.put_at(Tree::Run, held.arrival, generation, &run.to_value())?;
                 self.group.freed += u64::from(held.parts.saturating_sub(1)) * frame::RUN_PART_BYTES as u64;
-                for part in parts..held.parts {
-                    let key = Key { tree: Tree::Run, arrival: held.arrival, part };
-                    self.group.changes.push((key.to_bytes().to_vec(), None));
-                }
+                self.drop_parts(Key::first(Tree::Run, held.arrival), parts..held.parts);
                 (RunRef { generation, outcome: run.outcome, parts, ..held }, RunStored::Relabelled)
             }
             Some(_) => return Ok(RunStored::Duplicate),
@@ -234,10 +244,7 @@ impl<'a> Plan<'a> {
                 let parts = self.put_at(Tree::Setting, held.arrival, generation, &stored)?;
                 self.group.freed += (2 + name.len() + held.value.len()) as u64;
                 let held_parts = (2 + name.len() + held.value.len()).div_ceil(frame::MAX_PART_BYTES) as u16;
-                for part in parts..held_parts {
-                    let key = Key { tree: Tree::Setting, arrival: held.arrival, part };
-                    self.group.changes.push((key.to_bytes().to_vec(), None));
-                }
+                self.drop_parts(Key::first(Tree::Setting, held.arrival), parts..held_parts);
                 (held.arrival, generation)
             }
             None => (self.put(Tree::Setting, &stored, scan::setting_identity(name))?.0, self.session << 32),
@@ -315,22 +322,16 @@ impl<'a> Plan<'a> {
             self.group.seq_bound = this.saturating_add(1);
             numbered.push(PendingClaim { body, what: ClaimAction::Sign(this, claim) });
         }
-        let mut signed = Vec::with_capacity(numbered.len());
         let sign = |(): &mut (), claim: &PendingClaim| match &claim.what {
             ClaimAction::Known(_) => None,
             ClaimAction::Sign(seq, claim) => Some(Record::sign(keypair, bank, *seq, at_ms, claim.clone())),
         };
-        in_order(
-            &numbered,
-            SIGNED_AT_ONCE,
-            || (),
-            sign,
-            |record| {
-                let index = signed.len();
-                signed.push(record.transpose().map_err(|source| WriteError::Claim { index, source })?);
-                Ok::<(), WriteError>(())
-            },
-        )?;
+        let mut signed = Vec::with_capacity(numbered.len());
+        let keep = |record: Option<Result<Record, _>>| {
+            let index = signed.len();
+            record.transpose().map(|record| signed.push(record)).map_err(|source| WriteError::Claim { index, source })
+        };
+        in_order(&numbered, SIGNED_AT_ONCE, || (), sign, keep)?;
         let mut written = Written::default();
         for (PendingClaim { body, what }, record) in numbered.iter().zip(&signed) {
             if let Some(body) = body {
