@@ -267,7 +267,7 @@ mod tests {
         let copies = frame::carve(&raw).filter(|(_, frame)| frame.key.tree == Tree::Record && is_it(frame.payload));
         let copies: Vec<usize> = copies.map(|(at, _)| at + frame::HEADER_BYTES + 10).collect();
         assert!(!copies.is_empty());
-        let file = File::options().write(true).open(path).unwrap();
+        let file = fs::File::options().write(true).open(path).unwrap();
         copies.iter().for_each(|at| file.write_all_at(&[raw[*at] ^ 0x10], *at as u64).unwrap());
     }
 
