@@ -64,12 +64,18 @@ pub fn action(tool: &str, input: &Value) -> String {
         Some(Value::String(command)) if is_shell && !command.trim().is_empty() => command.trim().to_owned(),
         Some(Value::Array(argv)) if is_shell => {
             match argv.iter().filter_map(Value::as_str).collect::<Vec<_>>().as_slice() {
-                [program, flag, script] if is_shell_program(program) && flag.starts_with('-') => script.trim().into(),
+                [program, flags @ .., script] if is_shell_program(program) && are_options(flags) => {
+                    script.trim().into()
+                }
                 argv => argv.join(" "),
             }
         }
         _ => call_text(if tool.is_empty() { UNNAMED_TOOL } else { tool }, &Value::Object(input)),
     }
+}
+
+fn are_options(words: &[&str]) -> bool {
+    !words.is_empty() && words.iter().all(|word| word.starts_with('-'))
 }
 
 fn is_shell_program(path: &str) -> bool {
@@ -346,6 +352,7 @@ mod tests {
     #[test]
     fn only_a_shells_argument_list_is_reduced_to_its_script() {
         assert_eq!(action("shell", &json!({"command": ["/bin/zsh", "-lc", "make"]})), "make");
+        assert_eq!(action("shell", &json!({"command": ["pwsh.exe", "-NoProfile", "-Command", "make"]})), "make");
         assert_eq!(action("shell", &json!({"command": ["ls", "-l", "src"]})), "ls -l src");
     }
 }

@@ -1,6 +1,6 @@
 //! Follows an injected lesson through later steps to see whether its fix was applied, and with what result.
 
-use folklore_fixes::{ToolKind, applies_fix, same_goal, tags::FIX_PREFIX};
+use folklore_fixes::{Analysis, ToolKind, applies_fix, same_goal, tags::FIX_PREFIX};
 use folklore_protocol::{LessonDraft, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -9,16 +9,18 @@ use crate::recall::Errors;
 /// A result this many steps after the error is no longer attributed to the lesson.
 const MAX_TRIAL_STEPS: u32 = 50;
 
-/// A finished tool call.
+/// A finished tool call, parsed once for recording, rating and recall.
 pub(crate) struct ToolCall<'a> {
     pub action: &'a str,
     pub observation: &'a str,
+    pub analysis: Analysis,
     pub errors: Option<Errors>,
 }
 
 impl<'a> ToolCall<'a> {
     pub fn new(action: &'a str, observation: &'a str) -> Self {
-        Self { action, observation, errors: Errors::of_step(action, observation) }
+        let analysis = Analysis::of(action, observation);
+        Self { action, observation, errors: Errors::of(&analysis), analysis }
     }
 
     fn succeeded(&self) -> bool {

@@ -2,14 +2,16 @@
 
 use std::collections::VecDeque;
 
-use folklore_fixes::{EPISODE_STEPS, EpisodeTracker, Progress};
+use folklore_fixes::{Analysis, EPISODE_STEPS, EpisodeTracker, Progress};
 use folklore_store::run::Step;
 
-/// An [`EpisodeTracker`] with the texts of the steps that its episodes can refer to.
+use crate::recall::Errors;
+
+/// An [`EpisodeTracker`] with the texts and errors of the steps that its episodes can refer to.
 #[derive(Default)]
 pub(crate) struct Watch {
     tracker: EpisodeTracker,
-    steps: VecDeque<Step>,
+    steps: VecDeque<(Step, Option<Errors>)>,
     /// The index of the first of `steps`.
     first: usize,
 }
@@ -23,20 +25,28 @@ impl Watch {
     }
 
     pub fn push(&mut self, step: &Step) -> Progress {
-        self.steps.push_back(step.clone());
+        self.push_parsed(step, &Analysis::of(&step.action, &step.observation))
+    }
+
+    pub fn push_parsed(&mut self, step: &Step, analysis: &Analysis) -> Progress {
+        self.steps.push_back((step.clone(), Errors::of(analysis)));
         if self.steps.len() > EPISODE_STEPS + 1 {
             self.steps.pop_front();
             self.first += 1;
         }
-        self.tracker.push(&folklore_fixes::Step::new("", &step.action, &step.observation))
+        self.tracker.push(analysis)
     }
 
     pub fn step(&self, index: usize) -> Option<&Step> {
+        self.parsed(index).map(|(step, _)| step)
+    }
+
+    pub fn parsed(&self, index: usize) -> Option<&(Step, Option<Errors>)> {
         self.steps.get(index.checked_sub(self.first)?)
     }
 
     pub fn recent(&self) -> impl DoubleEndedIterator<Item = &Step> {
-        self.steps.iter()
+        self.steps.iter().map(|(step, _)| step)
     }
 
     /// The number of steps seen.

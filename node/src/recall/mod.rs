@@ -188,7 +188,7 @@ impl<'a> Selector<'a> {
 
     /// The best lessons for the output of a failed tool call: at least one for each of its first causes that has any.
     pub fn for_failure(mut self, output: &str, errors: &Errors) -> Selection {
-        let query = Query::from_output(output);
+        let query = errors.query(output);
         self.ask_holders(&query, false);
         self.take(self.output_matches(&query, errors), self.audience.matches);
         for cause in errors.causes.iter().take(MAX_CAUSES) {
@@ -207,7 +207,7 @@ impl<'a> Selector<'a> {
     /// The lesson that agents are given for `errors` in this project, or that would be once it is approved.
     pub fn working(&self, output: &str, errors: &Errors) -> Option<Candidate> {
         let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag], &[]));
-        let quoting = std::iter::once_with(|| self.output_matches(&Query::from_output(output), errors)).flatten();
+        let quoting = std::iter::once_with(|| self.output_matches(&errors.query(output), errors)).flatten();
         let mut known = tagged.chain(quoting).filter(|it| errors.covered_by(it.lesson.fields()).is_some());
         known.find(|it| !self.is_foreign(&it.lesson) && self.holds_true(&it.lesson))
     }

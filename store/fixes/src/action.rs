@@ -67,7 +67,7 @@ impl ToolKind {
         const READ: &str = "cat nl head tail sed less more awk wc echo printf pwd whoami id stat file diff cmp od xxd \
             which whereis type command printenv uname date du df ps lsof ss netstat sort uniq cut tr jq true false \
             test [ [[ { } fi done for while set man locale exit readlink realpath open goto scroll_up \
-            scroll_down submit";
+            scroll_down submit where Write-Host Write-Output";
         const QUERIES: &str = "status log diff show blame grep list ls ls-files freeze info view ps logs version help \
             rev-parse describe inspect search checks watch which tasks whoami doctor";
         let program = command.program();
@@ -76,15 +76,16 @@ impl ToolKind {
         // The verb may follow a wrapper or a noun: `python -m pip list`, `gh pr view`.
         let mut verbs = command.operands().take(2).take_while(|word| !among(word, "add install run test"));
         if in_place
-            || among(program, "patch apply_patch tee edit create insert")
+            || among(program, "patch apply_patch tee edit create insert Set-Content Add-Content")
             || program == "git" && command.operands().next() == Some("apply")
             || program == "str_replace_editor" && !has_flag("view")
             || among(program, READ) && command.output.is_some()
         {
             Self::Edit
-        } else if among(program, "grep egrep rg ag find fd ls tree locate find_file search_dir search_file") {
+        } else if among(program, "grep egrep rg ag find fd ls dir findstr tree locate find_file search_dir search_file")
+        {
             Self::Search
-        } else if among(program, "sleep wait") {
+        } else if among(program, "sleep wait Start-Sleep") {
             Self::Wait
         } else if among(program, READ)
             || program.is_empty()

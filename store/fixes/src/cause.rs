@@ -2,14 +2,17 @@
 //!
 //! The tags are stored in lessons. A cause's exact tag is that of its [`ErrorSignature`], so older lessons match too.
 
+use std::borrow::Cow;
+
 use crate::action::{Action, ToolKind};
-use crate::error_line::{Confidence, is_noise};
+use crate::error_line::is_noise;
 use crate::lint;
 use crate::outcome::{
     Outcome, has_failure_status, is_failed_check, is_launch_error, is_missing_dependency, is_rejected_option,
     is_runtime_bug, is_syntax_error, is_unresolved, ran_tests,
 };
-use crate::signature::ErrorSignature;
+use crate::platform::restate;
+use crate::signature::{ErrorSignature, Output};
 use crate::tags::{ERROR_PREFIX, hashed};
 use crate::text::{among, clip, head};
 
@@ -89,33 +92,26 @@ impl Cause {
     }
 }
 
-/// The causes of a step's failure, the main one first. Empty if the step did not fail, or gave no reason.
-///
-/// Unlike [`crate::failure`], this sees through a pipe that hides a linter's status, and reads any human language.
-pub fn causes(action: &str, observation: &str) -> Vec<Cause> {
-    of_step(&Action::parse(action), observation)
-}
-
 /// The causes in the output of a command that is known to have failed.
 pub fn causes_in(output: &str) -> Vec<Cause> {
-    let output = plain(output);
+    let (raw, output) = (Output::new(output), plain(output));
     let rules = lint::rules(&output);
     if !rules.is_empty() {
         return rules.into_iter().map(Cause::of_rule).collect();
     }
-    errors_in(&output).iter().map(|error| Cause::of_error(error, CauseKind::Pitfall)).collect()
+    errors_in(&raw).iter().map(|error| Cause::of_error(error, CauseKind::Pitfall)).collect()
 }
 
-pub(crate) fn of_step(action: &Action, observation: &str) -> Vec<Cause> {
-    let (start, outcome) = (head(observation.trim_start(), 300), Outcome::of(action, observation));
+pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> Vec<Cause> {
+    let start = raw.start();
     let has_status = has_failure_status(start);
-    let is_refused = outcome == Outcome::Unknown && crate::outcome::did_not_finish(start) && !is_guard(start);
+    let is_refused = *outcome == Outcome::Unknown && crate::outcome::did_not_finish(start) && !is_guard(start);
     if *action == Action::Message || is_refused {
         return Vec::new();
     }
     let commands = action.commands();
     let hides_status = commands.len() > 1 || commands.iter().any(|command| command.text.contains('|'));
-    let (output, runs) = (plain(observation), commands.iter().any(crate::goal::runs_program));
+    let (output, runs) = (plain(raw.text), commands.iter().any(crate::goal::runs_program));
     if runs && (has_status || hides_status) {
         let rules = lint::rules(&output);
         if !rules.is_empty() {
@@ -124,12 +120,10 @@ pub(crate) fn of_step(action: &Action, observation: &str) -> Vec<Cause> {
     }
     let own_message = || program_message(action, &output);
     let errors = match outcome {
-        Outcome::Failed(_) if has_status || hides_status || output.lines().nth(4).is_none() => errors_in(&output),
-        Outcome::Unknown if has_status && (runs || commands.is_empty()) => errors_in(&output),
+        Outcome::Failed(_) if has_status || hides_status || output.lines().nth(4).is_none() => errors_in(raw),
+        Outcome::Unknown if has_status && (runs || commands.is_empty()) => errors_in(raw),
         // A search fails when it finds nothing, so only a complaint about the command itself counts.
-        _ if has_status => {
-            errors_in(&output).into_iter().filter(is_rejected_option).chain(own_message()).take(1).collect()
-        }
+        _ if has_status => errors_in(raw).into_iter().filter(is_rejected_option).chain(own_message()).take(1).collect(),
         _ if hides_status => own_message().or_else(|| failed_tests(&output).filter(|_| runs)).into_iter().collect(),
         _ => Vec::new(),
     };
@@ -137,7 +131,7 @@ pub(crate) fn of_step(action: &Action, observation: &str) -> Vec<Cause> {
 }
 
 fn plain(output: &str) -> String {
-    regex!(r"\x1b\[[0-9;]*[A-Za-z]|^<returncode>-?[0-9]+</returncode>\n?").replace_all(output, "").into_owned()
+    regex!(r"\x1b\[[0-9;]*[A-Za-z]|^<returncode>-?[0-9]+</returncode>\n?").replace_all(output, "").replace("\r\n", "\n")
 }
 
 /// Whether one of the project's own hooks or policies stopped the call.
@@ -146,21 +140,22 @@ fn is_guard(text: &str) -> bool {
 }
 
 /// The errors of a failed command: its clear diagnostics, else those in another language, else its last sentence.
-fn errors_in(output: &str) -> Vec<ErrorSignature> {
+fn errors_in(raw: &Output<'_>) -> Vec<ErrorSignature> {
     // A hook or task runner reports every failure of its script in the same words.
-    let output = &*regex!(r"(?im)^.*\b(hook|script|task) (failed|exited)\b.{0,20}$").replace_all(output, "");
-    let clear = ErrorSignature::best(output, Confidence::Diagnostic);
-    if !clear.is_empty() {
-        return clear;
+    let text = plain(raw.text);
+    let shortened = regex!(r"(?im)^.*\b(hook|script|task) (failed|exited)\b.{0,20}$").replace_all(&text, "");
+    let parsed = if matches!(shortened, Cow::Owned(_)) { &Output::new(&shortened) } else { raw };
+    if !parsed.stated().is_empty() {
+        return parsed.stated().to_vec();
     }
+    let output = restate(&shortened);
     let lines = || output.lines().map(|line| head(line.trim(), 500)).filter(|line| !is_noise(line));
     let found = lines()
         .find(|line| is_shell_message(line) || is_localised_error(line))
         .map(|line| ErrorSignature::from_line(line.to_owned()));
-    let guesses = || ErrorSignature::best(output, Confidence::Guess);
     let is_sentence = |line: &&str| line.split_whitespace().nth(3).is_some() || !line.is_ascii();
     let last = || lines().rfind(is_sentence).map(|line| ErrorSignature::from_line(line.to_owned()));
-    let mut errors: Vec<_> = found.into_iter().chain(guesses()).collect();
+    let mut errors: Vec<_> = found.into_iter().chain(parsed.likely().iter().cloned()).collect();
     errors.dedup();
     if errors.is_empty() { last().into_iter().collect() } else { errors }
 }
@@ -220,7 +215,8 @@ fn classify(action: &Action, error: &ErrorSignature, output: &str) -> CauseKind 
 }
 
 fn is_slip(action: &Action, error: &ErrorSignature, output: &str) -> bool {
-    const FILE_PROGRAMS: &str = "cat cd ls head tail sed grep rg find wc rm mv stat";
+    const FILE_PROGRAMS: &str = "cat cd ls head tail sed grep rg find wc rm mv stat dir type del Get-Content Get-ChildItem \
+        Get-Item Set-Location Select-String Remove-Item Move-Item Resolve-Path";
     // Without its paths, which may contain any word.
     let line = &error.display(|_| false);
     if !error.is_specific() && line.is_ascii() && !regex!(r"\b[45][0-9]{2}\b|: \w+ \w+").is_match(line) {
@@ -228,10 +224,13 @@ fn is_slip(action: &Action, error: &ErrorSignature, output: &str) -> bool {
     }
     match action {
         Action::Call(call) => (call.is_client_tool(output) || action.kind() == ToolKind::Wait) && !is_guard(line),
-        Action::Shell(_) => {
-            let reporter = regex!(r"^(?:\S*(?:sh|\(eval\)):(?: ?line [0-9]+:)? ?)?(\w+):").captures(line);
-            let handles_files = reporter.is_some_and(|found| among(&found[1], FILE_PROGRAMS));
-            handles_files && !regex!(r"(?i)option|选项|オプション|flag|expression|command").is_match(line)
+        Action::Shell(commands) => {
+            let reporter = regex!(r"^(?:\S*(?:sh|\(eval\)):(?: ?line [0-9]+:)? ?)?([\w-]+):").captures(line);
+            // cmd's own commands do not give their name.
+            let handles_files = reporter.is_some_and(|found| among(&found[1], FILE_PROGRAMS))
+                || line.starts_with("The system cannot find") && !commands.iter().any(crate::goal::runs_program);
+            handles_files
+                && !regex!(r"(?i)option|选项|オプション|flag|expression|command|cmdlet|parameter").is_match(line)
                 || regex!(r"pathspec|^CONFLICT|nothing to commit|no changes added|could not apply|merge failed")
                     .is_match(line)
         }

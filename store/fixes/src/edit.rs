@@ -25,7 +25,7 @@ pub(crate) enum Change {
 
 impl Edit {
     fn new(path: &str, change: Change) -> Self {
-        Self { path: path.trim_start_matches("./").to_owned(), change }
+        Self { path: portable(path), change }
     }
 
     fn replace(path: &str, old: &str, new: &str) -> Self {
@@ -34,9 +34,14 @@ impl Edit {
 
     /// Whether `path`, absolute or relative, names this edit's file.
     pub fn is_of(&self, path: &str) -> bool {
-        let (ours, theirs) = (std::path::Path::new(&self.path), std::path::Path::new(path.trim_start_matches("./")));
+        let path = portable(path);
+        let (ours, theirs) = (std::path::Path::new(&self.path), std::path::Path::new(&path));
         !self.path.is_empty() && theirs.file_name().is_some() && (ours.ends_with(theirs) || theirs.ends_with(ours))
     }
+}
+
+fn portable(path: &str) -> String {
+    path.replace('\\', "/").trim_start_matches("./").to_owned()
 }
 
 /// Whether a file configures a build, a tool or the environment.

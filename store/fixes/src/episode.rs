@@ -3,12 +3,14 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use crate::action::{Action, ToolKind};
-use crate::cause::{self, Cause, CauseKind};
-use crate::goal::{essence, failed_command, installs, runs_program, runs_tests, same_call, same_command};
-use crate::outcome::{did_not_finish, has_failure_status};
+use crate::analysis::Analysis;
+use crate::cause::{Cause, CauseKind};
+use crate::goal::{
+    essence, failed_command, installs, is_unrecognized, runs_program, runs_tests, same_call, same_command,
+};
 use crate::shell::Command;
 use crate::tags::{UNTIL_PREFIX, hashed};
-use crate::text::{among, head, is_typo};
+use crate::text::{among, is_typo};
 use crate::trace::Step;
 
 /// Steps after a failure in which its success is looked for.
@@ -80,7 +82,7 @@ struct Tracked {
 /// The episodes of a finished run, in the order in which they ended.
 pub fn episodes(steps: &[Step<'_>]) -> Vec<Episode> {
     let mut tracker = EpisodeTracker::default();
-    steps.iter().flat_map(|step| tracker.push(step).episodes).collect()
+    steps.iter().flat_map(|step| tracker.push(&Analysis::of(step.action, step.observation)).episodes).collect()
 }
 
 /// A tag for each program that `action` runs. A note about a failing command carries one, and ends when it passes.
@@ -94,11 +96,8 @@ fn passing_tag(command: &Command) -> String {
 
 impl EpisodeTracker {
     /// Adds the next step.
-    pub fn push(&mut self, step: &Step<'_>) -> Progress {
-        let (action, start) = (Action::parse(step.action), head(step.observation.trim_start(), 300));
-        let causes = cause::of_step(&action, step.observation);
-        let succeeded =
-            causes.is_empty() && action != Action::Message && !has_failure_status(start) && !did_not_finish(start);
+    pub fn push(&mut self, step: &Analysis) -> Progress {
+        let (action, causes, succeeded) = (step.action.clone(), step.causes.clone(), step.succeeded);
         let current = Tracked { index: self.next, action, succeeded, open: causes.clone() };
         let mut episodes = Vec::new();
         for at in (0..self.recent.len()).rev() {
@@ -198,12 +197,17 @@ fn compare(failed: &Action, later: &Action, error: &str) -> Option<Retry> {
     };
     let drops =
         |command: &Command| runs_program(command) && !later.commands().iter().any(|new| resembles(command, new));
-    let is_reporter = |stage: &str| stage.split_whitespace().next() == error.split([':', '：']).next();
+    let is_reporter = |stage: &str| {
+        let program = stage.split_whitespace().next();
+        program == error.split([':', '：']).next() || program.is_some_and(|name| is_unrecognized(name, error))
+    };
     Some(match differing[..] {
         [(old, new)] if goal.words.len() == retry.words.len() && !old.starts_with('-') && is_typo(old, new) => {
             Retry::Respelled
         }
         _ if goal.inline_script().zip(retry.inline_script()).is_some_and(|(old, new)| old != new) => Retry::Rewritten,
+        // The shell ran nothing, so the difference may lie between the commands, as with `&&` in PowerShell 5.
+        _ if regex!("^ParserError: |was unexpected at this time").is_match(error) => Retry::Changed,
         _ if selects_other_tests(goal, retry) => Retry::OtherTests,
         // A filter at the end of a pipeline counts only if the error is its own.
         _ if goal.text != retry.text && goal.text.split('|').skip(1).any(is_reporter) => Retry::Changed,
@@ -235,9 +239,11 @@ fn resembles(failed: &Command, later: &Command) -> bool {
     let words = |command: &Command| -> BTreeSet<String> {
         let text = command.display();
         // A commit message or a comment may be reworded.
-        let text = regex!(r#"(?s)"[^"]* [^"]*"|'[^']* [^']*'"#).replace_all(&text, " ");
+        let prose = regex!(r#"(?s)"[^"]* [^"]*"|'[^']* [^']*'"#);
+        let is_shell = among(command.program(), "cmd powershell pwsh");
+        let text = if is_shell { text.as_str().into() } else { prose.replace_all(&text, " ") };
         let words = regex!(r"[\p{L}\p{N}_][\p{L}\p{N}_:-]*").find_iter(&text).map(|word| word.as_str());
-        words.filter(|word| !among(word, "python python3 m npx run exec")).map(str::to_owned).collect()
+        words.filter(|word| !among(word, "python python3 py exe m npx run exec")).map(str::to_owned).collect()
     };
     let (old, new) = (words(failed), words(later));
     !old.is_empty() && old.intersection(&new).count() * 10 >= old.len() * 7

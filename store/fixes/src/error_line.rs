@@ -1,5 +1,6 @@
 //! Finds the lines of tool output that state an error.
 
+use crate::platform::MARK;
 use crate::text::head;
 
 /// Characters of a line that are read. Longer lines are minified code or data.
@@ -17,25 +18,31 @@ pub(crate) enum Confidence {
     Guess,
     /// It has an error word or a source location, as prose and search results do too.
     Possible,
+    /// A message of a platform. It ranks below a diagnostic, whose tag stored lessons may carry.
+    Marked,
     /// A diagnostic of a compiler, a shell or another tool.
     Diagnostic,
     /// An exception with its type.
     Exception,
 }
 
-/// Candidate error lines, best first.
-///
-/// The last exception is the one that ended the program. The first diagnostic is the cause of those that follow.
-pub(crate) fn error_lines(output: &str) -> Vec<(Confidence, String)> {
+/// The output without colours, carriage returns and the clients' markup.
+pub(crate) fn plain(output: &str) -> String {
     // An edit tool ends its error with the text that it searched for, which may contain error words of its own.
     let output = regex!(r"(?is)(string to replace[^\n]*)\nString: .*").replace(output, "$1");
-    let plain = regex!(
+    let markup = regex!(
         r"\x1b\[[0-9;]*[A-Za-z]|<returncode>-?[0-9]+</returncode>|(?s:<warning>.*?</warning>)",
         r"|</?(output\w*|tool_use_error|error|stderr|stdout)>",
-    )
-    .replace_all(&output, "");
+    );
+    markup.replace_all(&output, "").replace("\r\n", "\n").replace('\r', "\n")
+}
+
+/// The candidate error lines of [`plain`] output, best first.
+///
+/// The last exception is the one that ended the program. The first diagnostic is the cause of those that follow.
+pub(crate) fn error_lines(plain: &str) -> Vec<(Confidence, String)> {
     let lines: Vec<&str> =
-        plain.split(['\n', '\r']).map(|line| head(line, MAX_LINE_CHARS)).filter(|l| !l.trim().is_empty()).collect();
+        plain.split('\n').map(|line| head(line, MAX_LINE_CHARS)).filter(|line| !line.trim().is_empty()).collect();
     let (mut found, mut longest, mut in_traceback) = (Vec::new(), None, false);
     for (at, raw) in lines.iter().enumerate() {
         let line = without_log_prefix(raw);
@@ -46,7 +53,9 @@ pub(crate) fn error_lines(output: &str) -> Vec<(Confidence, String)> {
             continue;
         }
         let ends_traceback = std::mem::take(&mut in_traceback) && regex!(r"^[\w.]*[A-Z]\w+(: |:?$)").is_match(line);
-        if ends_traceback || is_exception(line) {
+        if raw.starts_with(MARK) && confidence(line) != Some(Confidence::Diagnostic) {
+            found.push((Confidence::Marked, at));
+        } else if ends_traceback || is_exception(line) {
             found.push((Confidence::Exception, at));
         } else if !is_noise(line) {
             found.extend(confidence(line).map(|confidence| (confidence, at)));
@@ -75,7 +84,7 @@ fn with_details(lines: &[&str]) -> String {
 
 /// Strips timestamps and the margins that test runners and shell tools add.
 fn without_log_prefix(line: &str) -> &str {
-    let line = line.trim();
+    let line = line.trim_start_matches(MARK).trim();
     let prefix = regex!(r"^(E\s{2,}|(Output|Stdout|Stderr): |\[?[0-9]{4}[-/][0-9/T :.,+Z-]{12,}\]?\s*)").find(line);
     &line[prefix.map_or(0, |prefix| prefix.end())..]
 }

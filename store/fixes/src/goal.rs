@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 
 use crate::action::{Action, Call, ToolKind};
 use crate::shell::Command;
-use crate::text::{among, basename, has_extension, mentions};
+use crate::text::{among, basename, has_extension, mentions, program_name};
 
 /// Programs that prepare or clean up around the command that matters.
-const HOUSEKEEPING: &str = "cd export source . mkdir touch rm cp mv chmod chown ln unset pushd popd kill";
+const HOUSEKEEPING: &str = "cd export source . mkdir touch rm cp mv chmod chown ln unset pushd popd kill \
+    New-Item Remove-Item Copy-Item Move-Item Pop-Location Stop-Process del taskkill";
 /// Subcommands with which package managers install.
 pub(crate) const INSTALL_VERBS: &str = "install i add get ci";
 /// Words that launch the program named after them.
-const LAUNCHERS: &str = "python node bash sh ruby perl npx bunx uv uvx poetry pipenv bundle exec run";
+const LAUNCHERS: &str =
+    "python py node bash sh powershell pwsh ruby perl npx bunx uv uvx poetry pipenv bundle exec run";
 
 /// Whether `later` tries again what `failed` tried, perhaps in another way.
 pub fn same_goal(failed: &str, later: &str) -> bool {
@@ -26,7 +28,9 @@ pub fn same_goal(failed: &str, later: &str) -> bool {
 
 /// The command of a script that produced the error: the one that the error names, else the last that runs a program.
 pub(crate) fn failed_command<'c>(commands: &'c [Command], error: &str) -> Option<&'c Command> {
-    let is_reporting = |program: &str| !program.is_empty() && mentions(error, &format!("{program}:"));
+    let is_reporting = |program: &str| {
+        !program.is_empty() && mentions(error, &format!("{program}:")) || is_unrecognized(program, error)
+    };
     // The program that is missing may be a wrapper.
     let named = commands.iter().find(|c| is_reporting(c.program()) || is_reporting(&c.words[0]));
     let is_quoted = |word: &str| word.contains('/') && error.ends_with(&format!(" {word}"));
@@ -44,6 +48,11 @@ pub(crate) fn failed_command<'c>(commands: &'c [Command], error: &str) -> Option
     named.or_else(|| commands.iter().rfind(|command| runs_program(command))).or(commands.last())
 }
 
+/// Whether `error` is how cmd reports that it cannot find `program`.
+pub(crate) fn is_unrecognized(program: &str, error: &str) -> bool {
+    error.starts_with(&format!("'{program}' is not recognized"))
+}
+
 pub(crate) fn runs_program(command: &Command) -> bool {
     ToolKind::of_command(command) == ToolKind::Execute && !among(command.program(), HOUSEKEEPING)
 }
@@ -52,7 +61,7 @@ pub(crate) fn runs_program(command: &Command) -> bool {
 pub(crate) fn essence(command: &Command) -> Vec<&str> {
     let mut words: Vec<&str> = command.argv().filter(|word| !word.starts_with(['-', '+'])).map(basename).collect();
     if let Some(program) = words.first_mut() {
-        *program = program.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+        *program = program_name(program).trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
     }
     words.retain(|word| !among(word, LAUNCHERS));
     words
@@ -66,7 +75,7 @@ pub(crate) fn runs_tests(command: &Command) -> bool {
 /// An index for the language whose tools a command uses. `None` for a general task runner.
 fn language(command: &Command) -> Option<usize> {
     const TOOLS: [&str; 4] =
-        ["python python3 pytest tox uv poetry", "node npm npx pnpm yarn bun jest vitest mocha", "cargo", "go"];
+        ["python python3 py pytest tox uv poetry", "node npm npx pnpm yarn bun jest vitest mocha", "cargo", "go"];
     TOOLS.iter().position(|tools| among(command.program(), tools))
 }
 

@@ -28,6 +28,7 @@ macro_rules! regex {
 
 mod action;
 mod advice;
+mod analysis;
 mod applied;
 mod cause;
 mod caveat;
@@ -44,6 +45,7 @@ mod goal;
 mod input;
 mod lint;
 mod outcome;
+mod platform;
 mod proof;
 mod recovery;
 mod shell;
@@ -55,8 +57,9 @@ mod trigger;
 
 pub use action::ToolKind;
 pub use advice::Recovery;
+pub use analysis::{Analysis, causes};
 pub use applied::applies_fix;
-pub use cause::{Cause, CauseKind, GeneralCause, causes, causes_in};
+pub use cause::{Cause, CauseKind, GeneralCause, causes_in};
 pub use conflict::contradicts;
 pub use correction::corrections;
 pub use dependency::dependencies;

@@ -29,7 +29,9 @@ pub(crate) fn rules(output: &str) -> Vec<String> {
             continue;
         };
         let rule = rule.as_str();
-        let is_compiler = among(rule, COMPILER) || regex!("^(TS|CS|BC|FS)[0-9]|^-W").is_match(rule);
+        let is_compiler = among(rule, COMPILER)
+            || regex!("^(TS|CS|BC|FS|MSB|NU)[0-9]|^-W").is_match(rule)
+            || regex!(r"\): (error|warning) C[0-9]{4}:").is_match(line);
         if !is_compiler && found.len() < MAX_RULES && !found.iter().any(|known| known == rule) {
             found.push(rule.to_owned());
         }

@@ -1,10 +1,9 @@
 //! Decides whether a step failed, and what kind of error it met.
 
 use crate::action::{Action, ToolKind};
-use crate::error_line::Confidence;
 use crate::shell::Command;
-use crate::signature::ErrorSignature;
-use crate::text::{among, head};
+use crate::signature::{ErrorSignature, Output};
+use crate::text::among;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -16,15 +15,12 @@ pub(crate) enum Outcome {
 
 /// The error that a step failed with. An error that is merely printed by a file viewer or a search is no failure.
 pub fn failure(action: &str, observation: &str) -> Option<ErrorSignature> {
-    match Outcome::of(&Action::parse(action), observation) {
-        Outcome::Failed(error) => Some(error),
-        Outcome::Succeeded | Outcome::Unknown => None,
-    }
+    Outcome::of(&Action::parse(action), &Output::new(observation)).error()
 }
 
 impl Outcome {
-    pub fn of(action: &Action, observation: &str) -> Self {
-        let start = head(observation.trim_start(), 300);
+    pub fn of(action: &Action, output: &Output<'_>) -> Self {
+        let (start, observation) = (output.start(), output.text);
         if *action == Action::Message || did_not_finish(start) || awaits_input(observation) {
             return Self::Unknown;
         }
@@ -33,26 +29,29 @@ impl Outcome {
         if has_failure_status(start) {
             // A line that starts with the program's name is its own message, not text that it found.
             let is_own = action.commands().iter().any(|command| start.contains(&format!("\n{}: ", command.program())));
-            let at_least = if only_looks && !is_own { Confidence::Diagnostic } else { Confidence::Guess };
-            return ErrorSignature::best(observation, at_least).into_iter().next().map_or(Self::Unknown, Self::Failed);
+            let errors = if only_looks && !is_own { output.stated() } else { output.likely() };
+            return errors.first().cloned().map_or(Self::Unknown, Self::Failed);
         }
         // A pipe hides the exit code, and some agents do not record it.
         let error = match action {
-            Action::Call(_) if starts_with_error(start) => {
-                ErrorSignature::best(observation, Confidence::Guess).into_iter().next()
-            }
+            Action::Call(_) if starts_with_error(start) => output.likely().first().cloned(),
             Action::Call(_) if action.kind() != ToolKind::Execute => None,
             _ if only_looks => regex!(r"^\S*sh: .*").find(start).and_then(|line| ErrorSignature::of(line.as_str())),
             _ if tests_passed(observation) || action.commands().iter().any(shows_files) => None,
-            _ => ErrorSignature::of(observation),
+            _ => output.stated().first().cloned(),
         };
         error.map_or(Self::Succeeded, Self::Failed)
+    }
+
+    pub fn error(self) -> Option<ErrorSignature> {
+        if let Self::Failed(error) = self { Some(error) } else { None }
     }
 }
 
 /// Errors in the output of such a command may be old, or mere text.
 pub(crate) fn shows_files(command: &Command) -> bool {
-    among(command.program(), "cat head tail sed grep rg nl") && ToolKind::of_command(command) != ToolKind::Edit
+    among(command.program(), "cat head tail sed grep rg nl Get-Content Select-String findstr")
+        && ToolKind::of_command(command) != ToolKind::Edit
 }
 
 pub(crate) fn has_failure_status(start: &str) -> bool {
@@ -137,7 +136,7 @@ pub(crate) fn is_usage_error(error: &ErrorSignature) -> bool {
     regex!(
         r"(?i)not found|no such|no module named|unknown|unrecognized|unexpected argument|invalid (option|choice)",
         r"|is not a \w+ command|missing script|no rule to make|no match",
-        r"|(not|n't) (find|open|exist|match)|permission denied",
+        r"|(not|n't) (find|open|exist|match)|permission denied|is not recognized as |\.ps1 cannot be loaded",
     )
     .is_match(error.line())
 }
@@ -146,12 +145,15 @@ pub(crate) fn is_usage_error(error: &ErrorSignature) -> bool {
 pub(crate) fn is_launch_error(error: &ErrorSignature) -> bool {
     is_missing_program(error)
         || is_rejected_option(error)
-        || regex!(r"(?i)no module named|cannot find (module|package) '[@\w]|permission denied|missing script")
+        || regex!(r"(?i)no module named|cannot find (module|package) '[@\w]|permission denied|missing script|\.ps1 cannot be loaded")
             .is_match(error.line())
 }
 
 pub(crate) fn is_missing_program(error: &ErrorSignature) -> bool {
-    regex!(r"(?i)command ('\S+' )?not found|sh: ([0-9]+: )?\S+: not found$").is_match(error.line())
+    regex!(
+        r"(?i)command ('\S+' )?not found|sh: ([0-9]+: )?\S+: not found$|' is not recognized as |^Python was not found"
+    )
+    .is_match(error.line())
 }
 
 pub(crate) fn is_rejected_option(error: &ErrorSignature) -> bool {

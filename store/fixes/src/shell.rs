@@ -1,6 +1,6 @@
 //! Splits shell text into commands. It is lenient: agents write invalid shell too, and nothing here is executed.
 
-use crate::text::{among, basename};
+use crate::text::{among, program_name};
 
 /// Commands that are read of one action.
 const MAX_COMMANDS: usize = 64;
@@ -31,7 +31,7 @@ impl Command {
     }
 
     pub fn program(&self) -> &str {
-        self.argv().next().map_or("", basename)
+        self.argv().next().map_or("", program_name)
     }
 
     /// The arguments that are not options.
@@ -47,14 +47,14 @@ impl Command {
 
     /// The text without the redirections and filters that only shorten the output.
     pub fn display(&self) -> String {
-        regex!(r#"\s*(2>&1|[12&]?>\s*/dev/null|(\|\s*(head|tail|grep|Select-Object)\b("[^"]*"|'[^']*'|[^|])*)+$)|\\\n"#)
+        regex!(r#"\s*(2>&1|[12&]?>\s*(/dev/null|\$null|(?i:nul)\b)|(\|\s*(head|tail|grep|Select-Object)\b("[^"]*"|'[^']*'|[^|])*)+$)|\\\n"#)
             .replace_all(&self.text, "")
             .into()
     }
 }
 
 pub(crate) fn is_interpreter(program: &str) -> bool {
-    regex!(r"^(python[0-9.]*|node|ruby|perl|php|Rscript|lua|bash|sh)$").is_match(program)
+    regex!(r"^(python[0-9.]*|py|node|ruby|perl|php|Rscript|lua|bash|sh)$").is_match(program)
 }
 
 pub(crate) fn is_assignment(word: &str) -> bool {
@@ -71,6 +71,8 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
         r"(?s)^(?:[ \t]|\\\n)*(#[^\n]*|&&|\|\||[0-9]?>&[0-9-]|[0-9&]?>>?|<<<|<<-?|[<|;&()\n]",
         r#"|(?:\$\([^)]*\)|\\.|'[^']*'|"(?:[^"\\]|\\.)*"|[^\s<>|;&()])+|.)"#,
     );
+    // PowerShell continues a line with a backtick.
+    let script = &*script.replace("\r\n", "\n").replace(" `\n", " ");
     let (mut commands, mut current) = (Vec::new(), Command::default());
     // Here-documents whose bodies begin on the next line: the command's index and the delimiter.
     let mut heredocs: Vec<(usize, &str)> = Vec::new();
@@ -95,7 +97,7 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
         current.text.push_str(found.as_str());
         match redirection.take() {
             Some("<<" | "<<-") => heredocs.push((commands.len(), unquote(word).trim_start_matches('\\'))),
-            Some(arrow @ (">" | ">>")) if !word.starts_with("/dev/") => {
+            Some(arrow @ (">" | ">>")) if !regex!(r"^/dev/|^(?i:\$null|nul)$").is_match(word) => {
                 (current.output, current.appends) = (Some(unquote(word).to_owned()), arrow == ">>");
             }
             Some(_) => {}
@@ -112,10 +114,16 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
 }
 
 fn finish(current: &mut Command, commands: &mut Vec<Command>) {
-    let command = std::mem::take(current);
-    if !command.words.is_empty() {
-        commands.push(Command { text: command.text.trim().to_owned(), ..command });
+    let Command { text, words, .. } = current;
+    *text = text.trim().to_owned();
+    // The words of PowerShell and cmd become those of a POSIX shell. The text stays as it was written.
+    let assignment = regex!(r#"(?is)^(?:\$env:(\w+) *= *(.*)|set (\w+)=(.*)|set "(\w+)=(.*)")$"#).captures(text);
+    if let Some((_, [name, value])) = assignment.map(|parts| parts.extract()) {
+        *words = vec!["export".to_owned(), format!("{name}={value}")];
+    } else if let Some(program) = words.first_mut().filter(|word| among(word, "Set-Location Push-Location")) {
+        "cd".clone_into(program);
     }
+    commands.extend(Some(std::mem::take(current)).filter(|command| !command.words.is_empty()));
 }
 
 fn take_heredoc<'a>(rest: &mut &'a str, delimiter: &str) -> &'a str {

@@ -2,9 +2,13 @@
 //!
 //! The hashes of these normal forms are stored in lessons. A change here makes stored lessons unreachable by error.
 
-use crate::error_line::{Confidence, error_lines};
+use std::borrow::Cow;
+use std::cell::OnceCell;
+
+use crate::error_line::{Confidence, error_lines, plain};
+use crate::platform::restate;
 use crate::tags::{ERROR_PREFIX, hashed};
-use crate::text::{among, basename, has_extension, mentions};
+use crate::text::{among, basename, has_extension, head, mentions};
 
 /// Words of a message that identify it. What follows is usually a list of values.
 const MAX_WORDS: usize = 20;
@@ -43,6 +47,68 @@ pub struct ErrorSignature {
     line: String,
     message: String,
     tokens: Vec<Token>,
+    /// The output's tags without [`restate`], under which earlier releases stored lessons.
+    earlier_tags: Vec<String>,
+}
+
+/// Raw tool output. Its errors are parsed on first use, and only once.
+pub(crate) struct Output<'a> {
+    pub text: &'a str,
+    /// The confidence of the best line, and the errors.
+    parsed: OnceCell<(Confidence, Vec<ErrorSignature>)>,
+}
+
+impl<'a> Output<'a> {
+    pub fn new(text: &'a str) -> Self {
+        Self { text, parsed: OnceCell::new() }
+    }
+
+    /// The part in which clients put the status.
+    pub fn start(&self) -> &'a str {
+        head(self.text.trim_start(), 300)
+    }
+
+    /// The first few distinct errors that lines clearly state.
+    pub fn stated(&self) -> &[ErrorSignature] {
+        let (confidence, errors) = self.parse();
+        if *confidence >= Confidence::Marked { errors } else { &[] }
+    }
+
+    /// [`Self::stated`], or else the lines that are most likely to be errors.
+    pub fn likely(&self) -> &[ErrorSignature] {
+        &self.parse().1
+    }
+
+    pub fn lookup_tags(&self) -> Vec<String> {
+        self.likely().iter().flat_map(ErrorSignature::tags).collect()
+    }
+
+    fn parse(&self) -> &(Confidence, Vec<ErrorSignature>) {
+        self.parsed.get_or_init(|| {
+            let plain = plain(self.text);
+            let Cow::Owned(restated) = restate(&plain) else { return best(&plain) };
+            let (confidence, mut errors) = best(&restated);
+            if let Some(main) = errors.first_mut() {
+                let own = main.tags();
+                main.earlier_tags =
+                    best(&plain).1.iter().flat_map(ErrorSignature::tags).filter(|tag| !own.contains(tag)).collect();
+            }
+            (confidence, errors)
+        })
+    }
+}
+
+fn best(plain: &str) -> (Confidence, Vec<ErrorSignature>) {
+    let lines = error_lines(plain);
+    let floor = lines.first().map_or(Confidence::Guess, |(best, _)| (*best).min(Confidence::Diagnostic));
+    let mut found = Vec::new();
+    for (_, line) in lines.into_iter().filter(|(confidence, _)| *confidence >= floor) {
+        let signature = ErrorSignature::from_line(line);
+        if found.len() < MAX_SIGNATURES && !signature.key().is_empty() && !found.contains(&signature) {
+            found.push(signature);
+        }
+    }
+    (floor, found)
 }
 
 impl PartialEq for ErrorSignature {
@@ -57,7 +123,7 @@ impl Eq for ErrorSignature {}
 ///
 /// Unlike [`ErrorSignature::of`], this also covers errors in unusual wording.
 pub fn lookup_tags(output: &str) -> Vec<String> {
-    ErrorSignature::best(output, Confidence::Guess).iter().flat_map(ErrorSignature::tags).collect()
+    Output::new(output).lookup_tags()
 }
 
 impl ErrorSignature {
@@ -68,34 +134,22 @@ impl ErrorSignature {
 
     /// The first few distinct errors of raw tool output, the main one first.
     pub fn all(output: &str) -> Vec<Self> {
-        Self::best(output, Confidence::Diagnostic)
-    }
-
-    pub(crate) fn best(output: &str, at_least: Confidence) -> Vec<Self> {
-        let lines = error_lines(output);
-        let floor = lines.first().map_or(at_least, |(best, _)| (*best).min(Confidence::Diagnostic).max(at_least));
-        let mut found = Vec::new();
-        for (_, line) in lines.into_iter().filter(|(confidence, _)| *confidence >= floor) {
-            let signature = Self::from_line(line);
-            if found.len() < MAX_SIGNATURES && !signature.key().is_empty() && !found.contains(&signature) {
-                found.push(signature);
-            }
-        }
-        found
+        Output::new(output).stated().to_vec()
     }
 
     /// Every line of raw tool output that may state an error, best first.
     pub(crate) fn candidates(output: &str) -> impl Iterator<Item = Self> {
-        let lines = error_lines(output).into_iter().filter(|(confidence, _)| *confidence >= Confidence::Possible);
+        let lines =
+            error_lines(&plain(output)).into_iter().filter(|(confidence, _)| *confidence >= Confidence::Possible);
         lines.map(|(_, line)| Self::from_line(line))
     }
 
     pub(crate) fn from_line(line: String) -> Self {
         let message = message(&line);
-        Self { tokens: tokens(&message), message, line }
+        Self { tokens: tokens(&message), message, line, earlier_tags: Vec::new() }
     }
 
-    /// The line as the tool printed it.
+    /// The line as the tool printed it. A PowerShell record is joined into one line, and a Windows path has no spaces.
     pub fn line(&self) -> &str {
         &self.line
     }
@@ -109,7 +163,8 @@ impl ErrorSignature {
     pub fn tags(&self) -> Vec<String> {
         // The message does not show which of its words the command was given, so each is tried.
         let without_input = self.tokens.iter().take(MAX_WORDS).filter_map(|token| self.tag_without(&token.text));
-        std::iter::once(self.tag()).chain(self.template_tag()).chain(without_input).collect()
+        let tags = std::iter::once(self.tag()).chain(self.template_tag()).chain(without_input);
+        tags.chain(self.earlier_tags.iter().cloned()).collect()
     }
 
     /// Whether a line of `text` contains this error.

@@ -65,6 +65,13 @@ pub(crate) fn basename(path: &str) -> &str {
     path.trim_end_matches('/').rsplit(['/', '\\']).next().unwrap_or(path)
 }
 
+/// The name of the program at `path`, without the extension that Windows gives programs.
+pub(crate) fn program_name(path: &str) -> &str {
+    let name = basename(path);
+    let split = name.rsplit_once('.').filter(|(_, extension)| among(&extension.to_ascii_lowercase(), "exe cmd bat"));
+    split.map_or(name, |(stem, _)| stem)
+}
+
 /// Whether a word ends in something like a file extension.
 pub(crate) fn has_extension(word: &str) -> bool {
     regex!(r"\.[a-z][a-z0-9]{0,4}$").is_match(word)

@@ -5,6 +5,7 @@ use crate::edit::{Change, Edit, edits, is_config};
 use crate::goal::{runs_program, runs_tests};
 use crate::outcome::Outcome;
 use crate::shell::Command;
+use crate::signature::Output;
 use crate::text::{basename, is_scratch};
 
 /// One step of a run.
@@ -43,7 +44,7 @@ impl<'a> Trace<'a> {
     pub fn new(task: &'a str, steps: &[Step<'a>]) -> Self {
         let parse = |raw: &Step<'a>| {
             let action = Action::parse(raw.action);
-            let outcome = Outcome::of(&action, raw.observation);
+            let outcome = Outcome::of(&action, &Output::new(raw.observation));
             // In "write a script, then run it", the failure belongs to the second command.
             let took_effect = outcome == Outcome::Succeeded || action.commands().len() > 1;
             let edits = if took_effect { edits(&action) } else { Vec::new() };

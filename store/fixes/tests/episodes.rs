@@ -1,6 +1,9 @@
 //! Invented runs in the wording of real tools, with the episodes and causes that each must or must not give.
 
-use folklore_fixes::{CauseKind, Ending, ErrorSignature, Step, causes, causes_in, contradicts, dependencies, episodes};
+use folklore_fixes::{
+    CauseKind, Ending, ErrorSignature, Step, causes, causes_in, contradicts, dependencies, episodes, failure,
+    lookup_tags,
+};
 use proptest::prelude::*;
 
 const EDIT: (&str, &str) = (r#"Edit {"file_path":"src/kiln.go","old_string":"a","new_string":"b"}"#, "updated");
@@ -163,6 +166,156 @@ fn a_fix_depends_on_the_scripts_that_it_runs_and_not_on_what_it_creates() {
         ("curl -o get.sh localhost && sh get.sh; /usr/bin/make; rm -f old.lock", &[]),
     ] {
         assert_eq!(dependencies(script), expected, "{script}");
+    }
+}
+
+/// An error record of Windows PowerShell 5.1.
+fn record(message: &str, category: &str, id: &str) -> String {
+    let position = "At line:1 char:1\n+ kiln fire\n+ ~~~~";
+    let text = format!(
+        "{message}\n{position}\n    + CategoryInfo          : {category}\n    + FullyQualifiedErrorId : {id}\n \n"
+    );
+    text.replace('\n', "\r\n")
+}
+
+fn execution_policy(folder: &str) -> String {
+    let message = format!(
+        "npm : File {folder}\\npm.ps1 cannot be loaded because running scripts is disabled on this \nsystem. For more \
+         information, see about_Execution_Policies at https:/go.microsoft.com/fwlink/?LinkID=135170."
+    );
+    record(&message, "SecurityError: (:) [], PSSecurityException", "UnauthorizedAccess")
+}
+
+const NO_HEAD: &str = "\x1b[31;1mhead: \x1b[31;1mThe term 'head' is not recognized as a name of a cmdlet, function, \
+    script file, or executable program.\x1b[0m\r\n\x1b[31;1mCheck the spelling of the name, or if a path was included, \
+    verify that the path is correct and try again.\x1b[0m\r\n";
+const NO_AND: &str = "At line:1 char:8\r\n+ cd web && npm test\r\n+        ~~\r\nThe token '&&' is not a valid statement \
+    separator in this version.\r\n    + CategoryInfo          : ParserError: (:) [], ParentContainsErrorRecordException\r\n    \
+    + FullyQualifiedErrorId : InvalidEndOfLine\r\n";
+
+#[test]
+fn an_error_has_one_cause_on_every_windows_machine() {
+    let not_found = |message| {
+        let category = "ObjectNotFound: (head:String) [], CommandNotFoundException";
+        record(message, category, "CommandNotFoundException")
+    };
+    let native = |message| {
+        record(message, "NotSpecified: (Error: Cann...:String) [], Rem \n   oteException", "NativeCommandError")
+    };
+    let denied = |path: &str| format!("PermissionError: [WinError 5] Access is denied: '{path}'\r\n");
+    let locked = |path: &str| {
+        format!("{path}\\Common.targets(5395,5): error MSB3027: Could not copy the file. [{path}\\a.csproj]")
+    };
+    let groups = [
+        vec![
+            NO_HEAD.to_owned(),
+            not_found("head : The term 'head' is not recognized as the name of a cmdlet, function, \nscript file, or operable program."),
+            not_found("head : Die Benennung \"head\" wurde nicht als Name eines Cmdlet erkannt.").replace("At line:1 char", "In Zeile:1 Zeichen"),
+            "head: \nLine |\n   2 |  head a\n     |  ~~~~\n     | The term 'head' is not recognized as a name of a cmdlet, function,\n     | script file, or executable program.".into(),
+        ],
+        vec![NO_HEAD.replace("head", "tail")],
+        vec![
+            execution_policy(r"C:\Program Files (x86)\nodejs"),
+            execution_policy(r"D:\Users\[REDACTED:home-directory]\OneDrive - Kiln Works\npm"),
+            execution_policy(r"\\?\e:\tools"),
+        ],
+        vec![NO_AND.to_owned(), NO_AND.replace("At line:1 char:8", "所在位置 行:3 字符: 19")],
+        vec![
+            "ParserError: \nLine |\n   1 |  python - <<EOF\n     |            ~\n     | Missing file specification after redirection operator.".into(),
+            NO_AND.replace("The token '&&' is not a valid statement separator in this version", "Missing file specification after redirection operator"),
+        ],
+        vec![
+            record("The kiln is cold", "OperationStopped: (The kiln is cold:String) [], RuntimeException", "The kiln is cold"),
+            "Exception: C:\\a b\\fire.ps1:1\nLine |\n   1 |  throw $why\n     |  ~~~~~~~~~~\n     | The kiln is cold".into(),
+        ],
+        vec![native("node.exe : Error: Cannot find module \n'glaze'"), "Error: Cannot find module 'glaze'".into()],
+        vec![denied(r"C:\\Program Files\\kiln\\a.db"), denied("D:/work/kiln/b.db"), denied("/srv/kiln/c.db")],
+        vec![locked(r"C:\Program Files\dotnet\sdk"), locked(r"D:\sdk")],
+        vec![
+            "main.obj : error LNK2019: unresolved external symbol fire referenced in function main".into(),
+            "1>kiln.obj : error LNK2019: unresolved external symbol fire referenced in function main".into(),
+        ],
+        vec![
+            "dyld[74]: Library not loaded: @rpath/libglaze.dylib\n  Referenced from: /opt/a".into(),
+            "dyld[9144]: Library not loaded: @rpath/libglaze.dylib\n  Referenced from: /usr/local/b".into(),
+        ],
+    ];
+    let mut seen = Vec::new();
+    for group in groups {
+        let cause = |output: &String| causes(r".\fire.ps1", &format!("<returncode>1</returncode>\n{output}")).remove(0);
+        let first = cause(&group[0]);
+        for other in group.iter().map(cause) {
+            assert_eq!(other.exact_tag, first.exact_tag, "{other:?} {first:?}");
+        }
+        assert!(first.kind != CauseKind::LintRule && !seen.contains(&first.id().to_owned()), "{first:?}");
+        seen.push(first.id().to_owned());
+    }
+}
+
+#[test]
+fn messages_of_windows_and_macos_are_failures_even_without_a_status() {
+    for message in [
+        "Access is denied.",
+        "The system cannot find the path specified.",
+        "The process cannot access the file because it is being used by another process.",
+        "<< was unexpected at this time.",
+        "Python was not found; run without arguments to install from the Microsoft Store.",
+        "Get-ChildItem: A parameter cannot be found that matches parameter name 'la'.",
+        "ld: library 'ssl' not found",
+        "zsh: bad CPU type in executable: ./kiln",
+    ] {
+        let output = format!("Preparing\r\nthe\r\nkiln\r\nnow\r\n{message}\r\n");
+        assert_eq!(failure("kiln.exe fire", &output).as_ref().map(ErrorSignature::line), Some(message));
+        assert_eq!(failure("Get-Content kiln.log", &output), None);
+    }
+    let progress =
+        record("docker :  Container db  Running", "NotSpecified: (x:String) [], RemoteException", "NativeCommandError");
+    assert_eq!(failure("docker compose up -d 2>&1", &progress), None);
+    assert_eq!(failure("curl.exe -i localhost", "Content-Type: text plain\r\nSet-Cookie: a=b\r\n"), None);
+}
+
+#[test]
+fn a_rewritten_error_still_finds_lessons_under_its_earlier_tag() {
+    let key =
+        "head the term head is not recognized as the name of a cmdlet function script file or operable program check";
+    let output = NO_HEAD.replace("a name", "the name").replace("executable program.", "operable program. Check");
+    assert!(lookup_tags(&output).contains(&format!("error:{}", &blake3::hash(key.as_bytes()).to_hex()[..16])));
+}
+
+#[test]
+fn windows_commands_end_episodes() {
+    let (policy, unset) = (execution_policy(r"C:\nodejs"), "error: the variable KILN_MODE is not set");
+    let no_program = |name| {
+        format!("'{name}' is not recognized as an internal or external command,\r\noperable program or batch file.")
+    };
+    for (failed, output, fixed) in [
+        ("npm test", &*policy, "npm.cmd test"),
+        ("npm test", &policy, r#"cmd /c "npm test""#),
+        (r".\build.ps1", &policy, r"powershell -ExecutionPolicy Bypass -File .\build.ps1"),
+        ("cd web && npm test", NO_AND, "cd web; npm test"),
+        ("kiln fire | head -5", NO_HEAD, "kiln fire | Select-Object -First 5"),
+        ("kiln fire | grep hot", &no_program("grep"), "kiln fire | findstr hot"),
+        (
+            "python3 seed.py",
+            "Python was not found; run without arguments to install from the Microsoft Store.",
+            "py seed.py",
+        ),
+        ("pytest", &no_program("pytest"), r#"& "C:\Program Files\Python\python.exe" -m pytest"#),
+        ("kiln.exe fire", unset, "$env:KILN_MODE = 'test'; kiln.exe fire 2>$null"),
+        ("kiln fire", unset, "set KILN_MODE=test && kiln fire"),
+    ] {
+        let found = endings(&[(failed, &format!("!{output}")), ("dir 2>nul", "kiln"), (fixed, "done")]);
+        assert!(matches!(found[..], [(Ending::QuickFix, _)]), "{fixed}: {found:?}");
+    }
+    for (failed, output, fixed) in [
+        (
+            r"Get-Content a\x.md",
+            r"!Get-Content: Cannot find path 'C:\a\x.md' because it does not exist.",
+            r"Get-Content b\a\x.md",
+        ),
+        (r"cd a\kiln", "!The system cannot find the path specified.", r"cd b\a\kiln"),
+    ] {
+        assert_eq!(endings(&[(failed, output), (fixed, "done")]), [], "{failed}");
     }
 }
 
