@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from contextlib import suppress
 from dataclasses import dataclass, field
 from importlib import metadata
@@ -16,6 +17,11 @@ from urllib.parse import urlsplit
 from ._errors import UnavailableError
 
 logger = logging.getLogger("folklore_memory")
+
+if sys.platform == "win32":
+    _PROGRAM, _CREATION_FLAGS = "folklore.exe", subprocess.CREATE_NO_WINDOW
+else:
+    _PROGRAM, _CREATION_FLAGS = "folklore", 0
 
 
 @dataclass(frozen=True)
@@ -51,8 +57,7 @@ class LocalDaemon:
             notice = json.loads((self.home / "daemon.json").read_bytes())
             url = f"http://{notice['http']}"
             # A copy of a live home contains the address and token of the original's daemon.
-            stat = self.home.stat()
-            if notice.get("directory") not in (None, f"{stat.st_dev}:{stat.st_ino}"):
+            if notice.get("directory") not in (None, _identity(self.home)):
                 return None
             # This token grants full control, so it must not leave the machine whatever the file says.
             if ip_address(urlsplit(url).hostname or "").is_loopback:
@@ -77,7 +82,11 @@ class LocalDaemon:
             command = [find_program(), "--data", str(self.home), "restart-outdated"]
             # Not killed after the timeout, when it may have stopped one daemon and not yet started the next.
             process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
+                creationflags=_CREATION_FLAGS,
             )
             _, error = process.communicate(timeout=timeout)
             if process.returncode == 1:
@@ -90,7 +99,15 @@ class LocalDaemon:
             command = [find_program(), "--data", str(self.home), "up", "--detach"]
             env = {name: value for name, value in os.environ.items() if name != "FOLKLORE_URL"}
             try:
-                subprocess.run(command, input=b"", env=env, capture_output=True, timeout=timeout, check=True)
+                subprocess.run(
+                    command,
+                    input=b"",
+                    env=env,
+                    capture_output=True,
+                    timeout=timeout,
+                    check=True,
+                    creationflags=_CREATION_FLAGS,
+                )
             except subprocess.CalledProcessError as error:
                 reason = error.stderr.decode(errors="replace").strip()
                 raise UnavailableError(f"cannot start the daemon: {reason}") from error
@@ -112,9 +129,22 @@ def _compare_with_package(daemon: LocalEndpoint) -> str | None:
     return "the daemon is older than this package: stop it with `folklore down` and start it with the new program"
 
 
+def _identity(directory: Path) -> str:
+    """As the daemon writes it. On Windows, Python 3.12 and later report wider numbers than the daemon uses."""
+    stat = directory.stat()
+    if sys.platform == "win32":
+        return f"{stat.st_dev % 2**32}:{stat.st_ino % 2**64}"
+    return f"{stat.st_dev}:{stat.st_ino}"
+
+
+def user_directory(variable: str, default: str) -> Path:
+    """The XDG directory in `variable`, else %LOCALAPPDATA% on Windows and `default` elsewhere."""
+    local = os.environ.get("LOCALAPPDATA") if sys.platform == "win32" else None
+    return Path(os.environ.get(variable) or local or os.path.expanduser(default))
+
+
 def default_home() -> Path:
-    shared = os.environ.get("XDG_DATA_HOME") or os.path.expanduser("~/.local/share")
-    return Path(os.environ.get("FOLKLORE_DATA") or Path(shared, "folklore"))
+    return Path(os.environ.get("FOLKLORE_DATA") or user_directory("XDG_DATA_HOME", "~/.local/share") / "folklore")
 
 
 def find_program() -> str:
@@ -123,7 +153,7 @@ def find_program() -> str:
         return program
     with suppress(metadata.PackageNotFoundError):
         for file in metadata.files("folklore-memory") or []:
-            if file.name == "folklore" and os.path.isfile(file.locate()):
+            if file.name == _PROGRAM and os.path.isfile(file.locate()):
                 return str(file.locate())
     if program := shutil.which("folklore"):
         return program
