@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::event::Reply;
+use crate::project::native;
 use state::StateFile;
 pub(super) use translation::Report;
 use translation::Translation;
@@ -132,7 +133,7 @@ impl Agent {
         let parent = text(json, "parent_agent_id").ok().filter(|_| self == Self::Copilot);
         let session = parent.or(text(json, "conversation_id").ok()).map_or_else(|| text(json, "session_id"), Ok)?;
         let roots = json["workspace_roots"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let folders = text(json, "cwd").into_iter().chain(roots).map(PathBuf::from).collect();
+        let folders = text(json, "cwd").into_iter().chain(roots).map(native).collect();
         Ok(Some(Input { agent: self, json, event_name, session, folders }))
     }
 }

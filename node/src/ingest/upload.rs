@@ -132,7 +132,10 @@ fn validate(manifest: &UploadManifest) -> Answer<()> {
             "an upload has 1 to {MAX_UPLOAD_FILES} files and at most {MAX_UPLOAD_BYTES} bytes"
         )));
     }
-    let is_plain = |(depth, part): (usize, &str)| depth < MAX_DEPTH && !matches!(part, "" | "." | "..");
+    // On Windows these separate folders, or name a drive or a stream, and trailing dots and spaces are dropped.
+    let is_special = |part: &str| cfg!(windows) && (part.contains(['\\', ':']) || part.ends_with(['.', ' ']));
+    let is_plain =
+        |(depth, part): (usize, &str)| depth < MAX_DEPTH && !matches!(part, "" | "." | "..") && !is_special(part);
     all().find(|file| !file.name.split('/').enumerate().all(is_plain)).map_or(Ok(()), |file| Err(bad_name(file)))
 }
 

@@ -5,7 +5,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ffi::OsStr,
     fmt,
     path::{Path, PathBuf},
 };
@@ -15,10 +14,11 @@ use jsonc_parser::{
     json,
 };
 
-use super::{InstallError, SettingsFile, hooks_file, own_file};
-use crate::{client::remote::Remote, hooks::Agent};
+use super::{InstallError, SettingsFile, hooks_file, own_file, shell};
+use crate::{client::remote::Remote, hooks::Agent, project::Platform};
 
 /// Gemini CLI blocks the agent on any exit code above 1, including the shell's 127 once the binary has been moved.
+/// PowerShell gives no such code for a missing program, and its version 5 has no `||`.
 const IGNORE_FAILURE: &str = " || true";
 
 /// The shell command that a client runs for each event.
@@ -36,15 +36,26 @@ impl HookCommand {
         remote: Option<&Remote>,
         bank: Option<&str>,
     ) -> Result<Self, InstallError> {
+        Self::on(Platform::CURRENT, agent, [program, data], remote, bank)
+    }
+
+    fn on(
+        platform: Platform,
+        agent: Agent,
+        [program, data]: [&Path; 2],
+        remote: Option<&Remote>,
+        bank: Option<&str>,
+    ) -> Result<Self, InstallError> {
+        let quote = |word: &Path| shell::quote(platform, word);
         let mut line = format!("{} hook {} --data {}", quote(program)?, agent.name(), quote(data)?);
         for word in remote.into_iter().flat_map(Remote::flags) {
-            line += &format!(" {}", quote(word)?);
+            line += &format!(" {}", quote(word.as_ref())?);
         }
         if let Some(bank) = bank {
             let separator = if bank.starts_with('-') { '=' } else { ' ' };
-            line += &format!(" --bank{separator}{}", quote(bank)?);
+            line += &format!(" --bank{separator}{}", quote(bank.as_ref())?);
         }
-        if agent == Agent::Gemini {
+        if agent == Agent::Gemini && platform == Platform::Unix {
             line += IGNORE_FAILURE;
         }
         Ok(Self { agent, line })
@@ -224,8 +235,43 @@ pub(super) fn is_folklore(program: &Path) -> bool {
         || std::env::current_exe().is_ok_and(|own| own == program)
 }
 
-fn quote(word: impl AsRef<OsStr>) -> Result<String, InstallError> {
-    let word = word.as_ref();
-    let quoted = word.to_str().and_then(|text| shlex::try_quote(text).ok());
-    quoted.map(String::from).ok_or_else(|| InstallError::NotText(word.to_owned()))
+#[cfg(test)]
+mod tests {
+    use clap::ValueEnum;
+
+    use super::*;
+
+    #[test]
+    fn a_windows_command_is_recognised_and_starts_with_a_plain_word() {
+        let paths = [r"\\?\C:\Program Files (x86)\folklore.exe", r"C:\Users\O'Brien $5\folklore"].map(Path::new);
+        let dir = tempfile::tempdir().unwrap();
+        for &agent in Agent::value_variants().iter().filter(|agent| **agent != Agent::OpenCode) {
+            let (command, name) = (HookCommand::on(Platform::Windows, agent, paths, None, None).unwrap(), agent.name());
+            assert_eq!(
+                command.line,
+                format!(r#"C:/Program' Files (x86)/folklore.exe' hook {name} --data C:/Users/O"'"'Brien $5/folklore'"#)
+            );
+            let file = dir.path().join(name);
+            SettingsFile::edit(&file, false, |settings| command.add_to(settings)).unwrap();
+            let installed = handlers(&file, agent).unwrap();
+            assert_eq!(installed.len(), agent.events().len());
+            let words = ["C:/Program Files (x86)/folklore.exe", "hook", name, "--data", "C:/Users/O'Brien $5/folklore"];
+            assert_eq!(installed[0].1, words);
+        }
+    }
+
+    #[test]
+    fn plain_windows_paths_and_unix_commands_keep_their_form() {
+        let line = |platform, paths: [&str; 2]| {
+            HookCommand::on(platform, Agent::Gemini, paths.map(Path::new), None, Some("12ab")).unwrap().line
+        };
+        assert_eq!(
+            line(Platform::Windows, [r"C:\bin\folklore.exe", r"D:\data"]),
+            "C:/bin/folklore.exe hook gemini --data D:/data --bank 12ab"
+        );
+        assert_eq!(
+            line(Platform::Unix, ["/Users/a b/folklore", "/d/data"]),
+            "'/Users/a b/folklore' hook gemini --data /d/data --bank 12ab || true"
+        );
+    }
 }

@@ -67,7 +67,8 @@ pub(crate) fn user_dir(agent: Agent) -> Option<PathBuf> {
         Agent::Codex => variable("CODEX_HOME"),
         Agent::Copilot => variable("COPILOT_HOME"),
         Agent::OpenCode => variable("XDG_CONFIG_HOME").map(|dir| dir.join("opencode")),
-        Agent::Gemini | Agent::Cursor => None,
+        Agent::Gemini => variable("GEMINI_CLI_HOME").map(|home| home.join(user_folder(agent))),
+        Agent::Cursor => None,
     };
     overridden.or_else(|| Some(dirs::home()?.join(user_folder(agent))))
 }

@@ -11,6 +11,7 @@ mod mcp_entry;
 mod mcp_toml;
 mod own_file;
 mod settings_file;
+mod shell;
 mod transcripts;
 
 use std::{
@@ -57,11 +58,7 @@ pub(crate) fn set_mcp_server(
     let (path, (hook, server)) = (mcp_file(agent, project)?, commands.unzip());
     let changed = if agent == Agent::Codex {
         let original = settings_file::read(&path)?;
-        let edited = mcp_toml::edit(&path, &original, server)?;
-        if edited != original && !dry_run {
-            settings_file::replace(&path, &edited).map_err(|source| InstallError::Io { path, source })?;
-        }
-        edited != original
+        settings_file::update(&path, &original, &mcp_toml::edit(&path, &original, server)?, dry_run)?
     } else {
         SettingsFile::edit(&path, dry_run, |settings| match server {
             Some(server) => mcp_entry::add(settings, agent, server),

@@ -19,7 +19,7 @@ const TIMEOUT_MS = 5000;
  */
 function callHook(event) {
   return new Promise((resolve) => {
-    const child = execFile(COMMAND[0], COMMAND.slice(1), { timeout: TIMEOUT_MS }, (_, stdout) => {
+    const child = execFile(COMMAND[0], COMMAND.slice(1), { timeout: TIMEOUT_MS, windowsHide: true }, (_, stdout) => {
       try {
         resolve(JSON.parse(stdout));
       } catch {

@@ -13,17 +13,12 @@ const PLUGIN_COMMAND: &str = "const COMMAND = ";
 pub(super) fn set(path: &Path, text: Option<&str>, dry_run: bool) -> Result<bool, InstallError> {
     let original = settings_file::read(path)?;
     let is_own = original.lines().next().is_some_and(|line| line.contains(NOTICE));
-    let written = match text {
-        None if !is_own => return Ok(false),
-        Some(text) if text == original => return Ok(false),
-        Some(_) if !is_own && !original.is_empty() => {
-            return Err(InstallError::invalid(path, "it was not written by Folklore"));
-        }
-        _ if dry_run => Ok(()),
-        Some(text) => settings_file::replace(path, text),
-        None => fs::remove_file(path),
-    };
-    written.map(|()| true).map_err(|source| InstallError::Io { path: path.into(), source })
+    match text {
+        Some(text) if is_own || original.is_empty() => settings_file::update(path, &original, text, dry_run),
+        Some(_) => Err(InstallError::invalid(path, "it was not written by Folklore")),
+        None if !is_own || dry_run => Ok(is_own),
+        None => fs::remove_file(path).map(|()| true).map_err(|source| InstallError::Io { path: path.into(), source }),
+    }
 }
 
 /// The source of an OpenCode plugin that runs `words`.

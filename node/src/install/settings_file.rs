@@ -58,11 +58,7 @@ impl SettingsFile {
     ) -> Result<bool, InstallError> {
         let settings = Self::open(path)?;
         change(&settings)?;
-        let text = settings.text();
-        if text != settings.original && !dry_run {
-            replace(path, &text).map_err(|source| InstallError::Io { path: path.to_owned(), source })?;
-        }
-        Ok(text != settings.original)
+        update(path, &settings.original, &settings.text(), dry_run)
     }
 
     pub(super) fn existing_root(&self) -> Option<CstObject> {
@@ -123,8 +119,16 @@ pub(super) fn read(path: &Path) -> Result<String, InstallError> {
     text.ok_or_else(|| InstallError::invalid(path, "it is not encoded as UTF-8"))
 }
 
+/// Writes `text` unless the file has it already, and returns whether that is a change.
+pub(super) fn update(path: &Path, original: &str, text: &str, dry_run: bool) -> Result<bool, InstallError> {
+    if text != original && !dry_run {
+        replace(path, text).map_err(|source| InstallError::Io { path: path.to_owned(), source })?;
+    }
+    Ok(text != original)
+}
+
 /// Replaces a file atomically, keeping its mode, its owner and any symlinks to it.
-pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
+fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = follow_symlinks(path);
     let dir = target.parent().unwrap_or(Path::new("/"));
     fs::create_dir_all(dir)?;

@@ -60,7 +60,8 @@ impl Transcripts {
 }
 
 fn is_below(dir: &Path, root: &Path) -> bool {
-    dir.canonicalize().as_deref().unwrap_or(dir).starts_with(root)
+    let real = |path: &Path| folklore_os::dirs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    real(dir).starts_with(real(root))
 }
 
 /// Claude Code writes `cwd` on each message, and Codex in the payload that opens a session or a turn.

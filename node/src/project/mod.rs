@@ -3,6 +3,7 @@
 //! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed.
 
 mod files;
+mod paths;
 mod remote;
 
 use std::{
@@ -17,6 +18,8 @@ use folklore_protocol::{
     lesson::MAX_TAG_BYTES,
 };
 use folklore_store::redact::{Classes, fires};
+
+pub(crate) use self::paths::{Platform, native};
 
 /// A file that turns hooks off for its folder and everything below.
 pub(crate) const OPT_OUT_FILE: &str = ".folklore-ignore";
@@ -89,7 +92,7 @@ fn names(root: &Path, local_clones: usize) -> Vec<String> {
         return vec![folder_name(&tree)];
     };
     let Some(own) = remote::resolve(origin, &config) else {
-        let source = tree.join(origin.trim_start_matches("file://"));
+        let source = tree.join(native(origin.trim_start_matches("file://")));
         let source = canonicalize(&source).unwrap_or(source);
         let further = (local_clones > 0 && source.join(".git").exists()).then(|| names(&source, local_clones - 1));
         return distinct(further.into_iter().flatten().chain([folder_name(&source)]));

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use super::paths::native;
+
 /// The values of `key` in the sections `[section "NAME"]` of a git configuration, each with its name.
 pub(super) fn values<'a>(config: &'a str, section: &str, key: &str) -> Vec<(&'a str, &'a str)> {
     let (mut name, mut found) = (None, Vec::new());
@@ -20,6 +22,10 @@ pub(super) fn values<'a>(config: &'a str, section: &str, key: &str) -> Vec<(&'a 
 /// `host/path` without scheme, credentials, port or query. `None` for a path on this machine.
 pub(super) fn address(url: &str) -> Option<String> {
     let url = url.strip_prefix("file://").unwrap_or(url);
+    // A drive letter is no host.
+    if cfg!(windows) && native(url).is_absolute() {
+        return None;
+    }
     let (address, separator) = url.split_once("://").map_or((url, ':'), |(_, address)| (address, '/'));
     let address = address.rsplit_once('@').map_or(address, |(_, address)| address);
     let (host, path) = address.split_once(separator)?;

@@ -87,11 +87,11 @@ fn add_call(events: &mut Translation<'_>) -> Result<(), MissingField> {
     let text = &result["text_result_for_llm"];
     let shell = shell_result(text.as_str().unwrap_or_default());
     match (call.tool, shell) {
-        ("Bash", Some(shell)) => events.add_call(call, &shell, false),
-        ("read_bash", Some(shell)) if shell.get("exit_code").is_some() => {
+        ("Bash" | "powershell", Some(shell)) => events.add_call(call, &shell, false),
+        ("read_bash" | "read_powershell", Some(shell)) if shell.get("exit_code").is_some() => {
             events.add_background_result(call.arguments["shellId"].as_str().unwrap_or_default(), || shell);
         }
-        ("read_bash", _) => {}
+        ("read_bash" | "read_powershell", _) => {}
         _ => events.add_payload_call(text, result["result_type"] != "success")?,
     }
     Ok(())

@@ -10,9 +10,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_os::dirs;
 use serde_json::Value;
 
-use crate::project::{OPT_OUT_FILE, Project};
+use crate::project::{OPT_OUT_FILE, Platform, Project, native};
 
 /// A longer argument is a file's content, and is read like output.
 const MAX_ARGUMENT_BYTES: usize = 16 * 1024;
@@ -24,8 +25,10 @@ const MAX_LISTED: usize = 20_000;
 
 pub(super) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, output: &str) -> bool {
     let Some(cwd) = folders.first().cloned().or_else(|| std::env::current_dir().ok()) else { return false };
+    let arguments: Vec<_> = strings(arguments).into_iter().map(|text| Platform::CURRENT.posix(text)).collect();
+    let output = Platform::CURRENT.posix(output);
     let (mut named, mut mentioned) = (Vec::new(), BTreeSet::new());
-    for text in strings(arguments) {
+    for text in &arguments {
         if text.len() > MAX_ARGUMENT_BYTES {
             mentioned.extend(paths_in(text));
         } else {
@@ -36,7 +39,7 @@ pub(super) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, ou
             named.extend(words(text).map(String::from));
         }
     }
-    mentioned.extend(paths_in(output));
+    mentioned.extend(paths_in(&output));
 
     let mut seen = HashSet::new();
     named.retain(|word| !word.is_empty() && seen.insert(word.clone()));
@@ -46,7 +49,7 @@ pub(super) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, ou
     bases.iter().skip(1).any(|base| Project::of(base).opted_out)
         || bases.iter().any(|base| {
             named.iter().any(|path| search.reaches_excluded(base, path, true))
-                || mentioned.iter().any(|path| search.reaches_excluded(base, Path::new(path), false))
+                || mentioned.iter().any(|path| search.reaches_excluded(base, &native(path), false))
         })
 }
 
@@ -79,13 +82,14 @@ fn paths_in(text: &str) -> impl Iterator<Item = &str> {
 /// Resolves a leading `~` or variable, and drops an option's letter, as in `-Cdir`.
 fn expand(word: &str) -> PathBuf {
     let (first, rest) = word.split_once('/').unwrap_or((word, ""));
-    let variable =
-        if first == "~" { Some("HOME") } else { first.strip_prefix('$').map(|it| it.trim_matches(['{', '}'])) };
-    match variable {
-        Some("PWD") => rest.into(),
-        Some(name) => std::env::var_os(name).map_or_else(|| rest.into(), |value| Path::new(&value).join(rest)),
-        None => word.strip_prefix('-').and_then(|option| option.get(1..)).unwrap_or(word).into(),
-    }
+    let start = match first.strip_prefix('$').map(|name| name.trim_matches(['{', '}'])) {
+        Some("PWD") => None,
+        Some("HOME") => dirs::home(),
+        Some(name) => std::env::var_os(name).map(PathBuf::from),
+        None if first == "~" => dirs::home(),
+        None => return native(word.strip_prefix('-').and_then(|option| option.get(1..)).unwrap_or(word)),
+    };
+    start.unwrap_or_default().join(rest)
 }
 
 /// The working directory, and the directories that `named` leads to from there or from each other.
@@ -93,7 +97,7 @@ fn bases(cwd: PathBuf, named: &[PathBuf]) -> Vec<PathBuf> {
     let mut bases = vec![cwd];
     for path in named {
         let found = bases.iter().map(|base| base.join(path)).filter(|dir| dir.is_dir());
-        for dir in found.filter_map(|dir| dir.canonicalize().ok()).collect::<Vec<_>>() {
+        for dir in found.filter_map(|dir| dirs::canonicalize(dir).ok()).collect::<Vec<_>>() {
             if bases.len() < MAX_BASES && !bases.contains(&dir) {
                 bases.push(dir);
             }
@@ -134,6 +138,8 @@ impl Search {
     /// Matches loosely, by the text before the first wildcard and after the last. A final wildcard is ignored: `ls *`
     /// or a `*` in prose must not hide every call in the parent of an excluded folder.
     fn any_match_reaches_excluded(&mut self, dir: &Path, pattern: &str, rest: &Path) -> bool {
+        // PowerShell's wildcards ignore case.
+        let pattern = pattern.to_lowercase();
         let prefix = pattern.split_once(['*', '?', '[', '{']).map(|(prefix, _)| prefix);
         let suffix = pattern.rsplit_once(['*', '?', ']', '}']).map_or("", |(_, suffix)| suffix);
         let Some(prefix) = prefix.filter(|prefix| !prefix.is_empty() || rest.components().next().is_some()) else {
@@ -142,7 +148,8 @@ impl Search {
         let entries = fs::read_dir(dir).into_iter().flatten().flatten().take(MAX_LISTED.saturating_sub(self.listed));
         let names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
         self.listed += names.len();
-        let mut matches = names.iter().filter(|name| name.starts_with(prefix) && name.ends_with(suffix));
+        let is_match = |name: &str| name.starts_with(prefix) && name.ends_with(suffix);
+        let mut matches = names.iter().filter(|name| is_match(&name.to_lowercase()));
         matches.any(|name| self.reaches_excluded(dir, &Path::new(name).join(rest), true))
     }
 }
