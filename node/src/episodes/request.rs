@@ -10,6 +10,8 @@ use crate::{recall::compact::short_id, sanitize::REQUEST_START};
 
 /// A longer turn is a task or a pasted document.
 const MAX_STATEMENT_BYTES: usize = 600;
+/// A shorter reason, such as "not now", states no rule.
+const MIN_RULE_CHARS: usize = 9;
 
 /// One line for the agent. It has no angle brackets, because some clients escape them.
 ///
@@ -57,7 +59,7 @@ pub(super) fn note(episode: &Episode, conversations: u32) -> String {
     )
 }
 
-/// Whether the user asked for something to be remembered, or gave a reason with a refusal.
+/// Whether the user asked for something to be remembered, or gave a reason with a refusal that may be a rule.
 ///
 /// The words cover the common languages. For the others, the description of the `teach` tool makes the same request.
 pub(super) fn is_statement(step: &Step) -> bool {
@@ -74,13 +76,34 @@ pub(super) fn is_statement(step: &Step) -> bool {
         );
         Regex::new(pattern).expect("the pattern is valid")
     });
-    static REASON: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"(?i)(user (said|feedback|provided the following reason[^:]*)|following feedback):\s*\S.{8}")
-            .expect("the pattern is valid")
-    });
     if step.action.starts_with("respond:") {
         return step.observation.len() <= MAX_STATEMENT_BYTES && REMEMBER.is_match(&step.observation);
     }
+    refusal_reason(step).is_some_and(|reason| REMEMBER.is_match(reason) || !is_reply(step) && may_be_rule(reason))
+}
+
+fn refusal_reason(step: &Step) -> Option<&str> {
+    static INTRODUCTION: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)(user (said|feedback|provided the following reason[^:]*)|following feedback):\s*")
+            .expect("the pattern is valid")
+    });
     let is_refusal = step.action.is_empty() || step.observation.starts_with("<returncode>");
-    is_refusal && REASON.is_match(&step.observation)
+    Some(&step.observation[INTRODUCTION.find(&step.observation).filter(|_| is_refusal)?.end()..])
+}
+
+/// Whether the refused tool shows the user a plan or a question. The reason is then a reply about this task.
+fn is_reply(step: &Step) -> bool {
+    static DIALOGUE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?im)^(\[interrupted or denied\] |Not run: )?(exit_?plan_?mode|ask_?user\w*|question|plan_exit)\b")
+            .expect("the pattern is valid")
+    });
+    [&step.action, &step.observation, &step.think].iter().any(|text| DIALOGUE.is_match(text))
+}
+
+/// A reason that ends in a question waits for an answer, in any language. A mark inside a URL or code ends nothing.
+fn may_be_rule(reason: &str) -> bool {
+    static QUESTION: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\?(\s|\)|!|$)|[？؟\u{37e}]").expect("the pattern is valid"));
+    let statement = QUESTION.split(reason).last().unwrap_or_default();
+    reason.len() <= MAX_STATEMENT_BYTES && statement.trim().chars().count() >= MIN_RULE_CHARS
 }

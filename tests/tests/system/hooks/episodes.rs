@@ -160,6 +160,26 @@ fn what_the_user_wants_remembered_becomes_a_rule_in_any_language() {
 }
 
 #[test]
+fn a_refusal_that_asks_a_question_or_comments_on_a_plan_requests_no_lesson() {
+    let node = Node::started("a");
+    for (tool, reason, is_asked) in [
+        ("Bash", "do we have a test for the timer?", false),
+        ("Bash", "タイマーのテストはありますか？", false),
+        ("ExitPlanMode", "split the second step in two", false),
+        ("ExitPlanMode", "remember that plans go into docs/plans", true),
+        ("Bash", "why npm? we use pnpm in this repository", true),
+        ("Bash", "tickets are at localhost/list?board=a", true),
+    ] {
+        let agent = Conversation::new(&node, "app");
+        let mut refusal = agent.tool_event("npm install", 1, "");
+        refusal["tool_name"] = json!(tool);
+        refusal["error"] =
+            json!(format!("The user doesn't want to proceed. To tell you how, the user said:\n{reason}"));
+        assert_eq!(agent.send(&refusal).context().contains("episode="), is_asked, "{reason}");
+    }
+}
+
+#[test]
 fn a_link_that_the_agent_never_used_waits_for_review() {
     let node = Node::started("a");
     for (n, (lesson, is_held)) in [
