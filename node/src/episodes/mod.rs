@@ -36,7 +36,7 @@ use crate::{
     api::{Answer, OtherBanks, UsageCounts},
     config::private_files::{HOOKS_DIR, LessonSet},
     ingest::Ingest,
-    recall::{Approvals, Audience, Errors, Selector, error_history::ErrorHistory},
+    recall::{Approvals, Audience, Selector, error_history::ErrorHistory},
 };
 
 /// The directory in a home.
@@ -140,7 +140,7 @@ impl Episodes {
     }
 
     fn count(&self, scene: &Scene<'_>, progress: &Progress) -> Answer<()> {
-        let (project, now_ms) = (scene.audience.projects.first().map_or("", String::as_str), self.0.ingest.now_ms());
+        let (project, now_ms) = (scene.project(), self.0.ingest.now_ms());
         let mut is_repeat = false;
         for cause in progress.causes.iter().filter(|it| !matches!(it.kind, CauseKind::Slip | CauseKind::FailedCheck)) {
             for tag in cause.tags() {
@@ -165,9 +165,8 @@ impl Episodes {
         watch: &Watch,
         found: &folklore_fixes::Episode,
     ) -> Option<Option<(LessonId, BankId)>> {
-        let failed = watch.step(found.failed_step)?;
-        let errors = Errors::of_step(&failed.action, &failed.observation)?.about(&found.cause);
-        let (project, error) = (scene.audience.projects.first().map_or("", String::as_str), found.cause.id());
+        let (failed, errors) = watch.parsed(found.failed_step)?;
+        let (errors, project, error) = (errors.clone()?.about(&found.cause), scene.project(), found.cause.id());
         let selector = self.selector(scene.audience.clone());
         if let Some(known) = selector.working(&failed.observation, &errors) {
             let mut changes = found.changes.iter().filter_map(|index| watch.step(*index));
@@ -271,6 +270,11 @@ impl Episodes {
 }
 
 impl<'a> Scene<'a> {
+    /// The main project's tag, or empty without a project.
+    fn project(&self) -> &str {
+        self.audience.projects.first().map_or("", String::as_str)
+    }
+
     /// The scene of a recorded run, whose agent is not asked.
     pub fn of_run(bank: BankId, conversation: &'a str, run: &'a Run) -> Self {
         let projects = run.tags.iter().filter(|tag| tag.starts_with(folklore_fixes::tags::PROJECT_PREFIX)).cloned();

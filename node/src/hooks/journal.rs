@@ -6,6 +6,7 @@
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -23,15 +24,17 @@ const OPEN: &str = "open.jsonl";
 const ENDED: &str = "ended.jsonl";
 /// A journal that has grown by this much is replaced by a snapshot, which holds only the recent steps.
 const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
-const SHARDS: usize = 16;
-const CACHED_PER_SHARD: usize = 4;
+const CACHED_JOURNALS: usize = 64;
 const CACHED_WATCHES: usize = 8;
+
+/// The lock of one conversation, with its journal if that is loaded.
+type Slot = Arc<Mutex<Option<Journal>>>;
 
 /// All journals of a home, with a bounded cache of loaded ones.
 pub(super) struct Journals {
     dir: PathBuf,
-    /// Least recently used first.
-    shards: [Mutex<Vec<Journal>>; SHARDS],
+    /// By id, least recently used first. This lock is never held across a wait.
+    slots: Mutex<Vec<(String, Slot)>>,
 }
 
 /// What the file system says about a journal.
@@ -44,26 +47,43 @@ pub(crate) struct JournalFile {
 
 impl Journals {
     pub fn new(dir: PathBuf) -> Self {
-        Self { dir, shards: Default::default() }
+        Self { dir, slots: Mutex::default() }
     }
 
     /// Runs `work` with exclusive access to a journal, which may not exist yet.
     pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<T> {
-        let (stem, shard) = (self.dir.join(id), id.bytes().map(usize::from).sum::<usize>() % SHARDS);
-        let mut cache = self.shards[shard].lock();
+        self.run(id, &mut self.slot(id).lock(), work)
+    }
+
+    /// Like [`Self::with`], but returns `None` instead of waiting for the conversation.
+    pub fn try_with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<Option<T>> {
+        self.slot(id).try_lock().map(|mut cached| self.run(id, &mut cached, work)).transpose()
+    }
+
+    fn run<T>(
+        &self,
+        id: &str,
+        cached: &mut Option<Journal>,
+        work: impl FnOnce(&mut Journal) -> Answer<T>,
+    ) -> Answer<T> {
+        let _span = tracing::info_span!("conversation", id).entered();
         // After an error or a panic the journal stays out of the cache and is read from disk again.
-        let mut journal = match cache.iter().position(|journal| journal.stem == stem) {
-            Some(position) => cache.remove(position),
-            None => Journal::load(stem)?,
-        };
+        let mut journal = cached.take().map_or_else(|| Journal::load(self.dir.join(id)), Ok)?;
         let result = work(&mut journal)?;
-        if journal.exists() && !journal.ended {
-            cache.push(journal);
-        }
-        if cache.len() > CACHED_PER_SHARD {
-            cache.remove(0);
-        }
+        *cached = Some(journal).filter(|journal| journal.exists() && !journal.ended);
         Ok(result)
+    }
+
+    /// A slot that is in use is never evicted, so a conversation has only one lock.
+    fn slot(&self, id: &str) -> Slot {
+        let mut slots = self.slots.lock();
+        let slot = slots.iter().position(|(other, _)| other == id).map_or_else(Slot::default, |at| slots.remove(at).1);
+        slots.push((id.to_owned(), slot.clone()));
+        let is_idle = |slot: &Slot| Arc::strong_count(slot) == 1;
+        slots.retain(|(_, slot)| !is_idle(slot) || slot.lock().is_some());
+        let excess = slots.len().saturating_sub(CACHED_JOURNALS);
+        slots.extract_if(.., |(_, slot)| is_idle(slot)).take(excess).for_each(drop);
+        slot
     }
 
     pub fn files(&self) -> Result<Vec<JournalFile>, FileError> {

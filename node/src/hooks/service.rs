@@ -5,6 +5,7 @@ mod listing;
 mod record;
 
 use std::{
+    collections::HashSet,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -16,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     event::{Event, Kind, Origin, Reply},
-    files::{FileError, HOOKS_DIR},
+    files::{self, FileError, HOOKS_DIR},
     journal::{Journal, JournalFile, Journals},
     retention::{Expiry, Retention},
     session::{Entry, Session},
@@ -43,7 +44,7 @@ pub(crate) struct Hooks {
     resolve_bank: BankResolver,
     journals: Journals,
     summaries: Mutex<listing::SummaryCache>,
-    spool: Mutex<Spool>,
+    spool: Spool,
     retention: Retention,
     approvals: Approvals,
     episodes: Episodes,
@@ -61,7 +62,7 @@ impl Hooks {
         Ok(Self {
             journals: Journals::new(dir.join("runs")),
             summaries: Mutex::default(),
-            spool: Mutex::new(Spool::new(home)),
+            spool: Spool::new(home),
             retention,
             approvals: Approvals::new(home, ingest.clone()),
             episodes,
@@ -85,16 +86,19 @@ impl Hooks {
 
     /// Records an event durably and returns what the agent and the user should see.
     pub(crate) fn handle(&self, mut event: Event) -> Answer<Reply> {
-        // Spooled events happened earlier.
-        logged("replay queued events", self.replay());
         event.redact();
+        let conversation = event.origin.run_id();
+        // Spooled events happened earlier.
+        logged("replay queued events", self.replay(Some(&conversation)));
         if event.replayed {
-            return self.record_queued(Spooled { event, reply_lost: true }).map(|()| Reply::default());
+            let queued = Spooled { event, reply_lost: true };
+            self.journals.with(&conversation, |journal| self.record_queued(journal, &queued))?;
+            return Ok(Reply::default());
         }
         let only = if event.origin.confined { self.chosen_bank(&event.origin)? } else { None };
         let is_visible = |id: &LessonId| only.as_ref().is_none_or(|bank| self.ingest.catalogue().teaches(&bank.id, id));
         let call = tool_call(&event);
-        self.journals.with(&event.origin.run_id(), |journal| {
+        self.journals.with(&conversation, |journal| {
             let mut learned = self.record(journal, &event, call.as_ref())?;
             let is_shown = !matches!(event.kind, Kind::SessionStart | Kind::SessionEnd);
             if !is_shown || !journal.exists() || journal.session().is_reply_lost(&event.id) {
@@ -123,19 +127,36 @@ impl Hooks {
         })
     }
 
-    fn replay(&self) -> Answer<()> {
-        self.spool.lock().drain(|spooled| self.record_queued(spooled))
-    }
-
-    fn record_queued(&self, Spooled { event, reply_lost }: Spooled) -> Answer<()> {
-        self.journals.with(&event.origin.run_id(), |journal| {
-            self.announce_later(&self.record(journal, &event, tool_call(&event).as_ref())?)?;
-            if reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
-                self.announce_later(journal.session().announced_by(&event.id))?;
-                journal.append(vec![Entry::ReplyLost { event: event.id.clone() }.of(event.subagent.as_deref())])?;
+    /// Records the spooled events. On behalf of one conversation, it skips the others that are busy.
+    fn replay(&self, caller: Option<&str>) -> Answer<()> {
+        let mut busy = HashSet::new();
+        self.spool.for_each(|spooled, path| {
+            let id = spooled.event.origin.run_id();
+            let record = |journal: &mut Journal| {
+                // Another thread may have recorded it meanwhile.
+                if path.exists() {
+                    self.record_queued(journal, &spooled)?;
+                    files::remove(path)?;
+                }
+                Ok(())
+            };
+            if caller.is_none_or(|caller| caller == id) {
+                self.journals.with(&id, record)?;
+            } else if !busy.contains(&id) && self.journals.try_with(&id, record)?.is_none() {
+                // Its later events must not overtake this one.
+                busy.insert(id);
             }
             Ok(())
         })
+    }
+
+    fn record_queued(&self, journal: &mut Journal, Spooled { event, reply_lost }: &Spooled) -> Answer<()> {
+        self.announce_later(&self.record(journal, event, tool_call(event).as_ref())?)?;
+        if *reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
+            self.announce_later(journal.session().announced_by(&event.id))?;
+            journal.append(vec![Entry::ReplyLost { event: event.id.clone() }.of(event.subagent.as_deref())])?;
+        }
+        Ok(())
     }
 
     /// Who a conversation's lessons are selected for. It has seen none.
@@ -198,7 +219,7 @@ impl Hooks {
     pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
         let (mut pause, mut next_sweep) = (Duration::ZERO, Instant::now());
         while tokio::time::timeout(pause, stop.cancelled()).await.is_err() {
-            let replayed = self.clone().blocking(Self::replay).await;
+            let replayed = self.clone().blocking(|hooks| hooks.replay(None)).await;
             pause = if replayed.is_ok() { SPOOL_INTERVAL } else { RETRY_INTERVAL };
             logged("replay queued events", replayed);
             if Instant::now() >= next_sweep {

@@ -65,25 +65,21 @@ impl Spool {
         })
     }
 
-    /// Passes each event to `record` and deletes it. Stops at the first error and keeps that event.
-    pub fn drain(&mut self, mut record: impl FnMut(Spooled) -> Answer<()>) -> Answer<()> {
+    /// Passes each event, oldest first, to `record`, which deletes its file when it is done. Stops at the first error.
+    pub fn for_each(&self, mut record: impl FnMut(Spooled, &Path) -> Answer<()>) -> Answer<()> {
         let newer = self.newer_formats();
-        let mut waiting: Vec<_> = self.names()?.into_iter().map(|name| (name, false)).collect();
-        waiting.extend(newer.names()?.into_iter().map(|name| (name, true)));
-        waiting.sort_unstable();
-        for (name, is_newer) in waiting {
-            if !is_newer {
-                self.read(&name)?.map_or(Ok(()), &mut record)?;
-                self.remove(&name)?;
+        let mut waiting: Vec<_> = self.names()?.into_iter().map(|name| (name, self)).collect();
+        waiting.extend(newer.names()?.into_iter().map(|name| (name, &newer)));
+        waiting.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        for (name, spool) in waiting {
+            // Valid JSON of a later format.
+            if spool.0 == newer.0 && matches!(spool.parse(&name)?, Some(Err(error)) if error.is_data()) {
                 continue;
             }
-            match newer.parse(&name)? {
-                Some(Ok(spooled)) => record(spooled)?,
-                // Valid JSON of a later format.
-                Some(Err(error)) if error.is_data() => continue,
-                _ => {}
+            match spool.read(&name)? {
+                Some(spooled) => record(spooled, &spool.0.join(name))?,
+                None => spool.remove(&name)?,
             }
-            newer.remove(&name)?;
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ use super::{
     pipeline::{Pipeline, Report},
     relabel::{Provenance, Relabel},
     transcripts::{Transcripts, Version},
-    writer::Writer,
+    writer::Ingest,
 };
 use crate::{
     api,
@@ -51,7 +51,7 @@ pub(crate) struct Rejected {
 
 /// An import in progress.
 pub(crate) struct Bulk<'a> {
-    writer: &'a Writer,
+    ingest: &'a Ingest,
     bank: BankId,
     backend: Backend,
     pipeline: Pipeline<'a>,
@@ -79,18 +79,18 @@ pub(crate) struct Bulk<'a> {
 }
 
 impl<'a> Bulk<'a> {
-    pub(super) fn new(writer: &'a Writer, bank: BankId, backend: Backend, dry_run: bool) -> Self {
-        let mut pipeline = Pipeline::new(writer, bank);
+    pub(super) fn new(ingest: &'a Ingest, bank: BankId, backend: Backend, dry_run: bool) -> Self {
+        let mut pipeline = Pipeline::new(ingest, bank);
         pipeline.dry = dry_run.then(DryRun::default);
         Self {
-            writer,
+            ingest,
             bank,
             backend,
             pipeline,
             redactions: Redactions::default(),
             runs: Vec::new(),
             drafts: Vec::new(),
-            lesson_room: lesson_room(writer, &bank),
+            lesson_room: lesson_room(ingest, &bank),
             offered: 0,
             tasks: BTreeSet::new(),
             transcripts: Transcripts::default(),
@@ -139,7 +139,7 @@ impl<'a> Bulk<'a> {
             self.pipeline.report.duplicates += 1;
             return Ok(());
         }
-        let stored = || archive::load(&self.writer.store, &digest).ok().map(|(run, _)| run);
+        let stored = || archive::load(&self.ingest.store, &digest).ok().map(|(run, _)| run);
         let known = self.pipeline.outcome(&digest);
         let is_update = match known {
             None => true,
@@ -153,7 +153,7 @@ impl<'a> Bulk<'a> {
         if !is_update || twin.is_some_and(|at| !adds_label(at)) {
             self.pipeline.report.duplicates += 1;
             self.repeats_labels |= from_table;
-            if outcome == Outcome::Unknown && self.writer.store.run_outcome(&digest) == Some(Outcome::Unknown) {
+            if outcome == Outcome::Unknown && self.ingest.store.run_outcome(&digest) == Some(Outcome::Unknown) {
                 self.judge_stored(digest, &run);
             }
             return Ok(());
@@ -177,7 +177,7 @@ impl<'a> Bulk<'a> {
 
     /// Registers a run's task and transcript. Returns false if a longer version of the run is stored.
     fn is_latest_version(&mut self, run: &mut Run, digest: RunDigest) -> bool {
-        let (store, task) = (&self.writer.store, task_in_bank(&self.bank, &run.task_key));
+        let (store, task) = (&self.ingest.store, task_in_bank(&self.bank, &run.task_key));
         if self.tasks.insert(task.clone()) {
             self.transcripts.load_task(store, &task, run, &digest);
         }
@@ -196,7 +196,7 @@ impl<'a> Bulk<'a> {
         if self.continued.is_empty() {
             return Ok(());
         }
-        let (waiting, mut erased) = (self.writer.induction.waiting_runs(), Vec::new());
+        let (waiting, mut erased) = (self.ingest.induction.waiting_runs(), Vec::new());
         for (old, new, source) in &self.continued {
             if self.pipeline.outcome(new).is_some() && !waiting.contains(old) {
                 notes.add(api::NoteKind::Continued, "the transcript has grown since it was imported", source);
@@ -204,7 +204,7 @@ impl<'a> Bulk<'a> {
             }
         }
         if self.pipeline.dry.is_none() {
-            self.writer.store.erase_runs(&erased)?;
+            self.ingest.store.erase_runs(&erased)?;
         }
         Ok(())
     }
@@ -212,7 +212,7 @@ impl<'a> Bulk<'a> {
     /// Queues a verdict for a run that an earlier import stored without a label.
     fn judge_stored(&mut self, digest: RunDigest, run: &Run) {
         let Backend::Model(plan) = &self.backend else { return };
-        if self.queued_runs.get_or_insert_with(|| self.writer.induction.waiting_runs()).insert(digest) {
+        if self.queued_runs.get_or_insert_with(|| self.ingest.induction.waiting_runs()).insert(digest) {
             for work in jobs_for_run(plan, self.bank, digest, Outcome::Unknown) {
                 if !self.pipeline.was_done(&work) {
                     self.pipeline.add_job(work, &[run]);
@@ -238,20 +238,20 @@ impl<'a> Bulk<'a> {
         }
         // Retract first, or new lessons could be merged into the ones they replace.
         if self.pipeline.dry.is_none() {
-            self.writer.claim(&self.bank, retractions)?;
+            self.ingest.claim(&self.bank, retractions)?;
         }
         self.pipeline.add_runs(rows, &runs, &self.backend);
         let report = self.pipeline.finish();
-        self.lesson_room = lesson_room(self.writer, &self.bank);
+        self.lesson_room = lesson_room(self.ingest, &self.bank);
         report
     }
 
     fn relabel(&mut self, change: Relabel) -> Result<Vec<Claim>> {
         let provenance = match &mut self.provenance {
             Some(provenance) => provenance,
-            none => none.insert(Provenance::load(self.writer, &self.bank)?),
+            none => none.insert(Provenance::load(self.ingest, &self.bank)?),
         };
-        let claims = provenance.retract(&self.writer.store, &change);
+        let claims = provenance.retract(&self.ingest.store, &change);
         if self.overruled.len() < MAX_REPORTED {
             let withdrawn = claims.iter().filter_map(Claim::lesson_id).map(|id| id.to_string()).collect();
             let run = digest_hex(&change.run);
@@ -266,9 +266,9 @@ impl<'a> Bulk<'a> {
         self.erase_continued(notes)?;
         if self.pipeline.dry.is_none() && (self.repeats_labels || !self.relabels.is_empty()) {
             // Scan again: a model may have committed lessons under an old label during this import.
-            let mut provenance = Provenance::load(self.writer, &self.bank)?;
-            let late = self.relabels.iter().flat_map(|change| provenance.retract(&self.writer.store, change));
-            self.writer.claim(&self.bank, late.collect())?;
+            let mut provenance = Provenance::load(self.ingest, &self.bank)?;
+            let late = self.relabels.iter().flat_map(|change| provenance.retract(&self.ingest.store, change));
+            self.ingest.claim(&self.bank, late.collect())?;
             if self.backend == Backend::Extractive {
                 self.relearn(&provenance)?;
             }
@@ -282,7 +282,7 @@ impl<'a> Bulk<'a> {
 
     /// Extracts retracted lessons again from their task's other runs, matched by kind and title.
     fn relearn(&mut self, provenance: &Provenance) -> Result<()> {
-        let (writer, store) = (self.writer, &self.writer.store);
+        let (ingest, store) = (self.ingest, &self.ingest.store);
         let key = |lesson: &LessonDraft| (lesson.kind, lesson.title.clone());
         let mut by_task: BTreeMap<String, BTreeSet<_>> = BTreeMap::new();
         for (lesson, run) in &provenance.retracted {
@@ -297,7 +297,7 @@ impl<'a> Bulk<'a> {
             let mut digests = store.run_digests_of_task(&task);
             archive::retain_within(&mut digests, MAX_COMPARED_BYTES, |run| store.run_bytes(run).unwrap_or_default());
             for run in self.pipeline.load_runs(&digests)? {
-                let mut drafts = learn::from_run(&run, &|id| writer.injected_lesson(id)).lessons;
+                let mut drafts = learn::from_run(&run, &|id| ingest.injected_lesson(id)).lessons;
                 let supplied = Supplied::of(&run.task, &run.steps);
                 drafts.retain(|draft| {
                     let lesson = Redactions::default().automatic(draft.clone(), &supplied);
@@ -318,7 +318,7 @@ impl<'a> Bulk<'a> {
         };
         // Jobs of a budgeted import have distinct ids, so the queue would not recognise them as duplicates.
         let budgeted = plan.is_some_and(|plan| plan.import.is_some());
-        let waiting = if budgeted { self.writer.induction.waiting_contrasts() } else { BTreeSet::new() };
+        let waiting = if budgeted { self.ingest.induction.waiting_contrasts() } else { BTreeSet::new() };
         // The earlier contrasts of these tasks may have been retracted.
         let relabelled: BTreeSet<&String> = self.relabels.iter().map(|change| &change.task).collect();
         let pipeline = &mut self.pipeline;
@@ -346,6 +346,6 @@ impl<'a> Bulk<'a> {
 }
 
 /// Quotas are checked once per batch, so batches shrink near one.
-fn lesson_room(writer: &Writer, bank: &BankId) -> (usize, usize) {
-    (writer.catalogue.quota_headroom(bank).clamp(BATCH_ITEMS, BATCH_LESSONS), BATCH_LESSON_BYTES)
+fn lesson_room(ingest: &Ingest, bank: &BankId) -> (usize, usize) {
+    (ingest.catalogue.quota_headroom(bank).clamp(BATCH_ITEMS, BATCH_LESSONS), BATCH_LESSON_BYTES)
 }

@@ -16,7 +16,7 @@ use folklore_fixes::tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::learn::merge::Gist;
 
-use super::{extract::is_label_free, relabel, writer::Writer};
+use super::{extract::is_label_free, relabel, writer::Ingest};
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
@@ -34,7 +34,7 @@ pub(super) enum Repeat {
 
 /// Compares lessons with one bank and with earlier lessons that are not committed yet.
 pub(super) struct Deduplicator<'a> {
-    writer: &'a Writer,
+    ingest: &'a Ingest,
     bank: BankId,
     /// By [text hash](folklore_store::catalogue::text_hash).
     pending_equal: HashMap<[u8; 32], Lesson>,
@@ -43,9 +43,9 @@ pub(super) struct Deduplicator<'a> {
 }
 
 impl<'a> Deduplicator<'a> {
-    pub fn new(writer: &'a Writer, bank: BankId) -> Self {
+    pub fn new(ingest: &'a Ingest, bank: BankId) -> Self {
         Self {
-            writer,
+            ingest,
             bank,
             pending_equal: HashMap::new(),
             pending_similar: Vec::new(),
@@ -55,13 +55,13 @@ impl<'a> Deduplicator<'a> {
 
     /// Whether this node has taught or withdrawn a lesson. One retracted by relabelling may be learned again.
     pub fn is_claimed(&self, id: &LessonId) -> bool {
-        self.writer.catalogue.has_spoken(&self.bank, id, &self.writer.author())
-            && !relabel::was_retracted(self.writer, &self.bank, id)
+        self.ingest.catalogue.has_spoken(&self.bank, id, &self.ingest.author())
+            && !relabel::was_retracted(self.ingest, &self.bank, id)
     }
 
     /// A lesson with the same text after trivial normalisation.
     pub fn equal(&mut self, lesson: &Lesson, hash: [u8; 32]) -> Option<Lesson> {
-        let catalogue = &self.writer.catalogue;
+        let catalogue = &self.ingest.catalogue;
         if catalogue.teaches(&self.bank, &lesson.id()) {
             return None;
         }
@@ -75,7 +75,7 @@ impl<'a> Deduplicator<'a> {
 
     /// A near-duplicate of an outcome-based lesson.
     pub fn similar(&mut self, lesson: &Lesson) -> Option<Lesson> {
-        let catalogue = &self.writer.catalogue;
+        let catalogue = &self.ingest.catalogue;
         if catalogue.teaches(&self.bank, &lesson.id()) {
             return None;
         }
@@ -98,9 +98,9 @@ impl<'a> Deduplicator<'a> {
     pub fn is_explained(&self, recovery: &LessonDraft) -> bool {
         let is_key = |tag: &&String| tag.starts_with(ERROR_PREFIX) || tag.starts_with(PROJECT_PREFIX);
         let tags: Vec<&str> = recovery.tags.iter().filter(is_key).map(String::as_str).chain([EPISODE]).collect();
-        let is_public = self.writer.store.banks().iter().any(|bank| bank.id == self.bank && bank.is_public());
-        let is_used = |id| self.writer.catalogue.assess(&self.bank, id).is_some_and(|it| it.injectable(is_public));
-        recovery_key(recovery).is_some() && self.writer.catalogue.tagged_ids(&tags).iter().any(is_used)
+        let is_public = self.ingest.store.banks().iter().any(|bank| bank.id == self.bank && bank.is_public());
+        let is_used = |id| self.ingest.catalogue.assess(&self.bank, id).is_some_and(|it| it.injectable(is_public));
+        recovery_key(recovery).is_some() && self.ingest.catalogue.tagged_ids(&tags).iter().any(is_used)
     }
 
     /// Makes later copies of a new recovery or correction lesson repeats of it.
@@ -109,7 +109,7 @@ impl<'a> Deduplicator<'a> {
     }
 
     fn stored_repeat(&self, lesson: &Lesson) -> Repeat {
-        let Writer { store, catalogue, .. } = self.writer;
+        let Ingest { store, catalogue, .. } = self.ingest;
         let is_private = store.banks().iter().any(|bank| bank.id == self.bank && !bank.is_public());
         let tags = recovery_key(lesson).map_or_else(|| lesson.tags.iter().map(String::as_str).collect(), Vec::from);
         // A member that joined after the withdrawal has the claims, but no text to compare.
@@ -126,7 +126,7 @@ impl<'a> Deduplicator<'a> {
             if !(claimed || is_private || (same_text && !standing.withdrawn)) {
                 continue;
             }
-            if standing.withdrawn || (claimed && !standing.authors.contains(&self.writer.author())) {
+            if standing.withdrawn || (claimed && !standing.authors.contains(&self.ingest.author())) {
                 withdrawn = true;
             } else if claimed {
                 return Repeat::Of(stored);

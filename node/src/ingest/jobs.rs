@@ -6,7 +6,7 @@ use folklore_store::{
     run::Run,
 };
 
-use super::{error::Result, pipeline::Pipeline, writer::Writer};
+use super::{error::Result, pipeline::Pipeline, writer::Ingest};
 use crate::{
     api,
     induction::{
@@ -17,13 +17,13 @@ use crate::{
 };
 
 /// Commits nothing if the job was dropped while the model was answering.
-pub(super) fn complete(writer: &Writer, id: &JobId, output: JobOutput) -> Result<Completion> {
+pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result<Completion> {
     let JobOutput { work, drafts, judged, outcomes } = output;
-    let relabelled = |(run, assumed)| writer.store.run_outcome(run).is_some_and(|now| now != assumed);
+    let relabelled = |(run, assumed)| ingest.store.run_outcome(run).is_some_and(|now| now != assumed);
     if work.runs.iter().zip(outcomes.iter().copied()).any(relabelled) {
         return Ok(Completion::Requeue);
     }
-    let mut pipeline = Pipeline::new(writer, work.bank);
+    let mut pipeline = Pipeline::new(ingest, work.bank);
     let runs = pipeline.load_runs(&work.runs)?;
     pipeline.add_drafts(drafts, &runs);
     for api::Replaced { title, by, .. } in &pipeline.report.replaced {
@@ -33,14 +33,14 @@ pub(super) fn complete(writer: &Writer, id: &JobId, output: JobOutput) -> Result
         tracing::warn!(job = %id, reason, "model lesson is invalid after redaction");
     }
     if pipeline.staged_items() > 0
-        && let Err(refused) = writer.check_may_write(&work.bank)
+        && let Err(refused) = ingest.check_may_write(&work.bank)
     {
         return Ok(Completion::Fail(refused.to_string()));
     }
     if let (Some(run), Some(digest)) = (&judged, work.runs.first()) {
         stage_verdict(&mut pipeline, &work, *digest, run);
     }
-    let induction = &writer.induction;
+    let induction = &ingest.induction;
     let mut commit = |mut settings: Settings| {
         settings.extend(judged.is_none().then(|| induction.with_compared(&work, &outcomes)).flatten());
         settings.push(induction.spending());

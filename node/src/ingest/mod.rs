@@ -17,20 +17,16 @@ mod transcripts;
 pub(crate) mod upload;
 mod writer;
 
-use std::sync::Arc;
-
-use folklore_protocol::{
-    Admission, AuthorId, BankId, Claim, Evidence, Incoming, Keypair, Lesson, LessonDraft, LessonId,
-};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
 use folklore_store::{
-    bank::{Batch, Store},
-    catalogue::Catalogue,
+    bank::Batch,
     jobs::{JobId, Settings},
     learn::Draft,
     run::{MAX_STEP_TEXT_BYTES, Run, Step, one_line},
     runs::log::Ending,
 };
 
+use self::error::Result;
 pub(crate) use self::{
     bulk::{Bulk, MAX_REPORTED, Rejected},
     dry_run::prompt_view,
@@ -38,112 +34,29 @@ pub(crate) use self::{
     extract::Backend,
     pipeline::{Pipeline, Report},
     transcripts::is_continued,
+    writer::Ingest,
 };
-use self::{error::Result, sightings::Sightings, writer::Writer};
 use crate::{
     api,
-    engine::EngineHandle,
-    induction::{
-        Induction,
-        worker::{Completion, JobOutput},
-    },
-    metrics::Metrics,
+    induction::worker::{Completion, JobOutput},
     runs::archive,
     sanitize::{Redactions, Supplied, is_automatic, redacted, restore_proposed},
-    usage::Usage,
 };
 
-/// The entry points of the pipeline. Cheap to clone.
-#[derive(Clone)]
-pub(crate) struct Ingest(Arc<Writer>);
-
-/// The result of [`Ingest::learn`].
-#[derive(Debug, Default)]
-pub(crate) struct Learned {
-    pub new: Vec<Lesson>,
-    /// Known lessons that the session repeated, with their number of distinct runs in its project.
-    pub strengthened: Vec<(Lesson, u32)>,
-}
-
 impl Ingest {
-    pub fn new(
-        key: Keypair,
-        store: Store,
-        catalogue: Arc<Catalogue>,
-        engine: EngineHandle,
-        metrics: Arc<Metrics>,
-        induction: Arc<Induction>,
-    ) -> Self {
-        let sightings = Sightings::new(store.clone());
-        Self(Arc::new(Writer {
-            key,
-            store,
-            catalogue,
-            engine,
-            metrics,
-            induction,
-            sightings,
-            recent_values: Default::default(),
-        }))
-    }
-
-    pub fn store(&self) -> &Store {
-        &self.0.store
-    }
-
-    pub fn catalogue(&self) -> &Arc<Catalogue> {
-        &self.0.catalogue
-    }
-
-    pub fn usage(&self) -> &Arc<Usage> {
-        &self.0.metrics.usage
-    }
-
-    pub fn engine(&self) -> &EngineHandle {
-        &self.0.engine
-    }
-
-    pub fn author(&self) -> AuthorId {
-        self.0.author()
-    }
-
-    pub fn now_ms(&self) -> u64 {
-        self.0.now_ms()
-    }
-
-    /// Fails unless the bank's current policy lets this node write.
-    pub fn check_may_write(&self, bank: &BankId) -> Result<()> {
-        self.0.check_may_write(bank)
-    }
-
-    /// Looks up an entry of a run's `injected` list.
-    pub fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
-        self.0.injected_lesson(id)
-    }
-
     /// Whether relabelling, rather than a person, withdrew a lesson.
     pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
-        relabel::was_retracted(&self.0, bank, lesson)
-    }
-
-    /// Commits ratings or withdrawals.
-    pub fn claim(&self, bank: &BankId, claims: Vec<Claim>) -> Result<()> {
-        self.0.claim(bank, claims)
-    }
-
-    /// Verifies and commits records that did not arrive over the network, as the engine does for those that do.
-    pub fn admit(&self, bank: BankId, items: Vec<Incoming>) -> Result<Vec<Admission>> {
-        self.0.admit(bank, items)
+        relabel::was_retracted(self, bank, lesson)
     }
 
     /// Starts a pipeline for runs that are already stored.
     pub fn pipeline(&self, bank: BankId) -> Pipeline<'_> {
-        Pipeline::new(&self.0, bank)
+        Pipeline::new(self, bank)
     }
 
     /// Starts an import.
     pub fn bulk(&self, bank: BankId, backend: Backend, dry_run: bool) -> Bulk<'_> {
-        Bulk::new(&self.0, bank, backend, dry_run)
+        Bulk::new(self, bank, backend, dry_run)
     }
 
     /// Commits a lesson as given, apart from redaction. If an agent wrote it, the values in it are withheld too.
@@ -157,7 +70,7 @@ impl Ingest {
 
     /// Commits a lesson that an agent or a model wrote about some work, without the values `supplied` there.
     pub fn teach_from(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> Result<api::TeachResponse> {
-        self.0.recent_values.lock().add_to(&mut supplied);
+        self.recent_values.lock().add_to(&mut supplied);
         let mut redactions = Redactions::default();
         let (lesson, evidence) = redactions.automatic(draft, &supplied)?;
         self.commit_taught(bank, lesson, evidence, redactions)
@@ -165,7 +78,7 @@ impl Ingest {
 
     /// Remembers the secrets that a step supplies, so that no agent's lesson repeats them.
     pub fn note_values(&self, step: &Step) {
-        self.0.recent_values.lock().note(step);
+        self.recent_values.lock().note(step);
     }
 
     fn commit_taught(
@@ -193,26 +106,27 @@ impl Ingest {
     /// Teaches a stored lesson again, with new evidence. That also lifts this node's withdrawal of it.
     pub fn report_again(&self, bank: &BankId, lesson: &Lesson, evidence: Evidence) -> Result<()> {
         let claims = vec![(Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson.clone()))];
-        self.0.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
+        self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
     }
 
     /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.
-    pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Learned> {
+    /// Returns the new lessons, then the known ones that it repeated.
+    pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Vec<LessonId>> {
         restore_proposed(&mut run.steps);
         run.tidy();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let mut pipeline = self.pipeline(*bank);
         pipeline.extract_label_free(&run, Some(session));
-        let Report { lessons: mut new, strengthened, .. } = pipeline.finish()?;
+        let Report { lessons, strengthened, .. } = pipeline.finish()?;
         // A first claim on a peer's lesson appears in both lists.
-        new.retain(|lesson| strengthened.iter().all(|(known, _)| known.id() != lesson.id()));
-        Ok(Learned { new, strengthened })
+        let new: Vec<_> = lessons.iter().map(Lesson::id).filter(|id| !strengthened.contains(id)).collect();
+        Ok([new, strengthened].concat())
     }
 
     /// A project's recovery and correction lessons with their run counts, most seen first, in any bank and state.
     pub fn most_seen(&self, project_tag: &str) -> Vec<(LessonId, u32)> {
         // Counts are keyed by the tag as it appears in a sanitized run.
-        self.0.sightings.ranking(&one_line(&redacted(&one_line(project_tag))))
+        self.sightings.ranking(&one_line(&redacted(&one_line(project_tag))))
     }
 
     /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
@@ -223,7 +137,7 @@ impl Ingest {
             pipeline.add_row(row);
             pipeline.report.explain(&run.source, error);
         } else {
-            pipeline.add_runs(vec![row], std::slice::from_ref(run), &Backend::for_ended_runs(&self.0.induction));
+            pipeline.add_runs(vec![row], std::slice::from_ref(run), &Backend::for_ended_runs(&self.induction));
         }
         if let Err(error) = pipeline.reserve_jobs() {
             pipeline.report.explain(&run.source, error);
@@ -235,7 +149,7 @@ impl Ingest {
     /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.
     pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<Report> {
         let (mut pipeline, task) = (self.pipeline(*bank), archive::task_in_bank(bank, task_key));
-        if let Backend::Model(plan) = Backend::for_ended_runs(&self.0.induction) {
+        if let Backend::Model(plan) = Backend::for_ended_runs(&self.induction) {
             if let Some(work) = pipeline.contrast_job(&task, &plan).filter(|work| !pipeline.was_done(work)) {
                 pipeline.add_job(work, &[]);
             }
@@ -253,6 +167,6 @@ impl Ingest {
 
     /// Commits a model's output and says what becomes of its job.
     pub fn complete_job(&self, id: &JobId, output: JobOutput) -> Result<Completion> {
-        jobs::complete(&self.0, id, output)
+        jobs::complete(self, id, output)
     }
 }

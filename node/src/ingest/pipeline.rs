@@ -19,7 +19,7 @@ use super::{
     error::Result,
     extract::{Backend, is_label_free, is_unconfirmed, jobs_for_run},
     sightings, transcripts,
-    writer::Writer,
+    writer::Ingest,
 };
 use crate::{
     api,
@@ -39,8 +39,8 @@ const AWAITS_CONFIRMATION: &str = "a fix in it is uncertain, and is learned only
 pub(crate) struct Report {
     /// Lessons that this node taught for the first time.
     pub lessons: Vec<Lesson>,
-    /// Known lessons seen in another run, with their new run count in that project.
-    pub strengthened: Vec<(Lesson, u32)>,
+    /// Known lessons seen in another run.
+    pub strengthened: Vec<LessonId>,
     /// Texts dropped as duplicates.
     pub replaced: Vec<api::Replaced>,
     pub no_lesson: Vec<api::NoLesson>,
@@ -63,7 +63,7 @@ impl Report {
 
 /// A series of atomic writes to one bank. Runs passed to it must already be sanitized.
 pub(crate) struct Pipeline<'a> {
-    writer: &'a Writer,
+    ingest: &'a Ingest,
     bank: BankId,
     dedup: Deduplicator<'a>,
     lessons: Vec<(Lesson, Evidence)>,
@@ -81,11 +81,11 @@ pub(crate) struct Pipeline<'a> {
 }
 
 impl<'a> Pipeline<'a> {
-    pub(super) fn new(writer: &'a Writer, bank: BankId) -> Self {
+    pub(super) fn new(ingest: &'a Ingest, bank: BankId) -> Self {
         Self {
-            writer,
+            ingest,
             bank,
-            dedup: Deduplicator::new(writer, bank),
+            dedup: Deduplicator::new(ingest, bank),
             lessons: Vec::new(),
             staged: BTreeSet::new(),
             reteach: false,
@@ -133,7 +133,7 @@ impl<'a> Pipeline<'a> {
 
     /// Stages everything that the rules extract from each run by itself.
     pub fn extract(&mut self, runs: &[Run]) {
-        let (mut drafts, no_lesson) = learn::with_sources(runs, &|id| self.writer.injected_lesson(id));
+        let (mut drafts, no_lesson) = learn::with_sources(runs, &|id| self.ingest.injected_lesson(id));
         // An uncertain fix needs no confirmation if another of these runs establishes it.
         drafts.sort_by_key(|(draft, _)| is_unconfirmed(&draft.fields));
         let mut lessons = Vec::new();
@@ -153,7 +153,7 @@ impl<'a> Pipeline<'a> {
 
     /// Stages only a run's recoveries and corrections. `session` identifies a run that is still growing.
     pub fn extract_label_free(&mut self, run: &Run, session: Option<&str>) {
-        let drafts = learn::from_run(run, &|id| self.writer.injected_lesson(id)).lessons;
+        let drafts = learn::from_run(run, &|id| self.ingest.injected_lesson(id)).lessons;
         for draft in drafts.into_iter().filter(|draft| is_label_free(&draft.fields)) {
             self.add_label_free(draft, &[run], session);
         }
@@ -168,7 +168,7 @@ impl<'a> Pipeline<'a> {
         draft.fields.tags.retain(|tag| tag != UNCONFIRMED);
         let Some((lesson, evidence)) = self.validate(draft, &Supplied::of_runs(runs.first().copied())) else { return };
         let mut uncommitted = || self.dry.as_mut().map(|dry| take(&mut dry.sightings)).unwrap_or_default();
-        let sightings = self.sightings.get_or_insert_with(|| self.writer.sightings.update(uncommitted()));
+        let sightings = self.sightings.get_or_insert_with(|| self.ingest.sightings.update(uncommitted()));
         let identity = |run: &Run| session.map_or_else(|| transcripts::sighting_id(run), Vec::from);
         let mut confirms = |run: &&Run| {
             let task = if run.task.is_empty() { identity(run) } else { run.task.clone().into_bytes() };
@@ -189,7 +189,7 @@ impl<'a> Pipeline<'a> {
         for run in runs {
             let project = run.tags.iter().find(|tag| tag.starts_with(PROJECT_PREFIX)).map_or("", String::as_str);
             let count = sightings.record(project, existing.as_ref().unwrap_or(&lesson).id(), &identity(run));
-            self.report.strengthened.extend(existing.clone().zip(count));
+            self.report.strengthened.extend(count.and(existing.as_ref()).map(Lesson::id));
         }
         let lesson = self.merge(lesson, existing);
         if sign {
@@ -199,7 +199,7 @@ impl<'a> Pipeline<'a> {
 
     /// Stages the rule-based contrasts between runs of one task.
     pub fn contrast(&mut self, runs: &[Run]) {
-        let induced = learn::contrast(&runs.iter().collect::<Vec<_>>(), &|id| self.writer.injected_lesson(id));
+        let induced = learn::contrast(&runs.iter().collect::<Vec<_>>(), &|id| self.ingest.injected_lesson(id));
         self.add_induced(induced, runs);
     }
 
@@ -221,26 +221,26 @@ impl<'a> Pipeline<'a> {
     /// Whether a model has done this job before, with the outcomes that the runs have now.
     pub(super) fn was_done(&self, work: &Work) -> bool {
         let outcomes: Vec<_> = work.runs.iter().map(|run| self.outcome(run).unwrap_or(Outcome::Unknown)).collect();
-        self.writer.induction.was_compared(work, &outcomes)
+        self.ingest.induction.was_compared(work, &outcomes)
     }
 
     fn contrast_group(&self, task: &str, limit: usize) -> Vec<RunDigest> {
         let staged = self.rows.iter().filter(|row| row.task_key == task).map(|row| (row.digest, row.outcome));
         let pending = self.dry.iter().flat_map(|dry| dry.outcomes_of_task(task)).chain(staged);
-        archive::contrast_group(&self.writer.store, task, limit, pending, None)
+        archive::contrast_group(&self.ingest.store, task, limit, pending, None)
     }
 
     /// The outcome of a staged or stored run.
     pub(super) fn outcome(&self, run: &RunDigest) -> Option<Outcome> {
         let pending = self.rows.iter().find(|row| row.digest == *run).or_else(|| self.dry.as_ref()?.runs.get(run));
-        pending.map(|row| row.outcome).or_else(|| self.writer.store.run_outcome(run))
+        pending.map(|row| row.outcome).or_else(|| self.ingest.store.run_outcome(run))
     }
 
     /// Loads runs, reporting corrupt ones. Empty if a dry run had no room to buffer one of them.
     pub(super) fn load_runs(&mut self, digests: &[RunDigest]) -> Result<Vec<Run>> {
         let mut runs = Vec::new();
         for digest in digests {
-            let stored = self.writer.store.run(digest)?;
+            let stored = self.ingest.store.run(digest)?;
             let buffered = self.dry.as_ref().and_then(|dry| dry.runs.get(digest));
             let Some(row) = buffered.or(stored.as_ref()) else { continue };
             match archive::decode(row) {
@@ -293,7 +293,7 @@ impl<'a> Pipeline<'a> {
         let equal = self.dedup.equal(&lesson, text_hash(&lesson));
         let lesson = self.merge(lesson, equal);
         let id = lesson.id();
-        self.reteach = self.writer.catalogue.has_later_version(&self.bank, &lesson);
+        self.reteach = self.ingest.catalogue.has_later_version(&self.bank, &lesson);
         self.lessons.push((lesson, evidence));
         id
     }
@@ -339,7 +339,7 @@ impl<'a> Pipeline<'a> {
         let jobs: Vec<Vec<u8>> = self.jobs.drain(..).map(|work| work.to_bytes()).collect();
         let ids: Vec<JobId> = jobs.iter().map(|job| JobId::of(job)).collect();
         if self.dry.is_none() && !jobs.is_empty() {
-            self.reserved = Some(self.writer.induction.jobs.queue(jobs, self.writer.now_ms())?);
+            self.reserved = Some(self.ingest.induction.jobs.queue(jobs, self.ingest.now_ms())?);
         }
         self.report.jobs.extend(ids);
         Ok(())
@@ -365,16 +365,16 @@ impl<'a> Pipeline<'a> {
             return Ok(());
         }
         self.staged.clear();
-        self.dedup = Deduplicator::new(self.writer, self.bank);
+        self.dedup = Deduplicator::new(self.ingest, self.bank);
         settings.extend(reserved.iter().flat_map(Queued::settings));
         settings.extend(sightings.iter().flat_map(sightings::Update::settings));
         let claim =
             |(lesson, evidence): (Lesson, _)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
         let batch = Batch { claims: lessons.iter().cloned().map(claim).collect(), runs, skip_if_taught: !self.reteach };
-        let written = self.writer.commit(&self.bank, batch, &settings, ending)?;
+        let written = self.ingest.commit(&self.bank, batch, &settings, ending)?;
         if let Some(reserved) = reserved {
             reserved.keep();
-            self.writer.induction.wake();
+            self.ingest.induction.wake();
         }
         for ((lesson, _), outcome) in lessons.into_iter().zip(written.claims) {
             self.report.lessons.extend(matches!(outcome, ClaimOutcome::Written(_)).then_some(lesson));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
 use folklore_store::{bank::Store, error::ReadError, learn};
 
-use super::{extract::is_label_free, writer::Writer};
+use super::{extract::is_label_free, writer::Ingest};
 use crate::runs::archive;
 
 // These prefixes are stored in signed records and distinguish a retraction from a person's withdrawal. Never edit them.
@@ -35,10 +35,10 @@ pub(super) struct Provenance {
 
 impl Provenance {
     /// Scans all records of a bank.
-    pub fn load(writer: &Writer, bank: &BankId) -> Result<Self, ReadError> {
-        let me = writer.author();
+    pub fn load(ingest: &Ingest, bank: &BankId) -> Result<Self, ReadError> {
+        let me = ingest.author();
         let (mut taught, mut withdrawn) = (BTreeMap::new(), BTreeMap::new());
-        writer.store.for_each_record(bank, |record| match record.claim() {
+        ingest.store.for_each_record(bank, |record| match record.claim() {
             _ if record.author() != me => {}
             Claim::Taught { lesson_id, evidence } => {
                 if let Some(run) = evidence.run_digest {
@@ -85,13 +85,13 @@ impl Provenance {
 }
 
 /// Whether this node's latest claim on a lesson is a retraction. A forgotten lesson never counts as retracted.
-pub(super) fn was_retracted(writer: &Writer, bank: &BankId, lesson: &LessonId) -> bool {
-    if writer.catalogue.teaches(bank, lesson) || writer.store.is_forgotten(lesson) {
+pub(super) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -> bool {
+    if ingest.catalogue.teaches(bank, lesson) || ingest.store.is_forgotten(lesson) {
         return false;
     }
-    let records = writer.catalogue.claims(bank, lesson).unwrap_or_default();
+    let records = ingest.catalogue.claims(bank, lesson).unwrap_or_default();
     let own = records.iter().filter(|record| {
-        record.author() == writer.author() && matches!(record.claim(), Claim::Taught { .. } | Claim::Withdrawn { .. })
+        record.author() == ingest.author() && matches!(record.claim(), Claim::Taught { .. } | Claim::Withdrawn { .. })
     });
     let latest = own.max_by_key(|record| record.seq()).map(|record| record.claim());
     matches!(latest, Some(Claim::Withdrawn { reason, .. }) if is_retraction(reason))

@@ -21,21 +21,51 @@ use crate::{
     induction::Induction,
     metrics::Metrics,
     sanitize::RecentValues,
+    usage::Usage,
 };
 
-/// The handles that a local write needs. The only holder of the signing key.
-pub(super) struct Writer {
-    pub key: Keypair,
-    pub store: Store,
-    pub catalogue: Arc<Catalogue>,
-    pub engine: EngineHandle,
-    pub metrics: Arc<Metrics>,
-    pub induction: Arc<Induction>,
-    pub sightings: Sightings,
-    pub recent_values: Mutex<RecentValues>,
+/// The handles that a local write needs, and the only holder of the signing key. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Ingest {
+    key: Arc<Keypair>,
+    pub(super) store: Store,
+    pub(super) catalogue: Arc<Catalogue>,
+    engine: EngineHandle,
+    metrics: Arc<Metrics>,
+    pub(super) induction: Arc<Induction>,
+    pub(super) sightings: Arc<Sightings>,
+    pub(super) recent_values: Arc<Mutex<RecentValues>>,
 }
 
-impl Writer {
+impl Ingest {
+    pub fn new(
+        key: Keypair,
+        store: Store,
+        catalogue: Arc<Catalogue>,
+        engine: EngineHandle,
+        metrics: Arc<Metrics>,
+        induction: Arc<Induction>,
+    ) -> Self {
+        let (key, sightings) = (Arc::new(key), Arc::new(Sightings::new(store.clone())));
+        Self { key, store, catalogue, engine, metrics, induction, sightings, recent_values: Arc::default() }
+    }
+
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
+    pub fn catalogue(&self) -> &Arc<Catalogue> {
+        &self.catalogue
+    }
+
+    pub fn usage(&self) -> &Arc<Usage> {
+        &self.metrics.usage
+    }
+
+    pub fn engine(&self) -> &EngineHandle {
+        &self.engine
+    }
+
     pub fn author(&self) -> AuthorId {
         self.key.author()
     }
@@ -49,6 +79,7 @@ impl Writer {
         Some(self.catalogue.lesson(&id.parse().ok()?).ok()??.fields().clone())
     }
 
+    /// Fails unless the bank's current policy lets this node write.
     pub fn check_may_write(&self, bank: &BankId) -> Result<()> {
         self.check(bank, self.catalogue.check_write(bank), false)
     }
@@ -87,7 +118,13 @@ impl Writer {
     }
 
     /// Commits a batch, settings and the end of a run atomically. Durable on return.
-    pub fn commit(&self, bank: &BankId, batch: Batch, settings: &Settings, end: Option<&Ending>) -> Result<Written> {
+    pub(super) fn commit(
+        &self,
+        bank: &BankId,
+        batch: Batch,
+        settings: &Settings,
+        end: Option<&Ending>,
+    ) -> Result<Written> {
         // The policy may have changed since the request began, and records that peers reject never converge.
         if let Some((claim, _)) = batch.claims.first() {
             self.check(bank, self.catalogue.check_claim(bank, claim), claim.is_control())?;

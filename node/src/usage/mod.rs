@@ -119,14 +119,19 @@ impl Usage {
     /// Counts the error of a step, if it failed.
     pub fn stepped(&self, bank: BankId, source: Source, task_key: &str, action: &str, observation: &str) {
         if let Some(error) = redacted_error(observation, |output| failure(action, output)) {
-            self.update(|ledger| ledger.add_error(TimeMs::now(), bank, &error, source, task_key));
+            self.failed(bank, source, task_key, &error);
         }
+    }
+
+    /// Counts the error of an output that is already redacted.
+    pub fn failed(&self, bank: BankId, source: Source, task_key: &str, error: &ErrorSignature) {
+        self.update(|ledger| ledger.add_error(TimeMs::now(), bank, error, source, task_key));
     }
 
     /// Counts the error in a query, for agents that record no steps.
     pub fn asked(&self, bank: BankId, query: &str) {
         if let Some(error) = redacted_error(query, ErrorSignature::of) {
-            self.update(|ledger| ledger.add_error(TimeMs::now(), bank, &error, Source::Query, ""));
+            self.failed(bank, Source::Query, "", &error);
         }
     }
 

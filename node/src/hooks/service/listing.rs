@@ -30,9 +30,9 @@ impl Hooks {
     }
 
     fn list(&self, only: Option<BankId>, is_wanted: impl Fn(&JournalFile) -> bool) -> Answer<Vec<RunSummary>> {
-        logged("replay queued events", self.replay());
-        let (mut cache, mut runs) = (self.summaries.lock(), Vec::new());
-        let mut previous = std::mem::take(&mut *cache);
+        logged("replay queued events", self.replay(None));
+        let mut previous = std::mem::take(&mut *self.summaries.lock());
+        let (mut cache, mut runs) = (SummaryCache::new(), Vec::new());
         for file in self.journals.files()? {
             let key = (file.id.clone(), file.bytes);
             let entry = match previous.remove(&key) {
@@ -51,6 +51,7 @@ impl Hooks {
             }
             cache.extend(entry.map(|entry| (key, entry)));
         }
+        *self.summaries.lock() = cache;
         Ok(runs)
     }
 }

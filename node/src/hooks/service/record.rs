@@ -1,7 +1,7 @@
 //! Records an event, and learns from it: ratings, episodes, and at the end of a turn the rules' lessons.
 
 use folklore_fixes::corrections;
-use folklore_protocol::{BankId, Lesson, LessonId, Verdict};
+use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::{bank::BankInfo, run::Step};
 
 use super::{Hooks, logged};
@@ -32,7 +32,7 @@ impl Hooks {
         let (action, observation) = match &event.kind {
             Kind::SessionStart => return Ok(Vec::new()),
             Kind::TurnEnd => {
-                logged("save the error history", self.episodes.save());
+                logged("save the error history", self.episodes.history().try_save().map_err(ApiError::from));
                 return Ok(logged("learn", self.learn(journal)));
             }
             Kind::SessionEnd => {
@@ -48,14 +48,16 @@ impl Hooks {
         let step = Step { think: String::new(), action: action.to_owned(), observation: observation.clone() };
         let subagent = event.subagent.as_deref();
         let (session, watch) = journal.watch(subagent);
-        let progress = watch.push(&step);
+        let progress = match call {
+            Some(call) => watch.push_parsed(&step, &call.analysis),
+            None => watch.push(&step),
+        };
         let entries = self.entries(session, event, step, call);
         self.append(journal, event, entries)?;
-        if let Some(call) = call.filter(|call| call.errors.is_some())
+        if let Some(error) = call.and_then(|call| call.analysis.error.as_ref())
             && let Some(bank) = self.bank_of(&event.origin)
         {
-            let session = &event.origin.session;
-            self.ingest.usage().stepped(bank, Source::Conversation, session, call.action, call.observation);
+            self.ingest.usage().failed(bank, Source::Conversation, &event.origin.session, error);
         }
         let ((session, watch), conversation) = (journal.watch(subagent), event.origin.run_id());
         // The prompt of a subagent is another model's, not the user's.
@@ -117,8 +119,7 @@ impl Hooks {
         }
         let (scene, mut ids) = (self.scene(session, "")?, Vec::new());
         for run in session.runs_by_agent() {
-            let learned = self.ingest.learn(&scene.bank, &session.origin.session, run)?;
-            ids.extend(learned.new.iter().chain(learned.strengthened.iter().map(|(lesson, _)| lesson)).map(Lesson::id));
+            ids.extend(self.ingest.learn(&scene.bank, &session.origin.session, run)?);
         }
         session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&scene.bank, &scene.audience, rule))?;
         journal.append(vec![Entry::Learned])?;

@@ -83,14 +83,11 @@ impl Jobs {
     /// Whether the rules, an agent or a peer have taught a lesson for the error while its job waited.
     fn has_lesson(&self, episode: &Episode) -> bool {
         let (Some(failed), Some(error)) = (episode.steps.first(), &episode.error) else { return false };
-        let causes = folklore_fixes::causes(&failed.action, &failed.observation);
-        let cause = causes.iter().find(|cause| cause.id() == error.id);
-        let Some((errors, cause)) = Errors::of_step(&failed.action, &failed.observation).zip(cause) else {
-            return false;
-        };
+        let Some(errors) = Errors::of_step(&failed.action, &failed.observation) else { return false };
+        let Some(cause) = errors.causes.iter().find(|cause| cause.id() == error.id).cloned() else { return false };
         let audience =
             Audience { projects: episode.projects.clone(), ..Audience::new(Some(episode.bank), OtherBanks::None) };
-        let known = self.episodes.selector(audience).working(&failed.observation, &errors.about(cause));
+        let known = self.episodes.selector(audience).working(&failed.observation, &errors.about(&cause));
         known.is_some_and(|known| episode.revises.is_none_or(|(old, _)| old != known.lesson.id()))
     }
 

@@ -7,6 +7,7 @@ pub mod conversation;
 mod danger;
 mod episodes;
 mod injection;
+mod locking;
 mod privacy;
 mod recordings;
 mod reliability;
