@@ -6,6 +6,7 @@ use std::{
     path::Path,
     process::{Child, Command, Stdio},
     thread,
+    time::Duration,
 };
 
 use serde_json::Value;
@@ -80,7 +81,12 @@ pub fn call<S: Into<OsString>>(data: &Path, args: impl IntoIterator<Item = S>, s
 ///
 /// # Panics
 /// When it takes longer than [`PATIENCE`]; it is killed then.
-pub fn finish(mut command: Command, stdin: Option<&str>) -> Ran {
+pub fn finish(command: Command, stdin: Option<&str>) -> Ran {
+    finish_within(PATIENCE, command, stdin)
+}
+
+/// [`finish`] with another time limit.
+pub(crate) fn finish_within(limit: Duration, mut command: Command, stdin: Option<&str>) -> Ran {
     let home = command.get_envs().find(|(name, _)| *name == "HOME").and_then(|(_, home)| home.map(OsStr::to_owned));
     if let Some(home) = home.filter(|_| cfg!(windows)) {
         command.env("USERPROFILE", home);
@@ -95,7 +101,7 @@ pub fn finish(mut command: Command, stdin: Option<&str>) -> Ran {
         let _ = pipe.write_all(text.as_bytes());
     }
     let status =
-        until(&format!("the end of {shown}"), PATIENCE, || child.0.try_wait().expect("a child can be waited for"));
+        until(&format!("the end of {shown}"), limit, || child.0.try_wait().expect("a child can be waited for"));
     let text = |handle: thread::JoinHandle<Vec<u8>>| {
         String::from_utf8(handle.join().expect("the reader ends")).expect("output is UTF-8")
     };

@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use crate::{
-    command::{bare, finish},
+    PATIENCE,
+    command::{bare, finish, finish_within},
     program::program,
 };
 
@@ -38,7 +39,8 @@ pub fn inside(kinds: &[&str], setup: &str, test: &str) {
         let executable = std::env::current_exe().expect("a test knows its own path");
         again.args(flags()).args(["sh", "-c", &format!("{setup} && exec \"$0\" --include-ignored \"$1\" --nocapture")]);
         again.arg(executable).arg(test);
-        let ran = finish(again, None);
+        // The inner test's own waits must expire first, because their messages name the cause.
+        let ran = finish_within(5 * PATIENCE, again, None);
         // The inner panic is on stderr, so that comes first.
         assert!(ran.code == Some(0), "failed in its namespace:\n{}\nstdout:{}", ran.stderr.trim(), ran.stdout);
         assert!(ran.stdout.contains(" 1 passed"), "no test is called {test}: {}", ran.stdout);
