@@ -92,7 +92,7 @@ impl Attempts {
             tasks = self.attempts_by_lessons(request)?;
         }
         if tasks.is_empty() {
-            return Err(if open_runs_of_task(&self.banks.store, self.banks.view, &request.task).is_empty() {
+            return Err(if open_runs_of_task(&self.banks, &request.task).is_empty() {
                 found.not_found(&peers)
             } else {
                 ApiError::not_found(

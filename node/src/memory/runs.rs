@@ -219,13 +219,8 @@ impl Runs {
             return Err(ApiError::bad_request(format!("k is 0 to {}", api::MAX_K)));
         }
         let found = match (&request.run, &request.task) {
-            (Some(run), None) => run_named(
-                &self.banks.store,
-                self.banks.view,
-                self.banks.me,
-                run.rsplit_once('@').map_or(run.as_str(), |(name, _)| name),
-            )?,
-            (None, Some(task)) => run_of_task(&self.banks.store, self.banks.view, task)?,
+            (Some(run), None) => run_named(&self.banks, run.rsplit_once('@').map_or(run.as_str(), |(name, _)| name))?,
+            (None, Some(task)) => run_of_task(&self.banks, task)?,
             _ => return Err(ApiError::bad_request("name either a run or its task")),
         };
         let lease = match found.copy_of {
@@ -233,13 +228,10 @@ impl Runs {
             Some(from) => self.take_over(&found, from)?,
         };
         let Checkpoint { info, steps, uncertain, beyond } = self.banks.store.checkpoint(&lease.name)?;
-        let answer = if request.k == 0 {
-            None
-        } else {
-            let options = Wish { k: request.k, bank: Some(info.bank), ..Wish::default() };
-            Some(self.recall.for_resume(&info.task, options, &lease)?)
-        };
-        let given = if request.k == 0 { Vec::new() } else { self.earlier_lessons(&lease, &info, answer.as_ref())? };
+        let options = Wish { k: request.k, bank: Some(info.bank), ..Wish::default() };
+        let answer = (request.k > 0).then(|| self.recall.for_resume(&info.task, options, &lease)).transpose()?;
+        let given =
+            answer.as_ref().map_or(Ok(Vec::new()), |answer| self.earlier_lessons(&lease, &info, &answer.hits))?;
         for lesson in answer.iter().flat_map(|answer| &answer.hits).map(|hit| &hit.lesson).chain(&given) {
             self.ingest.usage().gave_lesson(info.bank, &lesson.fields);
         }
@@ -275,16 +267,10 @@ impl Runs {
         })
     }
 
-    /// The latest lessons delivered under earlier leases, except withdrawn ones and those already in `answer`.
-    fn earlier_lessons(
-        &self,
-        lease: &Lease,
-        info: &RunInfo,
-        answer: Option<&api::RecallResponse>,
-    ) -> Answer<Vec<api::LessonView>> {
-        let hits = answer.iter().flat_map(|answer| &answer.hits);
+    /// The latest lessons delivered under earlier leases, except withdrawn ones and those among `hits`.
+    fn earlier_lessons(&self, lease: &Lease, info: &RunInfo, hits: &[api::Hit]) -> Answer<Vec<api::LessonView>> {
         let in_answer: BTreeSet<&str> =
-            hits.flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
+            hits.iter().flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
         let catalogue = &self.banks.catalogue;
         let mut given = Vec::new();
         for id in info.given.iter().rev() {
@@ -294,7 +280,7 @@ impl Runs {
                 continue;
             }
             if catalogue.kept_back_by(id).is_none() {
-                given.extend(self.banks.catalogue.lesson(id)?);
+                given.extend(catalogue.lesson(id)?);
             }
         }
         self.deliveries.add(lease, &given.iter().map(Lesson::id).collect::<Vec<_>>());
@@ -337,12 +323,8 @@ impl Runs {
 
     /// Drops the copy of a peer's run and prevents it from being copied again.
     pub fn drop_copy(&self, name: &str) -> Answer<api::DropRunResponse> {
-        let named = copies_named(&self.banks.store, self.banks.view, name);
-        let named = if named.is_empty() {
-            vec![run_named(&self.banks.store, self.banks.view, self.banks.me, name)?]
-        } else {
-            named
-        };
+        let named = copies_named(&self.banks, name);
+        let named = if named.is_empty() { vec![run_named(&self.banks, name)?] } else { named };
         let run = only_one(named, "with that name")?;
         self.banks.store.drop_copy(&run.id)?;
         Ok(api::DropRunResponse {

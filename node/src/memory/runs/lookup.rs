@@ -1,8 +1,6 @@
 //! Finds open runs, and copies of peers' runs, by name, id or task.
 
-use folklore_protocol::AuthorId;
 use folklore_store::{
-    bank::Store,
     redact::{Classes, redact},
     run::{self, Run},
     runs::log::{RunError, RunInfo},
@@ -10,27 +8,27 @@ use folklore_store::{
 
 use crate::{
     api::{Answer, ApiError},
-    memory::View,
+    memory::banks::Banks,
     sanitize::{brief, redacted},
 };
 
 /// Resolves a name to an open local run, else to the copy of a peer's run, else to an ended local run.
-pub(super) fn run_named(store: &Store, view: View, me: AuthorId, name: &str) -> Answer<RunInfo> {
-    let own = view.run(store, name);
+pub(super) fn run_named(banks: &Banks, name: &str) -> Answer<RunInfo> {
+    let own = banks.view.run(&banks.store, name);
     // An ended local run does not hide a peer's open run, unless that run branched from this node.
     let is_candidate = |copy: &RunInfo| match &own {
-        Ok(own) => own.ended.is_some() && copy.branch.as_ref().is_none_or(|branch| branch.from != me),
+        Ok(own) => own.ended.is_some() && copy.branch.as_ref().is_none_or(|branch| branch.from != banks.me),
         Err(error) => matches!(error, RunError::Unknown(_)),
     };
-    match copies_named(store, view, name).into_iter().filter(is_candidate).collect::<Vec<_>>() {
+    match copies_named(banks, name).into_iter().filter(is_candidate).collect::<Vec<_>>() {
         copies if copies.is_empty() => own.map_err(ApiError::from),
         copies => only_one(copies, "with that name"),
     }
 }
 
 /// The single open run of a task.
-pub(super) fn run_of_task(store: &Store, view: View, task: &str) -> Answer<RunInfo> {
-    let found = open_runs_of_task(store, view, task);
+pub(super) fn run_of_task(banks: &Banks, task: &str) -> Answer<RunInfo> {
+    let found = open_runs_of_task(banks, task);
     if found.is_empty() {
         return Err(ApiError::not_found(format!(
             "no run of the task '{}' is under way here: 'folklore runs' lists those that are",
@@ -41,7 +39,7 @@ pub(super) fn run_of_task(store: &Store, view: View, task: &str) -> Answer<RunIn
 }
 
 /// The open local runs of a task or, if there are none, the copies of peers' runs.
-pub(crate) fn open_runs_of_task(store: &Store, view: View, task: &str) -> Vec<RunInfo> {
+pub(crate) fn open_runs_of_task(banks: &Banks, task: &str) -> Vec<RunInfo> {
     let mut asked = Run { task: task.to_owned(), ..Run::default() };
     asked.tidy();
     let asked = asked.task;
@@ -57,15 +55,15 @@ pub(crate) fn open_runs_of_task(store: &Store, view: View, task: &str) -> Vec<Ru
         true => run.task == of_shared,
         false => run.task == of_own || redacted(&run.task) == asked,
     };
-    let open = view.runs(store).into_iter().filter(|run| run.ended.is_none());
+    let open = banks.view.runs(&banks.store).into_iter().filter(|run| run.ended.is_none());
     let of_task = open.filter(|run| run.task_key == key || is_asked(run));
     let (copies, own): (Vec<RunInfo>, Vec<RunInfo>) = of_task.partition(|run| run.copy_of.is_some());
     if own.is_empty() { copies } else { own }
 }
 
 /// Copies of other nodes' runs by name or id.
-pub(super) fn copies_named(store: &Store, view: View, name: &str) -> Vec<RunInfo> {
-    let copies = view.runs(store).into_iter().filter(|run| run.copy_of.is_some());
+pub(super) fn copies_named(banks: &Banks, name: &str) -> Vec<RunInfo> {
+    let copies = banks.view.runs(&banks.store).into_iter().filter(|run| run.copy_of.is_some());
     copies.filter(|run| run.name == name || run.id.to_string() == name).collect()
 }
 
