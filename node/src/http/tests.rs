@@ -199,6 +199,25 @@ async fn every_operation_reaches_the_memory_and_answers() {
 }
 
 #[tokio::test]
+async fn an_operation_or_option_that_the_trait_lacks_is_not_found() {
+    let server = open().await;
+    for (path, body) in [
+        ("/v1/token/create", json!({"name": "agent", "scope": "read"})),
+        ("/v1/export", json!({})),
+        ("/v1/rate", json!({"id": LESSON, "verdict": "helped", "bank": "team"})),
+        ("/v1/show", json!({"id": LESSON, "why": true})),
+        ("/v1/forget", json!({"id": LESSON, "everywhere": true})),
+        ("/v1/bank/invite", json!({"read_only": true})),
+        ("/v1/bank/join", json!({"ticket": "t", "query_only": true})),
+        ("/v1/import", json!({"paths": [std::env::temp_dir()], "shard": "1/2"})),
+    ] {
+        let (status, _, message) = error_of(server.post(path, body.to_string()).send().await.unwrap()).await;
+        assert_eq!((status, message.as_str()), (404, "this server does not offer that operation"), "{path}");
+    }
+    assert_eq!(server.memory.was_asked(), "");
+}
+
+#[tokio::test]
 async fn errors_and_panics_of_the_memory_become_their_status() {
     let server = open().await;
     let teach = |title: &str| json!({"kind": "pitfall", "title": title, "content": "c"}).to_string();
