@@ -15,7 +15,7 @@ usage: tests/check-packages.sh [--dev] [--wheel FILE] ROUTE...
   all        all of the above
 
 --dev builds with the dev profile, and --wheel uses a wheel that is built already. MATURIN_PEP517_ARGS adds arguments,
-such as "--features local-embedder". All routes share CARGO_TARGET_DIR (default: target).
+such as "--target TRIPLE". All routes share CARGO_TARGET_DIR (default: target).
 END
     exit 2
 }

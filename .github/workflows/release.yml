@@ -41,16 +41,16 @@ jobs:
 
       - name: Build the simulator
         if: runner.os != 'Linux'
-        run: python node/python/build_simulator.py --target "$TARGET" --features local-embedder
+        run: python node/python/build_simulator.py --target "$TARGET"
       - name: Build the wheel
         uses: PyO3/maturin-action@v1
         with:
           target: ${{ matrix.target }}
-          args: --release --features local-embedder --out dist
+          args: --release --out dist
           manylinux: "2_28"
           docker-options: -e FOLKLORE_BUILD_COMMIT -e FOLKLORE_BUILD_COMMIT_TIME
           before-script-linux: >-
-            python3.12 node/python/build_simulator.py --target ${{ matrix.target }} --features local-embedder
+            python3.12 node/python/build_simulator.py --target ${{ matrix.target }}
 
       - name: Make the archive and the install script
         run: |

@@ -16,7 +16,8 @@ DATA = Path("folklore_memory.data")
 def build_simulator(maturin_args: list[str]) -> None:
     parser = argparse.ArgumentParser(allow_abbrev=False)
     parser.add_argument("--profile", default="release")
-    for name in ("--target", "--features", "--config"):
+    parser.add_argument("--features", default="local-embedder")
+    for name in ("--target", "--config"):
         parser.add_argument(name)
     options = [f"--{name}={value}" for name, value in vars(parser.parse_known_args(maturin_args)[0]).items() if value]
     # With the node selected too, dependencies get the features of maturin's build, and are compiled only once.

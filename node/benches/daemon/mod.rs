@@ -50,8 +50,7 @@ impl Daemon {
 
     /// Ends it as a person would, and waits until it has closed everything.
     pub fn stop(mut self) {
-        let pid = rustix::process::Pid::from_child(&self.0);
-        rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
+        folklore_os::process::request_stop(self.0.id()).unwrap();
         assert!(self.0.wait().unwrap().success());
     }
 

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 const DEFAULT_MODEL: &str = "all-MiniLM-L6-v2";
 const NOT_BUILT: &str = "this build has no local embedder: reinstall with 'cargo install --features local-embedder', \
-                         or use the container image";
+                         or use the Python package or the container image";
 
 /// Loads a model from a folder or by its Hugging Face name, downloading it once. `None` is all-MiniLM-L6-v2.
 ///
