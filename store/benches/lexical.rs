@@ -24,8 +24,7 @@ const POOL: usize = 128;
 
 /// CPU time of this thread so far.
 fn now() -> Duration {
-    let spent = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
-    Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
+    cpu_time::ThreadTime::now().as_duration()
 }
 
 fn main() {

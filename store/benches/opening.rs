@@ -88,8 +88,7 @@ fn open_and_ask(dir: &Path, query: &str, allowed: &str) {
 
 /// CPU seconds of all threads of this process.
 fn cpu() -> f64 {
-    let spent = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
-    spent.tv_sec as f64 + spent.tv_nsec as f64 / 1e9
+    cpu_time::ProcessTime::now().as_duration().as_secs_f64()
 }
 
 fn main() {

@@ -174,6 +174,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_walk_is_sorted_and_ends_where_links_go_round() {
         let dir = tempfile::tempdir().unwrap();
         let sub = dir.path().join("b");

@@ -541,6 +541,7 @@ fn an_import_that_loses_its_daemon_says_what_is_kept() {
 }
 
 #[test]
+#[cfg(unix)]
 fn doctor_finds_a_key_that_others_can_read_and_a_daemon_that_is_gone() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();

@@ -29,6 +29,7 @@ fn text(bytes: &[u8]) -> String {
 /// A daemon under test. Killed when dropped.
 struct Up {
     process: Child,
+    #[cfg_attr(windows, expect(dead_code))]
     out: BufReader<ChildStdout>,
     ready: Value,
 }
@@ -48,6 +49,7 @@ impl Up {
         Self { process, out, ready }
     }
 
+    #[cfg(unix)]
     fn signal(&self, signal: rustix::process::Signal) {
         let pid = rustix::process::Pid::from_raw(self.process.id().try_into().unwrap()).unwrap();
         rustix::process::kill_process(pid, signal).unwrap();
@@ -85,6 +87,7 @@ fn teach(data: &Path, lesson: &str) -> Output {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_daemon_starts_serves_and_ends_cleanly_on_a_signal() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();
@@ -171,6 +174,7 @@ fn without_a_home_directory_or_flag_the_command_says_what_is_missing() {
 }
 
 /// What the command writes to stderr where that is a terminal.
+#[cfg(unix)]
 fn shown_at_a_terminal(command: &mut Command) -> String {
     use rustix::{fs::OFlags, pty};
     let master = pty::openpt(pty::OpenptFlags::RDWR | pty::OpenptFlags::NOCTTY).unwrap();
@@ -189,6 +193,7 @@ fn shown_at_a_terminal(command: &mut Command) -> String {
 }
 
 #[test]
+#[cfg(unix)]
 fn an_import_shows_how_far_it_is_where_somebody_watches_and_only_there() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path();

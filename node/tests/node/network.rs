@@ -2,7 +2,7 @@
 
 use crate::common;
 
-use std::{collections::BTreeMap, ops::Deref, os::unix::fs::PermissionsExt, path::Path};
+use std::{collections::BTreeMap, ops::Deref, path::Path};
 
 use common::{Running, until};
 use folklore_node::{network::RelayLimits, settings::UpOptions};
@@ -150,7 +150,7 @@ async fn a_public_bank_is_found_by_owner_and_name_and_a_private_one_is_not_in_th
 fn key_file(dir: &Path, byte: &str) {
     let path = dir.join("swarm.key");
     std::fs::write(&path, format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", byte.repeat(32))).expect("it is written");
-    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("it is ours");
+    folklore_os::private::restrict(&path).expect("it is ours");
 }
 
 fn check<'a>(doctor: &'a Value, name: &str) -> &'a Value {

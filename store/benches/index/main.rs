@@ -39,8 +39,7 @@ const HARDER: usize = 2;
 const TIE: f32 = 1e-6;
 
 fn cpu() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
-    Duration::new(now.tv_sec.cast_unsigned(), now.tv_nsec as u32)
+    cpu_time::ThreadTime::now().as_duration()
 }
 
 /// CPU seconds that `action` takes.

@@ -4,16 +4,13 @@ use std::{
     collections::HashSet,
     env,
     fs::{self, File, OpenOptions as FileOptions},
-    os::unix::{
-        fs::{FileExt, MetadataExt, PermissionsExt},
-        process::CommandExt,
-    },
     path::Path,
     process::Command,
     thread,
     time::{Duration, Instant},
 };
 
+use folklore_os::file::FileExt;
 use folklore_protocol::{
     claim::{Claim, Outcome},
     record::{Record, RecordId, UnverifiedRecord},
@@ -541,7 +538,9 @@ fn refused(dir: &Path) -> OpenError {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_directory_that_cannot_be_made_or_written_is_one_clear_error() {
+    use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
     fs::write(&file, b"").unwrap();
@@ -590,7 +589,12 @@ fn subprocess_opener_without_permission() {
 }
 
 /// What somebody is told who may not open a bank. No permission binds root, so then another user tries.
+#[cfg(unix)]
 fn refused_to_others(dir: &Path) -> String {
+    use std::os::unix::{
+        fs::{MetadataExt, PermissionsExt},
+        process::CommandExt,
+    };
     // Where this program lies the other may not look.
     let place = tempfile::tempdir().unwrap();
     fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();

@@ -2,6 +2,8 @@
 
 mod author;
 mod chat;
+// The stand-ins for the clients are shell scripts.
+#[cfg(unix)]
 mod clients;
 mod context;
 mod embeddings;
