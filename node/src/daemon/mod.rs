@@ -336,3 +336,41 @@ fn random<const N: usize>() -> Result<[u8; N], DaemonError> {
     getrandom::fill(&mut bytes).map_err(|error| system(format!("no randomness: {error}")))?;
     Ok(bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::api::MemoryApi;
+
+    fn request<T: serde::de::DeserializeOwned>(fields: Value) -> T {
+        serde_json::from_value(fields).unwrap()
+    }
+
+    /// The daemon's routes do not use this trait, so no other test reaches it.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_released_memory_api_serves_lessons_runs_and_banks() {
+        let dir = tempfile::tempdir().unwrap();
+        let (home, _) = Home::create(dir.path(), "home").unwrap();
+        let plan = Plan::new(&home, UpOptions::default()).unwrap();
+        let node = Node::open(&home, home.lock().unwrap(), plan, ([127, 0, 0, 1], 1).into()).await.unwrap();
+        let memory = &node.memory;
+
+        let lesson = json!({"kind": "strategy", "title": "Rotate the nginx logs", "content": "Send USR1 afterwards."});
+        let id = json!({"id": memory.teach(request(lesson)).await.unwrap().id});
+        let found = json!(memory.recall(request(json!({"task": "Rotate the nginx logs"}))).await.unwrap());
+        assert_eq!(found["hits"][0]["lesson"]["id"], id["id"]);
+        let withdrawn = json!(memory.withdraw(request(id.clone())).await.unwrap());
+        assert_eq!(withdrawn["standing"]["state"], "withdrawn");
+        assert_eq!(json!(memory.show(request(id)).await.unwrap())["lesson"]["content"], "Send USR1 afterwards.");
+
+        let run = json!(memory.begin(request(json!({"task": "Build the site"}))).await.unwrap())["run"].take();
+        memory.step(request(json!({"run": run, "n": 1, "action": "make"}))).await.unwrap();
+        assert_eq!(json!(memory.runs(request(json!({}))).await.unwrap())["runs"][0]["steps"], 1);
+
+        memory.bank_create("team".into(), false).await.unwrap();
+        assert_eq!(memory.bank_list().await.unwrap().banks.len(), 2);
+        node.close().await;
+    }
+}
