@@ -28,7 +28,7 @@ ok() { echo "ok: $*"; }
 # expect FILTER NODE ARGUMENT...: waits until the command's answer satisfies the jq filter.
 expect() {
     local deadline=$((SECONDS + 120)) answer
-    until answer=$("$2" --json "${@:3}" 2>&1) && jq -e "$1" <<<"$answer" >/dev/null; do
+    until answer=$("$2" --json "${@:3}" 2>&1 || true) && [[ $(jq "$1" <<<"$answer" 2>&1) == true ]]; do
         ((SECONDS < deadline)) || { echo "FAILED: '${*:2}' does not satisfy '$1': $answer" >&2; exit 1; }
         sleep 0.2
     done
@@ -94,12 +94,13 @@ expect '.lessons | length == 2' windows list --bank team
 expect '[.checks[] | select(.ok | not) | .name[:4]] - ["peer", "sync"] == []' windows doctor --verify
 ok "after a kill, a hook restarts it and both lessons are there"
 
+is_stored() { grep -rqa "Send USR1" "$WINEPREFIX"/drive_c/users/*/AppData/Local/folklore/store/bank; }
+is_stored
 windows forget "$id" >/dev/null
 expect '.lessons | length == 1' windows list --bank team
 windows backup 'C:\home.backup' >/dev/null
 expect .stopped windows down
-! grep -rqa "Send USR1" "$WINEPREFIX"/drive_c/users/*/AppData/Local/folklore/store/bank ||
-    { echo "FAILED: compaction left a forgotten text" >&2; exit 1; }
+! is_stored || { echo "FAILED: compaction left a forgotten text" >&2; exit 1; }
 ok "it compacts the store and stops on request"
 
 rm -r "$scratch/linux"
