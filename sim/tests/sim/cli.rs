@@ -3,7 +3,6 @@
 use std::{
     path::Path,
     process::{Command, Output, Stdio},
-    time::Duration,
 };
 
 const SMALL: &str = r#"
@@ -147,7 +146,7 @@ fn interrupted(file: &str, out: &Path, seconds: u64) -> Option<serde_json::Value
         .spawn()
         .expect("the command starts");
     let (_keeps_it_open, never) = std::sync::mpsc::channel::<()>();
-    assert!(never.recv_timeout(Duration::from_secs(seconds)).is_err());
+    assert!(never.recv_timeout(std::time::Duration::from_secs(seconds)).is_err());
     let told = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("kill");
     assert!(told.success());
     let stdout = std::io::read_to_string(child.stdout.take().expect("stdout")).expect("text");

@@ -84,9 +84,11 @@ fn stop_flag(real: bool) -> std::io::Result<Arc<AtomicBool>> {
     if !real {
         flag::register_conditional_shutdown(consts::SIGINT, 130, stop.clone())?;
     }
-    let signals: &[i32] = if real { &[consts::SIGINT, consts::SIGTERM, consts::SIGHUP] } else { &[consts::SIGINT] };
-    for signal in signals {
-        flag::register(*signal, stop.clone())?;
+    flag::register(consts::SIGINT, stop.clone())?;
+    #[cfg(unix)]
+    if real {
+        flag::register(consts::SIGTERM, stop.clone())?;
+        flag::register(consts::SIGHUP, stop.clone())?;
     }
     Ok(stop)
 }
