@@ -576,6 +576,7 @@ fn a_directory_that_cannot_be_made_or_written_is_one_clear_error() {
 
 const OPENER: &str = "FOLKLORE_TEST_OPENED_BY_ANOTHER";
 /// `nobody`, who owns nothing.
+#[cfg(unix)]
 const ANOTHER: u32 = 65_534;
 
 /// Not a test of its own: opens a bank that may not be opened, and says why not.

@@ -1,8 +1,9 @@
 //! A daemon against loopback servers that answer in the providers' own words.
 
+// The stand-ins for coding agents, here and in `clients`, are shell scripts.
+#[cfg(unix)]
 mod author;
 mod chat;
-// The stand-ins for the clients are shell scripts.
 #[cfg(unix)]
 mod clients;
 mod context;
