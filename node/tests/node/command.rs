@@ -31,6 +31,7 @@ struct Up {
     process: Child,
     #[cfg_attr(windows, expect(dead_code))]
     out: BufReader<ChildStdout>,
+    #[cfg_attr(windows, expect(dead_code))]
     ready: Value,
 }
 
