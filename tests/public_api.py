@@ -62,6 +62,10 @@ class Workspace:
             return {"crate_id": crate_id}
 
         merged["root"] = renumber(root, merged["root"])
+        # The tool looks up `Sized` and other built-in traits even if no item names them.
+        for item_id, entry in self.crates[root]["paths"].items():
+            if entry["kind"] == "trait" and entry["path"][0] == "core":
+                renumber(root, int(item_id))
         while pending:
             name, old, new = pending.pop()
             crate = self.crates[name]
