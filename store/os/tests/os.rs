@@ -5,7 +5,8 @@ use std::{
     fs::{self, File},
     io::{BufRead, BufReader, Read, Seek, Write},
     process::{Child, Command, Stdio},
-    sync::mpsc,
+    sync::{Mutex, mpsc},
+    time::{Duration, Instant},
 };
 
 use folklore_os::{
@@ -13,6 +14,9 @@ use folklore_os::{
     file::{self, FileExt, Identity},
     lock, private, process,
 };
+
+/// A child that is being started shares the locks of every test, until it has loaded its program.
+static STARTING: Mutex<()> = Mutex::new(());
 
 fn names(dir: &tempfile::TempDir) -> Vec<String> {
     fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
@@ -37,6 +41,7 @@ fn a_replacement_is_invisible_until_committed_and_leaves_nothing_when_dropped() 
 
 #[test]
 fn a_lock_excludes_other_holders_but_not_readers() {
+    let _alone = STARTING.lock();
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("lock");
     assert!(!lock::is_held(&path).unwrap());
@@ -86,6 +91,7 @@ fn subprocess_daemon() {
 }
 
 fn daemon(output: Stdio) -> Child {
+    let _alone = STARTING.lock();
     let mut command = Command::new(env::current_exe().unwrap());
     command.args(["subprocess_daemon", "--ignored", "--nocapture"]).stdout(output).stderr(Stdio::piped());
     let mut child = process::spawn_background(process::own_group(&mut command)).unwrap();
@@ -103,7 +109,12 @@ fn a_child_keeps_its_log_claimed_until_it_has_stopped_on_request() {
     assert!(lock::is_log_claimed(&path).unwrap() && lock::try_claim_log(&path).unwrap().is_none());
     process::request_stop(child.id()).unwrap();
     assert!(child.wait().unwrap().success());
-    assert!(!lock::is_log_claimed(&path).unwrap());
+    // The system may close a process's files a moment after it reports the exit.
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while lock::is_log_claimed(&path).unwrap() {
+        assert!(Instant::now() < deadline, "the log stays claimed");
+        std::thread::yield_now();
+    }
     let log = fs::read_to_string(&path).unwrap();
     assert!(log.starts_with("earlier\n") && log.contains("1 passed"), "{log}");
 }
