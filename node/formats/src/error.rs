@@ -69,7 +69,7 @@ pub enum FileError {
         /// The first reason.
         reason: String,
     },
-    /// Somebody insisted on a format, and some formats read whatever has no line of theirs as nothing.
+    /// The caller named a format, and its importer found no run or lesson in the file.
     #[error("{file}: no item is valid {format}: omit --format to detect the format from the content")]
     NothingRead {
         /// Name of the file or directory.

@@ -273,7 +273,7 @@ mod tests {
     #[tokio::test]
     async fn a_stopped_daemon_is_given_up_with_a_word_on_what_to_do() {
         let dir = tempfile::tempdir().unwrap();
-        // The kernel takes connections for a stopped process, and nobody reads them.
+        // The kernel accepts connections for a stopped process, which never reads them.
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = client(dir.path(), listener.local_addr().unwrap());
         let plain = client.get("status").await.unwrap_err();

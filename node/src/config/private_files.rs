@@ -1,8 +1,7 @@
 //! File system helpers. Everything is created for the owner alone.
 
 use std::{
-    fs::{self},
-    io::{self},
+    fs, io,
     path::{Path, PathBuf},
     time::Duration,
 };

@@ -64,7 +64,7 @@ pub async fn run(
     let remote = RemoteListener::bind(&config.serve.clone().map_err(HomeError::from)?).await?;
     crate::memory::rotation::finish(&home, &lock)?;
     let (daemon, notice) = Daemon::start(home, lock, options, remote, provision).await?;
-    // The daemon runs even if nobody waits for this any more.
+    // The daemon runs even if the caller has stopped waiting.
     let _ = ready.send(notice);
     stop.cancelled().await;
     Ok(daemon.stop().await?)

@@ -1,8 +1,7 @@
 //! Another program's JSON settings, edited as a concrete syntax tree so that order, comments and spacing survive.
 
 use std::{
-    fs::{self},
-    io::{self},
+    fs, io,
     path::{Path, PathBuf},
 };
 

@@ -29,7 +29,7 @@ fn told(out: &Out) -> String {
     }
 }
 
-/// `UPDATE_TABLE=1 cargo test -p folklore-formats --test formats -- --ignored every_real_file` writes the table anew; read the difference.
+/// `UPDATE_TABLE=1 cargo test -p folklore-formats --test formats -- --ignored every_real_file` rewrites the table; review the diff.
 #[test]
 #[ignore = "needs the shared data set"]
 fn every_real_file_gives_what_the_table_says_or_is_refused_in_its_words() {

@@ -2,8 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs,
-    io::{self},
+    fs, io,
     path::{Path, PathBuf},
 };
 

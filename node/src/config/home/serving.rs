@@ -67,7 +67,7 @@ impl Home {
         {
             return Ok(None);
         }
-        // The token must not be sent to another machine, whoever wrote the file.
+        // The token must not be sent to another machine, even if the file names one.
         if !file.notice.http.ip().is_loopback() {
             return Err(self.damaged(DAEMON, format!("{} is not a loopback address", file.notice.http), remedy));
         }

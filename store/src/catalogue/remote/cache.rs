@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self},
+    fs,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
     sync::Arc,

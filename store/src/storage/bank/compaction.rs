@@ -7,9 +7,7 @@
 
 use std::{
     collections::BTreeSet,
-    fmt,
-    fs::{self},
-    io,
+    fmt, fs, io,
     path::{Path, PathBuf},
     sync::atomic::Ordering,
     thread,

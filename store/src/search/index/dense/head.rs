@@ -11,11 +11,7 @@
 //! centroids. Numbers are little-endian. The header file is replaced atomically. If its layout is unknown, the index is
 //! rebuilt.
 
-use std::{
-    fs::{self},
-    io::{self},
-    path::Path,
-};
+use std::{fs, io, path::Path};
 
 use ndarray::{Array2, ArrayView2};
 
