@@ -96,6 +96,9 @@ pub(crate) struct DetailedShow {
     /// Present if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<TrustExplanation>,
+    /// The lesson's authors and those of the claims on this page.
+    #[serde(default)]
+    pub members: Vec<super::Author>,
 }
 
 /// Why a lesson has its state on this node.

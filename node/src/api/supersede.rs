@@ -85,11 +85,25 @@ pub struct SupersedeResponse {
     /// Present if the bank's members do not accept this node, so that they will not get the lesson.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+    /// The danger for which the lesson waits for `approve`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<String>,
+    /// Titles of the project's rules that the new rule contradicts, and that were retired for it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retired_rules: Vec<String>,
 }
 
 impl SupersedeResponse {
     pub(crate) fn of(taught: TeachResponse) -> Self {
-        Self { taught, superseded: None, bank: None, bank_name: None, warning: None }
+        Self {
+            taught,
+            superseded: None,
+            bank: None,
+            bank_name: None,
+            warning: None,
+            held: None,
+            retired_rules: Vec::new(),
+        }
     }
 }
 

@@ -83,7 +83,9 @@ fn unfenced(text: &str) -> &str {
     })
 }
 
-fn shown(SupersedeResponse { taught: response, superseded, bank, bank_name, warning }: &SupersedeResponse) -> String {
+fn shown(
+    SupersedeResponse { taught: response, superseded, bank, bank_name, warning, .. }: &SupersedeResponse,
+) -> String {
     let mut text = match (&response.merged_into, response.new) {
         (Some(other), _) => format!("{} says almost the same as {other}: added to that one", response.id),
         (None, true) => format!("learned {}", response.id),

@@ -80,7 +80,7 @@ impl Episodes {
         let bank = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank);
         let warning = bank.as_ref().and_then(|bank| ingest.engine().sharing_warning(ingest.catalogue(), bank));
         let (bank, bank_name) = (Some(episode.bank.to_string()), bank.map(|bank| bank.name));
-        Ok(SupersedeResponse { taught, superseded, bank, bank_name, warning })
+        Ok(SupersedeResponse { superseded, bank, bank_name, warning, ..SupersedeResponse::of(taught) })
     }
 
     /// Whether agents can be given the lesson. One that waits for a person must not displace another.

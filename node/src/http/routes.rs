@@ -60,6 +60,17 @@ fn lessons() -> Vec<Route> {
         post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(q)).body_limit(MAX_TEACH_BYTES),
         post("/v1/show", ReadBank, "Show a lesson and its claims", |s, q| s.lessons.show(q)),
         post("/v1/list", ReadBank, "List lessons", |s, q| s.lessons.list(q)),
+        post("/v1/lessons", ReadBank, "Filter and sort lessons, with dates, authors and use", |s, q| {
+            s.lessons.browse(&q)
+        }),
+        post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| {
+            s.lessons.edit(&q, s.require(ManageNode))
+        })
+        .body_limit(MAX_TEACH_BYTES),
+        post("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", |s, q| {
+            s.lessons.remove(q, s.require(ManageNode))
+        })
+        .body_limit(MAX_TEACH_BYTES),
         post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
         post("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
         post("/v1/forget", ManageNode, "Erase a lesson's text", |s, q| s.lessons.forget(&q)),

@@ -104,18 +104,25 @@ impl Banks {
         self.resolve(Some(&run.bank.to_string()))
     }
 
-    /// The named bank if it has records of the lesson. Without a name, prefers the default bank, then a private one.
-    pub fn of_lesson(&self, id: &LessonId, name: Option<&str>) -> Answer<BankInfo> {
+    /// The named bank, or else all: the default bank, the private ones, and then the public ones.
+    pub fn preferred(&self, name: Option<&str>) -> Answer<Vec<BankInfo>> {
         let (only, default) = (self.search_filter(name)?, self.default_bank().ok());
         let mut banks = self.all();
         banks.retain(|bank| only.is_none_or(|only| only == bank.id));
         banks.sort_by_key(|bank| (Some(bank.id) != default, bank.is_public(), bank.id));
-        banks.into_iter().find(|bank| self.catalogue.standing(id, Some(&bank.id)).is_some()).ok_or_else(|| {
-            ApiError::not_found(match name {
-                Some(name) => format!("bank '{name}' has no record of lesson {id}"),
-                None => format!("no bank has a record of lesson {id}"),
-            })
-        })
+        Ok(banks)
+    }
+
+    /// The named bank if it has records of the lesson. Without a name, prefers the default bank, then a private one.
+    pub fn of_lesson(&self, id: &LessonId, name: Option<&str>) -> Answer<BankInfo> {
+        self.preferred(name)?.into_iter().find(|bank| self.catalogue.standing(id, Some(&bank.id)).is_some()).ok_or_else(
+            || {
+                ApiError::not_found(match name {
+                    Some(name) => format!("bank '{name}' has no record of lesson {id}"),
+                    None => format!("no bank has a record of lesson {id}"),
+                })
+            },
+        )
     }
 
     /// The pinned bank, else the one last joined by ticket, else the home's own. Never a public bank.

@@ -69,7 +69,7 @@ impl Contexts {
         }
         // With a run, candidates declare lessons that the agent got, and that were counted, earlier.
         if lease.is_none() || request.candidates.is_none() {
-            self.ingest.usage().gave_block(&selection.banks(), &text);
+            self.ingest.usage().gave_block(&selection.ids(), &text);
         }
         if lease.is_none() {
             self.ingest.usage().asked(bank.id, &request.query);

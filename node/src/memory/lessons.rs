@@ -1,9 +1,11 @@
-//! The lesson service: teach, rate, withdraw, forget, show and list.
+//! The lesson service: teach, rate, edit, remove, forget, show and list.
 
 mod erasure;
+mod listing;
+mod removal;
 mod teach;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{BankId, Claim, LessonDraft, LessonId, LessonKind, canonical::Lines, claim::MAX_REASON_BYTES};
 use folklore_store::{
@@ -14,7 +16,7 @@ use folklore_store::{
 use super::{
     banks::Banks,
     review::Review,
-    views::{to_claim, to_standing, to_view},
+    views::{to_author, to_claim, to_standing, to_summary, to_view},
 };
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
@@ -22,7 +24,7 @@ use crate::{
     ingest::Ingest,
     mailbox::Mailboxes,
     runs::archive,
-    sanitize::{Redactions, redacted},
+    sanitize::Redactions,
 };
 
 /// Claims that are searched for an earlier rating.
@@ -142,19 +144,9 @@ impl Lessons {
         reason: Option<String>,
         claim: impl FnOnce(String) -> Claim,
     ) -> Answer<NewStanding> {
-        let mut reason = reason.unwrap_or_default();
-        let mut redactions = Redactions::default();
-        redactions.sanitize(&mut reason, Lines::Many);
-        if reason.len() > MAX_REASON_BYTES {
-            return Err(ApiError::bad_request(format!(
-                "the reason has {} bytes, the limit is {MAX_REASON_BYTES}",
-                reason.len()
-            )));
-        }
+        let (reason, redactions) = checked_reason(reason)?;
         let claim = claim(reason);
-        if claim.is_erasure() {
-            return Err(ApiError::bad_request("that reason is reserved for 'folklore forget --everywhere'"));
-        }
+        check_not_erasure(&claim)?;
         self.ingest.claim(&bank.id, vec![claim])?;
         let mut standing = self.standing_of(id, bank)?;
         standing.response.redacted = redactions.report();
@@ -210,7 +202,10 @@ impl Lessons {
         let api::DetailedShowRequest { request, bank, why } = request;
         let shown = self.read(&request, bank.as_deref())?;
         let why = why.then(|| self.review.explain(&self.resolve(&shown.lesson.id)?, &shown.bank, request.limit));
-        Ok(api::DetailedShow { shown, why: why.transpose()? })
+        let roster = self.banks.roster(&self.banks.resolve(Some(&shown.bank))?);
+        let keys: BTreeSet<_> = shown.authors.iter().chain(shown.claims.iter().map(|claim| &claim.author)).collect();
+        let members = keys.iter().filter_map(|key| Some(to_author(&roster, &key.parse().ok()?, &self.banks.me)));
+        Ok(api::DetailedShow { members: members.collect(), shown, why: why.transpose()? })
     }
 
     /// A lesson and one page of its claims.
@@ -280,18 +275,26 @@ impl Lessons {
         let kinds = request.kind.into_iter().collect();
         let wish = Wish { bank, kinds, domain: request.domain, ..Wish::default() };
         let (page, total) = read(&wish, request.offset, request.limit)?;
-        let lessons = page.into_iter().map(|listed| api::LessonSummary {
-            id: listed.lesson.id().to_string(),
-            kind: listed.lesson.kind,
-            title: redacted(&listed.lesson.title),
-            task: redacted(&listed.lesson.task),
-            domain: redacted(&listed.lesson.domain),
-            state: listed.state,
-            taught_by: listed.standing.taught_by,
-        });
+        let lessons = page.iter().map(to_summary);
         let end = request.offset.saturating_add(request.limit);
         Ok(api::ListResponse { lessons: lessons.collect(), total: total as u64, next: (end < total).then_some(end) })
     }
+}
+
+/// Redacts the reason for a claim, and checks its length.
+fn checked_reason(reason: Option<String>) -> Answer<(String, Redactions)> {
+    let (mut reason, mut redactions) = (reason.unwrap_or_default(), Redactions::default());
+    redactions.sanitize(&mut reason, Lines::Many);
+    if reason.len() > MAX_REASON_BYTES {
+        let length = reason.len();
+        return Err(ApiError::bad_request(format!("the reason has {length} bytes, the limit is {MAX_REASON_BYTES}")));
+    }
+    Ok((reason, redactions))
+}
+
+fn check_not_erasure(claim: &Claim) -> Answer<()> {
+    let reserved = || ApiError::bad_request("that reason is reserved for 'folklore forget --everywhere'");
+    if claim.is_erasure() { Err(reserved()) } else { Ok(()) }
 }
 
 /// Stands in for a withdrawn lesson whose text this node never received, so that its claims can still be shown.

@@ -75,7 +75,7 @@ impl Recall {
         let count = move |this: &Self| {
             for hit in &response.hits {
                 if let Some(bank) = hit.bank.as_ref().and_then(|id| id.parse().ok()) {
-                    this.metrics.usage.gave_lesson(bank, &hit.hit.lesson.fields);
+                    this.metrics.usage.gave_lesson(bank, &hit.hit.lesson);
                 }
             }
             if let (None, Ok(bank)) = (&request.run, this.banks.resolve(request.bank.as_deref())) {

@@ -233,7 +233,7 @@ impl Runs {
         let given =
             answer.as_ref().map_or(Ok(Vec::new()), |answer| self.earlier_lessons(&lease, &info, &answer.hits))?;
         for lesson in answer.iter().flat_map(|answer| &answer.hits).map(|hit| &hit.lesson).chain(&given) {
-            self.ingest.usage().gave_lesson(info.bank, &lesson.fields);
+            self.ingest.usage().gave_lesson(info.bank, lesson);
         }
         let (embedder, note, reason) =
             answer.as_ref().map_or((None, None, None), |a| (a.embedder.clone(), a.note.clone(), a.reason));

@@ -1,6 +1,7 @@
 //! Converts lessons and claims to their API form, redacting them for display.
 
-use folklore_protocol::{Claim, Lesson, LessonDraft, Record, Roster, Standing, State, Verdict, Voice};
+use folklore_protocol::{AuthorId, Claim, Lesson, LessonDraft, Record, Roster, Standing, State, Verdict, Voice};
+use folklore_store::catalogue::Listed;
 
 use crate::{api, sanitize::redacted};
 
@@ -17,6 +18,26 @@ pub(super) fn to_view(lesson: &Lesson) -> api::LessonView {
         tags: tags.iter().map(|tag| redacted(tag)).collect(),
     };
     api::LessonView { id: lesson.id().to_string(), fields }
+}
+
+pub(super) fn to_summary(Listed { lesson, state, standing }: &Listed) -> api::LessonSummary {
+    api::LessonSummary {
+        id: lesson.id().to_string(),
+        kind: lesson.kind,
+        title: redacted(&lesson.title),
+        task: redacted(&lesson.task),
+        domain: redacted(&lesson.domain),
+        state: *state,
+        taught_by: standing.taught_by,
+    }
+}
+
+/// Names a member as it enrolled, or else as its invitation does.
+pub(super) fn to_author(roster: &Roster, key: &AuthorId, me: &AuthorId) -> api::Author {
+    let role = roster.role(key);
+    let invited = || Some(roster.invitation(&role.invitation?)?.terms.name.as_str());
+    let name = roster.name(key).or_else(invited).filter(|name| !name.is_empty());
+    api::Author { name: name.map(redacted), node: key.to_string(), own: role.current_key == *me }
 }
 
 pub(super) fn to_standing(state: State, s: &Standing) -> api::Standing {

@@ -1,5 +1,6 @@
 //! Chooses the lessons that an agent is given. Hooks, MCP, `/v1/context` and exports share these rules.
 
+mod advice;
 mod approval;
 mod briefing;
 pub(crate) mod compact;
@@ -10,13 +11,14 @@ pub(crate) mod network_recall;
 mod prompt_injection;
 mod validity;
 
-use std::collections::BTreeMap;
+use std::{cell::OnceCell, collections::BTreeMap};
 
 use folklore_fixes::tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, LessonKind, Standing, State};
 use folklore_store::catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish};
 
 pub(crate) use self::{
+    advice::Advice,
     approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
     errors::Errors,
     validity::{expiry_tag, needs, supersedes_tag},
@@ -59,15 +61,16 @@ impl Selection {
         self.held.iter().map(|(candidate, _)| candidate.lesson.id())
     }
 
-    /// Whether a selected lesson is about the same error, or has the same words.
+    /// Whether a selected lesson is about the same error, or gives the same advice.
     fn covers(&self, lesson: &Lesson) -> bool {
         let shares_error = |other: &Lesson| error_tags(lesson).any(|tag| has_tag(other, tag));
-        self.injected.iter().any(|other| other.lesson.content == lesson.content || shares_error(&other.lesson))
+        let advice = Advice::of(lesson);
+        self.injected.iter().any(|other| shares_error(&other.lesson) || Advice::of(&other.lesson) == advice)
     }
 
-    /// The bank of each injected lesson.
-    pub fn banks(&self) -> Vec<BankId> {
-        self.injected.iter().map(|candidate| candidate.bank).collect()
+    /// The bank and id of each injected lesson.
+    pub fn ids(&self) -> Vec<(BankId, LessonId)> {
+        self.injected.iter().map(|candidate| (candidate.bank, candidate.lesson.id())).collect()
     }
 
     /// Renders the block for the model and drops the lessons that do not fit.
@@ -146,6 +149,8 @@ pub(crate) struct Selector<'a> {
     /// Candidates from query-only banks.
     remote: RemoteHits,
     selection: Selection,
+    /// The advice that the conversation was given earlier.
+    given: OnceCell<Vec<Advice>>,
 }
 
 impl<'a> Selector<'a> {
@@ -160,8 +165,8 @@ impl<'a> Selector<'a> {
         if audience.other_banks == OtherBanks::All {
             trusted.extend(others);
         }
-        let (remote, selection) = Default::default();
-        Self { ingest, approvals, audience, banks, trusted, public, remote, selection }
+        let (remote, selection, given) = Default::default();
+        Self { ingest, approvals, audience, banks, trusted, public, remote, selection, given }
     }
 
     /// The project's briefing, and the best matches for the task, which may be empty.
@@ -354,6 +359,7 @@ impl<'a> Selector<'a> {
             if injected.len() == before + count
                 || earlier == Some(&Seen::Injected)
                 || selected.any(|other| identity(&other.lesson) == key)
+                || self.repeats_advice(&candidate.lesson)
                 || !self.holds_true(&candidate.lesson)
             {
                 continue;

@@ -6,6 +6,7 @@ use folklore_fixes::ErrorSignature;
 use folklore_protocol::{BankId, canonical::shorten};
 use serde::{Deserialize, Serialize};
 
+use super::given::GivenCounts;
 use crate::api::{DailyUsage, MAX_STATS_DAYS, RepeatedError, TimeMs, UsageCounts};
 
 const DAY_MS: u64 = 86_400_000;
@@ -34,6 +35,8 @@ pub(super) struct Ledger {
     days: BTreeMap<Day, BTreeMap<String, UsageCounts>>,
     /// Least recently seen first.
     errors: Vec<TrackedError>,
+    #[serde(default)]
+    pub given: GivenCounts,
 }
 
 #[derive(Clone, Serialize, Deserialize)]

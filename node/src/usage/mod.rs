@@ -4,6 +4,7 @@
 //! the disk, and reporting never scans a bank.
 
 mod control;
+mod given;
 mod ledger;
 mod report;
 
@@ -16,7 +17,7 @@ use std::{
 };
 
 use folklore_fixes::{ErrorSignature, failure};
-use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonDraft, Record, Verdict};
+use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, Verdict};
 use folklore_store::replica::Commit;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -27,7 +28,7 @@ pub(crate) use self::{
 };
 use self::{ledger::Ledger, report::FixCache};
 use crate::{
-    api::{TimeMs, UsageCounts},
+    api::{LessonView, TimeMs, UsageCounts},
     config::home::{Home, HomeError},
     sanitize::redacted,
 };
@@ -115,17 +116,27 @@ impl Usage {
         self.add(bank, UsageCounts { received: received as u64, ..UsageCounts::default() });
     }
 
-    /// Counts a prompt block. `banks` has the bank of each lesson in it, and the lessons share its size equally.
-    pub fn gave_block(&self, banks: &[BankId], block: &str) {
-        banks.iter().for_each(|bank| self.gave(*bank, block.len() / banks.len()));
+    /// Counts a prompt block. Its lessons share its size equally.
+    pub fn gave_block(&self, lessons: &[(BankId, LessonId)], block: &str) {
+        lessons.iter().for_each(|(bank, id)| self.gave(*bank, &id.to_string(), block.len() / lessons.len()));
     }
 
     /// Counts a lesson that the caller formats itself.
-    pub fn gave_lesson(&self, bank: BankId, lesson: &LessonDraft) {
-        self.gave(bank, lesson.title.len() + lesson.applies_when.len() + lesson.not_when.len() + lesson.content.len());
+    pub fn gave_lesson(&self, bank: BankId, LessonView { id, fields: lesson }: &LessonView) {
+        self.gave(
+            bank,
+            id,
+            lesson.title.len() + lesson.applies_when.len() + lesson.not_when.len() + lesson.content.len(),
+        );
     }
 
-    fn gave(&self, bank: BankId, bytes: usize) {
+    /// How often this node gave a lesson to an agent.
+    pub fn times_given(&self, id: &LessonId) -> u64 {
+        self.ledger.lock().given.get(&id.to_string())
+    }
+
+    fn gave(&self, bank: BankId, id: &str, bytes: usize) {
+        self.update(|ledger| ledger.given.add(id));
         self.add(bank, UsageCounts { given: 1, tokens: bytes.div_ceil(BYTES_PER_TOKEN) as u64, ..Default::default() });
     }
 

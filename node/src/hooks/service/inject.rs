@@ -64,7 +64,7 @@ impl Hooks {
     /// Adds a selection to the reply. `failure` is the call that it answers.
     fn give(&self, draft: &mut Draft<'_>, mut selection: Selection, failure: Option<&ToolCall<'_>>) -> Selection {
         if let Some(block) = selection.render(BUDGET) {
-            self.ingest.usage().gave_block(&selection.banks(), &block);
+            self.ingest.usage().gave_block(&selection.ids(), &block);
             draft.say(&block);
         }
         for candidate in &selection.injected {

@@ -1,5 +1,6 @@
 //! `teach`: stores a lesson or the answer to an episode, and retires the lesson that it replaces.
 
+use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
 use folklore_protocol::{Evidence, LessonId, Outcome, Verdict};
 use folklore_store::bank::BankInfo;
 
@@ -8,6 +9,7 @@ use crate::{
     api::{self, Answer, ErrorCode, LessonState, SupersedeEffect, SupersedeRequest, SupersedeResponse, supersede},
     episodes::{Authored, add_expiry, unknown_episode},
     memory::visibility::short_bank_id,
+    sanitize::redacted,
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.
@@ -39,8 +41,23 @@ impl Lessons {
             };
             response.superseded = Some(api::SupersededLesson { id, effect });
         }
-        if let Ok(id) = response.taught.id.parse() {
-            self.episodes.enact_taught(&bank.id, &id)?;
+        self.conclude(response, bank)
+    }
+
+    /// Lets a new rule retire those that it contradicts, and completes the response.
+    pub(super) fn conclude(&self, mut response: SupersedeResponse, bank: BankInfo) -> Answer<SupersedeResponse> {
+        let catalogue = &self.banks.catalogue;
+        let stored = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id).parse().ok();
+        if let Some(lesson) = stored.map(|id| catalogue.lesson(&id)).transpose()?.flatten() {
+            let is_rule = lesson.tags.iter().any(|tag| tag == CORRECTION);
+            let project = lesson.tags.iter().find(|tag| is_rule && tag.starts_with(PROJECT_PREFIX));
+            let mut rules = project.map(|tag| catalogue.tagged_ids(&[tag, CORRECTION])).unwrap_or_default();
+            let is_given = |id: &LessonId| catalogue.assess(&bank.id, id).is_some_and(|it| it.injectable(false));
+            rules.retain(is_given);
+            self.episodes.enact_taught(&bank.id, &lesson.id())?;
+            let retired = rules.iter().filter(|id| !is_given(id)).filter_map(|id| catalogue.lesson(id).ok()?);
+            response.retired_rules = retired.map(|rule| redacted(&rule.title)).collect();
+            response.held = self.held(&lesson);
         }
         let warning = self.banks.engine.sharing_warning(&self.banks.catalogue, &bank);
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })

@@ -160,6 +160,9 @@ impl Fixture {
                 let runs = listed["runs"].as_array().unwrap().iter().filter(|run| run["bank"] == *id);
                 runs.map(|run| json!({"id": run["id"]})).collect()
             }
+            "lessons" => in_bank(&[json!({}), json!({"project": "plant"}), json!({"sort": "id"})]),
+            "lessons/edit" => in_bank(&ids.map(|id| json!({"id": id, "content": "Warm the boiler first."}))),
+            "lessons/remove" => in_bank(&ids.map(|id| json!({"ids": [id]}))),
             "stats" | "list/recent" => in_bank(&[json!({})]),
             "ui/link" | "ui/login" | "ui/logout" => vec![json!({})],
             "runs/drop" => each(json!({}), "run", &[bank.run_name(), digest, &format!("ended-{}", bank.word.len())]),

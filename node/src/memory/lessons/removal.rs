@@ -1,0 +1,230 @@
+//! `lessons/remove` and `lessons/edit`: take lessons and their copies away from agents, as far as this node may.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_fixes::tags::{CORRECTION, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, SUPERSEDES_PREFIX};
+use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, Standing, lesson::MAX_TASK_BYTES};
+use folklore_store::{
+    bank::BankInfo,
+    catalogue::Wish,
+    run::{one_line, shorten},
+};
+
+use super::{
+    Lessons,
+    listing::{projects, share_project},
+};
+use crate::{
+    api::{self, Answer, ApiError, RemovalEffect, supersede},
+    episodes,
+    memory::views::to_author,
+    recall::{Advice, supersedes_tag},
+    sanitize::redacted,
+};
+
+/// A lesson in one bank.
+struct Target {
+    id: LessonId,
+    /// Absent if the text is erased, quarantined or was never received.
+    lesson: Option<Lesson>,
+    bank: BankInfo,
+    standing: Standing,
+    is_copy: bool,
+}
+
+impl Lessons {
+    /// Safe to repeat. `may_forget` is the caller's permission to erase a lesson from this node.
+    pub fn remove(&self, request: api::RemoveLessonsRequest, may_forget: Answer<()>) -> Answer<api::RemovedLessons> {
+        let api::RemoveLessonsRequest { ids, bank, reason, keep_copies, only_own } = request;
+        if !(1..=api::MAX_LIST_LIMIT).contains(&ids.len()) {
+            return Err(ApiError::bad_request(format!("give 1 to {} lesson ids", api::MAX_LIST_LIMIT)));
+        }
+        let targets = self.targets(&ids, bank.as_deref(), !keep_copies)?;
+        let planned = self.plan(targets, only_own, may_forget)?;
+        Ok(api::RemovedLessons { removed: self.carry_out(planned, reason)? })
+    }
+
+    /// The new wording is stored before the old one is removed, so an interruption loses neither.
+    pub fn edit(&self, request: &api::EditLessonRequest, may_forget: Answer<()>) -> Answer<api::EditedLesson> {
+        let targets = self.targets(std::slice::from_ref(&request.id), request.bank.as_deref(), true)?;
+        let (mut replaced, mut first) = (Vec::new(), None);
+        for (target, effect) in self.plan(targets, false, may_forget)? {
+            let Some(old) = target.lesson.as_ref().filter(|_| effect != RemovalEffect::AlreadyRemoved) else {
+                if target.is_copy {
+                    continue;
+                }
+                return Err(ApiError::not_found(format!(
+                    "lesson {} was removed or replaced: see 'folklore list'",
+                    target.id
+                )));
+            };
+            if target.bank.is_public() && request.bank.is_none() {
+                return Err(supersede::implicit_public_bank(&target.bank.name));
+            }
+            let mut lesson = reworded(old, request);
+            // Members that still have the old lesson are given only its successor.
+            if effect != RemovalEffect::Withdrawn && lesson.content != old.content {
+                lesson.tags.push(supersedes_tag(&target.id));
+            }
+            let is_same = lesson.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title);
+            if is_same && !target.is_copy {
+                return Err(ApiError::bad_request(format!("lesson {} already has that wording", target.id)));
+            }
+            let taught = if is_same { None } else { Some(self.commit(&target.bank, lesson)?) };
+            let is_replaced = taught.iter().any(|it| supersede::successor(it, &target.id.to_string()).is_some());
+            first = first.or(taught.map(|taught| (taught, target.bank.clone())));
+            replaced.extend(is_replaced.then_some((target, effect)));
+        }
+        let (taught, bank) = first.ok_or_else(|| ApiError::not_found("no such lesson"))?;
+        let removed = self.carry_out(replaced, Some(format!("superseded by {}", taught.id)))?;
+        Ok(api::EditedLesson { taught: self.conclude(api::SupersedeResponse::of(taught), bank)?, removed })
+    }
+
+    /// The named lessons, and then their copies. Copies do not cross between private and public banks.
+    fn targets(&self, ids: &[String], bank: Option<&str>, with_copies: bool) -> Answer<Vec<Target>> {
+        let (catalogue, banks) = (&self.banks.catalogue, self.banks.preferred(bank)?);
+        let (mut targets, mut known) = (Vec::new(), BTreeSet::new());
+        for text in ids {
+            let id = self.resolve(text)?;
+            let lesson = catalogue.lesson(&id)?.filter(|_| catalogue.kept_back_by(&id).is_none());
+            let in_bank = |bank: &BankInfo| Some((bank.clone(), catalogue.standing(&id, Some(&bank.id))?.2));
+            let mut held: Vec<_> = banks.iter().filter_map(in_bank).collect();
+            let rank = |(bank, standing): &(BankInfo, Standing)| (standing.withdrawn, bank.is_public());
+            let best = held.iter().map(rank).min();
+            let best = best.ok_or_else(|| ApiError::not_found(format!("that bank has no record of lesson {id}")))?;
+            held.retain(|it| rank(it) == best && known.insert((it.0.id, id)));
+            let target = |(bank, standing)| Target { id, lesson: lesson.clone(), bank, standing, is_copy: false };
+            targets.extend(held.into_iter().map(target));
+        }
+        // By whether the bank is public, and by project.
+        let mut wanted = BTreeMap::<_, BTreeMap<Advice, Lesson>>::new();
+        for Target { lesson, bank, standing, .. } in targets.iter().filter(|_| with_copies) {
+            let Some(lesson) = lesson.as_ref().filter(|_| !standing.withdrawn) else { continue };
+            let mut tags: Vec<_> = projects(lesson).map(|name| Some(format!("{PROJECT_PREFIX}{name}"))).collect();
+            tags.resize(tags.len().max(1), None);
+            for tag in tags {
+                wanted.entry((bank.is_public(), tag)).or_default().insert(Advice::of(lesson), lesson.clone());
+            }
+        }
+        for ((is_public, tag), named) in &wanted {
+            for bank in banks.iter().filter(|bank| bank.is_public() == *is_public) {
+                for listed in self.window(&bank.id, tag.as_deref(), &Wish::default(), 0)?.0 {
+                    let (id, lesson, standing) = (listed.lesson.id(), listed.lesson, listed.standing);
+                    let is_copy = named.get(&Advice::of(&lesson)).is_some_and(|it| share_project(it, &lesson));
+                    if is_copy && known.insert((bank.id, id)) {
+                        targets.push(Target { id, lesson: Some(lesson), bank: bank.clone(), standing, is_copy });
+                    }
+                }
+            }
+        }
+        Ok(targets)
+    }
+
+    /// Chooses the strongest removal that this node may make, and fails before anything is written.
+    ///
+    /// Another member's lesson is not disputed: after two disputes, this node would distrust all lessons of its author.
+    fn plan(
+        &self,
+        targets: Vec<Target>,
+        only_own: bool,
+        may_forget: Answer<()>,
+    ) -> Answer<Vec<(Target, RemovalEffect)>> {
+        let banks = &self.banks;
+        let effect = |Target { id, bank, standing, .. }: &Target| {
+            let withdrawal = Claim::Withdrawn { lesson_id: *id, reason: String::new() };
+            let may_write = banks.catalogue.check_claim(&bank.id, &withdrawal).is_ok();
+            let (is_own, curates) = (standing.authors == [banks.me], banks.roster(bank).role(&banks.me).curator);
+            if standing.withdrawn {
+                RemovalEffect::AlreadyRemoved
+            } else if only_own && !(is_own && may_write) {
+                RemovalEffect::Kept
+            } else if may_write && (is_own || curates) {
+                RemovalEffect::Withdrawn
+            } else if banks.store.is_forgotten(id) {
+                RemovalEffect::AlreadyRemoved
+            } else {
+                RemovalEffect::Forgotten
+            }
+        };
+        let effects: Vec<_> = targets.iter().map(effect).collect();
+        if effects.contains(&RemovalEffect::Forgotten) {
+            may_forget?;
+        }
+        Ok(targets.into_iter().zip(effects).collect())
+    }
+
+    /// Writes one commit for each bank.
+    fn carry_out(
+        &self,
+        planned: Vec<(Target, RemovalEffect)>,
+        reason: Option<String>,
+    ) -> Answer<Vec<api::RemovedLesson>> {
+        let (reason, _) = super::checked_reason(reason)?;
+        let (me, mut claims, mut forgotten) = (self.banks.me, BTreeMap::<BankId, Vec<Claim>>::new(), Vec::new());
+        for (Target { id, bank, standing, .. }, effect) in &planned {
+            let (lesson_id, claims) = (*id, claims.entry(bank.id).or_default());
+            let withdrawal = Claim::Withdrawn { lesson_id, reason: reason.clone() };
+            super::check_not_erasure(&withdrawal)?;
+            match effect {
+                RemovalEffect::Withdrawn => claims.push(withdrawal),
+                RemovalEffect::Forgotten => {
+                    let may_withdraw = self.banks.catalogue.check_claim(&bank.id, &withdrawal).is_ok();
+                    claims.extend((may_withdraw && standing.authors.contains(&me)).then_some(withdrawal));
+                    forgotten.push(lesson_id);
+                }
+                RemovalEffect::Kept | RemovalEffect::AlreadyRemoved => {}
+            }
+        }
+        claims.into_iter().try_for_each(|(bank, claims)| self.ingest.claim(&bank, claims))?;
+        if !forgotten.is_empty() {
+            self.banks.store.forget(&forgotten)?;
+            // Traces on disk are retried at the next start, and recall no longer finds them.
+            self.banks.catalogue.forget(&forgotten).ok();
+        }
+        let report = |(Target { id, lesson, bank, standing, is_copy }, effect): (Target, _)| {
+            let (roster, others) = (self.banks.roster(&bank), standing.authors.iter().filter(|key| **key != me));
+            api::RemovedLesson {
+                id: id.to_string(),
+                title: lesson.map(|lesson| redacted(&lesson.title)).unwrap_or_default(),
+                bank: (&bank).into(),
+                effect,
+                authors: others.map(|key| to_author(&roster, key, &me)).collect(),
+                copy: is_copy,
+            }
+        };
+        Ok(planned.into_iter().map(report).collect())
+    }
+}
+
+/// The lesson with new advice. What says when it applies stays, and what repeats or hashes the old advice goes.
+fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> api::TeachRequest {
+    let LessonDraft { kind, title, applies_when, not_when, content: old_content, task, domain, mut tags } =
+        old.fields().clone();
+    let (content, old_text) = (request.content.trim().to_owned(), one_line(&old_content));
+    // A title or task that was derived from the advice is its beginning.
+    let is_old_advice = |field: &str| !field.is_empty() && old_text.starts_with(field.trim_end_matches(['.', '…']));
+    let task = if tags.iter().any(|tag| tag == CORRECTION) || is_old_advice(&task) {
+        shorten(&one_line(&content), MAX_TASK_BYTES)
+    } else if task.is_empty() && !is_old_advice(&title) {
+        // Recall has been finding the lesson by its title.
+        title
+    } else {
+        task
+    };
+    let is_needed = |need: &str| content.contains(need.trim_start_matches("script:"));
+    tags.retain(|tag| !tag.starts_with(FIX_PREFIX) && tag.strip_prefix(NEEDS_PREFIX).is_none_or(is_needed));
+    let mut predecessors = 0..2;
+    tags.retain(|tag| !tag.starts_with(SUPERSEDES_PREFIX) || predecessors.next().is_some());
+    api::TeachRequest {
+        kind,
+        title: request.title.clone().unwrap_or_else(|| episodes::title(&content)),
+        applies_when: if is_old_advice(&applies_when) { String::new() } else { applies_when },
+        not_when,
+        content,
+        task,
+        domain,
+        tags,
+        bank: None,
+        evidence: None,
+    }
+}
