@@ -5,6 +5,7 @@ pub mod api;
 pub mod cli;
 mod client;
 mod config;
+mod cure;
 pub mod daemon;
 pub mod demo;
 pub mod embedding;

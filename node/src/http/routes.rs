@@ -185,6 +185,8 @@ fn dashboard() -> Vec<Route> {
         }),
         post("/v1/ui/logout", ReadBank, "End the calling session", |s, _: Empty| s.logins.log_out(&s.grant))
             .watch_reads(false),
+        post("/v1/cure", ReadBank, "Draft a task that removes an error's cause", |s, q| s.cure(&q, &error_sources(s)))
+            .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/stats", ReadBank, "Show usage statistics", stats),
         post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
             .body_limit(MAX_RECALL_BODY_BYTES),
@@ -284,10 +286,14 @@ async fn induce_answer(s: Authorized, request: api::InduceAnswerRequest) -> Answ
     s.inducer.induce_answer(request).await
 }
 
-fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
-    // An error line is part of a step, and needs the same permission.
+/// An error line is part of a step, and needs the same permission.
+fn error_sources(s: &Authorized) -> Vec<Source> {
     let sources = [(Source::Query, ReadSteps), (Source::Run, ReadSteps), (Source::Conversation, ReadConversations)];
-    let sources: Vec<_> = sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect();
+    sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect()
+}
+
+fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
+    let sources = error_sources(s);
     let bank = s.banks.search_filter(request.bank.as_deref())?;
     s.ingest.usage().report(s.ingest.catalogue(), bank, request.days.unwrap_or(api::DEFAULT_STATS_DAYS), &sources)
 }

@@ -11,6 +11,7 @@ mod blocking;
 mod community;
 mod compat;
 mod context;
+mod cure;
 mod deliveries;
 mod embedders;
 mod governance;

@@ -93,6 +93,7 @@ fn a_read_token_writes_nothing_and_learns_no_full_bank_id() {
         "bank/policy",
         "bank/resolve",
         "context",
+        "cure",
         "export",
         "lessons",
         "list",

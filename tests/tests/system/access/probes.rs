@@ -143,6 +143,7 @@ impl Fixture {
             "dispute" | "endorse" => in_bank(&ids.map(|id| json!({"id": id}))),
             "show" => in_bank(&ids.map(|id| json!({"id": id, "why": id.len() == 20}))),
             "bank/members" | "bank/policy" | "review" => in_bank(&[json!({})]),
+            "cure" => in_bank(&[json!({}), json!({"error": "No module named"}), json!({"lesson": taught})]),
             "bank/policy/set" => in_bank(&[json!({"author_quota": 500})]),
             "bank/admit" | "bank/remove" => in_bank(&[json!({"node": OTHER_NODE})]),
             "bank/revoke" => in_bank(&[json!({"invitation": "ci"})]),

@@ -1,0 +1,188 @@
+//! The cure service: finds recurring errors and the lessons for them. It writes nothing and asks no peer.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use folklore_fixes::tags::{ERROR_PREFIX, PROJECT_PREFIX, RECOVERY};
+use folklore_protocol::{BankId, LessonId};
+
+use super::Services;
+use crate::{
+    api::{self, Answer, ApiError, Cure, CureRequest, Cures, OtherBanks},
+    project,
+    recall::{Audience, Candidate, Errors, Selector},
+    usage::Source,
+};
+
+const MAX_CURES: usize = 10;
+/// The project's most frequent errors whose lessons are looked up.
+const RANKED_ERRORS: usize = 64;
+
+/// An error, and the lesson for it if there is one.
+struct Problem {
+    error: String,
+    tags: Vec<String>,
+    count: u64,
+    lesson: Option<Candidate>,
+}
+
+struct Search<'a> {
+    services: &'a Services,
+    only: Option<BankId>,
+    audience: Audience<'a>,
+    /// Where the error lines that the caller may read come from.
+    sources: &'a [Source],
+}
+
+impl Services {
+    pub fn cure(&self, request: &CureRequest, sources: &[Source]) -> Answer<Cures> {
+        let only = self.banks.search_filter(request.bank.as_deref())?;
+        let audience = Audience {
+            projects: request.project.as_ref().map(|name| project::tags(name, &[])).unwrap_or_default(),
+            ..Audience::new(only, if only.is_some() { OtherBanks::None } else { OtherBanks::All })
+        };
+        let search = Search { services: self, only, audience, sources };
+        let cures = match (&request.error, &request.lesson) {
+            (Some(_), Some(_)) => return Err(ApiError::bad_request("give an error or a lesson, not both")),
+            (Some(error), None) => vec![search.cure(search.of_error(error, request.tag.as_deref())?)],
+            (None, Some(id)) => vec![search.of_lesson(self.lessons.resolve(id)?)?],
+            (None, None) => {
+                let recurring = search.known()?.into_iter().filter(|problem| problem.count > 1);
+                recurring.take(MAX_CURES).map(|problem| search.cure(problem)).collect()
+            }
+        };
+        Ok(Cures { cures })
+    }
+}
+
+impl Search<'_> {
+    fn selector(&self) -> Selector<'_> {
+        self.services.episodes.selector(self.audience.clone())
+    }
+
+    /// Leaves out a lesson that agents would not be given.
+    fn cure(&self, problem: Problem) -> Cure {
+        let selection = self.selector().among(problem.lesson.iter().map(|it| it.lesson.id()));
+        let held = selection.held_ids().next().map(|id| id.to_string());
+        Cure { held, ..Cure::new(&problem.error, problem.count, selection.injected.first().map(|it| &it.lesson)) }
+    }
+
+    fn of_lesson(&self, id: LessonId) -> Answer<Cure> {
+        let selection = self.selector().among([id].into_iter());
+        if let Some((_, danger)) = selection.held.first() {
+            return Err(ApiError::refused(format!("lesson {id} is held because it {danger}: see 'folklore review'")));
+        }
+        let lesson = selection.injected.into_iter().next().ok_or_else(|| {
+            ApiError::refused(format!("agents are not given lesson {id}: see 'folklore show {id} --why'"))
+        })?;
+        Ok(self.cure(self.answered(lesson)))
+    }
+
+    fn of_error(&self, text: &str, tag: Option<&str>) -> Answer<Problem> {
+        if text.trim().is_empty() || text.len() > api::MAX_RECALL_QUERY_BYTES {
+            return Err(ApiError::bad_request(format!("an error has 1 to {} bytes", api::MAX_RECALL_QUERY_BYTES)));
+        }
+        let given = self.problem(text, tag);
+        if tag.is_some() {
+            return Ok(given);
+        }
+        let words = text.trim().to_lowercase();
+        let is_same = |known: &Problem| match given.lesson {
+            Some(_) => known.tags.iter().any(|tag| given.tags.contains(tag)),
+            None => {
+                known.error.to_lowercase().contains(&words)
+                    || known.tags.first().is_some_and(|tag| given.tags.first() == Some(tag))
+            }
+        };
+        Ok(match self.known()?.into_iter().find(is_same) {
+            Some(known) if given.lesson.is_none() => known,
+            known => Problem { count: given.count.max(known.map_or(0, |it| it.count)), ..given },
+        })
+    }
+
+    fn problem(&self, error: &str, tag: Option<&str>) -> Problem {
+        let mut errors = Errors::in_output(error);
+        errors.tags.splice(0..0, tag.map(str::to_owned));
+        let lesson = self.selector().working(error, &errors);
+        let count = self.conversations(&self.audience.projects, &errors.tags);
+        let count = count.max(lesson.as_ref().map_or(0, |lesson| self.occurrences(lesson)));
+        Problem { error: error.to_owned(), tags: errors.tags, count, lesson }
+    }
+
+    /// The problem that a lesson is about.
+    fn answered(&self, candidate: Candidate) -> Problem {
+        let lesson = &candidate.lesson;
+        let condition = if lesson.applies_when.is_empty() { &lesson.title } else { &lesson.applies_when };
+        let error = condition.split_once(" fails with: ").map_or(condition.as_str(), |(_, error)| error).to_owned();
+        Problem {
+            error,
+            tags: tags(&candidate, ERROR_PREFIX),
+            count: self.occurrences(&candidate),
+            lesson: Some(candidate),
+        }
+    }
+
+    /// How often a lesson's error occurred, according to its authors or to this node.
+    fn occurrences(&self, candidate: &Candidate) -> u64 {
+        let (projects, id) = (tags(candidate, PROJECT_PREFIX), candidate.lesson.id());
+        let reported = candidate.standing.evidence.iter().map(|it| u64::from(it.attempts.max(1))).sum();
+        let sightings = projects.iter().flat_map(|project| self.services.ingest.most_seen(project));
+        let sightings = sightings.filter(|(seen, _)| *seen == id).map(|(_, count)| count.into());
+        sightings.fold(self.conversations(&projects, &tags(candidate, ERROR_PREFIX)).max(reported), u64::max)
+    }
+
+    /// The conversations on this node that had an error. They are counted across banks.
+    fn conversations(&self, projects: &[String], tags: &[String]) -> u64 {
+        if self.services.banks.view.bank.is_some() {
+            return 0;
+        }
+        let history = self.services.episodes.history();
+        let counts = projects.iter().flat_map(|project| tags.iter().map(|tag| history.get(project, tag).conversations));
+        counts.max().unwrap_or(0).into()
+    }
+
+    /// The errors of lessons, of episodes without a lesson and of the statistics, the most frequent first.
+    fn known(&self) -> Answer<Vec<Problem>> {
+        let (Services { episodes, ingest, .. }, projects) = (self.services, &self.audience.projects);
+        let ranked = projects.iter().flat_map(|project| episodes.history().ranking(project)).take(RANKED_ERRORS);
+        let (selector, tags) = (self.selector(), ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]));
+        let mut known: Vec<_> = tags.flat_map(|tag| selector.in_project(&tag)).map(|it| self.answered(it)).collect();
+        // A lesson that has expired or was replaced must not stand for its error.
+        known.retain(|problem| {
+            let selection = self.selector().among(problem.lesson.iter().map(|it| it.lesson.id()));
+            !selection.injected.is_empty() || !selection.held.is_empty()
+        });
+
+        let open =
+            if self.sources.contains(&Source::Conversation) { episodes.unanswered(u64::MAX)? } else { Vec::new() };
+        let open = open.into_iter().filter(|episode| {
+            self.only.is_none_or(|only| only == episode.bank)
+                && (projects.is_empty() || projects.iter().any(|project| project == episode.project()))
+        });
+        for (error, projects) in open.filter_map(|it| Some((it.error?, it.projects))).take(RANKED_ERRORS) {
+            let problem = self.problem(&error.exact.text, Some(&error.id));
+            known.push(Problem { count: problem.count.max(self.conversations(&projects, &[error.id])), ..problem });
+        }
+
+        let stats = ingest.usage().report(ingest.catalogue(), self.only, api::DEFAULT_STATS_DAYS, self.sources)?;
+        for error in stats.top_errors {
+            let problem = self.problem(&error.line, Some(&error.tag));
+            if projects.is_empty() || problem.count > 0 {
+                known.push(Problem { count: problem.count.max(error.count), ..problem });
+            }
+        }
+        known.sort_by_key(|problem| Reverse(problem.count));
+        let mut seen = BTreeSet::new();
+        known.retain(|problem| {
+            let keys = problem.lesson.iter().map(|it| it.lesson.id().to_string());
+            let keys: Vec<_> = keys.chain(problem.tags.first().cloned()).collect();
+            let is_new = keys.iter().all(|key| !seen.contains(key));
+            seen.extend(keys);
+            is_new
+        });
+        Ok(known)
+    }
+}
+
+fn tags(candidate: &Candidate, prefix: &str) -> Vec<String> {
+    candidate.lesson.tags.iter().filter(|tag| tag.starts_with(prefix)).cloned().collect()
+}
