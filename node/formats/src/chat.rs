@@ -55,6 +55,9 @@ pub(super) struct Chat {
     /// Whether the input lists each message once, as the model wrote it. A repeated call is then a retry, and markup
     /// in the text can be a call.
     pub is_verbatim: bool,
+    /// Whether a call without a result counts as unfinished, provided that other calls have one. A log that was cut
+    /// off then proves no fix.
+    pub marks_unanswered: bool,
     has_inline_calls: bool,
     unmatched_results: usize,
 }
@@ -120,6 +123,11 @@ impl Chat {
         if self.is_verbatim || (text != self.said && last != Some(text)) {
             join(&mut self.said, text);
         }
+    }
+
+    /// The next fragment of the assistant's words.
+    pub(super) fn continue_saying(&mut self, text: &str) {
+        self.said.push_str(if self.said.is_empty() { text.trim_start() } else { text });
     }
 
     /// A tool call.
@@ -248,6 +256,11 @@ impl Chat {
     /// The task and the steps.
     pub(super) fn finish(mut self) -> (String, Vec<Step>) {
         self.flush();
+        if self.marks_unanswered && !self.statuses.is_empty() {
+            for open in &self.open {
+                self.statuses.entry(open.step).or_insert(Status::Running(String::new()));
+            }
+        }
         for (at, status) in self.statuses {
             self.steps[at].observation = status.mark(&self.steps[at].observation);
         }

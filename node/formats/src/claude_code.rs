@@ -1,9 +1,10 @@
 //! Claude Code sessions: JSON lines of `{type, uuid, parentUuid, sessionId, isSidechain, message{role, content}, ...}`.
 //!
 //! Each session is an unlabelled run, and a subagent's lines (`isSidechain`) form a separate run. Summaries, snapshots
-//! and other metadata lines are ignored.
+//! and other metadata lines are ignored. `claude -p` prints the same messages in other envelopes, without the prompt.
 
 use super::{
+    events::{Log, is_from_client},
     prelude::*,
     session::{SIDECHAIN, Session, Sessions},
     steps::{element, user_text},
@@ -15,11 +16,26 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(|item| {
+        // Qwen Code writes the same envelopes around Gemini's messages.
+        let message = item.raw("message").and_then(|message| Fields::parse(message.as_bytes()));
         item.all(&["type"])
+            && message.is_none_or(|message| !message.all(&["parts"]))
             && item.any(&["message", "summary", "snapshot"])
             && item.any(&["sessionId", "leafUuid", "parentUuid", "messageId"])
     }),
     read: Read::Grouped(|| Box::new(Lines(Sessions::of_client("Claude Code")))),
+};
+
+pub(super) const STREAM: Format = Format {
+    name: "claude-headless",
+    shape: "events of {type, session_id, message} from 'claude -p --verbose --output-format stream-json' or 'json', \
+            one run a session; no task or label",
+    gives: Gives::Runs,
+    from_description: false,
+    detect: Detect::Fields(|item| {
+        item.all(&["type", "session_id"]) && item.any(&["parent_tool_use_id", "mcp_servers", "hook_event"])
+    }),
+    read: Read::Grouped(|| Log::of("Claude Code", read_event)),
 };
 
 /// Openings of the result of a call that never ran.
@@ -82,6 +98,24 @@ impl Assembler for Lines {
 
     fn end(&mut self, parts: &mut Parts) {
         self.0.end(parts, "it holds no message of a user or an assistant");
+    }
+}
+
+fn read_event(line: &Value, session: &mut Session) {
+    match string(line, &["type"]) {
+        "assistant" if line["message"]["model"] != "<synthetic>" => _ = session.chat.message(&line["message"]),
+        "user" => {
+            for block in list(&line["message"]["content"]) {
+                let id = string(block, &["tool_use_id"]);
+                let mut calls = list(&line["tool_result_meta"]).iter();
+                if calls.any(|call| call["id"] == id && call["non_execution_kind"].is_string()) {
+                    session.chat.refused(id);
+                } else if !id.is_empty() || !is_from_client(line) {
+                    read_user_block(session, block, session.is_subagent());
+                }
+            }
+        }
+        _ => {}
     }
 }
 

@@ -3,9 +3,10 @@
 use super::{
     Detect, FileError, Format,
     error::{ItemError, Parsed},
-    formats,
+    events, formats,
     input::{Source, UNSUPPORTED},
     json::strip_bom,
+    messages,
     split::{self, Piece, Splitter},
     value::Fields,
 };
@@ -26,10 +27,11 @@ const MAX_ROW_FIELDS: usize = 12;
 const SHOWN_FIELDS: usize = 8;
 
 /// Fields that identify the files which harnesses write beside their runs.
-const SIDE_FILES: [(&[&str], &str); 3] = [
+const SIDE_FILES: [(&[&str], &str); 4] = [
     (&["trial_name", "n_total_trials", "jobs_dir", "job_name"], "Harbor settings or logs"),
     (&["cum_reward"], "a BrowserGym summary, which has no steps"),
     (&["agentType"], "a subagent's metadata"),
+    (&["duration_api_ms"], "only a headless agent's answer; record its steps with --output-format stream-json"),
 ];
 
 /// How items lie in a file.
@@ -132,6 +134,12 @@ pub(super) fn format(container: Container, source: &mut dyn Source, file: &str) 
             line => line.and_then(|line| identify(strip_bom(&line))),
         };
         match found {
+            // Messages after a header of another shape are part of an event log.
+            Ok(Identity::Format(format))
+                if format.name == messages::LIST.name && matches!(first_error, Some(ItemError::UnknownFields(_))) =>
+            {
+                return Ok(&events::FORMAT);
+            }
             Ok(Identity::Format(format)) => return Ok(format),
             Ok(Identity::SideFile(what)) => {
                 return Err(FileError::NotARunFile { file: file.into(), what: what.into() });

@@ -18,10 +18,15 @@ mod chat;
 mod claude_code;
 #[doc(hidden)]
 pub mod codex;
+mod codex_exec;
+#[doc(hidden)]
+pub mod copilot;
 mod cq;
+mod cursor;
 mod detect;
 mod dynamic_cheatsheet;
 mod error;
+mod events;
 mod folklore;
 #[doc(hidden)]
 pub mod gemini_cli;
@@ -64,6 +69,7 @@ mod traces;
 pub mod turns;
 mod value;
 mod verdict;
+mod vscode_chat;
 mod walk;
 mod who_and_when;
 mod workflow;
@@ -155,6 +161,11 @@ pub fn formats() -> &'static [Format] {
         lats_log::FORMAT,
         who_and_when::FORMAT,
         claude_code::FORMAT,
+        claude_code::STREAM,
+        cursor::FORMAT,
+        copilot::FORMAT,
+        codex_exec::FORMAT,
+        vscode_chat::FORMAT,
         aider::FORMAT,
         otlp::FORMAT,
         any_agent::FORMAT,
@@ -179,6 +190,7 @@ pub fn formats() -> &'static [Format] {
         messages::ROWS,
         messages::LIST,
         reasoning_traces::FORMAT,
+        events::FORMAT,
     ];
     FORMATS
 }

@@ -51,7 +51,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     Ok(())
 }
 
-fn read_call(part: &Value, chat: &mut Chat) {
+pub(super) fn read_call(part: &Value, chat: &mut Chat) {
     let (id, state) = (string(part, &["callID"]), &part["state"]);
     chat.call(id, string(part, &["tool"]), &state["input"]);
     let error = string(state, &["error"]).trim_start_matches("Error: ");

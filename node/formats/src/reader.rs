@@ -1,7 +1,7 @@
 //! Parses a file's items in order, applies labels, and passes results and skip reasons to the sink.
 
 use super::{
-    BankLesson, FileError, FileSummary, Format, Item, Read, ReadOptions, blobs,
+    BankLesson, FileError, FileSummary, Format, Item, Read, ReadOptions, blobs, cursor,
     error::Parsed,
     harbor::Trial,
     parts::{Assembler, Part, Parts},
@@ -181,6 +181,11 @@ impl<'a> Reader<'a> {
         }
         for _ in run.steps.iter().filter(|step| step.action.starts_with(UNNAMED_TOOL)) {
             self.notes.add(NoteKind::UnreadCall, "the shape is unknown, so only the raw text is kept", &run.source);
+        }
+        if self.format.name == cursor::FORMAT.name {
+            for _ in 0..cursor::calls_without_results(&run) {
+                self.notes.add(NoteKind::UnreadCall, cursor::NO_RESULTS, &run.source);
+            }
         }
         if self.options.outcomes.is_some_and(|table| table.label(&mut run)) {
             self.summary.labelled += 1;

@@ -30,6 +30,12 @@ pub(super) struct Session {
     pieces: usize,
 }
 
+impl Session {
+    pub(super) fn is_subagent(&self) -> bool {
+        self.key.contains(SIDECHAIN)
+    }
+}
+
 /// Builds the run of a coding client's session. Sessions without a task do not share a task key.
 pub(super) fn coding_run(key: &str, agent: String, task: String, steps: Vec<Step>) -> Run {
     let task_key = Run::key_from_task(if task.is_empty() { key } else { &task });

@@ -78,7 +78,7 @@ fn are_options(words: &[&str]) -> bool {
     !words.is_empty() && words.iter().all(|word| word.starts_with('-'))
 }
 
-fn is_shell_program(path: &str) -> bool {
+pub(super) fn is_shell_program(path: &str) -> bool {
     let name = path.rsplit(['/', '\\']).next().unwrap_or(path).trim_end_matches(".exe");
     ["sh", "bash", "zsh", "dash", "fish", "pwsh", "powershell"].contains(&name)
 }
@@ -264,6 +264,7 @@ pub(super) fn polled_process(tool: &str, input: &Value) -> Option<String> {
         "write_stdin" => "session_id",
         "BashOutput" => "bash_id",
         "TaskOutput" => "task_id",
+        "read_bash" | "read_powershell" => "shellId",
         _ => return None,
     };
     let input = arguments(input);
@@ -293,7 +294,7 @@ pub fn user_text(message: &str) -> String {
 
 fn leading_element(text: &str) -> Option<&str> {
     let (name, _) = text.strip_prefix('<')?.split_once(['>', ' '])?;
-    name.contains(['-', '_']).then_some(name)
+    (name.contains(['-', '_']) || name == "timestamp").then_some(name)
 }
 
 /// The trimmed text of the first element with this name.

@@ -25,6 +25,11 @@ impl<'a> Fields<'a> {
         names.iter().all(|name| self.0.contains_key(*name))
     }
 
+    /// Whether a field is one of these strings.
+    pub(super) fn is(&self, name: &str, values: &[&str]) -> bool {
+        self.raw(name).is_some_and(|raw| values.contains(&raw.trim_matches('"')))
+    }
+
     pub(super) fn any(&self, names: &[&str]) -> bool {
         names.iter().any(|name| self.0.contains_key(*name))
     }

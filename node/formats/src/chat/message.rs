@@ -89,8 +89,11 @@ impl Chat {
             self.part(message, Role::Assistant);
             return true;
         }
-        let Some(role) = Role::of(message) else { return false };
-        let message = body(message);
+        Role::of(message).map(|role| self.message_from(role, body(message))).is_some()
+    }
+
+    /// Reads a message whose role is known.
+    pub(crate) fn message_from(&mut self, role: Role, message: &Value) {
         let content = field(message, &["content", "parts", "text", "value"]);
         match role {
             Role::System => {}
@@ -100,7 +103,6 @@ impl Chat {
             Role::Tool if list(content).iter().any(is_result) => self.content(content, role),
             Role::Tool => self.tool_message(message, content),
         }
-        true
     }
 
     fn assistant_message(&mut self, message: &Value, content: &Value) {

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 mod every;
 mod labels;
+mod logs;
 mod real;
 mod samples;
 mod shapes;

@@ -65,6 +65,47 @@ pub const SAMPLES: &[(&str, &str, usize, usize)] = &[
         0,
     ),
     (
+        "claude-headless",
+        r#"{"type":"assistant","session_id":"s","parent_tool_use_id":null,"message":{"role":"assistant","content":[{"type":"tool_use","id":"t","name":"Bash","input":{"command":"ls"}}]}}
+{"type":"user","session_id":"s","message":{"content":[{"type":"tool_result","tool_use_id":"t","content":"a"}]},"tool_result_meta":[{"id":"t"}]}"#,
+        1,
+        0,
+    ),
+    (
+        "codex-exec",
+        r#"{"type":"item.completed","item":{"id":"0","type":"command_execution","command":"sh -c ls","aggregated_output":"a","exit_code":0}}
+{"type":"item.completed","item":{"id":"1","type":"mcp_tool_call","server":"s","tool":"t","error":{"message":"m"},"status":"failed"}}"#,
+        1,
+        0,
+    ),
+    (
+        "copilot",
+        r#"{"type":"tool.execution_start","data":{"toolCallId":"c","toolName":"bash","arguments":{"command":"ls"}}}
+{"type":"tool.execution_complete","data":{"toolCallId":"c","result":{"content":"a\n<exited with exit code 0>"}}}"#,
+        1,
+        0,
+    ),
+    (
+        "cursor",
+        r#"{"type":"tool_call","subtype":"completed","session_id":"s","call_id":"c","tool_call":{"mcpToolCall":{"args":{"name":"f"},"result":{"success":{}}}}}"#,
+        1,
+        0,
+    ),
+    (
+        "vscode-chat",
+        r#"{"kind":0,"v":{"sessionId":"s","requests":[{"message":{"text":"q"}}]}}
+{"kind":2,"k":["requests",0,"response"],"v":[{"value":"a"}],"i":0}"#,
+        1,
+        0,
+    ),
+    (
+        "event-log",
+        r#"{"type":"log","event":{"type":"tool.call","callId":"c","name":"f","args":{}}}
+{"type":"log","message":{"role":"user","content":[{"type":"tool_result","callId":"c","content":"a"}]}}"#,
+        1,
+        0,
+    ),
+    (
         "aider",
         "# aider chat started at 2024-01-01 10:00:00\n\n> Models: m with diff edit format\n\n#### fix it\n\nDone.\n\n> Applied edit to a.py\n",
         1,

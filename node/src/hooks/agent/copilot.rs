@@ -7,14 +7,14 @@ use std::{
     time::Duration,
 };
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     Agent, MissingField,
     transcript::{self, records},
     translation::{Call, Translation, refusal_reason},
 };
-use crate::install::user_dir;
+use crate::{formats::copilot::shell_result, install::user_dir};
 
 /// Copilot CLI writes its transcript about twice a second, so the stop hooks' result can lag behind a prompt.
 const STOP_POLLS: u32 = 40;
@@ -95,15 +95,4 @@ fn add_call(events: &mut Translation<'_>) -> Result<(), MissingField> {
         _ => events.add_payload_call(text, result["result_type"] != "success")?,
     }
     Ok(())
-}
-
-/// Splits off a last line such as `<shellId: 1 completed with exit code 2>`.
-fn shell_result(text: &str) -> Option<Value> {
-    let (output, last) = text.trim_end().rsplit_once('\n').unwrap_or(("", text.trim_end()));
-    let status = last.strip_prefix('<')?.strip_suffix('>')?;
-    if let Some((_, code)) = status.rsplit_once("with exit code ") {
-        return Some(json!({"output": output, "exit_code": code.parse::<i64>().ok()?}));
-    }
-    let id = status.split_once("shellId: ")?.1.split(' ').next()?;
-    Some(json!({"output": output, "backgroundTaskId": id}))
 }
