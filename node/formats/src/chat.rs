@@ -148,6 +148,13 @@ impl Chat {
         }
     }
 
+    /// A tool call that an earlier line may have announced.
+    pub(super) fn call_once(&mut self, id: &str, name: &str, given: &Value) {
+        if id.is_empty() || self.open.iter().all(|open| open.id != id) {
+            self.call(id, name, given);
+        }
+    }
+
     /// Records a call, and returns whether it repeats an earlier one, exactly or one that lacked the arguments.
     fn is_repeat(&mut self, id: &str, name: &str, done: &str) -> bool {
         if id.is_empty() || self.is_verbatim {

@@ -29,8 +29,9 @@ fn read(line: &Value, session: &mut Session) {
         "assistant.message" => {
             chat.think(string(data, &["reasoningText"]));
             chat.say(string(data, &["content"]));
+            chat.calls(&data["toolRequests"]);
         }
-        "tool.execution_start" => chat.call(id, string(data, &["toolName"]), &data["arguments"]),
+        "tool.execution_start" => chat.call_once(id, string(data, &["toolName"]), &data["arguments"]),
         "tool.execution_complete" if ["denied", "rejected"].contains(&string(&data["error"], &["code"])) => {
             chat.refused(id);
         }

@@ -32,13 +32,14 @@ pub(super) fn calls_without_results(run: &Run) -> usize {
 fn read(line: &Value, session: &mut Session) {
     let Some(calls) = line["tool_call"].as_object() else { return events::read(line, session) };
     let named = calls.iter().find_map(|(key, call)| Some((key.strip_suffix("ToolCall")?, call)));
-    let Some((name, call)) = named.filter(|_| line["subtype"] == "completed") else { return };
+    let Some((name, call)) = named else { return };
     let (id, result, chat) = (string(line, &["call_id"]), &call["result"], &mut session.chat);
     match name {
-        "mcp" => chat.call(id, string(&call["args"], &["toolName", "name"]), &call["args"]["args"]),
-        _ => chat.call(id, name, &call["args"]),
+        "mcp" => chat.call_once(id, string(&call["args"], &["toolName", "name"]), &call["args"]["args"]),
+        _ => chat.call_once(id, name, &call["args"]),
     }
     match (&result["success"], field(result, &["failure", "error", "timeout"])) {
+        _ if line["subtype"] != "completed" => {}
         (Value::Null, Value::Null) => chat.refused(id),
         (Value::Null, failure) => chat.result(id, "", failure, true),
         (success, _) => chat.result(id, "", success, false),

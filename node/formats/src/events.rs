@@ -70,7 +70,7 @@ impl Assembler for Log {
         if let Some(id) = id(field(&line, &SESSION_IDS)).or(in_header) {
             self.id = id;
         }
-        let subagent = id(field(&line, &["parent_tool_use_id", "agentId"]));
+        let subagent = id(field(&line, &["parent_tool_use_id", "agentId"])).filter(|agent| agent != "main");
         let key = match subagent.or_else(|| id(&line["data"]["parentToolCallId"])) {
             Some(subagent) => format!("session {}{SIDECHAIN} {subagent}", self.id),
             None => format!("session {}", self.id),
