@@ -95,7 +95,8 @@ pub(super) fn container(
     for at in 0..SNIFF_ITEMS {
         let Some(line) = split::next_line(&mut input).map_err(unreadable)? else { break };
         let line = strip_bom(line.as_deref().unwrap_or_default());
-        if Fields::parse(line).is_some_and(|fields| at == 0 || (line.starts_with(b"{") && fields.0.len() > 2)) {
+        let is_item = |fields: Fields<'_>| fields.0.len() > 2 || first != Some(b'{') && fields.any(&["type", "role"]);
+        if Fields::parse(line).is_some_and(|fields| at == 0 || (line.starts_with(b"{") && is_item(fields))) {
             return Ok((Container::Lines, None));
         }
     }

@@ -59,10 +59,11 @@ impl Log {
 
 impl Assembler for Log {
     fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
-        let line: Value = decode(bytes)?;
-        if !line.is_object() {
-            return Err("it is not an object".into());
+        // A log that was redirected with `2>&1` also has the client's warnings.
+        if !bytes.trim_ascii_start().starts_with(b"{") {
+            return Ok(());
         }
+        let line: Value = decode(bytes)?;
         let in_header = match kind(&line, "type").as_str() {
             "session" | "sessionstart" => id(&line["data"]["sessionId"]).or_else(|| id(&line["id"])),
             _ => None,

@@ -46,11 +46,12 @@ fn every_clients_log_has_the_failure_the_fix_and_the_commands_as_typed() {
 }
 
 #[test]
-fn an_array_and_windows_line_ends_give_the_same_runs() {
+fn an_array_windows_line_ends_and_lines_of_stderr_give_the_same_runs() {
     for (format, log) in LOGS {
         let values: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         let windows = format!("\u{feff}{}", log.replace('\n', "\r\n"));
-        for variant in [json!(values).to_string(), format!("{:#}", json!(values)), windows] {
+        let noisy = format!("Reading the prompt...\n{}", log.replace('\n', "\nWARN slow\n"));
+        for variant in [json!(values).to_string(), format!("{:#}", json!(values)), windows, noisy] {
             assert_eq!(runs(format, &variant), runs(format, log));
         }
     }
