@@ -32,7 +32,7 @@ fn read(line: &Value, Session { chat, .. }: &mut Session) {
             let command = string(item, &["command"]);
             let argv = shlex::split(command).filter(|argv| argv.first().is_some_and(|name| is_shell_program(name)));
             chat.call(id, "shell", &json!({"command": argv.map_or(json!(command), Value::from)}));
-            let (output, code) = (string(item, &["aggregated_output"]), item["exit_code"].as_i64());
+            let (output, code) = (string(item, &["aggregated_output"]), integer(&item["exit_code"]));
             match status {
                 "in_progress" => finish(chat, &json!({"output": output, "backgroundTaskId": id})),
                 _ => finish(chat, &json!({"output": output, "exit_code": code.unwrap_or(0)})),

@@ -127,7 +127,7 @@ pub(super) fn format(container: Container, source: &mut dyn Source, file: &str) 
         let (mut splitter, _) = Splitter::new(input).map_err(unreadable)?;
         Box::new(iter::from_fn(move || splitter.next().transpose()))
     };
-    let mut first_error = None;
+    let (mut first_error, mut has_header) = (None, false);
     for piece in pieces.take(SNIFF_ITEMS) {
         let found = match piece.map_err(unreadable)? {
             Ok(bytes) if container != Container::Lines => identify(&bytes),
@@ -136,16 +136,17 @@ pub(super) fn format(container: Container, source: &mut dyn Source, file: &str) 
         };
         match found {
             // Messages after a header of another shape are part of an event log.
-            Ok(Identity::Format(format))
-                if format.name == messages::LIST.name && matches!(first_error, Some(ItemError::UnknownFields(_))) =>
-            {
+            Ok(Identity::Format(format)) if format.name == messages::LIST.name && has_header => {
                 return Ok(&events::FORMAT);
             }
             Ok(Identity::Format(format)) => return Ok(format),
             Ok(Identity::SideFile(what)) => {
                 return Err(FileError::NotARunFile { file: file.into(), what: what.into() });
             }
-            Err(error) => _ = first_error.get_or_insert(error),
+            Err(error) => {
+                has_header |= matches!(error, ItemError::UnknownFields(_));
+                first_error.get_or_insert(error);
+            }
         }
     }
     Err(FileError::unknown(file, one_line(&first_error.unwrap_or("it has no items".into()).to_string())))

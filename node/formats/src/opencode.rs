@@ -58,7 +58,7 @@ pub(super) fn read_call(part: &Value, chat: &mut Chat) {
     match string(state, &["status"]) {
         "completed" => {
             // A command that was killed has a null exit code.
-            let code = state["metadata"].get("exit").map_or(0, |code| code.as_i64().unwrap_or(1));
+            let code = state["metadata"].get("exit").map_or(0, |code| integer(code).unwrap_or(1));
             chat.result(id, "", &json!({"output": string(state, &["output"]), "exit_code": code}), false);
         }
         "error" if !REFUSALS.iter().any(|start| error.starts_with(start)) => chat.result(id, "", &state["error"], true),

@@ -11,6 +11,6 @@ pub(super) use super::{
     decode,
     error::{ItemError, Parsed},
     parts::{Assembler, Parts, RawLesson, new_run},
-    value::{Fields, field, id, join, list, string, text_of, unwrapped},
+    value::{Fields, field, id, integer, join, list, string, text_of, unwrapped},
     verdict::{judged, rewarded, unlabelled},
 };

@@ -8,7 +8,7 @@
 
 use super::{
     arguments::{arguments, call_text},
-    value::{id, join, text_of},
+    value::{id, integer, join, text_of},
 };
 use serde_json::{Map, Value};
 
@@ -157,7 +157,7 @@ impl ToolOutput {
         }
         let mut streams = STREAMS.iter().filter_map(|name| result.get(name)?.as_str()).peekable();
         streams.peek()?;
-        let code = CODES.iter().find_map(|path| result.pointer(path)?.as_i64());
+        let code = CODES.iter().find_map(|path| integer(result.pointer(path)?));
         let process =
             || result.get("backgroundTaskId").or_else(|| result.get("chunk_id").and(result.get("session_id")));
         let status = code

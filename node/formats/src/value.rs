@@ -117,6 +117,11 @@ pub(super) fn list(value: &Value) -> &[Value] {
     }
 }
 
+/// A whole number, also if a tool that rewrote the file gave it a decimal point.
+pub(super) fn integer(value: &Value) -> Option<i64> {
+    value.as_i64().or_else(|| value.as_f64().filter(|number| number.fract() == 0.0).map(|number| number as i64))
+}
+
 /// An id that is a text or a number.
 pub(super) fn id(value: &Value) -> Option<String> {
     match value {

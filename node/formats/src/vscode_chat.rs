@@ -106,7 +106,7 @@ fn read_part(part: &Value, chat: &mut Chat) {
             let (output, confirmed) = (string(&terminal["terminalCommandOutput"], &["text"]), &part["isConfirmed"]);
             if *confirmed == false || NOT_RUN.iter().any(|kind| confirmed["type"] == *kind) {
                 chat.refused(id);
-            } else if let Some(code) = terminal["terminalCommandState"]["exitCode"].as_i64() {
+            } else if let Some(code) = integer(&terminal["terminalCommandState"]["exitCode"]) {
                 chat.result(id, "", &json!({"output": output, "exit_code": code}), false);
             } else if !output.is_empty() {
                 chat.result(id, "", &json!({"output": output, "backgroundTaskId": id}), false);

@@ -51,7 +51,13 @@ fn an_array_windows_line_ends_and_lines_of_stderr_give_the_same_runs() {
         let values: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         let windows = format!("\u{feff}{}", log.replace('\n', "\r\n"));
         let noisy = format!("Reading the prompt...\n{}", log.replace('\n', "\nWARN slow\n"));
-        for variant in [json!(values).to_string(), format!("{:#}", json!(values)), windows, noisy] {
+        for variant in [
+            json!(values).to_string(),
+            format!("{:#}", json!(values)),
+            windows,
+            noisy,
+            log.replace(r#""exit":0"#, r#""exit":0.0"#),
+        ] {
             assert_eq!(runs(format, &variant), runs(format, log));
         }
     }
