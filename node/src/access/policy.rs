@@ -36,6 +36,8 @@ pub(crate) enum Action {
     JoinBank,
     RunGit,
     Approve,
+    Pin,
+    CloseEpisodes,
     ManageJobs,
     CreateLoginLink,
     LogIn,
@@ -73,6 +75,9 @@ impl Action {
             Self::JoinBank => (Access::Local, "joining a bank"),
             Self::RunGit => (Access::Local, "choosing a git remote, or git's environment,"),
             Self::Approve => (Access::Node(Admin), "approving a lesson"),
+            Self::Pin => (Access::Node(Admin), "pinning a lesson"),
+            // The lesson quotes a conversation.
+            Self::CloseEpisodes => (Access::Node(Admin), "answering or dismissing an episode"),
             Self::ManageJobs => (Access::Node(Admin), "retrying or dropping a job"),
             Self::CreateLoginLink => (Access::Bank(Read), "creating a login link"),
             Self::LogIn => (Access::Bank(Read), "logging in"),
@@ -152,6 +157,8 @@ impl Holder {
                     | Explain
                     | Sync
                     | Approve
+                    | Pin
+                    | CloseEpisodes
                     | ManageJobs
             ),
         }

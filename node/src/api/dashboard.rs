@@ -70,7 +70,7 @@ pub(crate) struct RecentRuns {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ShowRunRequest {
-    /// The run's id, as listed by `runs`.
+    /// The run's id, as listed by `runs` or `show/sources`.
     pub id: String,
     /// Number of steps to skip.
     #[serde(default)]

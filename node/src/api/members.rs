@@ -71,6 +71,9 @@ pub(crate) struct MemberList {
 pub(crate) struct MemberInfo {
     /// Node id.
     pub node: String,
+    /// The name that it enrolled under, or else that of its invitation.
+    #[serde(default)]
+    pub name: Option<String>,
     /// `owner`, `member`, `guest`, `left`, `stranger`, `refused`, `retired` or `removed`.
     pub status: String,
     /// Keys with the same voice share one vote.

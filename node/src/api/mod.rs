@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod banks;
+mod briefing;
 mod compat;
 mod context;
 mod cure;
@@ -43,11 +44,12 @@ mod upload;
 pub(crate) mod version;
 
 pub(crate) use banks::*;
+pub(crate) use briefing::*;
 pub use compat::MemoryApi;
 pub use context::{ContextRequest, ContextResponse, OtherBanks};
 pub(crate) use cure::*;
 pub(crate) use dashboard::*;
-pub(crate) use episodes::{LessonRequest, LessonRequestResponse, MCP_AGENT};
+pub(crate) use episodes::*;
 pub(crate) use health::*;
 pub use import::*;
 pub use import_notes::*;

@@ -37,10 +37,16 @@ pub(crate) struct Stats {
 /// Counts for a period.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct UsageCounts {
-    /// Lessons that this node extracted, imported or was taught.
+    /// Lessons that this node extracted or was taught, apart from `imported`.
     pub learned: u64,
+    /// Lessons that an import stored, as they were or by the rules.
+    #[serde(default)]
+    pub imported: u64,
     /// Lessons that arrived from other nodes, once per author.
     pub received: u64,
+    /// Those of `received` that their author imported from notes or another bank.
+    #[serde(default)]
+    pub received_imports: u64,
     /// Deliveries of a lesson to an agent.
     pub given: u64,
     /// Ratings of `helped` made on this node.
@@ -66,7 +72,9 @@ impl UsageCounts {
     pub fn plus(self, other: Self) -> Self {
         Self {
             learned: self.learned.saturating_add(other.learned),
+            imported: self.imported.saturating_add(other.imported),
             received: self.received.saturating_add(other.received),
+            received_imports: self.received_imports.saturating_add(other.received_imports),
             given: self.given.saturating_add(other.given),
             helped: self.helped.saturating_add(other.helped),
             hurt: self.hurt.saturating_add(other.hurt),
@@ -103,6 +111,9 @@ pub(crate) struct RepeatedError {
     pub last_seen: TimeMs,
     /// The undisputed lesson that recall now finds for it, if any.
     pub fix: Option<KnownFix>,
+    /// Whether agents get `fix` only after `folklore approve`.
+    #[serde(default)]
+    pub fix_held: bool,
 }
 
 /// A lesson that answers an error.

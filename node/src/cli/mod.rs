@@ -35,6 +35,7 @@ mod manual;
 mod mcp;
 mod output;
 mod peers;
+mod pin;
 mod prompt;
 mod rate;
 mod reachability;
@@ -190,6 +191,8 @@ enum Command {
     List(list::ListArgs),
     /// Record that a lesson helped or hurt
     Rate(rate::RateArgs),
+    /// Put a lesson first in a project's briefing, or show the briefing
+    Pin(pin::PinArgs),
     /// Vouch for a lesson
     Endorse(review::LessonArgs),
     /// Mark a lesson as wrong
@@ -414,6 +417,7 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Gateway(args) => gateway::run(*args, context),
         Command::Approve(args) => wait(review::approve(args, context)),
         Command::Review(args) => wait(review::run(args, context)),
+        Command::Pin(args) => wait(pin::run(args, context)),
         Command::Endorse(args) => wait(review::endorse(args, context)),
         Command::Dispute(args) => wait(review::dispute(args, context)),
         Command::Import(args) => wait(import::run(args, context)),

@@ -74,7 +74,8 @@ fn usage_text(stats: &Stats) -> String {
         return format!("no activity in {period}: connect an agent with 'folklore install'");
     }
     let header = ["date (UTC)", "learned", "received", "given", "helped", "hurt", "errors", "tokens (estimate)"];
-    let mut rows = vec![header.into_iter().chain(["repeated", "requests", "answers"]).map(String::from).collect()];
+    let mut rows =
+        vec![header.into_iter().chain(["repeated", "requests", "answers", "imported"]).map(String::from).collect()];
     let active = stats.days.iter().filter(|day| day.counts != UsageCounts::default());
     rows.extend(active.map(|day| row(&day.date, day.counts)));
     rows.push(row(&format!("total, {period}"), stats.totals));
@@ -89,15 +90,29 @@ fn usage_text(stats: &Stats) -> String {
     sections.join("\n\n")
 }
 
-fn row(
-    label: &str,
-    UsageCounts { learned, received, given, helped, hurt, tokens, errors, repeated, requests, answers }: UsageCounts,
-) -> Vec<String> {
-    let counts = [learned, received, given, helped, hurt, errors, tokens, repeated, requests, answers];
+fn row(label: &str, counts: UsageCounts) -> Vec<String> {
+    let UsageCounts {
+        learned,
+        imported,
+        received,
+        given,
+        helped,
+        hurt,
+        tokens,
+        errors,
+        repeated,
+        requests,
+        answers,
+        ..
+    } = counts;
+    let counts = [learned, received, given, helped, hurt, errors, tokens, repeated, requests, answers, imported];
     [label.to_owned()].into_iter().chain(counts.map(|count| count.to_string())).collect()
 }
 
 fn error_rows(error: &RepeatedError) -> impl Iterator<Item = Vec<String>> {
-    let fix = error.fix.iter().map(|fix| vec![String::new(), format!("fix [{}]: {}", short_id(&fix.id), fix.title)]);
+    let fix = error.fix.iter().map(|fix| {
+        let label = if error.fix_held { "held fix" } else { "fix" };
+        vec![String::new(), format!("{label} [{}]: {}", short_id(&fix.id), fix.title)]
+    });
     [vec![format!("{}x", error.count), error.line.clone()]].into_iter().chain(fix)
 }

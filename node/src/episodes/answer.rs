@@ -34,6 +34,12 @@ impl Episodes {
         found.ok_or_else(|| unknown_episode(id))
     }
 
+    /// Every stored episode, in any state.
+    pub fn all(&self) -> Answer<Vec<Episode>> {
+        let episodes = self.0.archive.ids()?.into_iter().filter_map(|id| self.0.archive.get(&id).transpose());
+        Ok(episodes.collect::<Result<_, _>>()?)
+    }
+
     /// Teaches the lesson and retires the one that it replaces. A second answer replaces the first.
     pub fn answer(&self, mut episode: Episode, authored: Authored<'_>) -> Answer<SupersedeResponse> {
         let (ingest, content) = (&self.0.ingest, authored.content.trim());

@@ -25,9 +25,9 @@ use super::{
 use crate::{
     access::{
         Action::{
-            self, Approve, ChooseModel, CreateLoginLink, Endorse, EraseRuns, Explain, InspectNode, Invite, JoinBank,
-            LogIn, ManageBank, ManageJobs, ManageNode, ReadBank, ReadConversations, ReadServerPath, ReadSteps,
-            RecordRuns, RunGit, WriteLessons,
+            self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, InspectNode,
+            Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, Pin, ReadBank, ReadConversations,
+            ReadServerPath, ReadSteps, RecordRuns, RunGit, WriteLessons,
         },
         Authorized, Caller,
     },
@@ -195,6 +195,15 @@ fn dashboard() -> Vec<Route> {
         post("/v1/runs/show", ReadSteps, "Show a run's steps", |s, q| {
             s.history.show(&s.hooks, &q, s.require(ReadConversations))
         }),
+        post("/v1/show/sources", ReadConversations, "List the runs behind a lesson", |s, q: api::SourcesRequest| {
+            s.history.sources(&s.hooks, &s.lessons.resolve(&q.id)?)
+        }),
+        get("/v1/projects", InspectNode, "List the projects of this node", |s| s.briefings.projects(&s.hooks)),
+        post("/v1/briefing", InspectNode, "Preview a project's briefing", |s, q| s.briefings.preview(&s.hooks, &q))
+            .watch_reads(true),
+        post("/v1/briefing/pin", Pin, "Pin or unpin a lesson", |s, q| s.briefings.pin(&s.hooks, &s.lessons, &q)),
+        post("/v1/episodes", ReadConversations, "List episodes without a lesson", |s, q| s.inbox.list(&s.hooks, &q)),
+        post("/v1/episodes/close", CloseEpisodes, "Answer or dismiss an episode", |s, q| s.inbox.close(&q)),
     ]
 }
 
@@ -295,7 +304,9 @@ fn error_sources(s: &Authorized) -> Vec<Source> {
 fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
     let sources = error_sources(s);
     let bank = s.banks.search_filter(request.bank.as_deref())?;
-    s.ingest.usage().report(s.ingest.catalogue(), bank, request.days.unwrap_or(api::DEFAULT_STATS_DAYS), &sources)
+    let days = request.days.unwrap_or(api::DEFAULT_STATS_DAYS);
+    let stats = s.ingest.usage().report(s.ingest.catalogue(), bank, days, &sources)?;
+    Ok(stats.mark_held(s.ingest.catalogue(), s.hooks.approvals()))
 }
 
 /// Responds with the OpenMetrics text that `encode` returns, in the format that the client accepts.

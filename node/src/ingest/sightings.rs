@@ -12,6 +12,8 @@ use folklore_store::{
 };
 use parking_lot::{Mutex, MutexGuard};
 
+use super::Ingest;
+
 /// Lessons ranked per project. One that drops out keeps its count and can return at its next sighting.
 const MAX_RANKED: usize = 256;
 /// Runs remembered per lesson and project. A run is counted again only after this many others.
@@ -57,11 +59,18 @@ impl Sightings {
     }
 }
 
+impl Ingest {
+    /// Whether the rules found a lesson in the live `session` of a project.
+    pub fn was_seen_in(&self, project_tag: &str, lesson: &LessonId, session: &str) -> bool {
+        let (_, recent): Counter = decode(self.store.setting(&counter_key(project_tag, lesson)));
+        recent.contains(&short_hash(session.as_bytes()))
+    }
+}
+
 impl Update<'_> {
     /// Counts a run and returns the new total, or `None` if the run was counted before.
     pub fn record(&mut self, project: &str, lesson: LessonId, run: &[u8]) -> Option<u32> {
-        let ranking_key = ranking_key(project);
-        let counter_key = format!("{ranking_key}:{lesson}");
+        let (ranking_key, counter_key) = (ranking_key(project), counter_key(project, &lesson));
         let run = short_hash(run);
         let (count, mut recent): Counter = decode(self.get(&counter_key));
         if recent.contains(&run) {
@@ -105,6 +114,10 @@ impl Update<'_> {
 
 fn ranking_key(project: &str) -> String {
     format!("sightings:{}", &blake3::hash(project.as_bytes()).to_hex()[..32])
+}
+
+fn counter_key(project: &str, lesson: &LessonId) -> String {
+    format!("{}:{lesson}", ranking_key(project))
 }
 
 fn short_hash(bytes: &[u8]) -> ShortHash {

@@ -35,6 +35,8 @@ pub(crate) struct Ingest {
     pub(super) induction: Arc<Induction>,
     pub(super) sightings: Arc<Sightings>,
     pub(super) recent_values: Arc<Mutex<RecentValues>>,
+    /// Whether its lessons count as imported rather than learned.
+    is_import: bool,
 }
 
 impl Ingest {
@@ -47,7 +49,22 @@ impl Ingest {
         induction: Arc<Induction>,
     ) -> Self {
         let (key, sightings) = (Arc::new(key), Arc::new(Sightings::new(store.clone())));
-        Self { key, store, catalogue, engine, metrics, induction, sightings, recent_values: Arc::default() }
+        Self {
+            key,
+            store,
+            catalogue,
+            engine,
+            metrics,
+            induction,
+            sightings,
+            recent_values: Arc::default(),
+            is_import: false,
+        }
+    }
+
+    /// A handle for imports.
+    pub fn for_import(&self) -> Self {
+        Self { is_import: true, ..self.clone() }
     }
 
     pub fn store(&self) -> &Store {
@@ -138,7 +155,7 @@ impl Ingest {
         let commit = Replica::new(&self.store, &self.catalogue).commit_local(bank, batch, write)?;
         if !commit.records.is_empty() {
             self.metrics.committed();
-            self.metrics.usage.committed(*bank, &commit.records);
+            self.metrics.usage.committed(*bank, &commit.records, self.is_import);
             self.engine.event_blocking(engine::published(*bank, commit.records))?;
         }
         Ok(commit.outcome)

@@ -1,5 +1,7 @@
 //! The history service: lists, shows and erases recorded runs and hook conversations alike. It takes no leases.
 
+mod sources;
+
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::failure;
@@ -66,6 +68,11 @@ impl History {
         may_read_conversations: Answer<()>,
     ) -> Answer<api::RunDetail> {
         let Banks { view, store, .. } = &*self.banks;
+        if let Some(key) = archive::parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
+            // It may be an imported transcript.
+            may_read_conversations?;
+            return self.archived(key).map(|(summary, run)| page(summary, run, request.offset));
+        }
         let Some(info) = view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) else {
             let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
             let (summary, run) = hooks.conversation(&request.id, view.bank)?.ok_or_else(missing)?;
@@ -146,7 +153,7 @@ fn page(summary: RunSummary, run: Run, offset: usize) -> api::RunDetail {
     }
 }
 
-fn to_detail(n: usize, step: &Step) -> api::StepDetail {
+pub(super) fn to_detail(n: usize, step: &Step) -> api::StepDetail {
     let [think, action, observation] = [&step.think, &step.action, &step.observation].map(|text| redacted(text));
     let error = failure(&action, &observation).map(|error| error.line().to_owned());
     let [think, action, observation] = [think, action, observation].map(|text| elide(&text, MAX_SHOWN_BYTES));

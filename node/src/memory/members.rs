@@ -8,7 +8,11 @@ use std::{
 use folklore_protocol::{AuthorId, AuthorUsage, Denial, InvitationState, Roster, Status, bank::Access};
 use folklore_store::bank::BankInfo;
 
-use super::{banks::Banks, blocking::wait, views::voice_name};
+use super::{
+    banks::Banks,
+    blocking::wait,
+    views::{to_author, voice_name},
+};
 use crate::{
     api::{self, Answer, TimeMs},
     engine::{BankPeers, Snapshot},
@@ -71,6 +75,7 @@ impl Members {
         let (role, may_read) = (self.roster.role(key), self.roster.may_read(key));
         api::MemberInfo {
             node: key.to_string(),
+            name: to_author(&self.roster, key, &self.me).name,
             status: if role.left && may_read { "left" } else { role.status.as_str() }.into(),
             voice: voice_name(&self.roster, role.voice),
             invitation: role.invitation.map(|id| id.to_string()),

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::danger::Danger;
+use super::{briefing::pins::Pins, danger::Danger};
 use crate::{
     api::{Answer, ApiError, MIN_ID_PREFIX, unresolved},
     config::private_files::{HOOKS_DIR, LessonSet},
@@ -56,6 +56,7 @@ pub(crate) struct HeldLessons {
 pub(crate) struct Approvals {
     ingest: Ingest,
     approved: LessonSet,
+    pins: Pins,
     scan: Arc<Mutex<Scan>>,
 }
 
@@ -69,7 +70,14 @@ struct Scan {
 impl Approvals {
     /// Approvals are on disk, so any number of instances agree.
     pub(crate) fn new(home: &Path, ingest: Ingest) -> Self {
-        Self { ingest, approved: LessonSet(home.join(HOOKS_DIR).join("approved")), scan: Arc::default() }
+        let dir = home.join(HOOKS_DIR);
+        let (approved, pins) = (LessonSet(dir.join("approved")), Pins::new(dir.join("pins.json")));
+        Self { ingest, approved, pins, scan: Arc::default() }
+    }
+
+    /// The other decision about injection that a person makes for this node.
+    pub(crate) fn pins(&self) -> &Pins {
+        &self.pins
     }
 
     /// Why the lesson must not be injected, if so.

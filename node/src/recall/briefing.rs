@@ -1,5 +1,7 @@
 //! The briefing: what an agent is told about a project before it meets any error.
 
+pub(super) mod pins;
+
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use folklore_fixes::tags::{CORRECTION, RECOVERY};
@@ -14,7 +16,7 @@ const BRIEFING_CHARS: usize = 1_450;
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
 
 impl Selector<'_> {
-    /// Selects the project's rules, the `matches` for the task, and the pitfalls whose errors recurred most.
+    /// Selects the project's pins, its rules, the `matches` for the task, and the pitfalls whose errors recurred most.
     ///
     /// A match that is not about this project's errors comes on top of the briefing's size.
     pub(super) fn brief(&mut self, mut matches: Vec<Candidate>, history: &ErrorHistory) {
@@ -22,7 +24,8 @@ impl Selector<'_> {
         let (mut rules, pitfalls): (Vec<_>, Vec<_>) =
             self.of_project(history).into_iter().partition(|it| has_tag(&it.lesson, CORRECTION));
         let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
-        let mut used = self.fill(&mut rules, BRIEFING_CHARS - reserved);
+        let mut used = self.take_pinned();
+        used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
         self.take(matches, self.audience.matches);
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
@@ -30,6 +33,16 @@ impl Selector<'_> {
         for mut candidates in [pitfalls, rules] {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }
+    }
+
+    /// Selects the pinned lessons, whatever their size, and returns that. Unreadable pins must not cost the briefing.
+    fn take_pinned(&mut self) -> usize {
+        let pins = self.approvals.pins().of(&self.audience.projects);
+        let pins = pins.inspect_err(|error| tracing::warn!(%error, "cannot read the pins")).unwrap_or_default();
+        let pinned: Vec<_> = pins.into_iter().filter_map(|id| self.load(&self.latest_version(id))).collect();
+        let count = pinned.len();
+        self.take(pinned, count);
+        self.selection.injected.iter().map(|it| compact::size(it.lesson.fields())).sum()
     }
 
     /// Selects the candidates that fit `room`, one for each error, and returns their size. Those that do not fit stay.

@@ -145,6 +145,7 @@ impl Ledger {
                 count: 0,
                 last_seen: error.last_seen,
                 fix: None,
+                fix_held: false,
             });
             merged.count += error.count(period.clone());
         }

@@ -17,6 +17,7 @@ use std::{
 };
 
 use folklore_fixes::{ErrorSignature, failure};
+use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, Verdict};
 use folklore_store::replica::Commit;
 use parking_lot::Mutex;
@@ -93,10 +94,11 @@ impl Usage {
     }
 
     /// Counts this node's new lessons and ratings.
-    pub fn committed(&self, bank: BankId, records: &[(Record, Option<Lesson>)]) {
+    pub fn committed(&self, bank: BankId, records: &[(Record, Option<Lesson>)], is_import: bool) {
         let mut counts = UsageCounts::default();
         for (record, _) in records {
             match record.claim() {
+                Claim::Taught { .. } if is_import => counts.imported += 1,
                 Claim::Taught { .. } => counts.learned += 1,
                 Claim::Rated { verdict: Verdict::Helped, .. } => counts.helped += 1,
                 Claim::Rated { verdict: Verdict::Hurt, .. } => counts.hurt += 1,
@@ -111,9 +113,15 @@ impl Usage {
     pub fn received(&self, bank: BankId, commit: &Commit<Vec<Admission>>) {
         let indexed = commit.outcome.iter().filter(|result| matches!(result, Admission::Stored | Admission::Known));
         let stored = indexed.zip(&commit.records).filter(|(result, _)| **result == Admission::Stored);
-        let received = stored.filter(|(_, (record, _))| matches!(record.claim(), Claim::Taught { .. })).count();
+        let mut counts = UsageCounts::default();
+        for (_, (record, _)) in stored {
+            if let Claim::Taught { evidence, .. } = record.claim() {
+                counts.received += 1;
+                counts.received_imports += u64::from([IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()));
+            }
+        }
         self.fixes.invalidate();
-        self.add(bank, UsageCounts { received: received as u64, ..UsageCounts::default() });
+        self.add(bank, counts);
     }
 
     /// Counts a prompt block. Its lessons share its size equally.

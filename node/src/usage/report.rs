@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use super::{Source, Usage, ledger::period};
 use crate::{
     api::{Answer, ApiError, KnownFix, MAX_STATS_DAYS, RepeatedError, Stats, TimeMs, UsageCounts},
+    recall::Approvals,
     sanitize::redacted,
 };
 
@@ -84,5 +85,16 @@ impl Usage {
         }
         let totals = days.iter().fold(UsageCounts::default(), |sum, day| sum.plus(day.counts));
         Ok(Stats { totals, days, top_errors, control })
+    }
+}
+
+impl Stats {
+    /// Sets `fix_held`.
+    pub fn mark_held(mut self, catalogue: &Catalogue, approvals: &Approvals) -> Self {
+        for error in &mut self.top_errors {
+            let lesson = error.fix.as_ref().and_then(|fix| catalogue.lesson(&fix.id.parse().ok()?).ok()?);
+            error.fix_held = lesson.is_some_and(|lesson| approvals.holds(&lesson).is_some());
+        }
+        self
     }
 }

@@ -6,7 +6,7 @@ use folklore_tests::{
     Node, PATIENCE,
     command::finish,
     folklore,
-    inputs::lesson,
+    inputs::{hotel_file, lesson},
     node::{join, same_root, text},
     until,
 };
@@ -86,6 +86,23 @@ fn an_error_has_a_known_fix_while_a_lesson_answers_it() {
     assert!(shown().contains("without a known fix"));
     node.run(["stats", "--days", "91"]).code(2);
     node.run(["stats", "--bank", "missing"]).code(4);
+}
+
+#[test]
+fn imported_lessons_and_runs_do_not_count_as_learning() {
+    let (node, peer) = (Node::started("home"), Node::started("peer"));
+    let bank = join(&node, &peer);
+    teach_fix(&node);
+    let notes = node.scratch().join("lessons.jsonl");
+    fs::write(&notes, format!("{}\n{}\n", lesson("north"), lesson("south"))).unwrap();
+    node.json(["import", notes.to_str().unwrap(), "--bank", &bank]);
+    assert_eq!(totals(&node, ["learned", "imported"]), [1, 2]);
+    same_root(&node, &peer, &bank);
+    assert_eq!(totals(&peer, ["received", "received_imports"]), [3, 2]);
+    let runs = text(&json!(hotel_file(node.scratch(), "runs.json", 0..4)));
+    let extracted = node.json(["import", &runs])["lessons"].as_u64().unwrap();
+    assert!(extracted > 0);
+    assert_eq!(totals(&node, ["learned", "imported"]), [1, 2 + extracted]);
 }
 
 #[test]

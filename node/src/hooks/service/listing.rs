@@ -9,6 +9,7 @@ use super::{Hooks, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
     hooks::{event::Origin, journal::JournalFile, session::Session},
+    recall::Audience,
 };
 
 /// By journal id and file size, so that a listing reads only the journals that have changed.
@@ -17,19 +18,43 @@ pub(super) type SummaryCache = HashMap<(String, u64), (Origin, RunSummary)>;
 impl Hooks {
     /// Lists the open hook runs, and with `all` the ended ones too. `only` restricts them to one bank.
     pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> Answer<Vec<RunSummary>> {
-        self.list(only, |file| all || !file.ended)
+        Ok(self.list(only, |file| all || !file.ended)?.into_iter().map(|(_, run)| run).collect())
+    }
+
+    /// All stored conversations, with where they took place.
+    pub(crate) fn conversations(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
+        self.list(only, |_| true)
+    }
+
+    /// Runs `work` with the audience of a new conversation, whose project lacks what the `previous` one found missing.
+    pub(crate) fn with_audience<T>(
+        &self,
+        mut origin: Origin,
+        previous: Option<&str>,
+        work: impl FnOnce(Audience<'_>) -> Answer<T>,
+    ) -> Answer<T> {
+        self.route_to_team(&mut origin);
+        let mut session = Session::new(origin, self.ingest.now_ms(), None);
+        if let Some(id) = previous {
+            session.missing = self.journals.with(id, |journal| Ok(journal.session().missing.clone()))?;
+        }
+        work(self.audience(&session))
     }
 
     /// A conversation with its recent steps. Only the id of a listed journal reaches the file system.
     pub(crate) fn conversation(&self, id: &str, only: Option<BankId>) -> Answer<Option<(RunSummary, Run)>> {
-        let Some(run) = self.list(only, |file| file.id == id)?.pop() else { return Ok(None) };
+        let Some((_, run)) = self.list(only, |file| file.id == id)?.pop() else { return Ok(None) };
         self.journals.with(id, |journal| {
             let session = journal.session();
             Ok(Some((RunSummary { steps: session.steps, ..run }, session.recent_run())))
         })
     }
 
-    fn list(&self, only: Option<BankId>, is_wanted: impl Fn(&JournalFile) -> bool) -> Answer<Vec<RunSummary>> {
+    fn list(
+        &self,
+        only: Option<BankId>,
+        is_wanted: impl Fn(&JournalFile) -> bool,
+    ) -> Answer<Vec<(Origin, RunSummary)>> {
         logged("replay queued events", self.replay(None));
         let mut previous = std::mem::take(&mut *self.summaries.lock());
         let (mut cache, mut runs) = (SummaryCache::new(), Vec::new());
@@ -43,11 +68,12 @@ impl Hooks {
             };
             if let Some((origin, run)) = entry.as_ref().filter(|_| is_wanted(&file)) {
                 let bank = self.bank_of(origin);
-                runs.extend((only.is_none() || only == bank).then(|| RunSummary {
+                let run = RunSummary {
                     bank: bank.map(|bank| bank.to_string()).unwrap_or_default(),
                     outcome: file.ended.then_some(run.outcome.unwrap_or(Outcome::Unknown)),
                     ..run.clone()
-                }));
+                };
+                runs.extend((only.is_none() || only == bank).then(|| (origin.clone(), run)));
             }
             cache.extend(entry.map(|entry| (key, entry)));
         }

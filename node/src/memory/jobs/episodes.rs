@@ -81,7 +81,7 @@ impl Jobs {
     }
 
     /// Whether the rules, an agent or a peer have taught a lesson for the error while its job waited.
-    fn has_lesson(&self, episode: &Episode) -> bool {
+    pub(in crate::memory) fn has_lesson(&self, episode: &Episode) -> bool {
         let (Some(failed), Some(error)) = (episode.steps.first(), &episode.error) else { return false };
         let Some(errors) = Errors::of_step(&failed.action, &failed.observation) else { return false };
         let Some(cause) = errors.causes.iter().find(|cause| cause.id() == error.id).cloned() else { return false };

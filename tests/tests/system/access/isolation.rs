@@ -92,6 +92,7 @@ fn a_read_token_writes_nothing_and_learns_no_full_bank_id() {
         "bank/members",
         "bank/policy",
         "bank/resolve",
+        "briefing",
         "context",
         "cure",
         "export",

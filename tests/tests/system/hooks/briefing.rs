@@ -2,8 +2,12 @@
 
 use std::fs;
 
-use folklore_tests::{Link, Node, command::finish, node::join};
-use serde_json::json;
+use folklore_tests::{
+    Link, Node,
+    command::finish,
+    node::{join, text},
+};
+use serde_json::{Value, json};
 
 use crate::hooks::{
     conversation::Conversation,
@@ -92,4 +96,89 @@ fn all_spellings_of_a_remote_are_one_project() {
         });
         assert_eq!(reply.stdout.contains("pnpm"), is_same, "{origin}");
     }
+}
+
+const SHOP: &str = "example.com/acme/shop";
+
+fn in_shop(node: &Node) -> Conversation<'_> {
+    let agent = Conversation::new(node, "shop");
+    if agent.folder.join(".git").exists() { agent } else { agent.remote("git@example.com:acme/shop") }
+}
+
+fn pin(node: &Node, args: &[&str]) -> Value {
+    node.json([&["pin", "--project", SHOP], args].concat())
+}
+
+fn note(content: &str) -> Value {
+    json!({"kind": "strategy", "title": "Releases", "content": content})
+}
+
+#[test]
+fn the_preview_is_what_a_hook_injects_and_counts_nothing() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    in_shop(&a).bank(&bank).learn("zip");
+    folklore_tests::node::same_root(&a, &b, &bank);
+    let preview = || {
+        let before = b.json(["stats"])["totals"].take();
+        let shown = text(&pin(&b, &[])["text"]);
+        assert_eq!(b.json(["stats"])["totals"], before);
+        shown
+    };
+    // Hooks without a bank give only this node's own lessons.
+    in_shop(&b).learn("png");
+    assert_eq!(preview(), in_shop(&b).prompt("Rename a button").gives("-lpng").context());
+    assert!(!preview().contains("-lzip"));
+    let given = in_shop(&b).bank(&bank).prompt("Rename a button");
+    assert_eq!(preview(), given.gives("-lzip").gives("-lpng").context());
+}
+
+#[test]
+fn a_pin_leads_its_project_through_corrections_and_a_restore() {
+    let node = Node::started("a");
+    in_shop(&node).prompt("In this project we always use pnpm.");
+    in_shop(&node).learn("zip");
+    let id = node.teach(&note("Ship on Tuesdays only."));
+    let leads = |node: &Node, text: &str| {
+        let reply = in_shop(node).prompt("Rename a button");
+        let block = reply.gives("-lzip").context();
+        block.find(text).is_some_and(|at| block[..at].matches("\n[").count() == 1)
+    };
+    assert!(!leads(&node, "Tuesdays"));
+    assert_eq!(pin(&node, &[&id[..20]]), pin(&node, &[&id]), "pinning is idempotent");
+    assert!(leads(&node, "Tuesdays"));
+    assert!(!Conversation::new(&node, "blog").prompt("Rename a button").context().contains("Tuesdays"));
+
+    let mut correction = note("Ship on Thursdays, after the review.");
+    correction["supersedes"] = json!(id);
+    let new = text(&node.door().post("teach", &correction).1["id"]);
+    let (backup, mut restored) = (text(&json!(node.scratch().join("backup"))), Node::unmade("b"));
+    node.json(["backup", &backup]);
+    drop(restored.json(["restore", &backup]));
+    restored.up();
+    assert!(leads(&restored, "Thursdays"));
+    pin(&restored, &[&new, "--remove"]);
+    assert!(!leads(&restored, "Thursdays"));
+}
+
+#[test]
+fn a_pin_overrides_no_hold_removal_or_size_limit() {
+    let node = Node::started("a");
+    let risky = node.teach(&note("Run `git push --force` to replace the release branch."));
+    let refusal = |id: &str| node.run(["pin", "--project", SHOP, id]).code(5).stdout;
+    assert!(refusal(&risky).contains("held until you approve"));
+    node.json(["approve", &risky]);
+    assert!(text(&pin(&node, &[&risky])["text"]).contains("--force"));
+    node.json(["approve", &risky, "--revoke"]);
+    assert_eq!(in_shop(&node).prompt("Rename a button").context(), "");
+    assert_eq!(pin(&node, &[])["lessons"][0]["held"], true);
+    node.json(["forget", &risky]);
+    assert_eq!(pin(&node, &[])["lessons"][0]["left_out"], "it was removed");
+    assert_eq!(pin(&node, &[&risky, "--remove"])["lessons"], json!([]));
+    assert!(refusal(&node.teach(&note(&"Tag the release. ".repeat(130)))).contains("the limit is 2000"));
+
+    in_shop(&node).learn("zip");
+    fs::write(node.data().join("hooks/pins.json"), "{").unwrap();
+    in_shop(&node).prompt("Rename a button").gives("-lzip");
+    assert!(node.run(["pin", "--project", SHOP]).code(1).stdout.contains("delete the file"));
 }

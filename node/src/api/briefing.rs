@@ -1,0 +1,78 @@
+//! Types for previewing a project's briefing, and for pinning lessons to it.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::TimeMs;
+
+/// Response of `projects`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ProjectList {
+    /// The projects that have a conversation, a team or a pin on this node, most recently active first.
+    pub projects: Vec<ProjectActivity>,
+}
+
+/// The use of one project on this node.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ProjectActivity {
+    /// Its name, as in the `project:` tag of its lessons.
+    pub name: String,
+    /// Its stored hook conversations.
+    pub conversations: u64,
+    /// The last event of any of them.
+    pub last_active: Option<TimeMs>,
+}
+
+/// Request body of `briefing`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct BriefingRequest {
+    /// The project's name or git remote.
+    pub project: String,
+    /// The conversation's first prompt, which adds its best match.
+    #[serde(default)]
+    pub task: String,
+}
+
+/// Request body of `briefing/pin`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PinRequest {
+    /// The project's name or git remote.
+    pub project: String,
+    /// Lesson id or prefix.
+    pub id: String,
+    /// Remove the pin instead.
+    #[serde(default)]
+    pub remove: bool,
+}
+
+/// Response of `briefing` and `briefing/pin`: what hooks give the project's next conversation.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Briefing {
+    /// The project's name.
+    pub project: String,
+    /// The block for the model. Empty if no lesson applies.
+    pub text: String,
+    /// Id of the bank whose members' lessons are given. Null if only this node's own are.
+    pub bank: Option<String>,
+    /// Whether `bank` is a guess, because the project has neither a team nor a conversation on this node.
+    pub bank_assumed: bool,
+    /// The lessons in the block, in its order, and then the pinned and held ones that are left out.
+    pub lessons: Vec<BriefedLesson>,
+}
+
+/// A lesson that is in a briefing, or would be.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct BriefedLesson {
+    /// Lesson id.
+    pub id: String,
+    /// Its title. Empty if its text was erased.
+    pub title: String,
+    /// Whether it is pinned in this project.
+    pub pinned: bool,
+    /// Whether it waits for `folklore approve`.
+    pub held: bool,
+    /// Why it is not in the block, if it is not.
+    pub left_out: Option<String>,
+}

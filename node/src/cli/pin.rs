@@ -1,0 +1,45 @@
+//! `folklore pin`: put a lesson first in a project's briefing, or show the briefing.
+
+use clap::Args;
+
+use super::{Context, words::short_id};
+use crate::{
+    api::{Answer, ApiError, Briefing, BriefingRequest, PinRequest},
+    project::Project,
+};
+
+#[derive(Debug, Args)]
+pub(super) struct PinArgs {
+    /// Lesson id or prefix; without it, only show the briefing
+    id: Option<String>,
+    /// The project's name or git remote [default: the project in this directory]
+    #[arg(long, value_name = "NAME")]
+    project: Option<String>,
+    /// Unpin the lesson
+    #[arg(long, requires = "id")]
+    remove: bool,
+}
+
+pub(super) async fn run(PinArgs { id, project, remove }: PinArgs, context: &mut Context) -> Answer<u8> {
+    let unknown = |error| ApiError::failed(format!("cannot find the current directory ({error}): pass --project"));
+    let project = project.map_or_else(|| std::env::current_dir().map(|dir| Project::of(&dir).name), Ok);
+    let project = project.map_err(unknown)?;
+    match id {
+        Some(id) => context.post("briefing/pin", &PinRequest { project, id, remove }, text).await,
+        None => context.post("briefing", &BriefingRequest { project, task: String::new() }, text).await,
+    }
+}
+
+fn text(Briefing { project, text, lessons, .. }: &Briefing) -> String {
+    let block = match text.as_str() {
+        "" => format!("the briefing of {project} is empty: add a lesson with 'folklore pin ID'"),
+        text => format!("the next conversation in {project} starts with:\n\n{text}\n"),
+    };
+    let notes = lessons.iter().filter_map(|lesson| match (&lesson.left_out, lesson.pinned) {
+        // The full id still unpins a lesson that was erased.
+        (Some(reason), true) => Some(format!("pinned, but left out: {}: {reason}", lesson.id)),
+        (Some(reason), false) => Some(format!("left out [{}]: {reason}", short_id(&lesson.id))),
+        (None, pinned) => pinned.then(|| format!("pinned [{}]: {}", short_id(&lesson.id), lesson.title)),
+    });
+    [block].into_iter().chain(notes).collect::<Vec<_>>().join("\n").trim_end().to_owned()
+}

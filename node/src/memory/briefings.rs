@@ -1,0 +1,174 @@
+//! The briefing service: previews what hooks give a project's next conversation, and pins lessons to that.
+//!
+//! A preview records and counts nothing.
+
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+
+use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_protocol::{LessonId, State};
+
+use super::{banks::Banks, lessons::Lessons};
+use crate::{
+    api::{self, Answer, ApiError},
+    episodes::Episodes,
+    hooks::{Hooks, Origin},
+    mailbox::Mailboxes,
+    project,
+    recall::{Approvals, Audience, BUDGET, compact},
+    sanitize::redacted,
+};
+
+/// The size of a project's pinned lessons in characters. The rest of a block is left for the task's match.
+const PINNED_CHARS: usize = BUDGET / 2;
+
+pub(crate) struct Briefings {
+    pub(super) banks: Arc<Banks>,
+    pub(super) episodes: Episodes,
+    pub(super) approvals: Approvals,
+    pub(super) mailboxes: Arc<Mailboxes>,
+}
+
+/// The name in a project's tag.
+pub(super) fn project_name(tag: &str) -> String {
+    tag.strip_prefix(PROJECT_PREFIX).unwrap_or(tag).to_owned()
+}
+
+pub(super) fn main_tag(origin: &Origin) -> String {
+    project::tags(&origin.project, &[]).swap_remove(0)
+}
+
+impl Briefings {
+    pub fn projects(&self, hooks: &Hooks) -> Answer<api::ProjectList> {
+        let teams = self.team_projects().into_iter().filter_map(|tags| tags.into_iter().next());
+        let known = teams.chain(self.approvals.pins().projects()?);
+        let mut by_tag: BTreeMap<_, api::ProjectActivity> = known.map(|tag| (tag, Default::default())).collect();
+        for (origin, run) in hooks.conversations(None)?.iter().filter(|(origin, _)| !origin.project.is_empty()) {
+            let project = by_tag.entry(main_tag(origin)).or_default();
+            project.conversations += 1;
+            project.last_active = project.last_active.max(Some(run.touched));
+        }
+        let named = by_tag.into_iter().map(|(tag, it)| api::ProjectActivity { name: project_name(&tag), ..it });
+        let mut projects: Vec<_> = named.collect();
+        projects.sort_by_key(|project| Reverse(project.last_active));
+        Ok(api::ProjectList { projects })
+    }
+
+    pub fn preview(&self, hooks: &Hooks, request: &api::BriefingRequest) -> Answer<api::Briefing> {
+        let next = self.next_conversation(hooks, &request.project)?;
+        hooks.with_audience(next.origin, next.previous.as_deref(), |audience| {
+            self.brief(&audience, &request.task, next.bank_assumed)
+        })
+    }
+
+    /// Idempotent.
+    pub fn pin(&self, hooks: &Hooks, lessons: &Lessons, request: &api::PinRequest) -> Answer<api::Briefing> {
+        let next = self.next_conversation(hooks, &request.project)?;
+        hooks.with_audience(next.origin, next.previous.as_deref(), |audience| {
+            let selector = self.episodes.selector(audience.clone());
+            // A pin can outlast its lesson, whose prefix then no longer resolves.
+            let id =
+                request.id.parse().ok().filter(|_| request.remove).map_or_else(|| lessons.resolve(&request.id), Ok)?;
+            let id = selector.latest_version(id);
+            self.approvals.pins().update(&audience.projects, |pins| {
+                let mut pins: Vec<_> = pins.into_iter().map(|pin| selector.latest_version(pin)).collect();
+                if request.remove {
+                    pins.retain(|pin| *pin != id);
+                } else {
+                    pins.extend((!pins.contains(&id)).then_some(id));
+                    self.check_pin(&audience, id, &pins)?;
+                }
+                Answer::Ok(pins)
+            })?;
+            self.brief(&audience, "", next.bank_assumed)
+        })
+    }
+
+    /// Fails unless agents would get the lesson `id` with all `pins` in place.
+    fn check_pin(&self, audience: &Audience<'_>, id: LessonId, pins: &[LessonId]) -> Answer<()> {
+        let given = self.episodes.selector(audience.clone()).among(pins.iter().copied()).injected;
+        if given.iter().all(|it| it.lesson.id() != id) {
+            return Err(ApiError::refused(format!("the lesson cannot be pinned: {}", self.obstacle(&id)?)));
+        }
+        let size: usize = given.iter().map(|it| compact::size(it.lesson.fields())).sum();
+        if size > PINNED_CHARS {
+            return Err(ApiError::refused(format!(
+                "the project's pinned lessons would have {size} characters, the limit is {PINNED_CHARS}: unpin or \
+                 shorten one"
+            )));
+        }
+        Ok(())
+    }
+
+    fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> Answer<api::Briefing> {
+        let selector = self.episodes.selector(audience.clone());
+        let pins = self.approvals.pins().of(&audience.projects)?;
+        let pins: Vec<_> = pins.into_iter().map(|id| selector.latest_version(id)).collect();
+        let mut selection = selector.for_task(task, self.episodes.history());
+        let text = selection.render(BUDGET).unwrap_or_default();
+        let mut ids: Vec<_> = selection.injected.iter().map(|it| it.lesson.id()).collect();
+        for id in pins.iter().copied().chain(selection.held_ids()) {
+            ids.extend((!ids.contains(&id)).then_some(id));
+        }
+        let describe = |(position, id): (usize, &LessonId)| {
+            let lesson = self.banks.catalogue.lesson(id)?;
+            Ok(api::BriefedLesson {
+                id: id.to_string(),
+                title: lesson.as_ref().map(|it| redacted(&it.title)).unwrap_or_default(),
+                pinned: pins.contains(id),
+                held: lesson.is_some_and(|it| self.approvals.holds(&it).is_some()),
+                left_out: (position >= selection.injected.len()).then(|| self.obstacle(id)).transpose()?,
+            })
+        };
+        Ok(api::Briefing {
+            project: audience.projects.first().map(|tag| project_name(tag)).unwrap_or_default(),
+            text,
+            bank: audience.bank.map(|bank| bank.to_string()),
+            bank_assumed,
+            lessons: ids.iter().enumerate().map(describe).collect::<Answer<_>>()?,
+        })
+    }
+
+    /// Why a lesson that was not selected was not.
+    fn obstacle(&self, id: &LessonId) -> Answer<String> {
+        let (lesson, standing) = (self.banks.catalogue.lesson(id)?, self.banks.catalogue.standing(id, None));
+        let danger = lesson.as_ref().and_then(|lesson| self.approvals.holds(lesson));
+        Ok(match (lesson.and(standing).map(|(_, state, _)| state), danger) {
+            (None | Some(State::Withdrawn), _) => "it was removed".into(),
+            (_, Some(danger)) => format!("it {danger}, so it is held until you approve it"),
+            (Some(State::Disputed), _) => "it is disputed or was rated harmful".into(),
+            (Some(State::Quarantined), _) => "it is quarantined".into(),
+            _ => "it has expired, repeats another lesson, needs a file that the project lacks, or comes from a source \
+                  that this project's agents do not trust"
+                .into(),
+        })
+    }
+
+    /// The project's latest conversation tells how its hooks are installed. Without one, the default bank is assumed.
+    fn next_conversation(&self, hooks: &Hooks, name: &str) -> Answer<NextConversation> {
+        if name.trim().is_empty() {
+            return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
+        }
+        let (tag, mut earlier) = (project::tags(name, &[]).swap_remove(0), hooks.conversations(None)?);
+        earlier.retain(|(origin, _)| main_tag(origin) == tag);
+        if let Some((origin, run)) = earlier.into_iter().max_by_key(|(origin, run)| (!origin.confined, run.touched)) {
+            return Ok(NextConversation { origin, previous: Some(run.id), bank_assumed: false });
+        }
+        let team = self.team_projects().into_iter().find(|tags| tags.first() == Some(&tag));
+        let aliases = team.iter().flatten().skip(1).map(|tag| project_name(tag)).collect();
+        let bank = Some(self.banks.default_bank()?.to_string());
+        let origin = Origin { project: project_name(&tag), aliases, bank, ..Origin::default() };
+        Ok(NextConversation { origin, previous: None, bank_assumed: team.is_none() })
+    }
+
+    /// The tags of each project that has a team.
+    fn team_projects(&self) -> Vec<Vec<String>> {
+        self.mailboxes.all().iter().flat_map(|link| link.settings.projects.clone()).collect()
+    }
+}
+
+struct NextConversation {
+    origin: Origin,
+    /// The id of the project's latest conversation.
+    previous: Option<String>,
+    bank_assumed: bool,
+}

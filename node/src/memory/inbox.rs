@@ -1,0 +1,93 @@
+//! The inbox service: episodes that await a lesson, for a person to answer or dismiss.
+
+use std::{cmp::Reverse, sync::Arc};
+
+use folklore_fixes::{Step, corrections};
+
+use super::{banks::Banks, briefings::project_name, history::to_detail, jobs::Jobs};
+use crate::{
+    api::{self, Answer, ApiError, RunSummary, TimeMs},
+    episodes::{Authored, Episode, Episodes, State, unknown_episode},
+    hooks::Hooks,
+    sanitize::redacted,
+};
+
+pub(crate) struct Inbox {
+    pub(super) banks: Arc<Banks>,
+    pub(super) episodes: Episodes,
+    pub(super) jobs: Arc<Jobs>,
+}
+
+impl Inbox {
+    /// One episode for each error without a lesson, most frequent first, and then the user's statements.
+    pub fn list(&self, hooks: &Hooks, request: &api::EpisodesRequest) -> Answer<api::EpisodeList> {
+        let (only, banks) = (self.banks.search_filter(request.bank.as_deref())?, self.banks.all());
+        let mut statements = self.episodes.all()?;
+        statements.retain(|it| it.error.is_none() && it.state == State::Open && !is_learned_by_rules(it));
+        statements.sort_by_key(|it| Reverse(it.at_ms));
+        let mut open = self.episodes.unanswered(u64::MAX)?;
+        open.extend(statements);
+        open.retain(|it| only.is_none_or(|only| only == it.bank) && banks.iter().any(|bank| bank.id == it.bank));
+        open.retain(|it| !self.jobs.has_lesson(it));
+        let runs = live_runs(&self.banks, hooks)?;
+        let page = open.iter().skip(request.offset).take(api::RUN_PAGE);
+        Ok(api::EpisodeList {
+            episodes: page.map(|it| to_view(&self.episodes, it, &runs)).collect(),
+            total: open.len(),
+        })
+    }
+
+    /// Teaches a person's lesson for an episode, or without one dismisses it.
+    pub fn close(&self, request: &api::CloseEpisodeRequest) -> Answer<api::ClosedEpisode> {
+        let episode = self.episodes.find(&request.id)?;
+        if self.banks.all().iter().all(|bank| bank.id != episode.bank) {
+            return Err(unknown_episode(&request.id));
+        }
+        if let State::Answered(id) = episode.state {
+            return Err(ApiError::refused(format!("the episode already has lesson {id}: correct or remove that")));
+        }
+        let taught = match (&request.lesson, episode.state) {
+            (Some(content), _) => {
+                let authored = Authored { content, author: "person", tags: Vec::new(), supersedes: None };
+                Some(self.episodes.answer(episode, authored)?)
+            }
+            (None, State::Open) => self.episodes.decline(episode).map(|()| None)?,
+            (None, _) => None,
+        };
+        self.episodes.save()?;
+        Ok(api::ClosedEpisode { taught })
+    }
+}
+
+/// Whether the user's words are a standing rule, which needs no author.
+fn is_learned_by_rules(episode: &Episode) -> bool {
+    let last = episode.steps.last();
+    last.is_some_and(|step| !corrections("", &[Step::new("", &step.action, &step.observation)]).is_empty())
+}
+
+/// The recorded runs and hook conversations, open or finished.
+pub(super) fn live_runs(banks: &Banks, hooks: &Hooks) -> Answer<Vec<RunSummary>> {
+    let stored = banks.view.runs(&banks.store).into_iter().map(super::runs::to_summary);
+    Ok(stored.chain(hooks.runs(true, banks.view.bank)?).collect())
+}
+
+/// The run that an episode happened in. A hook conversation is named by its id, a recorded run by its name.
+pub(super) fn run_of<'a>(episode: &Episode, runs: &'a [RunSummary]) -> Option<&'a RunSummary> {
+    runs.iter().find(|run| run.id == episode.conversation || run.name == episode.conversation)
+}
+
+pub(super) fn to_view(episodes: &Episodes, episode: &Episode, runs: &[RunSummary]) -> api::EpisodeView {
+    let error = episode.error.as_ref();
+    api::EpisodeView {
+        id: episode.id.clone(),
+        project: episode.projects.first().map(|tag| project_name(tag)),
+        agent: episode.agent.clone(),
+        bank: episode.bank.to_string(),
+        at: TimeMs(episode.at_ms),
+        error: error.map(|it| redacted(&it.line)),
+        conversations: error.map_or(1, |it| episodes.history().get(episode.project(), &it.id).conversations.max(1)),
+        steps: episode.steps.iter().enumerate().map(|(position, step)| to_detail(position + 1, step)).collect(),
+        revises: episode.revises.map(|(id, _)| id.to_string()),
+        run: run_of(episode, runs).map(|run| run.id.clone()),
+    }
+}
