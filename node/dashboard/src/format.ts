@@ -1,3 +1,5 @@
+import type { Author, Lesson } from "./api/types";
+
 export function number(value: number): string {
   return value.toLocaleString("en");
 }
@@ -24,4 +26,17 @@ export function shortNode(id: string): string {
 
 export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
+}
+
+export function authorName({ name, node, own }: Author): string {
+  return own ? "you" : (name ?? shortNode(node));
+}
+
+/** Drops the host from the name of a git remote. */
+export function shortProject(name: string): string {
+  return name.replace(/^[^/]+\.[^/]+\/(?=.)/, "");
+}
+
+export function projectOf({ tags }: Lesson): string | null {
+  return tags.find((tag) => tag.startsWith("project:"))?.slice("project:".length) ?? null;
 }

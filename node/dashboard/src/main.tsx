@@ -6,6 +6,7 @@ import "./styles/base.css";
 import "./styles/shell.css";
 import "./styles/components.css";
 import "./styles/charts.css";
+import "./styles/lessons.css";
 
 followTheme();
 void redeemLink();

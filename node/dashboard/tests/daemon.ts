@@ -63,13 +63,14 @@ export class Daemon {
     return run;
   }
 
-  /** Sends the hook events of one turn of a coding agent. */
-  async converse(text: string, steps: Step[], fields: object = {}): Promise<void> {
+  /** Sends the hook events of one turn of a coding agent, and returns its briefing. */
+  async converse(text: string, steps: Step[], fields: object = {}): Promise<string | undefined> {
     const origin = { agent: "codex", session: randomUUID(), project: randomUUID(), bank: "home", ...fields };
     const tools = steps.map(([action, observation]) => ({ type: "tool", action, observation }));
-    for (const kind of [{ type: "prompt", text }, ...tools, { type: "turn-end" }]) {
-      await this.post("hook", { id: randomUUID(), origin, kind });
-    }
+    const send = (kind: object) => this.post<{ context?: string }>("hook", { id: randomUUID(), origin, kind });
+    const { context } = await send({ type: "prompt", text });
+    for (const kind of [...tools, { type: "turn-end" }]) await send(kind);
+    return context;
   }
 
   /** Restarts the daemon with this `folklore.toml`. */

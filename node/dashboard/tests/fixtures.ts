@@ -15,6 +15,15 @@ export const RECOVERY: Step[] = [
 ];
 export const DANGEROUS = "Run `git push --force` to replace the remote branch.";
 
+/** Steps that get past an error by a change from which the rules learn nothing. */
+export function gotPast(error: string): Step[] {
+  return [
+    ["shopctl publish", `<returncode>1</returncode>\n${error}`],
+    ["sed -i s/a/b/ main.go", ""],
+    ["shopctl publish", "published"],
+  ];
+}
+
 interface Fixtures {
   /** Frees resources at the end of the test. */
   defer: (cleanup: () => unknown) => void;
@@ -74,6 +83,10 @@ export const open = (page: Page, name: string) => page.getByRole("navigation").g
 export async function search(page: Page, text: string): Promise<void> {
   await page.getByLabel("Task or error").fill(text);
   await button(page, "Search").click();
+}
+
+export async function select(page: Page, ...titles: string[]): Promise<void> {
+  for (const title of titles) await page.getByRole("checkbox", { name: `Select ${title}` }).check();
 }
 
 /** Fills in and submits the open dialog. */

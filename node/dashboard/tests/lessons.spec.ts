@@ -1,12 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
-import { button, card, DANGEROUS, heading, LINK_ERROR, open, RECOVERY, search, submit, test } from "./fixtures";
+import { button, card, DANGEROUS, heading, LINK_ERROR, open, RECOVERY, search, select, submit, test } from "./fixtures";
 
 test("lessons are listed newest first, paged, filtered and searched with reasons", async ({ ui, daemon }) => {
   for (let n = 1; n <= 26; n++) await daemon.teach(`Service pump ${n}`, `Pump ${n} takes seal ${n * 7}.`);
   await open(ui, "Lessons");
-  const links = card(ui, "Newest lessons").getByRole("link");
+  const links = card(ui, "Lessons").getByRole("link");
   await expect(links.first()).toHaveText("Service pump 26");
   await button(ui, "Next").click();
   await links.getByText("Service pump 1", { exact: true }).click();
@@ -15,7 +15,7 @@ test("lessons are listed newest first, paged, filtered and searched with reasons
   await button(ui, "Previous").click();
   await expect(links).toHaveCount(25);
   await ui.getByLabel("Filter by kind").selectOption("procedure");
-  await expect(links).toHaveCount(0);
+  await expect(links).toHaveText(["Clear the filters"]);
   const task = "Refund an order that was paid with a gift card";
   await daemon.teach("Refund to the gift card", "Return the amount to the same card.", { kind: "procedure", task });
   await expect(links).toHaveText(["Refund to the gift card"]);
@@ -29,9 +29,9 @@ test("lessons are listed newest first, paged, filtered and searched with reasons
 test("a lesson is rated, corrected and withdrawn, and its history shows it", async ({ ui, daemon }) => {
   await daemon.converse("Build the calculator", RECOVERY);
   await open(ui, "Lessons");
-  await card(ui, "Newest lessons").getByRole("link").click();
+  await card(ui, "Lessons").getByRole("link").click();
   const history = card(ui, "Evidence and history");
-  await expect(history).toContainText(/taught.*this node.*codex/);
+  await expect(history).toContainText(/taught.*you.*codex/);
   for (const verdict of ["hurt", "helped"]) {
     await button(ui, `It ${verdict}`).click();
     await expect(history).toContainText(verdict);
@@ -47,8 +47,8 @@ test("a lesson is rated, corrected and withdrawn, and its history shows it", asy
   await ui.goBack();
   await expect(card(ui, "Reputation")).toContainText("withdrawn");
   await history.getByRole("link", { name: "Replaced by a correction" }).click();
-  await button(ui, "Withdraw").click();
-  await submit(ui, "Withdraw", { Reason: "The build file does this now" });
+  await button(ui, "Remove").click();
+  await submit(ui, "Remove", { Reason: "The build file does this now" });
   await expect(history).toContainText("The build file does this now");
   expect(await daemon.post("list", {})).toMatchObject({ total: 0 });
 });
@@ -81,4 +81,79 @@ test("the review queue is worked through", async ({ ui, daemon, startDaemon }) =
   expect(await daemon.post("context", { candidates: Object.values(ids), other_banks: "own" })).toMatchObject({
     lessons: [ids.Approve, ids.Endorse],
   });
+});
+
+test("lessons show people, projects and use, and are filtered, sorted and removed together", async ({
+  ui,
+  daemon,
+  startDaemon,
+}) => {
+  const lab = await startDaemon();
+  daemon.invite(lab, "lab");
+  await daemon.converse("Build the calculator", RECOVERY, { project: "example.com/acme/shop" });
+  await daemon.converse("Ship the release", RECOVERY, { project: "example.com/acme/shop" });
+  await daemon.teach("Cache the wheels", "Keep the pip cache between builds.", { tags: ["project:blog"] });
+  await lab.teach("Sleep in tests", "Wait ten seconds for the server.", { tags: ["project:blog"] });
+  await lab.teach("Guess the schema", "Assume that every column is text.");
+  await open(ui, "Lessons");
+  const rows = card(ui, "Lessons").locator("tbody tr");
+  const choose = (name: string, label: string) => ui.getByRole("combobox", { name }).selectOption({ label });
+  await expect(rows).toContainText([
+    "Guess",
+    /Sleep.*bloglabjust nowunused/,
+    "Cache",
+    /acme\/shopyou.*given 1, helped 1/,
+  ]);
+  await choose("Sort by", "Most given");
+  await expect(rows.first()).toContainText("-lm");
+  await select(ui, "Cache the wheels");
+  await choose("Author", "lab");
+  await expect(rows).toContainText(["Guess", "Sleep"]);
+  await expect(ui.getByRole("group", { name: "Selected lessons" })).toBeHidden();
+  await choose("Project", "No project");
+  await choose("Taught", "Today");
+  await expect(rows).toHaveText([/Guess/]);
+  await ui.reload();
+  await expect(rows).toHaveText([/Guess/]);
+  await ui.getByLabel("Contains").fill("violin");
+  await ui.keyboard.press("Enter");
+  await ui.getByRole("link", { name: "Clear the filters" }).click();
+  await expect(ui.getByLabel("Contains")).toBeEmpty();
+
+  await choose("Project", "blog");
+  await expect(rows).toHaveCount(2);
+  await select(ui, "Cache the wheels");
+  await button(ui, "Select all 2").click();
+  await expect(ui.getByRole("checkbox", { name: "Select this page" })).toBeChecked();
+  await button(ui, "Endorse").click();
+  await submit(ui, "Endorse");
+  await expect(rows).toContainText(["trusted", "trusted"]);
+  await select(ui, "this page");
+  await button(ui, "Remove").click();
+  await submit(ui, "Remove");
+  await expect(ui.getByRole("status")).toHaveText("2 lessons removed for all members.");
+  expect(await daemon.post("list", {})).toMatchObject({ total: 2 });
+});
+
+test("a held lesson looks trusted nowhere until it is approved", async ({ ui, daemon }) => {
+  await daemon.converse("Build the calculator", RECOVERY.slice(0, 1));
+  const id = await daemon.teach("Overwrite the branch", DANGEROUS, { kind: "pitfall", applies_when: LINK_ERROR });
+  await daemon.post("endorse", { id });
+  const looksHeld = async (name: string) => {
+    await expect(card(ui, name).locator(".badge.warn")).toHaveText("held");
+    await expect(ui.locator(".badge.good", { hasText: "trusted" })).toHaveCount(0);
+  };
+  await looksHeld("Top errors with a known fix");
+  await open(ui, "Lessons");
+  await ui.getByRole("combobox", { name: "State" }).selectOption("trusted");
+  await expect(card(ui, "Lessons")).toContainText("No lesson matches");
+  await ui.getByRole("combobox", { name: "State" }).selectOption("held");
+  await looksHeld("Lessons");
+  await search(ui, LINK_ERROR);
+  await looksHeld("Matches");
+  await card(ui, "Matches").getByRole("link").click();
+  await looksHeld("Reputation");
+  await button(ui, "Approve").click();
+  await submit(ui, "Approve");
+  await expect(card(ui, "Reputation").locator(".badge")).toHaveText("trusted");
 });

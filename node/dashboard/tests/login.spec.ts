@@ -51,7 +51,7 @@ test("a session has the rights of the token that asked for it", async ({ page, d
   await daemon.converse("Build the calculator", RECOVERY, { bank: "team" });
   await page.goto(daemon.linkForToken("viewer", "--scope", "read", "--bank", "team"));
   await open(page, "Lessons");
-  await expect(card(page, "Newest lessons").getByRole("link")).toHaveCount(1);
+  await expect(card(page, "Lessons").getByRole("link")).toHaveCount(1);
   await search(page, "undefined reference to `sqrt'");
   await card(page, "Matches").getByRole("link").click();
   await expect(card(page, "Advice")).toContainText("-lm");

@@ -1,7 +1,9 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
 import { expect } from "@playwright/test";
-import { button, card, open, test } from "./fixtures";
+import { button, card, open, RECOVERY, test } from "./fixtures";
 
-test("each bank shows its members and their lag, and an outage appears and clears", async ({
+test("each bank shows its members by name, and one that is offline is no fault", async ({
   ui,
   daemon,
   startDaemon,
@@ -13,15 +15,42 @@ test("each bank shows its members and their lag, and an outage appears and clear
   await open(ui, "Network");
   const [home, field] = [card(ui, "Bank home"), card(ui, "Bank field")];
   const row = field.getByRole("row", { name: "depot" });
-  await expect(row).toContainText(/in sync\d+ smember/);
+  await expect(row).toContainText(/in sync\d+ s agomember/);
   await expect(home.getByRole("img", { name: "1 of 1 peer connected" })).toContainText("lab");
   await button(ui, "Sync now").click();
   await expect(ui.getByRole("status")).toHaveText("In sync with 2 peers.");
 
   await depot.stop();
   await expect(row).toContainText("offline");
-  await expect(field).toContainText("cut off");
+  await expect(field).toContainText("No other member is connected now");
+  await expect(field.locator(".bad, .warn")).toHaveCount(0);
   await expect(home.getByRole("row", { name: "lab" })).toContainText("in sync");
   await depot.start();
   await expect(row).toContainText("in sync");
+});
+
+test("a team that syncs through git shows its members and its project's briefing", async ({
+  ui,
+  daemon,
+  startDaemon,
+}) => {
+  const laptop = await startDaemon();
+  const [checkout, remote] = [join(daemon.home, "checkout"), join(daemon.home, "remote.git")];
+  execFileSync("git", ["init", "-q", checkout]);
+  execFileSync("git", ["init", "-q", "--bare", remote]);
+  execFileSync("git", ["-C", checkout, "remote", "add", "origin", remote]);
+  const team = { checkout, projects: ["shop"], environment: { PATH: process.env.PATH } };
+  const { bank } = await daemon.post<{ bank: string }>("team/init", { ...team, bank: "shop", name: "desk" });
+  await laptop.post("team/join", { ...team, bank, name: "laptop" });
+  await laptop.converse("Build the calculator", RECOVERY, { project: "shop" });
+  await laptop.post("team/sync", {});
+  await laptop.stop();
+  await daemon.post("team/sync", {});
+  await open(ui, "Network");
+  await expect(ui.getByRole("row", { name: "laptop" })).toContainText("through git");
+  await expect(ui.locator("main :is(.bad, .warn)")).toHaveCount(0);
+  await open(ui, "Briefings");
+  const shown = card(ui, "As the agent gets it").locator("pre");
+  await expect(shown).toContainText("-lm");
+  expect(await shown.textContent()).toBe(await daemon.converse("Rename a button", [], { project: "shop" }));
 });

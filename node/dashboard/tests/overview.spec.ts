@@ -6,6 +6,7 @@ test("empty views say what to do next", async ({ ui }) => {
   const hints = {
     Overview: "install",
     Lessons: "bank join",
+    Briefings: "install",
     Review: "bank policy",
     Agents: "begin",
     Network: "bank invite",
@@ -47,4 +48,15 @@ test("a fix that is taught for an error reaches the next agent", async ({ ui, da
   await open(ui, "Overview");
   await expect(card(ui, "Top errors with a known fix").getByRole("link")).toHaveText("Link the maths library");
   expect((await daemon.post<{ text: string }>("context", { query: LINK_ERROR, error: true })).text).toContain("-lm");
+});
+
+test("a repeated error offers its cure as text to copy", async ({ ui, daemon, context }) => {
+  await context.grantPermissions(["clipboard-read", "clipboard-write"]);
+  for (const task of ["Build the calculator", "Ship the release"]) await daemon.converse(task, RECOVERY);
+  await button(card(ui, "Top errors with a known fix"), "Cure").click();
+  await expect(ui.getByRole("group", { name: "A task for an agent" })).toContainText(/undefined reference.*-lm/s);
+  const line = ui.getByRole("group", { name: "AGENTS.md" });
+  await button(line, "Copy").click();
+  await expect(line).toContainText("Copied");
+  expect(await ui.evaluate(() => navigator.clipboard.readText())).toMatch(/^- .*-lm/);
 });

@@ -1,6 +1,19 @@
 import { expect, type Locator } from "@playwright/test";
 import type { Daemon } from "./daemon";
-import { button, card, DANGEROUS, expectAccessible, heading, open, rejecting, SCREENS, search, test } from "./fixtures";
+import {
+  button,
+  card,
+  DANGEROUS,
+  expectAccessible,
+  gotPast,
+  heading,
+  open,
+  rejecting,
+  SCREENS,
+  search,
+  select,
+  test,
+} from "./fixtures";
 
 /** Text that would create an element if a field were treated as HTML. */
 const markup = (field: string) => `"><img class=planted src=x onerror=alert('${field}')>`;
@@ -21,7 +34,11 @@ async function plant(daemon: Daemon, peer: Daemon, model: string): Promise<void>
   const run = await daemon.record(markup("goal"), [], fields("agent", "bank"));
   await daemon.post("step", { run, n: 1, ...fields("think", "action", "observation") });
   await daemon.induce(run, model);
-  await daemon.converse(markup("prompt"), [["python app.py", `ValueError: ${markup("error")}`]], fields("session"));
+  await peer.teach(markup("rule"), markup("advice"), { tags: [`project:${markup("project")}`, "correction"] });
+  for (const session of ["earlier", markup("session")]) {
+    const origin = { session, ...fields("project", "bank") };
+    await daemon.converse(markup("prompt"), gotPast(`error: the client is older than ${markup("error")}`), origin);
+  }
 }
 
 for (const [name, options] of Object.entries(SCREENS)) {
@@ -48,8 +65,18 @@ for (const [name, options] of Object.entries(SCREENS)) {
       await expect(ui.locator("html")).toHaveCSS("color-scheme", options.colorScheme);
       await ui.getByText("Show as a table").click();
       await shows("error");
+      await button(ui, "Cure").click();
+      await expect(ui.getByRole("dialog")).toContainText(markup("error"));
+      await shows();
+      await button(ui, "Close").click();
+      await open(ui, "Briefings");
+      await shows("project", "rule", "advice");
       await open(ui, "Lessons");
-      await shows("title", "domain");
+      await select(ui, markup("rule"));
+      await shows("title", "domain", "project", "invitation");
+      await button(ui, "Pin").click();
+      await shows();
+      await button(ui, "Cancel").click();
       await search(ui, markup("task"));
       await shows("title", "content", "bank");
       await follow("title");
@@ -60,7 +87,11 @@ for (const [name, options] of Object.entries(SCREENS)) {
       await button(ui, "Cancel").click();
       await open(ui, "Review");
       await expect(card(ui, "Review queue")).toBeVisible();
-      await shows("content", "bank");
+      await button(ui, "Write the lesson").click();
+      await ui.getByRole("dialog").getByText("what got past it").click();
+      await shows();
+      await button(ui, "Cancel").click();
+      await shows("content", "bank", "error", "project");
       await open(ui, "Agents");
       await shows("goal", "agent", "prompt", "refusal");
       await follow("goal");

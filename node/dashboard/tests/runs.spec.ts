@@ -1,3 +1,5 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect } from "@playwright/test";
 import type { Step } from "./daemon";
 import { button, card, open, RECOVERY, rejecting, submit, test } from "./fixtures";
@@ -28,6 +30,7 @@ test("a hook conversation shows its errors and the lessons that it was given", a
   await open(ui, "Agents");
   await ui.getByRole("link", { name: "Ship the release" }).click();
   await expect(card(ui, "Lessons given")).toContainText("-lm");
+  await expect(ui.getByRole("main")).toContainText("stays on this machine");
   await ui.getByRole("link", { name: "Find a fix" }).click();
   await expect(card(ui, "Matches")).toContainText("-lm");
   for (const view of ["runs", "lessons"]) {
@@ -49,4 +52,33 @@ test("a failed model job is retried and dropped", async ({ ui, daemon, serve }) 
   await button(queue, "Drop").click();
   await submit(ui, "Drop");
   await expect(queue).toContainText("No model jobs");
+});
+
+test("a lesson links to the conversation, recorded run or imported run that taught it", async ({ ui, daemon }) => {
+  const recovery = (library: string): Step[] => [
+    ["cc area.c", `<returncode>1</returncode>\narea.c:(.text+0x1d): undefined reference to \`init_${library}'`],
+    [`cc area.c -l${library}`, ""],
+  ];
+  await daemon.converse("Link zip", recovery("zip"));
+  await daemon.post("end", { run: await daemon.record("Link png", recovery("png")), outcome: "unknown" });
+  const file = join(daemon.home, "chat.json");
+  const calls = recovery("ssl").flatMap(([command, content], n) => [
+    {
+      role: "assistant",
+      tool_calls: [
+        { id: `c${n}`, type: "function", function: { name: "bash", arguments: JSON.stringify({ command }) } },
+      ],
+    },
+    { role: "tool", tool_call_id: `c${n}`, content },
+  ]);
+  writeFileSync(file, JSON.stringify({ messages: [{ role: "user", content: "Link ssl" }, ...calls] }));
+  daemon.cli("import", file);
+  await expect(ui.locator(".tiles")).toContainText(/Lessons learned2.*1 imported/);
+  for (const library of ["zip", "png", "ssl"]) {
+    await open(ui, "Lessons");
+    await ui.getByRole("link", { name: `-l${library}` }).click();
+    await expect(card(ui, "Learned from").getByRole("link")).toHaveText([`Link ${library}`]);
+    await card(ui, "Learned from").getByRole("link").click();
+    await expect(card(ui, "Steps")).toContainText(`cc area.c -l${library}`);
+  }
 });

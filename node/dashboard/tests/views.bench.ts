@@ -28,7 +28,7 @@ function recordPaint(): void {
 }
 
 async function measure(page: Page, daemon: Daemon): Promise<void> {
-  const { lessons, total } = await daemon.post<Routes["list/recent"][1]>("list/recent", {});
+  const { lessons, total } = await daemon.post<Routes["lessons"][1]>("lessons", {});
   const { runs } = await daemon.post<Routes["runs/recent"][1]>("runs/recent", {});
   await daemon.stop();
   await daemon.start();
@@ -39,6 +39,7 @@ async function measure(page: Page, daemon: Daemon): Promise<void> {
     lessons: "lessons",
     search: `lessons?q=${encodeURIComponent(lessons[0]?.title ?? "")}`,
     lesson: `lessons/${lessons[0]?.id}`,
+    briefing: "briefings",
     agents: "runs",
     run: `runs/${runs[0]?.id}`,
     network: "network",

@@ -18,7 +18,10 @@ export interface Bank {
   public: boolean;
 }
 
-export type Counts = Record<"learned" | "received" | "given" | "helped" | "hurt" | "tokens" | "errors", number>;
+export type Counts = Record<
+  "learned" | "imported" | "received" | "received_imports" | "given" | "helped" | "hurt" | "tokens" | "errors",
+  number
+>;
 export type Day = Counts & { date: string };
 
 export interface RepeatedError {
@@ -28,6 +31,7 @@ export interface RepeatedError {
   count: number;
   last_seen: string;
   fix: { id: string; title: string } | null;
+  fix_held: boolean;
 }
 
 export interface Measure {
@@ -62,7 +66,39 @@ export interface Draft {
 }
 
 export type Lesson = Draft & { id: string };
-export type ListedLesson = Pick<Lesson, "id" | "kind" | "title" | "domain"> & { state: string };
+
+export interface Author {
+  name: string | null;
+  node: string;
+  own: boolean;
+}
+
+/** What an action needs to know of a lesson. */
+export interface LessonRef {
+  id: string;
+  bank: string;
+  title: string;
+  project: string | null;
+}
+
+export interface ListedLesson extends LessonRef, Record<"given" | "helped" | "hurt", number> {
+  kind: string;
+  domain: string;
+  state: string;
+  held: string | null;
+  date: string;
+  author: Author;
+  copies: string[];
+}
+
+export type LessonQuery = Partial<
+  Record<"kind" | "project" | "author" | "state" | "since" | "text" | "sort", string>
+> & {
+  held?: boolean;
+  window: number;
+};
+
+export type RemovalEffect = "withdrawn" | "disputed" | "forgotten" | "kept" | "already-removed";
 export type Standing = Record<"taught_by" | "helped" | "hurt" | "disputed", number> & { state: string };
 
 export interface Hit {
@@ -90,6 +126,7 @@ export interface ShownLesson {
   lesson: Lesson;
   standing: Standing;
   claims: Claim[];
+  members: Author[];
   total: number;
   bank: string;
   why: { summary: string; injectable: boolean; held: string | null; votes: { node: string; vote: string }[] };
@@ -118,6 +155,7 @@ export interface Run {
   touched: string;
   outcome: string | null;
   copy_of: string | null;
+  shared: boolean;
 }
 
 export interface Step {
@@ -126,6 +164,34 @@ export interface Step {
   action: string;
   observation: string;
   error: string | null;
+}
+
+export interface Episode {
+  id: string;
+  project: string | null;
+  agent: string;
+  bank: string;
+  at: string;
+  error: string | null;
+  conversations: number;
+  steps: Step[];
+  revises: string | null;
+  run: string | null;
+}
+
+export interface BriefedLesson {
+  id: string;
+  title: string;
+  pinned: boolean;
+  held: boolean;
+  left_out: string | null;
+}
+
+export interface Briefing {
+  text: string;
+  bank: string | null;
+  bank_assumed: boolean;
+  lessons: BriefedLesson[];
 }
 
 export interface Job {
@@ -158,7 +224,7 @@ export interface BankHealth {
 export interface Member {
   node: string;
   status: string;
-  invitation: string | null;
+  name: string | null;
   curator: boolean;
   may_write: boolean;
   records: number;
@@ -167,9 +233,13 @@ export interface Member {
 
 export interface MemberList {
   members: Member[];
-  invitations: { id: string; name: string }[];
   refusal: string | null;
   warnings: string[];
+}
+
+export interface Mailbox {
+  bank: string;
+  members: { nodes: string[]; last_heard: string | null }[];
 }
 
 type InBank<T = object> = T & { bank?: string };
@@ -184,7 +254,21 @@ export interface Routes {
     InBank<{ days: number }>,
     { totals: Counts; days: Day[]; top_errors: RepeatedError[]; control: ControlComparison | null },
   ];
-  "list/recent": [InBank<Page & { kind?: string }>, { lessons: ListedLesson[]; total: number }];
+  cure: [
+    InBank<{ error: string; tag: string }>,
+    { cures: { task: string; agents_md: string | null; held: string | null }[] },
+  ];
+  lessons: [
+    InBank<Page & LessonQuery>,
+    { lessons: ListedLesson[]; total: number; unsearched: number; projects: string[]; authors: Author[] },
+  ];
+  "lessons/remove": [InBank<{ ids: string[]; reason: string }>, { removed: { id: string; effect: RemovalEffect }[] }];
+  "show/sources": [{ id: string }, { runs: Run[]; episodes: Episode[] }];
+  projects: [null, { projects: { name: string }[] }];
+  briefing: [{ project: string; task: string }, Briefing];
+  "briefing/pin": [{ project: string; id: string; remove?: boolean }, Briefing];
+  episodes: [InBank<{ offset: number }>, { episodes: Episode[]; total: number }];
+  "episodes/close": [{ id: string; lesson?: string }, { taught: { held?: string } | null }];
   search: [
     InBank<{ task: string; k: number; kinds: readonly string[]; explain: boolean; min_score?: number }>,
     { hits: Hit[]; note?: string },
@@ -212,6 +296,7 @@ export interface Routes {
   "jobs/retry": [{ id: string }, object];
   "jobs/drop": [{ id: string }, object];
   health: [null, { banks: BankHealth[]; duplicate_identities: string[] }];
+  "team/status": [object, { mailboxes: Mailbox[] }];
   "bank/members": [InBank, MemberList];
   sync: [{ wait: true; timeout_ms: number }, { peers: object[]; missing: string[] }];
 }

@@ -1,12 +1,12 @@
-import type { Claim } from "../api/types";
-import { plural } from "../format";
+import type { ShownLesson } from "../api/types";
+import { authorName, plural } from "../format";
 import { lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 import { Facts } from "../ui/Facts";
-import { NodeName } from "../ui/NodeName";
 
-export function History({ claims, bank }: { claims: Claim[]; bank: string }) {
+export function History({ shown: { claims, members, bank } }: { shown: ShownLesson }) {
+  const names = new Map(members.map((member) => [member.node, authorName(member)]));
   return (
     <ol class="rows">
       {claims
@@ -15,7 +15,7 @@ export function History({ claims, bank }: { claims: Claim[]; bank: string }) {
           <li key={`${author} ${seq}`} class="stack tight">
             <p class="meta">
               <Badge state={claim} />
-              <NodeName id={author} />
+              <span title={author}>{names.get(author)}</span>
               <Ago time={at} />
             </p>
             {reason && <Reason text={reason} bank={bank} />}

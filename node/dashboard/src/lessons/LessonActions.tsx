@@ -2,7 +2,10 @@ import { call } from "../api/client";
 import { useNode } from "../api/node";
 import { may } from "../api/session";
 import type { ShownLesson } from "../api/types";
+import { PinButton } from "../briefings/PinButton";
+import { projectOf } from "../format";
 import { ActionButton } from "../ui/ActionButton";
+import { RemoveButton } from "./BulkActions";
 import { DecisionButton } from "./DecisionButton";
 import { TeachButton } from "./TeachButton";
 
@@ -11,6 +14,7 @@ export function LessonActions({ shown: { lesson, bank, standing, why } }: { show
   if (!may("write") || standing.state === "withdrawn") return null;
   const { id, title, applies_when, content, not_when } = lesson;
   const target = { id, bank, text: [title, applies_when, content, not_when].filter(Boolean).join("\n") };
+  const lessons = [{ id, bank, title, project: projectOf(lesson) }];
   const rate = async (verdict: "helped" | "hurt") => {
     // Another rating would change nothing but the statistics.
     if (why.votes.some((it) => it.node === node && it.vote === verdict)) return `This node already says it ${verdict}.`;
@@ -22,10 +26,10 @@ export function LessonActions({ shown: { lesson, bank, standing, why } }: { show
       <ActionButton label="It helped" action={() => rate("helped")} />
       <ActionButton label="It hurt" action={() => rate("hurt")} />
       <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={id} />
-      {why.held && <DecisionButton decision="approve" {...target} />}
+      {why.held ? <DecisionButton decision="approve" {...target} /> : <PinButton lessons={lessons} />}
       <DecisionButton decision="endorse" {...target} />
       <DecisionButton decision="dispute" {...target} />
-      <DecisionButton decision="withdraw" {...target} />
+      <RemoveButton lessons={lessons} />
     </div>
   );
 }

@@ -1,7 +1,10 @@
 import { useState } from "preact/hooks";
 import { bankName, useNode } from "../api/node";
+import { may } from "../api/session";
 import type { Lesson } from "../api/types";
 import { useQuery } from "../api/useQuery";
+import { projectOf } from "../format";
+import { href } from "../router";
 import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
 import { Facts } from "../ui/Facts";
@@ -11,15 +14,18 @@ import { PAGE, Pager } from "../ui/Pager";
 import { History } from "./History";
 import { LessonActions } from "./LessonActions";
 import { Reputation } from "./Reputation";
+import { Sources } from "./Sources";
 
 export function LessonPage({ id, bank }: { id: string; bank?: string }) {
   const { banks } = useNode();
   const [offset, setOffset] = useState(0);
   const query = useQuery("show", { id, bank, why: true, offset, limit: PAGE });
+  const project = query.data && projectOf(query.data.lesson);
   const lead = query.data && (
     <>
       <Badge state={query.data.lesson.kind} />
       <span>in bank {bankName(banks, query.data.bank)}</span>
+      {project && <a href={href("briefings", { project })}>{project}</a>}
     </>
   );
   return (
@@ -32,8 +38,9 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
               <Advice lesson={shown.lesson} />
               <Reputation shown={shown} />
             </div>
+            {may("admin", "node") && <Sources id={shown.lesson.id} />}
             <Card title="Evidence and history">
-              <History claims={shown.claims} bank={shown.bank} />
+              <History shown={shown} />
               <Pager offset={offset} total={shown.total} onChange={setOffset} />
             </Card>
           </>

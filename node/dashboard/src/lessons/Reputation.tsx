@@ -1,16 +1,19 @@
 import type { ShownLesson } from "../api/types";
 import { number, plural, sentence } from "../format";
-import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
 import { Facts } from "../ui/Facts";
+import { StateBadge } from "./StateBadge";
 
 export function Reputation({ shown: { standing, why } }: { shown: ShownLesson }) {
   return (
-    <Card title="Reputation" aside={<Badge state={standing.state} />}>
-      <p>
-        {sentence(why.summary)} Agents {why.injectable ? "can be" : "are not"} given it automatically.
-      </p>
-      {why.held && <p class="notice warn">Held until approved: it {why.held}.</p>}
+    <Card title="Reputation" aside={<StateBadge state={standing.state} held={why.held} />}>
+      {why.held && standing.state !== "withdrawn" ? (
+        <p class="notice warn">Held until approved: it {why.held}. Agents are not given it automatically.</p>
+      ) : (
+        <p>
+          {sentence(why.summary)} Agents {why.injectable ? "can be" : "are not"} given it automatically.
+        </p>
+      )}
       <Facts
         facts={{
           "Taught by": plural(standing.taught_by, "member"),

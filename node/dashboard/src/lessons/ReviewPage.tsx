@@ -1,7 +1,9 @@
 import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
+import { may } from "../api/session";
 import type { ReviewItem } from "../api/types";
 import { useQuery } from "../api/useQuery";
+import { EpisodeQueue } from "../episodes/EpisodeQueue";
 import { sentence } from "../format";
 import { lessonHref } from "../router";
 import { Card } from "../ui/Card";
@@ -15,7 +17,10 @@ export function ReviewPage() {
   const [offset, setOffset] = useState(0);
   const queue = useQuery("review", { bank: useNode().bank, offset, limit: PAGE, allow_partial: true });
   return (
-    <Page title="What needs a decision?" lead="Lessons that look dangerous, are disputed or wait for a curator.">
+    <Page
+      title="What needs a decision?"
+      lead="Lessons that look dangerous, are disputed or wait for a curator, and lessons not yet written."
+    >
       <Card title="Review queue">
         <Loaded query={queue}>
           {({ lessons, total, partial }) => (
@@ -36,6 +41,7 @@ export function ReviewPage() {
           )}
         </Loaded>
       </Card>
+      {may("admin", "node") && <EpisodeQueue />}
     </Page>
   );
 }

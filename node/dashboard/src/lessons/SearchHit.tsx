@@ -2,6 +2,7 @@ import type { Hit } from "../api/types";
 import { lessonHref } from "../router";
 import { Badge } from "../ui/Badge";
 import { Prose } from "../ui/Prose";
+import { CheckedStateBadge } from "./StateBadge";
 
 export function SearchHit({ hit, rank }: { hit: Hit; rank?: number }) {
   return (
@@ -15,7 +16,7 @@ export function SearchHit({ hit, rank }: { hit: Hit; rank?: number }) {
           <p class="meta">
             <span>{hit.bank_name}</span>
             <Badge state={hit.lesson.kind} />
-            <Badge state={hit.standing.state} />
+            <CheckedStateBadge id={hit.lesson.id} bank={hit.bank ?? undefined} />
           </p>
         </div>
         <p class="excerpt">

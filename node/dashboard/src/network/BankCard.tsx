@@ -1,5 +1,5 @@
 import { bankName, useNode } from "../api/node";
-import type { Bank, BankHealth } from "../api/types";
+import type { Bank, BankHealth, Mailbox } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { plural, sentence } from "../format";
 import { Badge } from "../ui/Badge";
@@ -9,15 +9,17 @@ import { Loaded } from "../ui/Loaded";
 import { MemberTable } from "./MemberTable";
 import { PeerGraph } from "./PeerGraph";
 
-export function BankCard({ bank, health }: { bank: Bank; health?: BankHealth }) {
+export function BankCard({ bank, health, mailbox }: { bank: Bank; health?: BankHealth; mailbox?: Mailbox }) {
   const query = useQuery("bank/members", { bank: bank.id });
   const peers = health?.peers ?? [];
+  // Without a mailbox, this only means that every peer is offline, as laptops are at night.
+  const isWaiting = health?.state === "cut-off" && !mailbox;
   const summary = (
     <p class="meta">
       <span>{bank.public ? "public" : "private"}</span>
       <span>{plural(bank.lessons, "lesson")}</span>
       {!!health?.missing_records && <span>{plural(health.missing_records, "record")} to fetch</span>}
-      {health && <Badge state={health.state} />}
+      {health && <Badge state={isWaiting ? "waiting" : health.state} />}
     </p>
   );
   return (
@@ -25,7 +27,16 @@ export function BankCard({ bank, health }: { bank: Bank; health?: BankHealth }) 
       <Loaded query={query}>
         {(list) => (
           <>
-            {[health?.problem ?? list.refusal, ...list.warnings].map(
+            {isWaiting && (
+              <div class="notice">
+                No other member is connected now. Agents keep their lessons, and new ones sync when a member is back.
+                <details>
+                  <summary>If they are online</summary>
+                  {sentence(health.problem?.replace(/^cut off: /, "") ?? "")}
+                </details>
+              </div>
+            )}
+            {[(isWaiting ? null : health?.problem) ?? list.refusal, ...list.warnings].map(
               (text) =>
                 text && (
                   <p key={text} class="notice warn">
@@ -36,7 +47,7 @@ export function BankCard({ bank, health }: { bank: Bank; health?: BankHealth }) 
             {peers.length > 0 || list.members.length > 1 ? (
               <div class="network">
                 {peers.length > 0 && <PeerGraph peers={peers} list={list} />}
-                <MemberTable list={list} peers={peers} />
+                <MemberTable list={list} peers={peers} mailbox={mailbox} />
               </div>
             ) : (
               <Unshared bank={bank} />
@@ -55,8 +66,8 @@ function Unshared({ bank }: { bank: Bank }) {
     </Empty>
   ) : (
     <Empty title="No peers yet">
-      Run <code>folklore bank invite {bank.id.slice(0, 8)}</code> here, then <code>folklore bank join TICKET</code> on
-      another machine.
+      Run <code>folklore bank invite {bank.id.slice(0, 8)} --name NAME</code> here, then{" "}
+      <code>folklore bank join TICKET</code> on another machine.
     </Empty>
   );
 }

@@ -10,7 +10,7 @@ import { BankCard } from "./BankCard";
 
 async function sync(): Promise<string> {
   const { peers, missing } = await call("sync", { wait: true, timeout_ms: 5000 });
-  if (missing.length) return `Not yet in sync with ${missing.map(shortNode).join(", ")}.`;
+  if (missing.length) return `${plural(missing.length, "peer")} did not sync yet, and will catch up when online.`;
   return peers.length ? `In sync with ${plural(peers.length, "peer")}.` : "This node has no peers to sync with.";
 }
 
@@ -19,14 +19,16 @@ export function NetworkPage() {
   const shown = banks.filter(({ id }) => !bank || id === bank);
   const seesPeers = may("read", "node");
   const query = useQuery("health", null, { enabled: seesPeers });
+  const teams = useQuery("team/status", {}, { enabled: seesPeers });
+  const data = teams.data && query.data && { ...query.data, ...teams.data };
   return (
     <Page
       title="Is the network healthy?"
-      lead="Lag is the time since this node last confirmed that it had all of a peer's records. Under a minute is normal."
+      lead="A connected member syncs at least once a minute. One that is offline catches up when it is back."
       actions={may("write", "node") && <ActionButton label="Sync now" action={sync} />}
     >
       {seesPeers ? (
-        <Loaded query={query}>
+        <Loaded query={{ ...query, data, error: query.error ?? teams.error }}>
           {(health) => (
             <>
               {health.duplicate_identities.map((id) => (
@@ -35,7 +37,12 @@ export function NetworkPage() {
                 </p>
               ))}
               {shown.map((it) => (
-                <BankCard key={it.id} bank={it} health={health.banks.find(({ id }) => id === it.id)} />
+                <BankCard
+                  key={it.id}
+                  bank={it}
+                  health={health.banks.find(({ id }) => id === it.id)}
+                  mailbox={health.mailboxes.find(({ bank }) => bank === it.id)}
+                />
               ))}
             </>
           )}

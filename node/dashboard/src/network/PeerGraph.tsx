@@ -1,18 +1,21 @@
 import type { MemberList, Peer } from "../api/types";
-import { duration, plural, shortNode } from "../format";
+import { duration, plural } from "../format";
 import { tone } from "../ui/Badge";
-import { invitationName, linkState } from "./peers";
+import { linkState, memberName } from "./peers";
 
 const MAX_DRAWN = 48;
 /** More labels would overlap. */
 const MAX_LABELLED = 8;
-const MAX_LABEL_CHARS = 14;
+const MAX_LABEL_CHARS = 15;
 
 /** This node's links, as a star. A node does not know the links between its peers. */
 export function PeerGraph({ peers, list }: { peers: Peer[]; list: MemberList }) {
   const drawn = peers.toSorted((a, b) => a.id.localeCompare(b.id)).slice(0, MAX_DRAWN);
   const summary = `${peers.filter((peer) => peer.connected).length} of ${plural(peers.length, "peer")} connected`;
-  const label = ({ id }: Peer) => invitationName(list, id)?.slice(0, MAX_LABEL_CHARS) || shortNode(id);
+  const label = ({ id }: Peer) => {
+    const name = memberName(list, id);
+    return name.length > MAX_LABEL_CHARS ? `${name.slice(0, MAX_LABEL_CHARS - 1)}…` : name;
+  };
   return (
     <figure class="graph">
       <svg viewBox="-190 -130 380 260" role="img" aria-label={summary}>
@@ -40,10 +43,10 @@ export function PeerGraph({ peers, list }: { peers: Peer[]; list: MemberList }) 
 function Link({ peer, angle, label }: { peer: Peer; angle: number; label?: string }) {
   const [x, y] = [135 * Math.cos(angle), 80 * Math.sin(angle)];
   const labelY = y < 0 ? y - 34 : y + 28;
-  const lag = peer.lag_seconds === null ? "" : `lag ${duration(peer.lag_seconds)}`;
+  const lag = !peer.connected ? "offline" : peer.lag_seconds === null ? "" : `lag ${duration(peer.lag_seconds)}`;
   return (
     <g class={tone(linkState(peer))}>
-      <title>{`${peer.id}: ${linkState(peer)} ${lag}`}</title>
+      <title>{`${peer.id}: ${linkState(peer)}`}</title>
       <line x2={x} y2={y} stroke-dasharray={peer.connected ? undefined : "4 5"} />
       <circle cx={x} cy={y} r={label ? 11 : 5} />
       {label && (

@@ -1,4 +1,5 @@
 import type { MemberList, Peer } from "../api/types";
+import { shortNode } from "../format";
 
 /** The lag at which the daemon calls a whole bank behind. */
 const BEHIND_SECONDS = 300;
@@ -10,8 +11,7 @@ export function linkState(peer: Peer): string {
   return (peer.lag_seconds ?? 0) < BEHIND_SECONDS ? "syncing" : "behind";
 }
 
-/** Nodes have no names, but the invitation that a node redeemed usually names its site or team. */
-export function invitationName({ members, invitations }: MemberList, node: string): string | undefined {
-  const redeemed = members.find((member) => member.node === node)?.invitation;
-  return invitations.find(({ id }) => id === redeemed)?.name;
+/** A member's name, or else the end of its id. */
+export function memberName({ members }: MemberList, node: string): string {
+  return members.find((member) => member.node === node)?.name ?? shortNode(node);
 }

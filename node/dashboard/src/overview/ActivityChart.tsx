@@ -1,12 +1,12 @@
 import type { Day } from "../api/types";
 import { DailyBars } from "./DailyBars";
 
-/** Two charts with their own scales, because one import can teach more lessons than agents use in a year. */
+/** Two charts with their own scales, because a lesson is learned once and given many times. */
 export function ActivityChart({ days }: { days: Day[] }) {
   return (
     <div class="columns">
       <DailyBars
-        days={days}
+        days={days.map((day) => ({ ...day, received: day.received - day.received_imports }))}
         series={[
           ["learned", "Learned here"],
           ["received", "From peers"],

@@ -1,7 +1,7 @@
 import type { Day } from "../api/types";
 import { number } from "../format";
 
-const COLUMNS = ["learned", "received", "given", "helped", "hurt", "errors", "tokens"] as const;
+const COLUMNS = ["learned", "imported", "received", "given", "helped", "hurt", "errors", "tokens"] as const;
 
 export function DailyTable({ days }: { days: Day[] }) {
   const active = days.filter((day) => COLUMNS.some((column) => day[column])).reverse();

@@ -40,7 +40,7 @@ export function OverviewPage() {
               ) : (
                 <Empty title="No activity in this period">
                   Connect an agent with <code>folklore install claude-code</code> (or codex, gemini, cursor), or learn
-                  from past runs with <code>folklore import</code>.
+                  from past conversations with <code>folklore scan</code>.
                 </Empty>
               )}
             </Card>

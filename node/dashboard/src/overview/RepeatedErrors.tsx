@@ -4,9 +4,11 @@ import { number } from "../format";
 import { TeachButton } from "../lessons/TeachButton";
 import { lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
+import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Prose } from "../ui/Prose";
+import { CureButton } from "./CureButton";
 
 const SHOWN_AT_FIRST = 4;
 
@@ -54,7 +56,7 @@ function ErrorRow({ error }: { error: RepeatedError }) {
         <p class="meta">
           {error.fix ? (
             <a href={lessonHref(error.fix.id, bank)}>
-              <Prose text={error.fix.title} />
+              {error.fix_held && <Badge state="held" />} <Prose text={error.fix.title} />
             </a>
           ) : (
             <span>
@@ -63,13 +65,16 @@ function ErrorRow({ error }: { error: RepeatedError }) {
           )}
         </p>
       </div>
-      {!error.fix && (
-        <TeachButton
-          label="Teach a fix"
-          bank={error.bank}
-          draft={{ kind: "pitfall", applies_when: error.line, tags: [error.tag] }}
-        />
-      )}
+      <div class="row-actions">
+        {!error.fix && (
+          <TeachButton
+            label="Teach a fix"
+            bank={error.bank}
+            draft={{ kind: "pitfall", applies_when: error.line, tags: [error.tag] }}
+          />
+        )}
+        {error.count > 1 && <CureButton error={error} bank={bank} />}
+      </div>
     </li>
   );
 }

@@ -2,9 +2,14 @@ import type { Counts } from "../api/types";
 import { number, plural } from "../format";
 
 export function Totals({ totals }: { totals: Counts }) {
-  const { learned, received, given, helped, hurt, tokens, errors } = totals;
+  const { learned, given, helped, hurt, tokens, errors, received_imports } = totals;
+  const [received, imported] = [totals.received - received_imports, totals.imported + received_imports];
   const tiles: [string, number, string][] = [
-    ["Lessons learned", learned, `plus ${number(received)} from peers`],
+    [
+      "Lessons learned",
+      learned,
+      `plus ${number(received)} from peers${imported ? `, ${number(imported)} imported` : ""}`,
+    ],
     ["Given to agents", given, `${plural(errors, "error")} seen`],
     ["Rated helpful", helped, `${number(hurt)} rated harmful`],
     ["Tokens injected", tokens, given ? `estimated, ${number(Math.round(tokens / given))} per lesson` : "estimated"],

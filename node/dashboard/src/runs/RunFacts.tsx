@@ -5,6 +5,7 @@ import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 
 export function RunFacts({ run }: { run: Run }) {
+  const bank = bankName(useNode().banks, run.bank);
   return (
     <>
       <Badge state={run.outcome === "unknown" ? "ended" : (run.outcome ?? "active")} />
@@ -12,8 +13,8 @@ export function RunFacts({ run }: { run: Run }) {
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}
       <span>{plural(run.steps, "step")}</span>
       {run.uncertain > 0 && <span>{plural(run.uncertain, "action")} without a result</span>}
-      <span>in bank {bankName(useNode().banks, run.bank)}</span>
-      <Ago time={run.touched} />
+      <span>{run.shared || run.copy_of ? `shared with bank ${bank}` : "stays on this machine"}</span>
+      {Date.parse(run.touched) ? <Ago time={run.touched} /> : <span>imported</span>}
     </>
   );
 }

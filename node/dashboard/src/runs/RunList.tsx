@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
+import type { Run } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { href } from "../router";
 import { Card } from "../ui/Card";
@@ -26,12 +27,7 @@ export function RunList({ title, finished, children }: Props) {
             {total === 0 && children}
             <ul class="rows">
               {runs.map((run) => (
-                <li key={run.id}>
-                  <a href={href(`runs/${run.id}`)}>{run.task || run.name}</a>
-                  <p class="meta">
-                    <RunFacts run={run} />
-                  </p>
-                </li>
+                <RunItem key={run.id} run={run} />
               ))}
             </ul>
             <Pager offset={offset} total={total} onChange={setOffset} />
@@ -39,5 +35,16 @@ export function RunList({ title, finished, children }: Props) {
         )}
       </Loaded>
     </Card>
+  );
+}
+
+export function RunItem({ run }: { run: Run }) {
+  return (
+    <li>
+      <a href={href(`runs/${run.id}`)}>{run.task || run.name}</a>
+      <p class="meta">
+        <RunFacts run={run} />
+      </p>
+    </li>
   );
 }

@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { bankName, useNode } from "../api/node";
 import { useQuery } from "../api/useQuery";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
@@ -10,15 +11,20 @@ import { RunFacts } from "./RunFacts";
 import { StepItem } from "./StepItem";
 
 export function RunPage({ id }: { id: string }) {
+  const { banks } = useNode();
   const [offset, setOffset] = useState(0);
   const query = useQuery("runs/show", { id, offset });
   return (
-    <Page title="Run" lead={query.data && <RunFacts run={query.data.run} />}>
+    <Page
+      title={query.data?.run.name.startsWith("hook:") ? "Conversation" : "Run"}
+      lead={query.data && <RunFacts run={query.data.run} />}
+    >
       <Loaded query={query}>
         {({ run, steps, total, given }) => (
           <>
             <Card title="Task" aside={<samp class="meta">{run.name}</samp>}>
               <p class="verbatim">{run.task || "No prompt was recorded."}</p>
+              <p class="meta">Lessons from it go to bank {bankName(banks, run.bank)}.</p>
             </Card>
             {given.length > 0 && <GivenLessons ids={given} />}
             <Card

@@ -1,3 +1,4 @@
+import { BriefingsPage } from "../briefings/BriefingsPage";
 import { LessonPage } from "../lessons/LessonPage";
 import { LessonsPage } from "../lessons/LessonsPage";
 import { ReviewPage } from "../lessons/ReviewPage";
@@ -17,6 +18,8 @@ export function CurrentView() {
       ) : (
         <LessonsPage params={params} />
       );
+    case "briefings":
+      return <BriefingsPage params={params} />;
     case "review":
       return <ReviewPage />;
     case "runs":

@@ -3,7 +3,14 @@ import { useQuery } from "../api/useQuery";
 import { href, route } from "../router";
 import { useStore } from "../store";
 
-const VIEWS = { "": "Overview", lessons: "Lessons", review: "Review", runs: "Agents", network: "Network" };
+const VIEWS = {
+  "": "Overview",
+  lessons: "Lessons",
+  briefings: "Briefings",
+  review: "Review",
+  runs: "Agents",
+  network: "Network",
+};
 
 export function Navigation() {
   const current = useStore(route).view;

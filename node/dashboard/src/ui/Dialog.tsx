@@ -6,9 +6,9 @@ import { useAction } from "./useAction";
 interface Form {
   title: string;
   body: ComponentChildren;
-  submitLabel: string;
-  /** Gets a reader of the form's fields, and returns the message to show. */
-  submit: (field: (name: string) => string) => Promise<string>;
+  submitLabel?: string;
+  /** Gets a reader of the form's fields, and returns the message to show. Absent if there is only text to read. */
+  submit?: (field: (name: string) => string) => Promise<string>;
 }
 
 /** The open form. It lives outside the views, so that a live update cannot discard what the user has typed. */
@@ -31,6 +31,7 @@ function Modal({ title, body, submitLabel, submit }: Form) {
   };
   const onSubmit = (event: Event) => {
     event.preventDefault();
+    if (!submit) return;
     const data = new FormData(event.currentTarget as HTMLFormElement);
     run(async () => {
       const message = await submit((name) => (data.get(name) as string | null) ?? "");
@@ -50,11 +51,13 @@ function Modal({ title, body, submitLabel, submit }: Form) {
         )}
         <div class="actions end">
           <button type="button" onClick={close}>
-            Cancel
+            {submit ? "Cancel" : "Close"}
           </button>
-          <button class="primary" aria-disabled={busy}>
-            {submitLabel}
-          </button>
+          {submit && (
+            <button class="primary" aria-disabled={busy}>
+              {submitLabel}
+            </button>
+          )}
         </div>
       </form>
     </dialog>

@@ -1,0 +1,30 @@
+import type { LessonQuery } from "../api/types";
+
+const DAY_MS = 86_400_000;
+/** The value of the `project` parameter for lessons without one. No project's name has capitals. */
+export const NO_PROJECT = "None";
+
+/** The list's parameters as they stand in the URL. A missing one does not filter. */
+export type Filters = Partial<
+  Record<"kind" | "project" | "author" | "state" | "days" | "text" | "sort" | "window" | "offset", string>
+>;
+
+export function toQuery({ kind, project, author, state, days, text, sort, window }: Filters): LessonQuery {
+  // From midnight, so that the request stays the same between polls.
+  const since = new Date().setHours(0, 0, 0, 0) - (Number(days) - 1) * DAY_MS;
+  return {
+    kind,
+    project: project === NO_PROJECT ? "" : project,
+    author,
+    state: state === "held" ? undefined : state,
+    held: state ? state === "held" : undefined,
+    since: since > 0 ? new Date(since).toISOString() : undefined,
+    text,
+    sort,
+    window: Number(window) || 0,
+  };
+}
+
+export function isFiltered({ kind, project, author, state, days, text }: Filters): boolean {
+  return [kind, project, author, state, days, text].some(Boolean);
+}
