@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::{
     Context,
     background::{pause, probe},
+    installed,
 };
 use crate::{
     api::{Answer, ApiError},
@@ -23,6 +24,7 @@ struct Report {
 
 pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     let pid = stop(&context.data()?).await?;
+    installed::note_stop(&context.data()?);
     context.show_own(&Report { stopped: pid.is_some(), pid }, |report| match report.pid {
         Some(pid) => format!("stopped the daemon (pid {pid})"),
         None => "no daemon is running".to_owned(),

@@ -1,11 +1,14 @@
 //! Parses values from the command line and from stdin.
 
-use std::{io::Read, num::NonZeroU64, ops::RangeInclusive};
+use std::{io::Read, num::NonZeroU64, ops::RangeInclusive, path::Path};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use folklore_protocol::LessonKind;
 
-use crate::api::{Answer, ApiError, Scope};
+use crate::{
+    api::{Answer, ApiError, Scope, TimeMs},
+    project::{Project, remote},
+};
 
 /// Accepts the name of one of `choices`, and lists the names in `--help`.
 pub(super) fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
@@ -36,6 +39,24 @@ pub(super) fn seconds(text: &str) -> Result<NonZeroU64, &'static str> {
     let parse =
         |(unit, factor)| NonZeroU64::new(text.strip_suffix::<char>(unit)?.parse::<u64>().ok()?.checked_mul(factor)?);
     units.into_iter().find_map(parse).ok_or("expected a positive number followed by s, m, h, d or w")
+}
+
+/// Parses a UTC day, a timestamp as in JSON output, or a duration that ends now.
+pub(super) fn time(text: &str) -> Result<TimeMs, &'static str> {
+    let past = |seconds: NonZeroU64| TimeMs(TimeMs::now().0.saturating_sub(seconds.get().saturating_mul(1_000)));
+    let absolute = text.parse().or_else(|_| format!("{text}T00:00:00.000Z").parse());
+    absolute
+        .or_else(|_| seconds(text).map(past))
+        .or(Err("expected a day such as 2026-11-30, or a period such as 12h or 7d"))
+}
+
+/// The project of a folder, if `text` is an absolute path or starts with a dot, and else the project of that name.
+pub(super) fn project(text: &str) -> Answer<Project> {
+    let path = Path::new(text);
+    if !path.is_absolute() && !text.starts_with('.') {
+        return Ok(Project { name: remote::normalise(text), aliases: Vec::new(), root: path.into(), opted_out: false });
+    }
+    path.is_dir().then(|| Project::of(path)).ok_or_else(|| ApiError::not_found(format!("there is no folder {text}")))
 }
 
 /// Reads all of `input`, which may have up to `limit` bytes. `what` names it in errors.

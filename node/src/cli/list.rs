@@ -1,17 +1,50 @@
-//! `folklore list`: list lessons by page.
+//! `folklore list`: list lessons by page, newest first.
 
 use clap::Args;
 use folklore_protocol::lesson::LessonKind;
+use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use super::{
     Context,
-    input::{kinds, number},
-    words::{short_id, table},
+    input::{kinds, number, one_of, project, time},
+    words::{author, count, len, short_id, table, with_lines},
 };
-use crate::api::{Answer, DEFAULT_LIST_LIMIT, LessonSummary, ListRequest, ListResponse, MAX_LIST_LIMIT};
+use crate::api::{
+    Answer, DEFAULT_LIST_LIMIT, ErrorCode, LessonOrder, LessonPage, LessonQuery, LessonState, LessonSummary,
+    ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT, TimeMs,
+};
+
+const ORDERS: [(&str, LessonOrder); 8] = [
+    ("newest", LessonOrder::Newest),
+    ("oldest", LessonOrder::Oldest),
+    ("given", LessonOrder::Given),
+    ("helped", LessonOrder::Helped),
+    ("hurt", LessonOrder::Hurt),
+    ("project", LessonOrder::Project),
+    ("author", LessonOrder::Author),
+    ("id", LessonOrder::Id),
+];
 
 #[derive(Debug, Args)]
 pub(super) struct ListArgs {
+    /// Only lessons that contain all these words
+    words: Vec<String>,
+    /// Filter by project: its name, a part of it, or a path such as '.'
+    #[arg(long, value_name = "PROJECT")]
+    project: Option<String>,
+    /// Filter by author: a member's name, 'me', or the end of a node id
+    #[arg(long, value_name = "NAME")]
+    author: Option<String>,
+    /// Only lessons from this UTC day on, or from a past period, such as 2026-11-30 or 7d
+    #[arg(long, value_name = "WHEN", value_parser = time)]
+    since: Option<TimeMs>,
+    /// Only lessons from before this UTC day or period
+    #[arg(long, value_name = "WHEN", value_parser = time)]
+    before: Option<TimeMs>,
+    /// Only lessons that wait for 'folklore approve'
+    #[arg(long)]
+    held: bool,
     /// Name or id of the bank [default: all]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
@@ -21,28 +54,111 @@ pub(super) struct ListArgs {
     /// Filter by domain
     #[arg(long, value_name = "DOMAIN")]
     domain: Option<String>,
+    /// The order. 'id' pages through all lessons and lists each copy [default: newest; for --json with no filter but
+    /// --bank, --kind and --domain: id]
+    #[arg(long, value_name = "ORDER", value_parser = one_of(ORDERS))]
+    sort: Option<LessonOrder>,
     /// Maximum number of lessons
     #[arg(long, value_name = "N", default_value_t = DEFAULT_LIST_LIMIT, value_parser = number(1..=MAX_LIST_LIMIT))]
     limit: usize,
     /// Number of lessons to skip
     #[arg(long, value_name = "N", default_value_t = 0)]
     offset: usize,
+    /// In a large bank, which 5,000 lessons to search: 0 for the latest, 1 for those before, and so on
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    window: usize,
+}
+
+/// A daemon of an earlier release has only the plain listing.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Listing {
+    Detailed(LessonPage),
+    Plain(ListResponse),
 }
 
 pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
-    let ListArgs { bank, kind, domain, limit, offset } = args;
-    context.post("list", &ListRequest { bank, kind, domain, limit, offset }, text).await
+    let ListArgs { words, project: name, author, since, before, held, bank, kind, domain, sort, limit, offset, window } =
+        args;
+    let mut query = LessonQuery {
+        bank,
+        kind,
+        domain,
+        project: name.as_deref().map(project).transpose()?.map(|project| project.name),
+        author,
+        since,
+        until: before,
+        text: (!words.is_empty()).then(|| words.join(" ")),
+        held: held.then_some(true),
+        window,
+        limit,
+        offset,
+        ..LessonQuery::default()
+    };
+    let is_plain = !query.needs_scan() && sort.is_none_or(|sort| sort == LessonOrder::Id);
+    // Scripts page through `list --json`, and expect every lesson.
+    query.sort = sort.unwrap_or(if is_plain && context.out.is_json() { LessonOrder::Id } else { LessonOrder::Newest });
+    let answer = fetch(&query, is_plain, context).await?;
+    context.show(&answer, |listing| match listing {
+        Listing::Detailed(page) => text(page, &query),
+        Listing::Plain(page) => plain_text(page),
+    })
 }
 
-fn text(response: &ListResponse) -> String {
-    if response.lessons.is_empty() {
-        return format!("no lessons on this page ({} in all)", response.total);
+async fn fetch(query: &LessonQuery, is_plain: bool, context: &Context) -> Answer<Box<RawValue>> {
+    let client = context.client()?;
+    match client.post("lessons", query).await {
+        Err(error) if is_plain && error.code == ErrorCode::NotFound => {
+            let LessonQuery { bank, kind, domain, limit, offset, .. } = query.clone();
+            client.post("list", &ListRequest { bank, kind, domain, limit, offset }).await
+        }
+        answer => answer,
     }
-    let row = |lesson: &LessonSummary| {
-        let (id, state) = (short_id(&lesson.id).to_owned(), lesson.state.as_str().to_owned());
-        vec![id, lesson.kind.to_string(), state, lesson.domain.clone(), lesson.title.clone()]
+}
+
+fn text(page: &LessonPage, query: &LessonQuery) -> String {
+    let older = (page.unsearched > 0).then(|| {
+        format!("not searched: {}; continue with --window {}", count(page.unsearched, "older lesson"), query.window + 1)
+    });
+    let is_filtered = query.needs_scan() || query.kind.is_some() || query.domain.is_some();
+    let listed = match (page.lessons.is_empty(), page.total) {
+        (true, 0) if is_filtered => "no lesson matches".to_owned(),
+        (true, 0) => "no lessons yet: teach one with 'folklore teach \"TEXT\"'".to_owned(),
+        (true, total) => format!("no lessons on this page ({total} in all)"),
+        (false, total) => {
+            let header = ["ID", "DATE", "PROJECT", "AUTHOR", "GIVEN", "LESSON"].map(str::to_owned).to_vec();
+            let rows = table([header].into_iter().chain(page.lessons.iter().map(row)));
+            format!("{rows}\n{}", footer(page.lessons.len(), total, page.next))
+        }
     };
-    let page = table(response.lessons.iter().map(row));
-    let next = response.next.map_or_else(String::new, |next| format!("; the next page: --offset {next}"));
-    format!("{page}\n{} of {} lessons{next}", response.lessons.len(), response.total)
+    with_lines(listed, older)
+}
+
+fn row(lesson: &ListedLesson) -> Vec<String> {
+    let LessonSummary { id, title, state, .. } = &lesson.summary;
+    let marks = [
+        lesson.held.as_ref().map(|_| "[held] ".to_owned()),
+        (*state == LessonState::Disputed).then(|| "[disputed] ".to_owned()),
+        (!lesson.copies.is_empty()).then(|| format!("[{} copies] ", len(&lesson.copies) + 1)),
+    ];
+    // The host says little, and `--project` accepts the rest.
+    let project = lesson.project.as_deref().map_or("-", |name| name.split_once('/').map_or(name, |(_, path)| path));
+    vec![
+        short_id(id).to_owned(),
+        format!("{:.10}", lesson.date.to_string()),
+        project.to_owned(),
+        author(&lesson.author),
+        lesson.given.to_string(),
+        marks.into_iter().flatten().chain([title.clone()]).collect(),
+    ]
+}
+
+fn plain_text(page: &ListResponse) -> String {
+    let row = |it: &LessonSummary| vec![short_id(&it.id).to_owned(), it.state.as_str().to_owned(), it.title.clone()];
+    format!("{}\n{}", table(page.lessons.iter().map(row)), footer(page.lessons.len(), page.total, page.next))
+}
+
+fn footer(shown: usize, total: u64, next: Option<usize>) -> String {
+    let next = next.map_or_else(String::new, |next| format!("; the next page: --offset {next}"));
+    format!("{shown} of {}{next}", count(total, "lesson"))
 }

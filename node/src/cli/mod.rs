@@ -14,6 +14,7 @@ mod config;
 mod demo;
 mod doctor;
 mod down;
+mod edit;
 mod end;
 mod eval;
 mod export;
@@ -21,12 +22,14 @@ mod files;
 mod forget;
 mod formats;
 mod gateway;
+mod help;
 mod hook;
 mod import;
 mod induce;
 mod init;
 mod input;
 mod install;
+mod installed;
 mod jobs;
 mod key;
 mod list;
@@ -41,6 +44,7 @@ mod rate;
 mod reachability;
 mod recall;
 mod remote;
+mod remove;
 mod restart;
 mod resume;
 mod retention;
@@ -138,7 +142,7 @@ enum Command {
     /// Show the daemon's settings and where each comes from
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Add Folklore's hooks and MCP server to a coding agent's settings
+    /// Connect a coding agent, by adding Folklore's hooks and MCP server to its settings
     Install(install::InstallArgs),
     /// Remove Folklore's hooks and MCP server from a coding agent's settings
     Uninstall(install::Target),
@@ -181,13 +185,20 @@ enum Command {
     Attempts(attempts::AttemptsArgs),
     /// Print a prompt that asks an agent to review its own run
     Refine(attempts::RefineArgs),
-    /// Store one lesson, given as JSON on stdin
+    /// Give this project's agents a rule, or store a lesson given as JSON
+    #[command(alias = "remember")]
     Teach(teach::TeachArgs),
+    /// Reword a lesson
+    Edit(edit::EditArgs),
+    /// Remove lessons, so that agents no longer get them
+    #[command(aliases = ["delete", "rm"])]
+    Remove(remove::RemoveArgs),
     /// Find lessons for a task or an error
+    #[command(alias = "search")]
     Recall(recall::RecallArgs),
     /// Show a lesson and its claims
     Show(show::ShowArgs),
-    /// List lessons
+    /// List lessons, newest first
     List(list::ListArgs),
     /// Record that a lesson helped or hurt
     Rate(rate::RateArgs),
@@ -197,7 +208,7 @@ enum Command {
     Endorse(review::LessonArgs),
     /// Mark a lesson as wrong
     Dispute(review::DisputeArgs),
-    /// Retract a lesson
+    /// Retract a lesson for all members, as its author or a curator
     Withdraw(rate::WithdrawArgs),
     /// Erase the text of a lesson from this node
     Forget(forget::ForgetArgs),
@@ -358,7 +369,11 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
     let matches = Cli::command().try_get_matches_from(&args);
     let (cli, matches) = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
-        Err(error) => return usage(&error, &args, context),
+        Err(error) => {
+            // Laying out the help would slow down every hook call.
+            let grouped = help::grouped(Cli::command()).try_get_matches_from(&args).err();
+            return usage(&grouped.unwrap_or(error), &args, context);
+        }
     };
     context.out.set_json(cli.global.json);
     context.data = cli.global.data;
@@ -373,6 +388,12 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
             && let Some(warning) = outdated::restart(&dir)
         {
             context.out.note(&format!("folklore: warning: {warning}"));
+        }
+        if matches.subcommand_name().is_some_and(installed::starts_daemon)
+            && let (Ok(None), Ok(dir)) = (context.remote(), context.data())
+            && let Err(error) = wait(async { installed::start_daemon(&dir).await.map(|()| 0) })
+        {
+            context.out.note(&format!("folklore: warning: cannot start the daemon: {error}"));
         }
         dispatch(cli.command, cli.global.verbose, launch, context)
     });
@@ -426,6 +447,8 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Attempts(args) => wait(attempts::run(args, context)),
         Command::Refine(args) => wait(attempts::refine(args, context)),
         Command::Teach(args) => wait(teach::run(args, context)),
+        Command::Edit(args) => wait(edit::run(args, context)),
+        Command::Remove(args) => wait(remove::run(args, context)),
         Command::Recall(args) => wait(recall::run(args, context)),
         Command::Show(args) => wait(show::run(args, context)),
         Command::List(args) => wait(list::run(args, context)),

@@ -5,10 +5,10 @@ use clap::Args;
 use super::{
     Context,
     input::number,
-    words::{count, fields, indent, short_node, standing, table},
+    words::{author, count, fields, indent, short_node, standing, table},
 };
 use crate::api::{
-    Answer, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT, ShowRequest,
+    Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT, ShowRequest,
     ShowResponse, TrustExplanation, VoteInfo,
 };
 
@@ -33,15 +33,26 @@ pub(super) struct ShowArgs {
 pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let ShowArgs { id, limit, offset, why, bank } = args;
     let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
-    let shown = |it: &DetailedShow| text(&it.shown) + &it.why.as_ref().map(explanation).unwrap_or_default();
+    let shown = |it: &DetailedShow| {
+        let why = it.why.as_ref().map(|why| explanation(why, &it.members));
+        text(&it.shown, &it.members) + &why.unwrap_or_default()
+    };
     context.post("show", &request, shown).await
 }
 
-fn text(response: &ShowResponse) -> String {
+/// A node without a name keeps its whole id, which commands such as `bank remove` take.
+fn member(node: &str, members: &[Author]) -> String {
+    let known = members.iter().find(|it| it.node == node && (it.own || it.name.is_some()));
+    known.map_or_else(|| node.to_owned(), author)
+}
+
+fn text(response: &ShowResponse, members: &[Author]) -> String {
+    let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
     let lesson = &response.lesson.fields;
     let about = fields(&[
         ("id", &response.lesson.id),
         ("bank", &response.bank),
+        ("taught by", &authors.join(", ")),
         ("state", &standing(&response.standing)),
         ("task", &lesson.task),
         ("domain", &lesson.domain),
@@ -49,7 +60,7 @@ fn text(response: &ShowResponse) -> String {
         ("not when", &lesson.not_when),
         ("tags", &lesson.tags.join(", ")),
     ]);
-    let mut claims = response.claims.iter().map(claim_text).collect::<Vec<_>>().join("\n");
+    let mut claims = response.claims.iter().map(|claim| claim_text(claim, members)).collect::<Vec<_>>().join("\n");
     if let Some(next) = response.next {
         let left = response.total.saturating_sub(next as u64);
         claims.push_str(&format!("\n  {} more: --offset {next}", count(left, "claim")));
@@ -60,7 +71,7 @@ fn text(response: &ShowResponse) -> String {
     )
 }
 
-fn explanation(why: &TrustExplanation) -> String {
+fn explanation(why: &TrustExplanation, members: &[Author]) -> String {
     let injected = match &why.held {
         Some(danger) => format!("no: it {danger}; see 'folklore review'"),
         None if why.injectable => "yes".into(),
@@ -68,7 +79,8 @@ fn explanation(why: &TrustExplanation) -> String {
     };
     let row = |vote: &VoteInfo| {
         let ignored = vote.ignored.as_ref().map(|reason| format!("ignored: {reason}")).unwrap_or_default();
-        vec![vote.vote.clone(), short_node(&vote.node), vote.voice.clone(), ignored]
+        let voter = members.iter().find(|it| it.node == vote.node).map_or_else(|| short_node(&vote.node), author);
+        vec![vote.vote.clone(), voter, vote.voice.clone(), ignored]
     };
     let mut votes = table(why.votes.iter().map(row));
     if why.total_votes > why.votes.len() {
@@ -80,8 +92,8 @@ fn explanation(why: &TrustExplanation) -> String {
     format!("\n\n{rows}")
 }
 
-fn claim_text(claim: &ClaimView) -> String {
-    let mut lines = vec![format!("  {}  {}  {} #{}", claim.at, claim.claim, claim.author, claim.seq)];
+fn claim_text(claim: &ClaimView, members: &[Author]) -> String {
+    let mut lines = vec![format!("  {}  {}  {} #{}", claim.at, claim.claim, member(&claim.author, members), claim.seq)];
     if let Some(evidence) = &claim.evidence {
         // A directly taught lesson has no run.
         let runs = (evidence.attempts > 0).then(|| count(evidence.attempts.into(), "run"));

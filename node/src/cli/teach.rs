@@ -1,36 +1,62 @@
-//! `folklore teach`: store a lesson given as JSON on stdin, or answer a request for one.
+//! `folklore teach`: store a rule or a lesson given as JSON, or answer a request for a lesson.
 
 use clap::Args;
-use folklore_store::run::clean;
-use serde_json::{Map, Value};
+use folklore_fixes::tags::CORRECTION;
+use folklore_os::dirs;
+use folklore_protocol::lesson::MAX_TASK_BYTES;
+use folklore_store::run::{clean, one_line, shorten};
+use serde_json::{Map, Value, json};
 
 use super::{
     Context,
-    input::read_text,
-    words::{in_bank, len, removed, replaced, with_lines},
+    input::{project, read_text},
+    installed, prompt,
+    words::{in_bank, len, removed, replaced, short_id, with_lines},
 };
 use crate::{
-    api::{Answer, ApiError, BankLabel, LessonState, SupersedeEffect, SupersedeResponse, json},
+    api::{
+        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SupersedeEffect, SupersedeResponse, json,
+    },
+    client::typed,
+    engine::local_bank,
+    episodes::title,
     http::MAX_TEACH_BYTES,
+    mailbox::team_bank,
+    project::Project,
+    recall::ALL_PROJECTS,
 };
 
-/// The lesson on stdin: {"kind":"strategy|pitfall|contrast|procedure","title":…,"content":…} and, where known,
-/// "applies_when", "not_when", "task", "domain", "tags":[…].
+/// A briefing has room for only one or two rules of this length.
+const LONG_RULE_CHARS: usize = 600;
+
 #[derive(Debug, Args)]
+#[command(after_help = r#"Examples:
+  folklore teach "Deploy with make ship, never with kubectl."
+  folklore teach --all-projects "Never commit to main."
+  echo '{"kind": "pitfall", "title": "Linking", "content": "Add -lm."}' | folklore teach
+
+A lesson in JSON has "kind" (strategy, pitfall, contrast or procedure), "title" and "content", and may have "applies_when", "not_when", "task", "domain" and "tags"."#)]
 pub(super) struct TeachArgs {
-    /// Name or id of the bank that gets the lesson [default: the current checkout's team, else the default bank]
+    /// A rule that this project's agents get when a conversation starts [default: read a lesson in JSON from stdin]
+    text: Vec<String>,
+    /// The rule's project: a path, a git remote, or a name as in 'folklore list' [default: the current directory's]
+    #[arg(long, value_name = "PROJECT", requires = "text", conflicts_with = "episode")]
+    project: Option<String>,
+    /// The rule holds in every project
+    #[arg(long, alias = "global", requires = "text", conflicts_with_all = ["project", "episode"])]
+    all_projects: bool,
+    /// Name or id of the bank that gets the lesson [default: the project's team; else for a rule the bank of the
+    /// installed hooks; else the default bank]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
     /// Id or id prefix of a lesson that this one replaces. It is withdrawn if this node may do so, and otherwise rated
     /// as having hurt. Without --bank, the new lesson goes to its bank
     #[arg(long, value_name = "ID")]
     supersedes: Option<String>,
-    /// Answer the request for a lesson that named this episode. The lesson goes to that conversation's bank
+    /// Answer the request for a lesson that named this episode. The text or stdin says when the lesson applies and what
+    /// to do. The lesson goes to that conversation's bank
     #[arg(long, value_name = "ID")]
     episode: Option<String>,
-    /// With --episode: when the lesson applies and what to do [default: read it from stdin]
-    #[arg(requires = "episode")]
-    text: Vec<String>,
     /// The lesson holds only for now, like a test that fails on main. Agents get it for 14 days
     #[arg(long)]
     temporary: bool,
@@ -41,21 +67,92 @@ pub(super) struct TeachArgs {
 
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
-    let text = match args.text.is_empty() {
-        true => read_text(&mut context.input, MAX_TEACH_BYTES, "the lesson")?,
-        false => args.text.join(" "),
-    };
+    let mut text = args.text.join(" ");
+    if args.text.is_empty() {
+        if args.episode.is_none() && prompt::is_interactive(context) {
+            context.out.note("Reading a lesson in JSON from stdin. To teach a rule, run: folklore teach \"TEXT\"");
+        }
+        text = read_text(&mut context.input, MAX_TEACH_BYTES, "the lesson")?;
+    } else if args.episode.is_none() && !text.trim_start().starts_with("{\"") {
+        return teach_rule(text.trim(), args, context).await;
+    }
     let mut lesson = request(&text, args)?;
     if !["bank", "supersedes", "episode"].iter().any(|field| lesson.contains_key(*field)) {
         lesson.extend(super::team::current_bank(context).map(|bank| ("bank".to_owned(), bank.into())));
     }
     let answer = client.post("teach", &lesson).await?;
-    context.show(&answer, shown)
+    context.show(&answer, |response| outcome(response, str::to_owned))
+}
+
+async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> Answer<u8> {
+    if text.is_empty() {
+        return Err(ApiError::bad_request("the rule is empty: say what agents should do"));
+    }
+    let named = match &args.project {
+        Some(name) => Some(known_project(name, context).await?),
+        None if args.all_projects => None,
+        None => Some(project(".")?).filter(|it| !is_outside_projects(it)),
+    };
+    if args.bank.is_none() && args.supersedes.is_none() && context.remote()?.is_none() {
+        let home = context.data()?;
+        let team = named.as_ref().filter(|it| !it.opted_out).and_then(|project| team_bank(&home, project));
+        // The current directory's hooks may share with people who have no part in another project.
+        let is_here = named.as_ref().map(|it| &it.name) == Some(&project(".")?.name);
+        let hooks = installed::hooks_bank(&home).map(|bank| if is_here { bank } else { local_bank::SELECTOR.into() });
+        args.bank = team.or(hooks);
+    }
+    let rule = json!({
+        "kind": "strategy",
+        "title": title(text),
+        "content": text,
+        "task": shorten(&one_line(text), MAX_TASK_BYTES),
+        "tags": [CORRECTION, named.as_ref().map_or(ALL_PROJECTS.to_owned(), Project::tag)],
+    });
+    let lesson = request(&rule.to_string(), args)?;
+    let scope = named.as_ref().map_or("any project".to_owned(), |project| format!("project {}", project.name));
+    let note = match &named {
+        Some(project) if project.opted_out => format!("agents do not get it while {scope} has a .folklore-ignore"),
+        _ if text.chars().count() > LONG_RULE_CHARS => {
+            format!("for {scope}; it may not fit the briefing, so shorten it")
+        }
+        _ => format!("new conversations in {scope} get it"),
+    };
+    let shown = |response: &SupersedeResponse| {
+        let is_given = response.held.is_none() && response.taught.state == Some(LessonState::Trusted);
+        with_lines(outcome(response, |id| short_id(id).to_owned()), is_given.then(|| format!("  {note}")))
+    };
+    context.post("teach", &lesson, shown).await
+}
+
+/// Completes a name as `list` prints it. A rule under a name that no checkout has would reach no agent.
+async fn known_project(text: &str, context: &Context) -> Answer<Project> {
+    let named = project(text)?;
+    let is_full_name = named.name.split_once('/').is_some_and(|(host, _)| host.contains('.'));
+    if named.root.is_absolute() || is_full_name {
+        return Ok(named);
+    }
+    let query = LessonQuery { project: Some(text.to_owned()), limit: 1, ..LessonQuery::default() };
+    let mut names = typed::<LessonPage>(&context.client()?.post("lessons", &query).await?)?.projects;
+    names.retain(|name| format!("/{name}").ends_with(&format!("/{}", text.to_lowercase())));
+    match &names[..] {
+        [name] => Ok(Project { name: name.clone(), ..named }),
+        _ => Err(ApiError::not_found(format!(
+            "'{text}' does not name one known project: give its folder, such as ./{text}, or its git remote"
+        ))),
+    }
+}
+
+/// Whether a folder is the user's home or a root, where a rule is not meant for that folder alone.
+fn is_outside_projects(project: &Project) -> bool {
+    let home = dirs::home().and_then(|home| dirs::canonicalize(home).ok());
+    project.root.parent().is_none() || Some(&project.root) == home.as_ref()
 }
 
 /// Builds the request. The daemon validates the fields, because it may be newer than this client.
 fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
-    let wrong = |why: String| ApiError::bad_request(format!("expected a lesson as a JSON object on stdin: {why}"));
+    let wrong = |why: String| {
+        ApiError::bad_request(format!("expected a lesson as a JSON object on stdin, or a rule as an argument: {why}"))
+    };
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
     }
@@ -83,16 +180,21 @@ fn unfenced(text: &str) -> &str {
     })
 }
 
-fn shown(
-    SupersedeResponse { taught: response, superseded, bank, bank_name, warning, .. }: &SupersedeResponse,
-) -> String {
-    let mut text = match (&response.merged_into, response.new) {
-        (Some(other), _) => format!("{} says almost the same as {other}: added to that one", response.id),
-        (None, true) => format!("learned {}", response.id),
-        (None, false) => format!("known already: {}", response.id),
+fn outcome(response: &SupersedeResponse, show_id: fn(&str) -> String) -> String {
+    let id = show_id(&response.taught.id);
+    let first = match (&response.taught.merged_into, response.taught.new) {
+        (Some(other), _) => format!("{id} says almost the same as {}: added to that one", show_id(other)),
+        (None, true) => format!("learned {id}"),
+        (None, false) => format!("known already: {id}"),
     };
+    first + &consequences(response)
+}
+
+/// The lines that follow a stored lesson's id: its bank, what keeps it from agents, and what it replaced.
+pub(super) fn consequences(response: &SupersedeResponse) -> String {
+    let SupersedeResponse { taught: response, superseded, bank, bank_name, warning, held, retired_rules } = response;
     let label = bank.clone().zip(bank_name.clone()).map(|(bank, bank_name)| BankLabel { bank, bank_name });
-    text.push_str(&in_bank(label.as_ref()));
+    let mut text = in_bank(label.as_ref());
     let hidden = match response.state {
         Some(LessonState::Withdrawn) => {
             Some("it stays withdrawn in this bank and will not be recalled: see 'folklore show' for who withdrew it")
@@ -104,6 +206,11 @@ fn shown(
     };
     text.extend(hidden.map(|line| format!("\n  {line}")));
     text.extend(warning.iter().map(|warning| format!("\n  warning: {warning}")));
+    let id = short_id(response.merged_into.as_ref().unwrap_or(&response.id));
+    text.extend(
+        held.iter().map(|danger| format!("\n  held: it {danger}; agents get it after 'folklore approve {id}'")),
+    );
+    text.extend(retired_rules.iter().map(|rule| format!("\n  it replaces a rule that it contradicts: {rule}")));
     if let Some(old) = superseded {
         let effect = match old.effect {
             SupersedeEffect::Withdrawn => "is withdrawn",

@@ -73,6 +73,7 @@ fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: impl Launch
     }
     let home = home.with_config(config);
     let lock = if args.is_service() { take_over(&home)? } else { home.lock()? };
+    super::installed::clear_stop(home.dir());
     process::raise_open_file_limit();
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()

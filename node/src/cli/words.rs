@@ -1,6 +1,6 @@
 //! Formatting helpers for text output.
 
-use crate::api::{BankLabel, Redacted, Replaced, Standing, TimeMs};
+use crate::api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs};
 
 /// Characters of a lesson id in a list: 7 are the same for all, 13 remain to tell a million apart.
 const SHORT_LESSON_ID: usize = 20;
@@ -58,6 +58,16 @@ pub(super) fn short_node(id: &str) -> String {
     match id.len().checked_sub(SHORT_NODE).and_then(|at| id.get(at..)) {
         Some(end) if id.len() > 2 * SHORT_NODE => format!("…{end}"),
         _ => id.to_owned(),
+    }
+}
+
+/// `you`, a member's name, or else the end of its node id.
+pub(super) fn author(author: &Author) -> String {
+    match &author.name {
+        _ if author.own => "you".to_owned(),
+        // A member chooses its own name.
+        Some(name) if !name.eq_ignore_ascii_case("you") => one_line(name),
+        _ => short_node(&author.node),
     }
 }
 

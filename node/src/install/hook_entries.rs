@@ -166,13 +166,15 @@ impl InstalledHook {
     }
 }
 
-/// The distinct commands in the readable settings of the user and of the project in the current directory.
+/// The distinct commands in the readable settings of the user, the current directory and its repository.
 /// A portable command counts only if this checkout is set up.
 pub(crate) fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
     let mut found = BTreeMap::<_, BTreeSet<_>>::new();
     let dir = std::env::current_dir().unwrap_or_default();
-    let local = (agent == Agent::ClaudeCode).then_some(Scope::Local(&dir));
-    for path in [Scope::User, Scope::Folder(&dir)].into_iter().chain(local).flat_map(|scope| hooks_file(agent, scope)) {
+    let root = crate::project::Project::of(&dir).root;
+    let in_project = |dir| [Some(Scope::Folder(dir)), (agent == Agent::ClaudeCode).then_some(Scope::Local(dir))];
+    let scopes = [dir.as_path(), &root].into_iter().flat_map(in_project).flatten();
+    for path in [Scope::User].into_iter().chain(scopes).flat_map(|scope| hooks_file(agent, scope)) {
         for (event, words) in handlers(&path, agent).unwrap_or_default() {
             found.entry((path.clone(), words)).or_default().insert(event);
         }

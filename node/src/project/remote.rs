@@ -77,7 +77,7 @@ fn user_file(name: &str) -> String {
 }
 
 /// The project name for a name that a caller gave, which may be a remote's URL.
-pub(super) fn normalise(name: &str) -> String {
+pub(crate) fn normalise(name: &str) -> String {
     let is_url = name.contains("://") || name.split_once(':').is_some_and(|(host, _)| host.contains('@'));
     let address = address(name).filter(|_| is_url);
     address.as_ref().and_then(|it| it.split_once('/')).map_or(name.to_owned(), |(host, path)| canonical(host, path))

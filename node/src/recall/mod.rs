@@ -13,7 +13,7 @@ mod validity;
 
 use std::{cell::OnceCell, collections::BTreeMap};
 
-use folklore_fixes::tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
+use folklore_fixes::tags::{CORRECTION, EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, LessonKind, Standing, State};
 use folklore_store::catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish};
 
@@ -33,6 +33,10 @@ use crate::{api::OtherBanks, ingest::Ingest};
 
 /// The default size of a block in characters.
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
+/// The tag of a rule that holds in every project.
+pub(crate) const ALL_PROJECTS: &str = "all-projects";
+/// The room for such rules, on top of a project's briefing.
+const GENERAL_RULE_CHARS: usize = 1_000;
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
 /// Lessons that are read per bank and query, before the trust and project rules are applied.
@@ -173,7 +177,20 @@ impl<'a> Selector<'a> {
     pub fn for_task(mut self, task: &str, history: &ErrorHistory) -> Selection {
         let matches = self.task_matches(task, true);
         self.brief(matches, history);
+        self.take_general_rules();
         self.finish()
+    }
+
+    /// Adds the rules that hold in every project. A public bank cannot set any.
+    fn take_general_rules(&mut self) {
+        let (mut rules, mut room) = (self.tagged(&[ALL_PROJECTS, CORRECTION], &[]), GENERAL_RULE_CHARS);
+        rules.retain(|rule| !self.public.contains(&rule.bank));
+        for rule in rules {
+            let size = compact::size(rule.lesson.fields());
+            if size <= room {
+                room -= size * self.take(vec![rule], 1);
+            }
+        }
     }
 
     /// Only the best matches for a task or an error.

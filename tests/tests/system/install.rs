@@ -208,7 +208,8 @@ fn the_mcp_server_follows_the_hooks_bank_and_leaves_no_trace() {
         write(&node, file, original);
         run(&node, &["install", client, "--project", "--bank", &bank]).ok();
         assert!(read(&node, file).contains(&format!("\"{}\"", &bank[..16])));
-        run(&node, &["install", client, "--project"]).ok();
+        assert_eq!(run(&node, &["install", client, "--project", "--json"]).ok().json()["changed"], false);
+        run(&node, &["install", client, "--project", "--bank", "hooks-local"]).ok();
         assert!(read(&node, file).contains("\"hooks-local\"") && !read(&node, file).contains(&bank[..16]));
         run(&node, &["uninstall", client, "--project"]).ok();
         assert_eq!(read(&node, file), original);
@@ -335,9 +336,13 @@ fn doctor_reports_the_hooks_that_codex_does_not_trust() {
         write(&node, ".codex/hooks.json", json!({"hooks": {"PostToolUse": [{"hooks": [handler]}]}}).to_string())
     };
     let is_reported = || {
-        let mut command = folklore(["doctor"]);
-        command.env("HOME", node.scratch()).env_remove("XDG_DATA_HOME").current_dir(node.scratch());
-        finish(command, None).stdout.contains("untrusted hooks for PostToolUse")
+        // `doctor` starts the daemon of the default home, which the hooks use.
+        let [report, _] = ["doctor", "down"].map(|subcommand| {
+            let mut command = folklore([subcommand]);
+            command.env("HOME", node.scratch()).env_remove("XDG_DATA_HOME").current_dir(node.scratch());
+            finish(command, None).stdout
+        });
+        report.contains("untrusted hooks for PostToolUse")
     };
     let key = format!("{}:post_tool_use:0:0", hooks(5).display());
     write(&node, ".codex/sessions/rollout.jsonl", "");

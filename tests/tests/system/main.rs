@@ -25,6 +25,8 @@ mod imported;
 mod ingest;
 mod install;
 mod introductions;
+#[cfg(unix)]
+mod managing;
 mod mcp;
 mod network_recall;
 mod offline;

@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use clap::ValueEnum;
-use folklore_os::{dirs, process};
+use folklore_os::process;
 
 use crate::{
     api::{BankRequest, Check, ErrorCode},
-    cli::words::count,
+    cli::{installed::uses_home, words::count},
     client::Client,
-    config::home::Home,
     hooks::{Agent, FailureLog},
     install::{InstalledHook, installed_hooks, transcripts_dir, untrusted_events},
 };
@@ -61,12 +60,6 @@ fn distrust(agent: Agent, hooks: &[InstalledHook]) -> Option<String> {
     let events: Vec<_> = hooks.iter().filter(|_| agent == Agent::Codex).flat_map(untrusted_events).collect();
     let remedy = "start Codex and trust them in /hooks";
     (!events.is_empty()).then(|| format!("Codex skips the untrusted hooks for {}: {remedy}", events.join(", ")))
-}
-
-fn uses_home(hook: &InstalledHook, dir: &Path) -> bool {
-    let resolve = |path: &Path| dirs::canonicalize(path).or_else(|_| std::path::absolute(path)).ok();
-    let used = hook.option("--data").map(Into::into).or_else(|| Home::default_dir().ok());
-    used.is_some_and(|used| resolve(&used) == resolve(dir))
 }
 
 async fn defect(hook: &InstalledHook, dir: &Path) -> Option<String> {

@@ -4,13 +4,14 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::InstallArgs;
+use super::{InstallArgs, Target};
 use crate::{
     api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX, ticket::Ticket},
-    cli::{Context, prompt::ask, words::short_node},
+    cli::{Context, background, installed, prompt::ask, words::short_node},
     client::typed,
     config::home::{Home, HomeError},
     engine::local_bank,
+    install::installed_hooks,
 };
 
 /// A private bank's full id grants access to it, and settings files get published, so they hold only a prefix.
@@ -65,7 +66,8 @@ impl fmt::Display for Sharing {
                 f,
                 "Every member of the bank {bank} will see the lessons.\n\
                  Lessons quote commands, errors, edits and your corrections. Transcripts {transcripts}.\n\
-                 Members also see any run that the agent logs with the MCP run tools."
+                 Members also see any run that the agent logs with the MCP run tools.{}",
+                if self.url.is_some() { "" } else { "\nTo stop sharing, install again with --bank hooks-local." }
             );
         }
         write!(f, "Only you will see the lessons: they stay on this machine.")?;
@@ -78,17 +80,43 @@ impl fmt::Display for Sharing {
 
 pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> Answer<Sharing> {
     let mut banks = known_banks(context).await?;
+    let previous = previous_bank(args).filter(|_| args.bank.is_none());
+    // Only the daemon knows the banks that were created after the home.
+    if previous.as_ref().is_some_and(|name| resolve(&banks, name).is_err())
+        && !banks.is_empty()
+        && context.remote()?.is_none()
+    {
+        background::ensure_running(&context.data()?, &[]).await?;
+        banks = known_banks(context).await?;
+    }
+    let kept = previous.as_ref().and_then(|name| resolve(&banks, name).ok());
+    if let (Some(name), None) = (&previous, &kept) {
+        context
+            .out
+            .note(&format!("folklore: warning: the hooks no longer share with bank {name}, which this node lacks"));
+    }
     banks.retain(|bank| bank.name != local_bank::NAME);
     let available_banks: Vec<_> = banks.iter().filter(|bank| !bank.public).cloned().collect();
     let url = context.remote()?.map(|remote| remote.to_string());
     let bank = match args.bank.as_deref() {
+        None if kept.is_some() => kept,
         name if url.is_some() => Some(choose_remote(&available_banks, name)?),
         Some(local_bank::NAME) => None,
         Some(name) => Some(resolve(&banks, name)?),
         None if args.target.dry_run || available_banks.is_empty() => None,
         None => pick(&available_banks, context)?,
     };
+    if !args.target.dry_run {
+        installed::clear_stop(&context.data()?);
+    }
     Ok(Sharing { bank, available_banks, url })
+}
+
+/// The bank of the hooks that this installation replaces, if they share their lessons.
+fn previous_bank(args: &InstallArgs) -> Option<String> {
+    let Target { client, project, .. } = args.target;
+    let mut hooks = installed_hooks(client).into_iter().filter(|hook| installed::is_users(client, hook) != project);
+    hooks.find_map(|hook| hook.option("--bank").filter(|bank| *bank != local_bank::NAME).map(str::to_owned))
 }
 
 /// No bank of a shared daemon is the user's alone, so there is no default unless the token reaches only one.

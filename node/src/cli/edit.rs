@@ -1,0 +1,98 @@
+//! `folklore edit`: reword a lesson, on the command line or in an editor.
+
+use std::{env, fs, io, process::Command};
+
+use clap::Args;
+use folklore_os::private;
+use serde_json::json;
+
+use super::{
+    Context,
+    input::read_text,
+    prompt, teach,
+    words::{author, short_id, with_lines},
+};
+use crate::{
+    api::{
+        Answer, ApiError, DetailedShowRequest, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson,
+        ShowRequest, ShowResponse,
+    },
+    client::typed,
+    http::MAX_TEACH_BYTES,
+};
+
+const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
+
+/// The lesson gets a new id and keeps its project and the errors that bring it up. Its copies change with it.
+#[derive(Debug, Args)]
+pub(super) struct EditArgs {
+    /// Lesson id, as 'folklore list' prints it
+    id: String,
+    /// The new wording, or '-' to read it from stdin [default: open $VISUAL or $EDITOR]
+    text: Vec<String>,
+    /// The new title [default: the first sentence]
+    #[arg(long, value_name = "TEXT")]
+    title: Option<String>,
+    /// Name or id of the bank, if several hold the lesson
+    #[arg(long)]
+    bank: Option<String>,
+}
+
+pub(super) async fn run(EditArgs { id, text, title, bank }: EditArgs, context: &mut Context) -> Answer<u8> {
+    let client = context.client()?;
+    let content = match text.join(" ").as_str() {
+        "-" => read_text(&mut context.input, MAX_TEACH_BYTES, "the lesson")?,
+        _ if text.is_empty() => {
+            let request = DetailedShowRequest { request: ShowRequest::new(&id), bank: bank.clone(), why: false };
+            let old = typed::<ShowResponse>(&client.post("show", &request).await?)?.lesson.fields.content;
+            let new = if title.is_some() { old.clone() } else { in_editor(&old, context)? };
+            if title.is_none() && new.trim() == old {
+                return context.show_own(&json!({"id": id, "removed": []}), |_| format!("unchanged: {id}"));
+            }
+            new
+        }
+        given => given.to_owned(),
+    };
+    if content.trim().is_empty() {
+        return Err(ApiError::bad_request(format!(
+            "the new wording is empty; to remove the lesson, run 'folklore remove {id}'"
+        )));
+    }
+    context.post("lessons/edit", &EditLessonRequest { id, content, title, bank }, shown).await
+}
+
+/// Lets the user change `text` in a private temporary file.
+fn in_editor(text: &str, context: &Context) -> Answer<String> {
+    let chosen =
+        ["VISUAL", "EDITOR"].into_iter().find_map(|name| env::var(name).ok().filter(|it| !it.trim().is_empty()));
+    let editor = chosen.or_else(|| prompt::is_interactive(context).then(|| DEFAULT_EDITOR.to_owned()));
+    let editor = editor.ok_or_else(|| ApiError::bad_request("give the new wording after the id, or set EDITOR"))?;
+    // The variable may hold arguments, as in `code --wait`, or a path with spaces or backslashes.
+    let words = shlex::split(&editor).filter(|words| !words.is_empty() && !fs::exists(&editor).unwrap_or(false));
+    let words = words.unwrap_or_else(|| vec![editor.clone()]);
+    let edit = || {
+        let dir = private::temporary_dir("folklore-edit-", &env::temp_dir())?;
+        let file = dir.path().join("lesson.md");
+        fs::write(&file, format!("{text}\n"))?;
+        let status = Command::new(&words[0]).args(&words[1..]).arg(&file).status()?;
+        if status.success() { fs::read_to_string(file) } else { Err(io::Error::other(status.to_string())) }
+    };
+    let edited = edit()
+        .map_err(|error| ApiError::failed(format!("the editor '{editor}' failed, so nothing changed: {error}")))?;
+    Ok(edited.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+}
+
+fn shown(EditedLesson { taught, removed }: &EditedLesson) -> String {
+    let replaced = |old: &RemovedLesson| {
+        let authors = old.authors.iter().map(author).collect::<Vec<_>>().join(" and ");
+        let by = if authors.is_empty() { String::new() } else { format!(" by {authors}") };
+        let effect = match old.effect {
+            RemovalEffect::Withdrawn => "is withdrawn",
+            _ => "stays in the bank, but agents get the new wording instead",
+        };
+        format!("  the old lesson {}{by} {effect}", short_id(&old.id))
+    };
+    let new = short_id(taught.taught.merged_into.as_ref().unwrap_or(&taught.taught.id));
+    let first = if removed.is_empty() { format!("unchanged: {new}") } else { format!("edited: it is now {new}") };
+    with_lines(first + &teach::consequences(taught), removed.iter().map(replaced))
+}

@@ -1,0 +1,48 @@
+//! The layout of `folklore --help`. Man pages and completions are generated from the plain definition.
+
+use clap::{Command, builder::StyledStr};
+
+use super::words::{indent, table};
+
+/// Headings and their subcommands. One that is missing here is listed under the last heading.
+const GROUPS: [(&str, &str); 7] = [
+    ("Everyday commands", "install scan teach list edit remove why team ui status"),
+    ("Tend lessons", "show recall cure review approve rate endorse dispute withdraw forget stats"),
+    ("Import and export", "import formats induce jobs export backup restore"),
+    ("Share", "bank share sync peers bundle token key"),
+    ("Run the daemon", "up down service config doctor init uninstall"),
+    ("For agents and scripts", "mcp hook gateway begin step end resume runs attempts refine"),
+    ("Other", "demo eval completions man"),
+];
+
+const EXAMPLES: &str = "\
+Start here:
+  folklore install claude-code
+  folklore teach \"Use pnpm, not npm.\"
+  folklore list";
+
+/// Replaces the flat list of subcommands in the help of `command` with groups.
+pub(super) fn grouped(command: Command) -> Command {
+    let visible: Vec<_> = command.get_subcommands().filter(|it| !it.is_hide_set()).collect();
+    let place = |name: &str| {
+        let in_group =
+            |(group, (_, names)): (usize, &(&str, &str))| Some((group, names.split(' ').position(|it| it == name)?));
+        GROUPS.iter().enumerate().find_map(in_group).unwrap_or((GROUPS.len() - 1, usize::MAX))
+    };
+    let mut placed: Vec<_> = visible.into_iter().map(|it| (place(it.get_name()), it)).collect();
+    placed.sort_by_key(|(place, _)| *place);
+    let row =
+        |it: &Command| vec![it.get_name().to_owned(), it.get_about().map(StyledStr::to_string).unwrap_or_default()];
+    let rows = table(placed.iter().map(|(_, it)| row(it)));
+    let (mut listing, mut current) = (String::new(), None);
+    for (((group, _), _), line) in placed.iter().zip(rows.lines()) {
+        if current.replace(*group) != Some(*group) {
+            listing += &format!("\n{}:\n", GROUPS[*group].0);
+        }
+        listing += &format!("{}\n", indent(line, "  "));
+    }
+    command.help_template(format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{EXAMPLES}\n{listing}\n\
+         'folklore help COMMAND' explains a command.\n\nOptions:\n{{options}}{{after-help}}"
+    ))
+}

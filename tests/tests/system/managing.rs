@@ -1,0 +1,187 @@
+//! `teach`, `list`, `edit` and `remove` as a person uses them, with a temporary `HOME`.
+
+use std::{fs, process::Command};
+
+use folklore_tests::{
+    Node, PATIENCE, Ran,
+    command::finish,
+    folklore,
+    node::{same_root, text},
+    until,
+};
+use serde_json::{Value, json};
+
+use crate::hooks::conversation::{BUILD, Conversation, lesson_for, link_error};
+
+/// A command in the folder `app` of the node's `HOME`.
+fn command(node: &Node, args: &[&str]) -> Command {
+    let (mut command, project) = (folklore(args), node.scratch().join("app"));
+    fs::create_dir_all(&project).unwrap();
+    command.arg("--data").arg(node.data()).env("HOME", node.scratch()).current_dir(project);
+    command
+}
+
+fn run(node: &Node, args: &[&str]) -> Ran {
+    finish(command(node, args), None)
+}
+
+/// The rows of `list`, without the header and the count.
+fn rows(node: &Node, filters: &[&str]) -> Vec<String> {
+    let listed = run(node, &[&["list"], filters].concat()).ok().stdout;
+    listed.lines().filter(|line| line.starts_with("bafkr4i")).map(str::to_owned).collect()
+}
+
+/// The id of the only listed lesson with these words, as `list` prints it.
+#[track_caller]
+fn listed_id(node: &Node, words: &str) -> String {
+    let rows = rows(node, &[words]);
+    assert_eq!(rows.len(), 1, "{rows:?}");
+    rows[0].split(' ').next().unwrap().to_owned()
+}
+
+fn briefing(node: &Node, folder: &str) -> String {
+    Conversation::new(node, folder).prompt("Hello").context().to_owned()
+}
+
+#[test]
+fn a_rule_is_taught_injected_edited_and_removed_right_after_installing() {
+    let node = Node::unmade("data");
+    run(&node, &["install", "claude-code", "--no-import"]).ok();
+    for args in [&["status"][..], &["doctor"], &["list"], &["ui", "--no-open"], &["recall", "deploy"], &["stats"]] {
+        run(&node, args).ok();
+    }
+    assert!(run(&node, &["teach", "Deploy with make ship."]).ok().stdout.contains("in bank hooks-local"));
+    run(&node, &["teach", "--all-projects", "Sign every commit."]).ok();
+    let given = briefing(&node, "app");
+    assert!(given.contains("make ship") && given.contains("Sign every"), "{given}");
+    let elsewhere = briefing(&node, "other");
+    assert!(!elsewhere.contains("make ship") && elsewhere.contains("Sign every"), "{elsewhere}");
+
+    run(&node, &["edit", &listed_id(&node, "deploy"), "Deploy with make release."]).ok();
+    let given = briefing(&node, "app");
+    assert!(given.contains("make release") && !given.contains("make ship"), "{given}");
+
+    let mut edit = command(&node, &["edit", &listed_id(&node, "deploy")]);
+    edit.env("EDITOR", "perl -pi -e s/release/ship/");
+    finish(edit, None).ok();
+    let given = briefing(&node, "app");
+    assert!(given.contains("make ship") && !given.contains("make release"), "{given}");
+
+    let ids = ["deploy", "commit"].map(|word| listed_id(&node, word));
+    run(&node, &["remove", &ids[0], "bafkr4iunknown"]).code(4);
+    assert_eq!(rows(&node, &[]).len(), 2);
+    assert_eq!(run(&node, &["remove", &ids[0], &ids[1]]).ok().stdout.matches("withdrawn").count(), 2);
+    assert_eq!((briefing(&node, "app"), rows(&node, &[])), (String::new(), Vec::new()));
+    assert!(run(&node, &["remove", &ids[0]]).ok().stdout.contains("already removed"));
+    run(&node, &["edit", &ids[0], "Deploy by hand."]).code(4);
+}
+
+#[test]
+fn commands_restart_a_killed_daemon_but_not_one_that_the_user_stopped() {
+    let mut node = Node::started("data");
+    let bank = text(&node.json(["bank", "create", "team"])["id"]);
+    run(&node, &["install", "claude-code", "--no-import", "--bank", "team"]).ok();
+    node.kill();
+    assert!(run(&node, &["teach", "Use pnpm."]).ok().stdout.contains("in bank team"));
+    run(&node, &["down"]).ok();
+    run(&node, &["status"]).code(3);
+    assert_eq!(run(&node, &["install", "claude-code", "--no-import", "--json"]).ok().json()["bank"]["id"], bank);
+    assert!(run(&node, &["teach", "Use bun, not pnpm."]).ok().stdout.contains("contradicts: Use pnpm."));
+}
+
+#[test]
+fn copies_are_listed_injected_edited_and_removed_as_one() {
+    let node = Node::started("data");
+    let advice = "Link with the vendored archive.";
+    for (library, tag) in [("geo", "error:1"), ("plot", "error:2")] {
+        let mut lesson = lesson_for(library, advice);
+        lesson["tags"] = json!([tag]);
+        node.teach(&lesson);
+    }
+    for rule in ["We always squash commits here.", "Squash commits", "Never squash merge commits of releases."] {
+        let tags = json!(["correction", "all-projects"]);
+        node.teach(&json!({"kind": "strategy", "title": rule, "content": rule, "tags": tags}));
+    }
+    let listed = rows(&node, &[]);
+    let endings = ["Never squash merge commits of releases.", "[2 copies] Squash commits", "[2 copies] Linking fails"];
+    assert!(listed.len() == 3 && listed.iter().zip(endings).all(|(row, end)| row.ends_with(end)), "{listed:#?}");
+    assert_eq!(node.json(["list"])["total"], 5);
+    assert_eq!(briefing(&node, "app").to_lowercase().matches("squash").count(), 2);
+
+    let conversation = Conversation::new(&node, "app");
+    conversation.tool(BUILD, 1, &link_error("geo")).gives(advice);
+    assert!(!conversation.tool(BUILD, 1, &link_error("plot")).context().contains(advice));
+    let most_given = node.json(["list", "vendored", "--sort", "given"]);
+    assert!(most_given["lessons"][0]["given"].as_u64().unwrap() >= 1, "{most_given}");
+
+    run(&node, &["edit", &listed_id(&node, "vendored"), "Build the system library first."]).ok();
+    for library in ["geo", "plot"] {
+        let reply = Conversation::new(&node, "app").tool(BUILD, 1, &link_error(library));
+        assert!(!reply.gives("system library").context().contains("vendored"), "{reply:?}");
+    }
+    assert!(run(&node, &["remove", &listed_id(&node, "system library")]).ok().stdout.contains("its copy"));
+    assert_eq!(node.json(["list"])["total"], 3);
+}
+
+#[test]
+fn a_teammates_lessons_are_named_filtered_and_removed_without_harm_to_the_rest() {
+    let (owner, ann, bob) = (Node::started("owner"), Node::started("ann"), Node::started("bob"));
+    let bank = owner.default_bank();
+    for (member, name) in [(&ann, "ann"), (&bob, "bob")] {
+        let ticket = text(&owner.json(["bank", "invite", "--name", name])["ticket"]);
+        member.json(["bank", "join", &ticket]);
+        same_root(&owner, member, &bank);
+    }
+    let remote = "https://example.com/acme/app.git";
+    for rule in ["Lint first.", "Indent with tabs.", "Pin versions.", "Deploy on Fridays."] {
+        run(&ann, &["teach", "--project", remote, rule]).ok();
+    }
+    run(&bob, &["teach", "--project", "https://example.com/acme/site", "Compress images."]).ok();
+    let await_rows = |node: &Node, filters: &[&str], count: usize| {
+        until("the lessons", PATIENCE, || (rows(node, filters).len() == count).then_some(()));
+    };
+    await_rows(&bob, &["--author", "ann"], 4);
+    for (filters, count) in [
+        (&["--author", "me"][..], 1),
+        (&["--project", "acme/app"], 4),
+        (&["--project", "example.com/acme/site"], 1),
+        (&["--since", "1h"], 5),
+        (&["--before", "2020-01-01"], 0),
+        (&["--window", "1"], 0),
+        (&["--held"], 0),
+    ] {
+        assert_eq!(rows(&bob, filters).len(), count, "{filters:?}");
+    }
+    let [lint, tabs, deploy] = ["lint", "tabs", "deploy"].map(|word| listed_id(&bob, word));
+    assert!(run(&bob, &["show", &lint]).ok().stdout.contains("taught  ann"));
+    let only_own = bob.door().post("lessons/remove", &json!({"ids": [lint], "only_own": true})).1;
+    assert_eq!(only_own["removed"][0]["effect"], Value::from("kept"));
+
+    assert!(run(&bob, &["remove", &lint, &tabs]).ok().stdout.contains("taught by ann; erased from this machine only"));
+    run(&bob, &["edit", &deploy, "Deploy on Mondays."]).ok();
+    await_rows(&owner, &["mondays"], 1);
+    await_rows(&owner, &["--author", "ann"], 4);
+    let [bobs, owners] = [&bob, &owner]
+        .map(|node| Conversation::new(node, "app").bank(&bank).remote(remote).prompt("Hello").context().to_owned());
+    for (given, has_lint) in [(bobs, false), (owners, true)] {
+        assert!(given.contains("Pin versions") && given.contains("Mondays") && !given.contains("Fridays"), "{given}");
+        assert_eq!(given.contains("Lint first"), has_lint, "{given}");
+    }
+    assert!(run(&owner, &["remove", &listed_id(&owner, "versions")]).ok().stdout.contains("taught by ann; withdrawn"));
+    await_rows(&ann, &["versions"], 0);
+}
+
+#[test]
+fn help_opens_with_the_everyday_commands_and_omits_none() {
+    let help = finish(folklore(["--help"]), None).ok().stdout;
+    let (everyday, _) = help.split_once("Tend lessons:").unwrap();
+    assert!(
+        ["install", "teach", "list", "edit", "remove"].iter().all(|name| everyday.contains(&format!("\n  {name}  ")))
+    );
+    let page = finish(folklore(["man"]), None).ok().stdout.replace('\\', "");
+    let names: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("folklore-")?.strip_suffix("(1)")).collect();
+    assert!(names.contains(&"remove"), "{page}");
+    for name in names {
+        assert_eq!(help.matches(&format!("\n  {name}  ")).count(), 1, "{name}");
+    }
+}
