@@ -32,6 +32,33 @@ pub enum Ending {
     AlreadyBroken,
 }
 
+/// Why a failure ended without an episode.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Dismissal {
+    /// The error occurred again, and the later failure is followed instead.
+    Repeated,
+    /// A typing error, or a [`CauseKind::Slip`].
+    Slip,
+    /// A [`CauseKind::FailedCheck`].
+    FailedCheck,
+    /// An edit cured a [`CauseKind::Code`].
+    OwnBug,
+    /// The same call succeeded, and nothing was changed in between.
+    BareRetry,
+}
+
+impl Dismissal {
+    /// The dismissal that errors of this kind get, whatever cures them.
+    pub fn of_kind(kind: CauseKind) -> Option<Self> {
+        match kind {
+            CauseKind::Slip => Some(Self::Slip),
+            CauseKind::FailedCheck => Some(Self::FailedCheck),
+            CauseKind::Pitfall | CauseKind::LintRule | CauseKind::Code => None,
+        }
+    }
+}
+
 /// A failure that is not the task's own bug, and how it ended.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -60,6 +87,8 @@ pub struct Progress {
     pub succeeded: bool,
     /// The episodes that it ended, the latest failure's first.
     pub episodes: Vec<Episode>,
+    /// The earlier failures that it ended with nothing to learn.
+    pub dismissed: Vec<(Cause, Dismissal)>,
 }
 
 /// Follows one agent's steps. Several failures can be open at once, so parallel calls may arrive in any order.
@@ -99,12 +128,15 @@ impl EpisodeTracker {
     pub fn push(&mut self, step: &Analysis) -> Progress {
         let (action, causes, succeeded) = (step.action.clone(), step.causes.clone(), step.succeeded);
         let current = Tracked { index: self.next, action, succeeded, open: causes.clone() };
-        let mut episodes = Vec::new();
+        let (mut episodes, mut dismissed) = (Vec::new(), Vec::new());
         for at in (0..self.recent.len()).rev() {
             let mut open = std::mem::take(&mut self.recent[at].open);
             open.retain(|cause| {
-                let Some(ending) = self.ending(at, cause, &current) else { return true };
-                episodes.extend(ending.map(|ending| self.episode(at, cause, ending, &current)));
+                match self.ending(at, cause, &current) {
+                    None => return true,
+                    Some(Ok(ending)) => episodes.push(self.episode(at, cause, ending, &current)),
+                    Some(Err(dismissal)) => dismissed.push((cause.clone(), dismissal)),
+                }
                 false
             });
             self.recent[at].open = open;
@@ -114,19 +146,18 @@ impl EpisodeTracker {
         if self.recent.len() > EPISODE_STEPS {
             self.recent.pop_front();
         }
-        Progress { causes, succeeded, episodes }
+        Progress { causes, succeeded, episodes, dismissed }
     }
 
-    /// `None` while the failure stays open, and `Some(None)` if it ends with nothing to learn.
-    fn ending(&self, at: usize, cause: &Cause, current: &Tracked) -> Option<Option<Ending>> {
+    /// `None` while the failure stays open.
+    fn ending(&self, at: usize, cause: &Cause, current: &Tracked) -> Option<Result<Ending, Dismissal>> {
         let failed = &self.recent[at].action;
         let between = || self.recent.iter().skip(at + 1);
         if current.open.iter().any(|again| again.id() == cause.id()) {
             let is_baseline = between().chain([current]).take_while(|_| !stashes(failed)).any(|it| stashes(&it.action));
             let is_restored = between().any(|step| restores(&step.action));
-            return Some(
-                (is_baseline && !is_restored && cause.kind != CauseKind::Slip).then_some(Ending::AlreadyBroken),
-            );
+            let was_broken = is_baseline && !is_restored && cause.kind != CauseKind::Slip;
+            return Some(was_broken.then_some(Ending::AlreadyBroken).ok_or(Dismissal::Repeated));
         }
         // A command that now fails on the task's own code has got past a pitfall.
         let is_own = |next: &Cause| !matches!(next.kind, CauseKind::Pitfall | CauseKind::Slip);
@@ -142,13 +173,16 @@ impl EpisodeTracker {
         let changed = retry == Retry::Changed || prepared;
         let is_quick = between().count() < QUICK_STEPS
             && done().filter(|step| changes_something(&step.action)).count() < QUICK_CHANGES;
+        if let Some(dismissal) = Dismissal::of_kind(cause.kind) {
+            return Some(Err(dismissal));
+        }
         Some(match cause.kind {
-            CauseKind::Slip | CauseKind::FailedCheck => None,
-            CauseKind::Code if edited => None,
-            _ if retry == Retry::Respelled => None,
-            CauseKind::LintRule if edited => Some(Ending::Fix),
-            _ if changed && is_quick => Some(Ending::QuickFix),
-            _ => (changed || edited || retry == Retry::OtherTests).then_some(Ending::Fix),
+            CauseKind::Code if edited => Err(Dismissal::OwnBug),
+            _ if retry == Retry::Respelled => Err(Dismissal::Slip),
+            CauseKind::LintRule if edited => Ok(Ending::Fix),
+            _ if changed && is_quick => Ok(Ending::QuickFix),
+            _ if changed || edited || retry == Retry::OtherTests => Ok(Ending::Fix),
+            _ => Err(Dismissal::BareRetry),
         })
     }
 

@@ -63,7 +63,7 @@ pub use cause::{Cause, CauseKind, GeneralCause, causes_in};
 pub use conflict::contradicts;
 pub use correction::corrections;
 pub use dependency::dependencies;
-pub use episode::{EPISODE_STEPS, Ending, Episode, EpisodeTracker, Progress, episodes, passing_tags};
+pub use episode::{Dismissal, EPISODE_STEPS, Ending, Episode, EpisodeTracker, Progress, episodes, passing_tags};
 pub use goal::same_goal;
 pub use outcome::failure;
 pub use recovery::recoveries;
