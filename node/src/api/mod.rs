@@ -42,6 +42,7 @@ mod tokens;
 mod transfer;
 mod upload;
 pub(crate) mod version;
+mod why;
 
 pub(crate) use banks::*;
 pub(crate) use briefing::*;
@@ -72,6 +73,7 @@ pub use time::{ParseTimeError, TimeMs};
 pub(crate) use tokens::*;
 pub(crate) use transfer::*;
 pub(crate) use upload::*;
+pub(crate) use why::*;
 
 /// Minimum length of an id prefix. All lesson ids share their first 7 characters (`b` and the CID header).
 pub const MIN_ID_PREFIX: usize = 8;

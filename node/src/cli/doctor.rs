@@ -1,6 +1,6 @@
 //! `folklore doctor`: health checks, some of which work without a daemon.
 
-mod hooks;
+pub(super) mod hooks;
 
 use std::{convert::Infallible, path::Path, time::Duration};
 

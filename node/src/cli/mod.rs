@@ -65,6 +65,7 @@ mod token;
 mod ui;
 mod up;
 mod upload;
+mod why;
 mod words;
 
 use std::{
@@ -236,6 +237,8 @@ enum Command {
     Backup(backup::BackupArgs),
     /// Recreate a home from a backup
     Restore(backup::RestoreArgs),
+    /// Explain what the last conversation was given or asked, and why an error taught nothing
+    Why(why::WhyArgs),
     /// Run health checks
     Doctor(doctor::DoctorArgs),
     /// Measure recall quality on labelled data sets, without a daemon
@@ -466,6 +469,7 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Bundle(command) => wait(bundle::run(command, context)),
         Command::Backup(args) => wait(backup::backup(args, context)),
         Command::Restore(args) => backup::restore(&args, context),
+        Command::Why(args) => wait(why::run(args, context)),
         Command::Doctor(args) => wait(doctor::run(args, context)),
     }
 }

@@ -33,7 +33,7 @@ pub(crate) use self::{
     watch::Watch,
 };
 use crate::{
-    api::{Answer, OtherBanks, UsageCounts},
+    api::{Answer, OtherBanks, Reason, UsageCounts},
     config::private_files::{HOOKS_DIR, LessonSet},
     ingest::Ingest,
     recall::{Approvals, Audience, Selector, error_history::ErrorHistory},
@@ -106,6 +106,18 @@ impl Episodes {
 
     /// Acts on the last step of `watch`, which made `progress`. Returns at most one request.
     pub fn stepped(&self, scene: &Scene<'_>, watch: &Watch, progress: &Progress) -> Answer<Option<Request>> {
+        self.stepped_with_reasons(scene, watch, progress, &mut |_, _| ())
+    }
+
+    /// Like [`Self::stepped`], and passes to `unasked` each overcome error that gets no request, with the reason.
+    /// [`Reason::OtherRequest`] also stands for a scene that may not ask.
+    pub fn stepped_with_reasons(
+        &self,
+        scene: &Scene<'_>,
+        watch: &Watch,
+        progress: &Progress,
+        unasked: &mut dyn FnMut(&str, Reason),
+    ) -> Answer<Option<Request>> {
         let Some(step) = watch.recent().next_back() else { return Ok(None) };
         self.remember_links(step);
         self.0.ingest.note_values(step);
@@ -118,13 +130,20 @@ impl Episodes {
         }
         let mut request = None;
         for found in &progress.episodes {
-            let Some(revises) = self.needs_lesson(scene, watch, found) else { continue };
+            let needed = self.needs_lesson(scene, watch, found);
+            let Ok(revises) = needed.inspect_err(|reason| unasked(found.cause.id(), *reason)) else { continue };
             let episode = Episode { revises, ..Episode::of_failure(scene, watch, found, self.0.ingest.now_ms()) };
             let (project, error) = (episode.project(), found.cause.id());
             let seen = self.0.history.get(project, error);
             if !seen.may_ask() {
+                unasked(error, Reason::BackingOff);
                 continue;
-            } else if scene.may_ask && request.is_none() {
+            }
+            let is_asked = scene.may_ask && request.is_none();
+            if !is_asked {
+                unasked(error, Reason::OtherRequest);
+            }
+            if is_asked {
                 request = Some(self.ask(&episode, seen.conversations)?);
                 self.0.history.update(project, error, |seen| seen.asked());
             } else if seen
@@ -164,31 +183,33 @@ impl Episodes {
         Ok(())
     }
 
-    /// `Some` if the episode is worth a model's time, with the lesson that is to be revised, if any.
+    /// `Ok` if the episode is worth a model's time, with the lesson that is to be revised, if any.
     fn needs_lesson(
         &self,
         scene: &Scene<'_>,
         watch: &Watch,
         found: &folklore_fixes::Episode,
-    ) -> Option<Option<(LessonId, BankId)>> {
-        let (failed, errors) = watch.parsed(found.failed_step)?;
-        let (errors, project, error) = (errors.clone()?.about(&found.cause), scene.project(), found.cause.id());
+    ) -> Result<Option<(LessonId, BankId)>, Reason> {
+        let (failed, errors) = watch.parsed(found.failed_step).ok_or(Reason::NoCause)?;
+        let errors = errors.clone().ok_or(Reason::NoCause)?.about(&found.cause);
+        let (project, error) = (scene.project(), found.cause.id());
         let selector = self.selector(scene.audience.clone());
         if let Some(known) = selector.working(&failed.observation, &errors) {
             if scene.is_control {
-                return None;
+                return Err(Reason::Known);
             }
             let mut changes = found.changes.iter().filter_map(|index| watch.step(*index));
             let worked = changes.any(|step| trial::follows(known.lesson.fields(), &failed.action, &step.action));
             let keeps_returning = self.0.history.update(project, error, |seen| seen.returned(worked));
             return (keeps_returning && found.ending != Ending::AlreadyBroken)
-                .then(|| Some((known.lesson.id(), known.bank)));
+                .then(|| Some((known.lesson.id(), known.bank)))
+                .ok_or(Reason::Known);
         }
         if let Some(disputed) = selector.disputed(&errors).into_iter().next().filter(|_| !scene.is_control) {
-            return Some(Some((disputed.lesson.id(), disputed.bank)));
+            return Ok(Some((disputed.lesson.id(), disputed.bank)));
         }
         let is_known = self.0.history.get(project, error).conversations > 1;
-        (found.ending != Ending::Fix || is_known).then_some(None)
+        (found.ending != Ending::Fix || is_known).then_some(None).ok_or(Reason::FirstOccurrence)
     }
 
     fn ask(&self, episode: &Episode, conversations: u32) -> Answer<Request> {
@@ -261,6 +282,15 @@ impl Episodes {
     /// The tag that holds an agent's lesson without an episode, if it has a link that no recent step used.
     pub fn link_tag(&self, text: &str) -> Option<String> {
         links::has_unused(text, self.0.links.lock().iter()).then(|| links::UNVERIFIED_TAG.into())
+    }
+
+    /// The stored episodes of a conversation.
+    pub fn of_conversation(&self, conversation: &str) -> Answer<Vec<Episode>> {
+        let mut episodes = Vec::new();
+        for id in self.0.archive.ids_of(conversation)? {
+            episodes.extend(self.0.archive.get(&id)?.filter(|episode| episode.conversation == conversation));
+        }
+        Ok(episodes)
     }
 
     pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {

@@ -1,5 +1,6 @@
 //! The daemon side of hooks: records events, learns from them and builds the replies. All of it blocks on the disk.
 
+mod explain;
 pub(super) mod finish;
 mod inject;
 mod listing;

@@ -1,5 +1,7 @@
 //! The state of one conversation, as a fold over journal entries.
 
+mod inspect;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use folklore_protocol::{BankId, LessonId, Outcome};
@@ -7,7 +9,7 @@ use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
 use super::event::Origin;
-use crate::{episodes::trial::Trial, project, recall::Seen, usage::Tally};
+use crate::{api::Reason, episodes::trial::Trial, project, recall::Seen, usage::Tally};
 
 /// The action of a step that holds a later prompt.
 pub(super) const PROMPT_ACTION: &str = "respond:";
@@ -55,6 +57,10 @@ pub(super) struct Session {
     window: VecDeque<OwnedStep>,
     recorded: VecDeque<String>,
     lost_replies: VecDeque<String>,
+    /// Why the errors that were last overcome, by their cause's id, led to no request.
+    unasked: VecDeque<(String, Reason)>,
+    /// The requests that a later one replaced.
+    earlier_requests: Vec<PendingRequest>,
 }
 
 /// What one agent has been told. A subagent does not see its parent's context.
@@ -147,6 +153,10 @@ pub(super) enum Entry {
     Compacted,
     Request {
         note: String,
+    },
+    Unasked {
+        error: String,
+        reason: Reason,
     },
     RequestDelivered {
         event: String,
@@ -255,9 +265,11 @@ impl Session {
             }
             Entry::Request { note } => {
                 self.requests += 1;
-                self.context_mut(subagent).request =
-                    Some(PendingRequest { note, step: self.steps, delivered_by: None });
+                let request = PendingRequest { note, step: self.steps, delivered_by: None };
+                let earlier = self.context_mut(subagent).request.replace(request);
+                self.earlier_requests.extend(earlier);
             }
+            Entry::Unasked { error, reason } => push_bounded(&mut self.unasked, (error, reason), WINDOW_STEPS),
             Entry::RequestDelivered { event } => {
                 self.context_mut(subagent).request.iter_mut().for_each(|it| it.delivered_by = Some(event.clone()));
             }

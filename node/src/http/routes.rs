@@ -104,6 +104,7 @@ fn runs() -> Vec<Route> {
         }),
         post("/v1/hook", RecordRuns, "Record a coding agent's event", hook).body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
+        post("/v1/hook/why", ReadConversations, "Explain a conversation", |s, q| s.hooks.why(&q, s.banks.view.bank)),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.hooks.approvals().list()).watch_reads(true),
         post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.hooks.approvals().set(&q)),
     ]

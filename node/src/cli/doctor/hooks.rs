@@ -13,7 +13,7 @@ use crate::{
     install::{InstalledHook, installed_hooks, transcripts_dir, untrusted_events},
 };
 
-pub(super) async fn check(dir: &Path) -> Vec<Check> {
+pub(crate) async fn check(dir: &Path) -> Vec<Check> {
     let mut checks = Vec::new();
     for &agent in Agent::value_variants() {
         let mut hooks = installed_hooks(agent);

@@ -9,10 +9,10 @@ use folklore_store::{
 
 use super::{Hooks, logged};
 use crate::{
-    api::{Answer, ApiError},
+    api::{Answer, ApiError, Reason},
     engine::local_bank,
     episodes::{
-        MAX_REQUESTS, Scene,
+        Scene,
         trial::{ToolCall, Trial},
     },
     hooks::{
@@ -73,17 +73,19 @@ impl Hooks {
             self.ingest.usage().failed(bank, Source::Conversation, &event.origin.session, error);
         }
         let (session, watch) = journal.watch(subagent);
+        let (bar, mut entries) = (self.bar_to_asking(session), Vec::new());
         // The prompt of a subagent is another model's, not the user's.
-        let may_ask = self.retention.ask
-            && !session.origin.unattended
-            && session.requests < MAX_REQUESTS
-            && (call.is_some() || subagent.is_none());
+        let may_ask = bar.is_none() && (call.is_some() || subagent.is_none());
         let scene = self.scene(session, &conversation).map(|scene| Scene { may_ask, ..scene });
         let learns_now = session.origin.unattended && !is_urgent && watch.has_overcome(&progress);
-        let request = scene.and_then(|scene| self.episodes.stepped(&scene, watch, &progress));
-        if let Some(request) = logged("record an episode", request) {
-            self.append(journal, event, vec![Entry::Request { note: request.note }])?;
-        }
+        let mut unasked = |error: &str, reason| {
+            let reason = bar.filter(|_| reason == Reason::OtherRequest).unwrap_or(reason);
+            entries.push(Entry::Unasked { error: error.to_owned(), reason });
+        };
+        let request =
+            scene.and_then(|scene| self.episodes.stepped_with_reasons(&scene, watch, &progress, &mut unasked));
+        entries.extend(logged("record an episode", request).map(|request| Entry::Request { note: request.note }));
+        self.append(journal, event, entries)?;
         Ok(if learns_now || !is_urgent && journal.session().is_window_due() {
             logged("learn", self.learn(journal))
         } else {

@@ -179,6 +179,7 @@ impl Fixture {
             "refine" => each(json!({"lessons": 5}), "run", &[run, digest, &self.own.finished_run]),
             "episodes/request" => each(json!({}), "run", &[run, bank.run_name(), digest]),
             "hook" => vec![prompt("shared", None, QUERY), prompt("new", Some(id), QUERY)],
+            "hook/why" => vec![json!({}), json!({"conversation": "shared"})],
             "hook/end" => [None, Some(id.as_str())]
                 .map(|bank| {
                     let mut event = prompt("shared", bank, "end");

@@ -15,3 +15,4 @@ mod reliability;
 mod retention;
 mod sharing;
 mod upkeep;
+mod why;

@@ -1,0 +1,149 @@
+//! Types for `hook/why`, which explains what became of a conversation's errors.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::TimeMs;
+
+/// Request body of `hook/why`.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct WhyRequest {
+    /// A conversation's name, or the start of its id or of its client's session id. Without it, the latest one.
+    pub conversation: Option<String>,
+    /// Consider only the conversations of this project, given by its name or git remote.
+    pub project: Option<String>,
+}
+
+/// Response of `hook/why`. All text is redacted and untrusted.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct WhyResponse {
+    /// Null if hooks recorded no conversation of the project.
+    pub conversation: Option<ConversationReport>,
+}
+
+/// What a conversation was given and asked, and what its errors taught.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ConversationReport {
+    pub id: String,
+    pub agent: String,
+    pub project: String,
+    pub task: String,
+    pub touched: TimeMs,
+    pub steps: u32,
+    /// The first step that is still kept. `errors` lacks earlier ones.
+    pub first_step: u32,
+    /// Whether it is in the control group, which is given no lessons.
+    pub control: bool,
+    /// Whether the rules have yet to see its latest steps, which they do at the end of a turn.
+    pub turn_open: bool,
+    /// Events whose reply came too late for the agent.
+    pub late_replies: usize,
+    pub given: Vec<GivenLesson>,
+    pub requests: Vec<RequestReport>,
+    pub errors: Vec<ErrorReport>,
+}
+
+/// A lesson's id and title.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct LessonName {
+    pub id: String,
+    /// Empty if the lesson was erased.
+    pub title: String,
+}
+
+/// A lesson that was selected for a conversation.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct GivenLesson {
+    pub lesson: LessonName,
+    /// The step that it answered. Null in a briefing.
+    pub step: Option<u32>,
+    pub subagent: Option<String>,
+    pub state: GivenState,
+}
+
+/// What came of a selected lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum GivenState {
+    /// It was injected, and its error did not occur.
+    Injected,
+    /// Its error occurred, and the later steps did not show whether its fix works.
+    Unrated,
+    Helped,
+    Hurt,
+    /// It was not injected, because it waits for approval.
+    Held,
+    /// It was not injected, because of its ratings.
+    Disputed,
+}
+
+/// A request to the agent for a lesson.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RequestReport {
+    pub episode: String,
+    pub step: u32,
+    /// The error, or what the user said.
+    pub subject: String,
+    /// `answered`, `unanswered`, `undelivered` or `declined`.
+    pub reason: Reason,
+    /// The answer.
+    pub lesson: Option<LessonName>,
+}
+
+/// One error of a conversation, however often it occurred.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ErrorReport {
+    /// The first step that had it.
+    pub step: u32,
+    pub action: String,
+    pub error: String,
+    pub count: u32,
+    pub reason: Reason,
+    /// The id to pass to `teach`, while its episode awaits a lesson.
+    pub episode: Option<String>,
+    /// The lesson that covers it now, from this conversation or from elsewhere.
+    pub lesson: Option<LessonName>,
+}
+
+/// What became of an error or a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Reason {
+    /// The agent, a background author or a person wrote the lesson.
+    Answered,
+    /// The agent was asked and wrote nothing.
+    Unanswered,
+    /// No reply carried the request to the agent in time.
+    Undelivered,
+    /// A background author found nothing reusable.
+    Declined,
+    /// The error already had a lesson.
+    Known,
+    /// The conversation had used up its requests.
+    RequestLimit,
+    /// The same step led to a request about another error.
+    OtherRequest,
+    /// The setting `hooks.ask` is off.
+    AskingOff,
+    /// The agent has no way to answer a request.
+    Unattended,
+    /// Earlier requests about the error brought no lesson, so the next one is delayed.
+    BackingOff,
+    /// The fix took an edit or many steps, and no other conversation had the error.
+    FirstOccurrence,
+    /// The agent got past it, but no decision is on record.
+    Unrecorded,
+    /// No later step got past it.
+    Unresolved,
+    /// It went away on a retry, with nothing changed.
+    BareRetry,
+    /// An edit cured a compiler's or a program's complaint about the code.
+    OwnBug,
+    /// A test found a wrong result.
+    FailedCheck,
+    /// A typing error, a wrong path or a misused tool of the client.
+    Slip,
+    /// The output names no cause.
+    NoCause,
+}

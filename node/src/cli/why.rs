@@ -1,0 +1,204 @@
+//! `folklore why`: explain what a conversation was given and asked, and why its errors taught nothing.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use serde::Serialize;
+
+use super::{
+    Context, doctor,
+    words::{count, indent, short_hash, short_id, table, with_lines},
+};
+use crate::{
+    api::{
+        Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason,
+        RequestReport, WhyRequest, WhyResponse,
+    },
+    client::typed,
+    episodes::MAX_REQUESTS,
+    project::{OPT_OUT_FILE, Project},
+};
+
+#[derive(Debug, Args)]
+pub(super) struct WhyArgs {
+    /// A conversation's name from 'runs --all', or the start of its id or session id [default: this project's latest]
+    #[arg(value_name = "CONVERSATION")]
+    conversation: Option<String>,
+    /// Explain the latest conversation of any project
+    #[arg(long, conflicts_with = "conversation")]
+    any_project: bool,
+}
+
+#[derive(Serialize)]
+struct Report {
+    /// The project of the working directory, if the conversation was looked for there.
+    project: Option<String>,
+    /// Whether that project has turned hooks off.
+    opted_out: bool,
+    /// The state of each client's hooks, as in `doctor`. Null for a remote daemon.
+    hooks: Option<Vec<Check>>,
+    conversation: Option<ConversationReport>,
+}
+
+pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context: &mut Context) -> Answer<u8> {
+    let here = || std::env::current_dir().map_err(|error| ApiError::failed(format!("no working directory: {error}")));
+    let project = (conversation.is_none() && !any_project).then(here).transpose()?.map(|dir| Project::of(&dir));
+    let request = WhyRequest { conversation, project: project.as_ref().map(|project| project.name.clone()) };
+    let WhyResponse { conversation } = typed(&context.client()?.post("hook/why", &request).await?)?;
+    let hooks = if context.remote()?.is_none() { Some(doctor::hooks::check(&context.data()?).await) } else { None };
+    let opted_out = project.is_some_and(|project| project.opted_out);
+    context.show_own(&Report { project: request.project, opted_out, hooks, conversation }, text)
+}
+
+fn text(report: &Report) -> String {
+    let mut parts = Vec::from_iter(report.conversation.iter().flat_map(conversation));
+    if parts.is_empty() {
+        let project = report.project.as_ref().map_or_else(String::new, |name| format!(" in {name}"));
+        parts.push(format!("No conversation{project} is on record."));
+    }
+    let broken = report.hooks.iter().flatten().filter(|check| !check.ok);
+    parts.extend(broken.map(|check| format!("Trouble with {}: {}", check.name, check.detail)));
+    if report.opted_out {
+        parts.push(format!(
+            "Hooks record nothing here, because this folder or one above it has a {OPT_OUT_FILE}. Delete that file to opt in."
+        ));
+    } else if report.conversation.is_none() {
+        parts.push(no_events(report.hooks.as_deref()));
+    }
+    parts.join("\n\n")
+}
+
+fn no_events(hooks: Option<&[Check]>) -> String {
+    let state = match hooks {
+        Some([]) => {
+            "No client's settings have hooks for this home: run 'folklore install CLIENT', and restart the client."
+        }
+        _ => "Restart the client if it was running during 'folklore install', and send a prompt from this folder.",
+    };
+    let working = hooks.into_iter().flatten().filter(|check| check.ok);
+    let lines = working.map(|check| format!("  {}: {}", check.name, check.detail));
+    with_lines(state.to_owned(), lines) + "\n'folklore why --any-project' looks beyond this project."
+}
+
+fn conversation(report: &ConversationReport) -> Vec<String> {
+    let ConversationReport { id, agent, project, task, touched, steps, .. } = report;
+    let (id, steps) = (short_hash(id), count((*steps).into(), "step"));
+    let head = format!("Conversation {id} of {agent} in {project}: {steps}, the last at {touched}");
+    let head = with_lines(head, (!task.is_empty()).then(|| format!("Task: {task}")));
+    let asked = match report.requests.as_slice() {
+        [] => "Nothing.".to_owned(),
+        requests => table(requests.iter().map(request)),
+    };
+    let section = |title: &str, body: String| format!("{title}\n{}", indent(&body, "  "));
+    vec![head, section("Given", given(report)), section("Asked", asked), section("Errors", errors(report))]
+}
+
+fn given(report: &ConversationReport) -> String {
+    let row = |GivenLesson { lesson, step, subagent, state }: &GivenLesson| {
+        let when = step.map_or("briefing".to_owned(), |step| format!("step {step}"));
+        let state = match state {
+            GivenState::Injected => "injected",
+            GivenState::Unrated => "injected, effect unknown",
+            GivenState::Helped => "helped",
+            GivenState::Hurt => "hurt",
+            GivenState::Held => "not injected: held",
+            GivenState::Disputed => "not injected: disputed",
+        };
+        vec![when + subagent.as_ref().map_or("", |_| " (subagent)"), state.to_owned(), name(lesson)]
+    };
+    let lessons = match report.given.as_slice() {
+        [] if report.control => "Nothing: it is in the control group, which gets no lessons.".to_owned(),
+        [] => {
+            "Nothing. 'folklore recall --explain TEXT' shows how near each lesson comes to a task or an error.".into()
+        }
+        given => table(given.iter().map(row)),
+    };
+    let has = |state| report.given.iter().any(|lesson| lesson.state == state);
+    let late = count(report.late_replies as u64, "event");
+    let notes = [
+        has(GivenState::Held)
+            .then(|| "Read a held lesson in 'folklore review', then 'folklore approve ID'.".to_owned()),
+        has(GivenState::Disputed).then(|| "If a disputed lesson is right, run 'folklore rate ID helped'.".to_owned()),
+        (report.late_replies > 0)
+            .then(|| format!("The agent got no reply to {late}: the daemon was starting or busy.")),
+    ];
+    with_lines(lessons, notes.into_iter().flatten())
+}
+
+fn request(RequestReport { episode, step, subject, reason, lesson }: &RequestReport) -> Vec<String> {
+    let fate = match (reason, lesson) {
+        (_, Some(lesson)) => format!("answered with {}", short_id(&lesson.id)),
+        (Reason::Declined, _) => "declined by the background author".to_owned(),
+        (Reason::Undelivered, _) => "not delivered".to_owned(),
+        _ => "unanswered".to_owned(),
+    };
+    vec![format!("step {step}"), format!("episode {episode}"), fate, subject.clone()]
+}
+
+/// Errors with the same reason share its explanation.
+fn errors(report: &ConversationReport) -> String {
+    let mut groups = BTreeMap::<Reason, Vec<&ErrorReport>>::new();
+    report.errors.iter().for_each(|error| groups.entry(error.reason).or_default().push(error));
+    let mut parts = Vec::from_iter(groups.iter().map(|(reason, errors)| {
+        let (explanation, remedy) = explain(*reason);
+        let is_needed = !remedy.is_empty() && errors.iter().any(|error| error.lesson.is_none());
+        let lines = errors.iter().map(|it| error(it)).chain(is_needed.then(|| remedy.to_owned()));
+        with_lines(explanation, lines.map(|line| indent(&line, "  ")))
+    }));
+    parts.extend(groups.is_empty().then(|| "No failure was seen.".to_owned()));
+    if report.first_step > 1 {
+        parts.push(format!("Steps before {} are no longer kept.", report.first_step));
+    }
+    if report.turn_open && !groups.is_empty() {
+        parts.push("The turn has not ended. The rules may still learn a simple fix when it does.".into());
+    }
+    parts.join("\n")
+}
+
+fn error(report: &ErrorReport) -> String {
+    let times = if report.count > 1 { format!(" ({} times)", report.count) } else { String::new() };
+    let next = match (&report.lesson, &report.episode) {
+        (Some(lesson), _) => Some(format!("lesson {}", name(lesson))),
+        (None, Some(episode)) => Some(format!("write the lesson: folklore teach --episode {episode} TEXT")),
+        (None, None) => None,
+    };
+    let details = Some(report.error.clone()).filter(|error| !error.is_empty()).into_iter().chain(next);
+    with_lines(format!("step {}{times}: {}", report.step, report.action), details.map(|line| format!("  {line}")))
+}
+
+fn name(lesson: &LessonName) -> String {
+    format!("{} {}", short_id(&lesson.id), if lesson.title.is_empty() { "(erased)" } else { &lesson.title })
+}
+
+/// What happened, and what the user can do while the error has no lesson.
+fn explain(reason: Reason) -> (String, &'static str) {
+    const TEACH: &str = "If there is something to remember: folklore teach TEXT";
+    const AUTHOR: &str = "A background author can write such lessons; 'folklore jobs' shows whether one is waiting.";
+    let (explanation, remedy) = match reason {
+        Reason::Answered => ("A lesson was written.", ""),
+        Reason::Unanswered => (
+            "The agent was asked and did not answer.",
+            "It may have seen nothing reusable. If it never answers, install without --no-mcp.",
+        ),
+        Reason::Undelivered => ("The request did not reach the agent in time.", AUTHOR),
+        Reason::Declined => ("The background author found nothing reusable.", TEACH),
+        Reason::Known => ("The error already had a lesson.", "That lesson no longer applies: folklore teach TEXT"),
+        Reason::RequestLimit => return (format!("Not asked: a conversation gets {MAX_REQUESTS} requests."), AUTHOR),
+        Reason::OtherRequest => ("Not asked: that step's request was about another error.", AUTHOR),
+        Reason::AskingOff => ("Not asked: hooks.ask is off.", "Turn it on in folklore.toml, and restart the daemon."),
+        Reason::Unattended => ("Not asked: this agent cannot answer requests.", AUTHOR),
+        Reason::BackingOff => ("Not asked: earlier requests brought no lesson, so the next one is delayed.", TEACH),
+        Reason::FirstOccurrence => (
+            "Not asked: the fix took an edit or many steps, and the error was new to the project.",
+            "The next conversation that gets past it is asked. To teach it now: folklore teach TEXT",
+        ),
+        Reason::Unrecorded => ("The agent got past it, but no decision is on record.", TEACH),
+        Reason::Unresolved => ("The agent was not seen to get past it.", "If you know the fix: folklore teach TEXT"),
+        Reason::BareRetry => ("It went away on a retry, with nothing changed.", TEACH),
+        Reason::OwnBug => ("An edit cured it, so it counts as the task's own bug.", TEACH),
+        Reason::FailedCheck => ("A failing test counts as the task's own work.", TEACH),
+        Reason::Slip => ("It counts as a slip, such as a typing error or a wrong path.", TEACH),
+        Reason::NoCause => ("The output names no cause by which a lesson could be found again.", TEACH),
+    };
+    (explanation.to_owned(), remedy)
+}

@@ -1,0 +1,207 @@
+//! Explains a conversation, for `folklore why`.
+//!
+//! What depends on the steps alone is found by passing them through a [`Watch`] again. What depended on the lessons
+//! and counts of that moment was recorded as a decision.
+
+use std::cmp::Reverse;
+
+use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
+use folklore_protocol::{BankId, LessonId, Verdict};
+use folklore_store::run::{Step, one_line, shorten};
+
+use super::Hooks;
+use crate::{
+    api::{
+        Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason, RequestReport,
+        RunSummary, TimeMs, WhyRequest, WhyResponse,
+    },
+    episodes::{Episode, MAX_REQUESTS, State, Watch, trial::Trial},
+    hooks::session::{Context, Offer, Session},
+    project,
+    recall::{Errors, redacted},
+};
+
+const MAX_TEXT_BYTES: usize = 160;
+
+/// An error, with the first step that had it.
+struct Occurrence<'a> {
+    /// Its cause's id, or else its action.
+    key: String,
+    step: &'a Step,
+    errors: Option<Errors>,
+    report: ErrorReport,
+}
+
+impl Hooks {
+    /// Explains the latest conversation that matches. `only` restricts them to one bank.
+    pub(crate) fn why(&self, request: &WhyRequest, only: Option<BankId>) -> Answer<WhyResponse> {
+        let projects = request.project.as_ref().map(|name| project::tags(name, &[]));
+        let is_named = |run: &RunSummary, name: &str| {
+            run.name == name || !name.is_empty() && [&run.id, &run.task_key].iter().any(|id| id.starts_with(name))
+        };
+        let mut runs = self.runs(true, only)?;
+        runs.retain(|run| request.conversation.as_ref().is_none_or(|name| is_named(run, name)));
+        runs.sort_by_key(|run| Reverse(run.touched));
+        for run in &runs {
+            let conversation = self.journals.with(&run.id, |journal| {
+                let own = journal.session().projects();
+                let is_wanted = projects.as_ref().is_none_or(|tags| tags.iter().any(|tag| own.contains(tag)));
+                (journal.exists() && is_wanted).then(|| self.explain(run, journal.session())).transpose()
+            })?;
+            if conversation.is_some() {
+                return Ok(WhyResponse { conversation });
+            }
+        }
+        match request.conversation {
+            Some(_) => Err(ApiError::not_found("no conversation has this id: 'folklore runs --all' lists them")),
+            None => Ok(WhyResponse { conversation: None }),
+        }
+    }
+
+    /// Why the conversation's agent cannot be asked for a lesson now, if it cannot.
+    pub(super) fn bar_to_asking(&self, session: &Session) -> Option<Reason> {
+        let bars = [
+            (!self.retention.ask, Reason::AskingOff),
+            (session.origin.unattended, Reason::Unattended),
+            (session.requests >= MAX_REQUESTS, Reason::RequestLimit),
+        ];
+        bars.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
+    }
+
+    fn explain(&self, run: &RunSummary, session: &Session) -> Answer<ConversationReport> {
+        let episodes = self.episodes.of_conversation(&run.id)?;
+        let mut requests: Vec<_> = episodes.iter().filter_map(|episode| self.request(session, episode)).collect();
+        requests.sort_by_key(|request| request.step);
+        let given = |(subagent, context): (Option<&str>, &Context)| -> Vec<_> {
+            context.offers.values().map(|offer| self.given(subagent, context, offer)).collect()
+        };
+        let mut given: Vec<_> = session.contexts().flat_map(given).collect();
+        given.sort_by_key(|lesson| lesson.step);
+        let errors = occurrences(session).into_iter().map(|it| self.error(session, it, &episodes, &requests));
+        Ok(ConversationReport {
+            id: run.id.clone(),
+            agent: run.agent.clone(),
+            project: session.origin.project.clone(),
+            task: run.task.clone(),
+            touched: TimeMs(session.touched_ms),
+            steps: session.steps,
+            first_step: session.numbered_steps().next().map_or(1, |(n, ..)| n),
+            control: session.is_control(),
+            turn_open: session.unlearned > 0,
+            late_replies: session.lost_reply_count(),
+            given,
+            errors: errors.collect(),
+            requests,
+        })
+    }
+
+    fn given(&self, subagent: Option<&str>, context: &Context, offer: &Offer) -> GivenLesson {
+        let is_briefing = offer.step == 0 || context.briefed_by.as_ref() == Some(&offer.event);
+        let state = match &offer.trial {
+            None => GivenState::Held,
+            Some(_) if offer.withheld => GivenState::Disputed,
+            Some(Trial::Rated(Verdict::Helped)) => GivenState::Helped,
+            Some(Trial::Rated(_)) => GivenState::Hurt,
+            Some(Trial::Waiting) if is_briefing => GivenState::Injected,
+            Some(_) => GivenState::Unrated,
+        };
+        let (step, subagent) = ((!is_briefing).then_some(offer.step), subagent.map(String::from));
+        GivenLesson { lesson: self.name(&offer.lesson), step, subagent, state }
+    }
+
+    /// `None` if the agent was not asked about the episode.
+    fn request(&self, session: &Session, episode: &Episode) -> Option<RequestReport> {
+        let (step, is_delivered) = session.request_about(&episode.id)?;
+        let statement = || episode.steps.last().map_or_else(String::new, |step| brief(&step.observation));
+        let (reason, lesson) = match episode.state {
+            State::Answered(id) => (Reason::Answered, Some(self.name(&id))),
+            State::Declined => (Reason::Declined, None),
+            State::Open => (if is_delivered { Reason::Unanswered } else { Reason::Undelivered }, None),
+        };
+        let subject = episode.error.as_ref().map_or_else(statement, |error| error.line.clone());
+        Some(RequestReport { episode: episode.id.clone(), step, subject, reason, lesson })
+    }
+
+    /// Adds what happened after the steps: the decision, the episode's fate and today's lessons.
+    fn error(&self, session: &Session, it: Occurrence, episodes: &[Episode], asked: &[RequestReport]) -> ErrorReport {
+        let Occurrence { key, step, errors, mut report } = it;
+        let selector = self.episodes.selector(self.audience(session));
+        let working = errors.and_then(|errors| selector.working(&step.observation, &errors));
+        report.lesson = working.map(|known| self.name(&known.lesson.id()));
+        report.reason = session.decision(&key).unwrap_or(report.reason);
+        let about = episodes.iter().filter(|episode| episode.error.as_ref().is_some_and(|error| error.id == key));
+        let Some(episode) = about.max_by_key(|episode| (episode.state != State::Open, episode.at_ms)) else {
+            return report;
+        };
+        match episode.state {
+            State::Answered(id) => {
+                (report.reason, report.lesson) = (Reason::Answered, report.lesson.or_else(|| Some(self.name(&id))));
+            }
+            State::Declined => report.reason = Reason::Declined,
+            State::Open => {
+                let request = asked.iter().find(|request| request.episode == episode.id);
+                report.reason = request.map_or(report.reason, |request| request.reason);
+                report.episode = Some(episode.id.clone());
+            }
+        }
+        report
+    }
+
+    fn name(&self, id: &LessonId) -> LessonName {
+        let title = self.lesson(id).map(|lesson| one_line(&redacted(&lesson).title));
+        LessonName { id: id.to_string(), title: title.unwrap_or_default() }
+    }
+}
+
+/// The errors in a conversation's recent steps, each with the reason that those steps alone give.
+fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
+    let (mut found, mut watches) = (Vec::<Occurrence>::new(), std::collections::BTreeMap::<_, Watch>::new());
+    for (n, subagent, step) in session.numbered_steps() {
+        let analysis = Analysis::of(&step.action, &step.observation);
+        let progress = watches.entry(subagent).or_default().push_parsed(step, &analysis);
+        // A search that finds nothing also exits with 1.
+        let is_unexplained = progress.causes.is_empty()
+            && step.observation.starts_with("<returncode>")
+            && ToolKind::of_action(&step.action) == ToolKind::Execute;
+        for cause in progress.causes.iter().map(Some).chain(is_unexplained.then_some(None)) {
+            let key = cause.map_or(step.action.as_str(), Cause::id);
+            if let Some(earlier) = found.iter_mut().find(|earlier| earlier.key == key) {
+                earlier.report.count += 1;
+                continue;
+            }
+            let open = |cause: &Cause| Dismissal::of_kind(cause.kind).map_or(Reason::Unresolved, reason);
+            let output = step.observation.split_once('\n').map_or("", |(_, output)| output);
+            let report = ErrorReport {
+                step: n,
+                action: brief(&step.action),
+                error: brief(cause.map_or(output, |cause| &cause.line)),
+                count: 1,
+                reason: cause.map_or(Reason::NoCause, open),
+                episode: None,
+                lesson: None,
+            };
+            let errors = cause.and_then(|cause| Some(Errors::of(&analysis)?.about(cause)));
+            found.push(Occurrence { key: key.to_owned(), step, errors, report });
+        }
+        let dismissed = progress.dismissed.iter().map(|(cause, dismissal)| (cause, reason(*dismissal)));
+        for (cause, reason) in dismissed.chain(progress.episodes.iter().map(|it| (&it.cause, Reason::Unrecorded))) {
+            let errors = found.iter_mut().filter(|it| it.key == cause.id() && it.report.reason != Reason::Unrecorded);
+            errors.for_each(|it| it.report.reason = reason);
+        }
+    }
+    found
+}
+
+fn reason(dismissal: Dismissal) -> Reason {
+    match dismissal {
+        Dismissal::Repeated => Reason::Unresolved,
+        Dismissal::FailedCheck => Reason::FailedCheck,
+        Dismissal::OwnBug => Reason::OwnBug,
+        Dismissal::BareRetry => Reason::BareRetry,
+        _ => Reason::Slip,
+    }
+}
+
+fn brief(text: &str) -> String {
+    shorten(&one_line(text), MAX_TEXT_BYTES)
+}
