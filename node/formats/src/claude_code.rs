@@ -53,7 +53,7 @@ struct Lines(Sessions);
 
 impl Assembler for Lines {
     fn take(&mut self, bytes: &[u8], parts: &mut Parts) -> Parsed {
-        let line: Value = decode(bytes)?;
+        let line = unwrap_subagent(decode(bytes)?);
         let text = |name: &str| line.get(name).and_then(Value::as_str).unwrap_or_default();
         let is = |name: &str| line.get(name) == Some(&Value::Bool(true));
         match text("type") {
@@ -138,6 +138,18 @@ fn read_user_block(session: &mut Session, block: &Value, is_subagent: bool) {
     } else {
         session.chat.user(&user_text(&text));
     }
+}
+
+/// Some versions repeat a subagent's lines in the main transcript, as progress of the call that started it.
+fn unwrap_subagent(mut line: Value) -> Value {
+    if line["data"]["type"] != "agent_progress" || !line["data"]["message"].is_object() {
+        return line;
+    }
+    let mut inner = line["data"]["message"].take();
+    inner["agentId"] = line["data"]["agentId"].take();
+    inner["sessionId"] = line["sessionId"].take();
+    inner["isSidechain"] = true.into();
+    inner
 }
 
 #[cfg(test)]
