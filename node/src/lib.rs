@@ -25,6 +25,7 @@ mod project;
 mod recall;
 mod runs;
 mod sanitize;
+mod scan;
 mod transfer;
 mod usage;
 

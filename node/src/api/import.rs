@@ -43,7 +43,7 @@ pub struct ImportRequest {
     pub dry_run: bool,
 }
 
-/// `import/private`: learns from files by rules. The lessons are shared as usual, but no peer can fetch the runs.
+/// `import/private`: learns from files. The lessons are shared as usual, but no peer can fetch the runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -55,6 +55,9 @@ pub struct PrivateImportRequest {
     /// Added to each run's tags.
     #[serde(default)]
     pub tags: Vec<String>,
+    /// The model or client that writes lessons about the runs' episodes. By default, only the rules learn.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub induce: Option<String>,
 }
 
 impl PrivateImportRequest {
@@ -64,8 +67,12 @@ impl PrivateImportRequest {
             paths: self.paths.clone(),
             format: None,
             outcomes: None,
-            induce: default_induce(),
-            model: ModelRequest::default(),
+            induce: self.induce.clone().unwrap_or_else(default_induce),
+            // Judging would send whole transcripts.
+            model: ModelRequest {
+                judge: self.induce.as_ref().filter(|name| *name != DEFAULT_INDUCE).map(|_| false),
+                ..ModelRequest::default()
+            },
             bank: Some(self.bank.clone()),
             max_calls: None,
             max_tokens: None,

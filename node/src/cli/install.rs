@@ -44,7 +44,7 @@ pub(super) struct InstallArgs {
     /// Learn from the client's existing transcripts without asking; peers cannot fetch them
     #[arg(long)]
     import: bool,
-    /// Do not offer to import existing transcripts
+    /// Do not scan existing transcripts or offer to learn from them
     #[arg(long, conflicts_with = "import")]
     no_import: bool,
 }
@@ -75,7 +75,8 @@ struct Installed {
     approved_tools: &'static [&'static str],
     #[serde(flatten)]
     sharing: bank::Sharing,
-    transcripts: Option<import::Report>,
+    #[serde(flatten)]
+    transcripts: import::Report,
 }
 
 impl Target {
@@ -131,13 +132,19 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
     let (url, ca_file) = (remote.map(ToString::to_string), remote.and_then(|it| it.ca_file()).map(Into::into));
     let setup = Setup { data, url, ca_file, bank: bank.map(Into::into) };
     let edit = target.edit(scope, Some((&setup, (&command, &server))))?;
-    let transcripts = import::offer(&args, &sharing, context).await.map_err(|error| {
+    let approved_tools: &[&str] = if target.no_mcp { &[] } else { &Agent::APPROVED_TOOLS };
+    let (command, transcripts) = (command.to_string(), import::Report::default());
+    let mut installed = Installed { edit, command, approved_tools, sharing, transcripts };
+    if !context.out.is_json() {
+        context.out.text(&text(&installed, target, scope));
+    }
+    installed.transcripts = import::offer(&args, &installed.sharing, context).await.map_err(|error| {
         ApiError::new(error.code, format!("the hooks are installed, but importing transcripts failed: {error}"))
     })?;
-    let code = if transcripts.as_ref().is_some_and(import::Report::has_skipped) { EXIT_SKIPPED } else { 0 };
-    let approved_tools: &[&str] = if target.no_mcp { &[] } else { &Agent::APPROVED_TOOLS };
-    let installed = Installed { edit, command: command.to_string(), approved_tools, sharing, transcripts };
-    context.show_own(&installed, |installed| text(installed, target, scope))?;
+    let code = if installed.transcripts.has_skipped() { EXIT_SKIPPED } else { 0 };
+    if context.out.is_json() {
+        context.out.json(&installed)?;
+    }
     if is_portable && folklore_os::process::find_program("folklore").is_none() {
         let remedy = format!("link {} into a folder on PATH, or install without --project", program.display());
         context.out.note(&format!("folklore: warning: these hooks do nothing until 'folklore' is on PATH: {remedy}"));
@@ -206,7 +213,7 @@ fn version_control_note(scope: Scope<'_>) -> Option<&'static str> {
 }
 
 fn text(
-    Installed { edit, command, approved_tools, sharing, transcripts }: &Installed,
+    Installed { edit, command, approved_tools, sharing, .. }: &Installed,
     target: &Target,
     scope: Scope<'_>,
 ) -> String {
@@ -227,7 +234,6 @@ fn text(
     }
     lines.push(sharing.to_string());
     lines.push("To exclude a project, create a file named .folklore-ignore in it.".to_owned());
-    lines.extend(transcripts.as_ref().map(ToString::to_string));
     if target.no_mcp {
         lines.push("An MCP server that was registered earlier keeps its own bank.".to_owned());
     }

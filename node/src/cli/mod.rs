@@ -11,6 +11,7 @@ mod bank;
 mod begin;
 mod bundle;
 mod config;
+mod cure;
 mod demo;
 mod doctor;
 mod down;
@@ -50,6 +51,7 @@ mod resume;
 mod retention;
 mod review;
 mod runs;
+mod scan;
 mod service;
 mod share;
 mod show;
@@ -145,6 +147,10 @@ enum Command {
     Config(config::ConfigCommand),
     /// Connect a coding agent, by adding Folklore's hooks and MCP server to its settings
     Install(install::InstallArgs),
+    /// Show the errors that recur in your agents' old transcripts, and offer to learn from them
+    Scan(scan::ScanArgs),
+    /// Print a task for an agent that removes a repeated error's cause, or a line for AGENTS.md
+    Cure(cure::CureArgs),
     /// Remove Folklore's hooks and MCP server from a coding agent's settings
     Uninstall(install::Target),
     /// Share a project's lessons with its team, through the git remote
@@ -261,6 +267,8 @@ impl Command {
             Self::Down | Self::Service(_) | Self::RestartOutdated | Self::Hook(_) | Self::Mcp(_) => false,
             // A backup is what a careful user takes before an upgrade.
             Self::Backup(_) | Self::Restore(_) | Self::Key(_) | Self::Uninstall(_) | Self::Config(_) => false,
+            // It restarts the daemon only once the user has agreed to learn.
+            Self::Scan(_) => false,
             Self::Eval(_) | Self::Demo | Self::Formats | Self::Completions(_) | Self::Man(_) => false,
             _ => true,
         }
@@ -427,6 +435,8 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Demo => wait(demo::run(context)),
         Command::Init(args) => wait(init::run(args, context)),
         Command::Install(args) => wait(install::install(args, context)),
+        Command::Scan(args) => wait(scan::run(args, context)),
+        Command::Cure(args) => wait(cure::run(args, context)),
         Command::Uninstall(target) => install::uninstall(&target, context),
         Command::Status => wait(context.get("status", status::text)),
         Command::Ui(args) => wait(ui::run(args, context)),

@@ -87,6 +87,9 @@ fn usage_text(stats: &Stats) -> String {
             sections.push(format!("most repeated errors {word} a known fix:\n{}", indent(&table(rows), "  ")));
         }
     }
+    if stats.top_errors.iter().any(|error| error.count > 1) {
+        sections.push("To remove an error's cause from the repository: folklore cure 'ERROR'".to_owned());
+    }
     sections.join("\n\n")
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use folklore_fixes::{Ending, Episode};
 use folklore_store::run::Step;
 use regex::Regex;
 use serde::Deserialize;
@@ -14,6 +15,8 @@ use crate::service::chat::{Prompt, Schemas};
 const TEXT_BYTES: [usize; 4] = [2_600, 1_000, 400, 160];
 /// Well above the 40 words that are asked for, and within what an episode's answer may have.
 const MAX_LESSON_CHARS: usize = 600;
+/// The steps after a failure that an estimate includes, like a stored episode.
+const ESTIMATED_CHANGES: usize = 8;
 const NOTHING: &str = "nothing reusable";
 
 const RULES: &str = "\
@@ -47,6 +50,18 @@ struct Written {
 }
 
 impl Excerpt {
+    /// Roughly what the author would be shown of an episode among `steps`.
+    pub fn estimate(steps: &[Step], found: &Episode) -> Self {
+        let changes = &found.changes[found.changes.len().saturating_sub(ESTIMATED_CHANGES)..];
+        let steps = [&found.failed_step].into_iter().chain(changes).filter_map(|at| steps.get(*at));
+        Self {
+            error: found.cause.line.clone(),
+            steps: steps.map(|step| Step { think: String::new(), ..step.clone() }).collect(),
+            was_broken: found.ending == Ending::AlreadyBroken,
+            revises: None,
+        }
+    }
+
     /// The most detailed prompt within `tokens`.
     pub fn prompt(&self, tokens: u64) -> Option<Prompt> {
         let prompt = |limit| Prompt {

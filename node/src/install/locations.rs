@@ -100,7 +100,9 @@ pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
         Agent::ClaudeCode => Some(user_dir(agent)?.join("projects")),
         Agent::Codex => Some(user_dir(agent)?.join("sessions")),
         Agent::Gemini => Some(user_dir(agent)?.join("tmp")),
-        Agent::Cursor | Agent::OpenCode | Agent::Copilot => None,
+        Agent::Copilot => Some(user_dir(agent)?.join("session-state")),
+        // Cursor's transcripts have no tool results, and name no folder that could have opted out.
+        Agent::Cursor | Agent::OpenCode => None,
     }
 }
 

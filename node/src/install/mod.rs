@@ -29,7 +29,7 @@ pub(crate) use hook_entries::{HookCommand, InstalledHook, installed_hooks};
 pub(crate) use locations::{Scope, hooks_file, mcp_file, transcripts_dir, user_dir};
 pub(crate) use mcp_entry::McpCommand;
 use settings_file::SettingsFile;
-pub(crate) use transcripts::{Transcripts, find_transcripts};
+pub(crate) use transcripts::{Survey, find_transcripts, fingerprint};
 
 /// Keeps what belongs to this machine out of the repository, or with `None` removes it. Returns whether a file changes.
 pub(crate) fn set_up_checkout(

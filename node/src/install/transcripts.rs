@@ -1,19 +1,27 @@
-//! Finds a client's existing transcripts and the project that each belongs to.
+//! Finds a client's existing transcripts, and reads what their runs do not keep: folders and the identity of calls.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::File,
+    hash::{DefaultHasher, Hash, Hasher},
     io::{self, BufRead, BufReader, Read},
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
-use serde::{Deserialize, de::IgnoredAny};
+use regex::Regex;
+use serde::Deserialize;
+use serde_json::value::RawValue;
 use walkdir::WalkDir;
 
-use crate::{hooks::Agent, project::Project};
+use crate::{formats::json::strip_bom, hooks::Agent, project::Project};
 
 /// A longer line is not searched for a working directory.
 const MAX_LINE_BYTES: u64 = 16 * 1024 * 1024;
+const BUFFER_BYTES: usize = 256 * 1024;
+/// Shorter call ids may be counters, which every session starts again.
+const MIN_UNIQUE_ID_BYTES: usize = 20;
+const MAX_FILE_NAMES: usize = 64;
 
 /// A client's transcripts below `dir`, in a stable order.
 pub(crate) fn find_transcripts(agent: Agent, dir: &Path) -> Vec<PathBuf> {
@@ -27,74 +35,151 @@ pub(crate) fn find_transcripts(agent: Agent, dir: &Path) -> Vec<PathBuf> {
     files.map(|entry| entry.into_path()).filter(is_transcript).collect()
 }
 
-/// Transcripts sorted for import.
+/// What one quick pass over a transcript shows.
 #[derive(Default)]
-pub(crate) struct Transcripts {
-    /// Files by project tag. Those that name no working directory are under `None`.
-    pub(crate) by_project: BTreeMap<Option<String>, Vec<PathBuf>>,
-    /// How many files were left out because the session entered a project that has opted out.
-    pub(crate) opted_out: u64,
-    pub(crate) unreadable: Vec<(PathBuf, io::Error)>,
+pub(crate) struct Survey {
+    /// The folder in which the session started, if it names one.
+    pub(crate) folder: Option<PathBuf>,
+    /// Whether the session entered a project that has opted out.
+    pub(crate) opted_out: bool,
+    /// Whether no message was seen. Clients leave such files behind when a session ends before its first one.
+    pub(crate) only_metadata: bool,
+    /// By session id, a hash of each tool call that a copy or a resumed session keeps.
+    pub(crate) calls: BTreeMap<String, Vec<u64>>,
+    /// Hashes of the first files that calls name, each with its parent folder's name.
+    pub(crate) file_names: BTreeSet<u64>,
+    /// The session of the lines that follow.
+    session: String,
+    entered: BTreeSet<PathBuf>,
 }
 
-impl Transcripts {
-    /// Sorts `files` by project. With `within`, only sessions that started in or below that folder are kept.
-    pub(crate) fn sort(agent: Agent, files: Vec<PathBuf>, within: Option<&Path>) -> Self {
-        let mut sorted = Self::default();
-        for file in files {
-            let dirs =
-                if matches!(agent, Agent::Gemini) { gemini_directories(&file) } else { working_directories(&file) };
-            let Some(dirs) = dirs.transpose() else { continue };
-            match dirs {
-                Err(error) => sorted.unreadable.push((file, error)),
-                Ok(dirs) if within.is_some_and(|root| !dirs.first().is_some_and(|dir| is_below(dir, root))) => {}
-                Ok(dirs) if dirs.iter().any(|dir| Project::of(dir).opted_out) => sorted.opted_out += 1,
-                Ok(dirs) => {
-                    let tag = dirs.first().map(|dir| Project::of(dir).tag());
-                    sorted.by_project.entry(tag).or_default().push(file);
-                }
-            }
-        }
-        sorted
-    }
-}
-
-fn is_below(dir: &Path, root: &Path) -> bool {
-    let real = |path: &Path| folklore_os::dirs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    real(dir).starts_with(real(root))
-}
-
-/// Claude Code writes `cwd` on each message, and Codex in the payload that opens a session or a turn.
+/// Claude Code writes `cwd` on each message, Codex in the payload that opens a session or a turn, and Copilot CLI in
+/// the context of its first event.
 #[derive(Deserialize)]
-struct Line {
+struct Line<'a> {
     cwd: Option<PathBuf>,
-    payload: Option<Box<Line>>,
-    message: Option<IgnoredAny>,
-    role: Option<IgnoredAny>,
+    #[serde(borrow, rename = "type")]
+    kind: Option<&'a RawValue>,
+    #[serde(rename = "sessionId")]
+    session: Option<&'a RawValue>,
+    id: Option<&'a RawValue>,
+    uuid: Option<&'a RawValue>,
+    timestamp: Option<&'a RawValue>,
+    role: Option<&'a RawValue>,
+    message: Option<&'a RawValue>,
+    payload: Option<&'a RawValue>,
+    data: Option<&'a RawValue>,
+    context: Option<&'a RawValue>,
 }
 
-impl Line {
-    fn is_message(&self) -> bool {
-        self.message.is_some() || self.role.is_some() || self.payload.as_deref().is_some_and(Self::is_message)
-    }
+fn nested(value: Option<&RawValue>) -> Option<Line<'_>> {
+    serde_json::from_str(value?.get()).ok()
 }
 
-/// The directories that a session worked in, in order. `None` for a file with only metadata, which clients leave
-/// behind when a session ends before its first message.
-fn working_directories(file: &Path) -> io::Result<Option<Vec<PathBuf>>> {
-    let mut reader = BufReader::new(File::open(file)?);
-    let (mut dirs, mut bytes) = (Vec::new(), Vec::new());
-    let mut only_metadata = true;
-    while reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut bytes)? > 0 {
-        let line = serde_json::from_str::<Line>(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'));
-        only_metadata &= line.as_ref().is_ok_and(|line| !line.is_message());
-        let dir = line.ok().and_then(|line| line.cwd.or_else(|| line.payload?.cwd));
-        if let Some(dir) = dir.filter(|dir| dir.is_absolute() && dirs.last() != Some(dir)) {
-            dirs.push(dir);
+fn text(value: Option<&RawValue>) -> &str {
+    value.map_or("", |value| value.get().trim_matches('"'))
+}
+
+/// A hash for use within this process.
+pub(crate) fn fingerprint(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Survey {
+    pub(crate) fn of(file: &Path) -> io::Result<Self> {
+        let (mut survey, mut bytes) = (Self { only_metadata: true, ..Self::default() }, Vec::new());
+        let mut reader = open(file)?;
+        while reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut bytes)? > 0 {
+            match serde_json::from_slice(strip_bom(&bytes)) {
+                Ok(line) => survey.add(line),
+                Err(_) if bytes.trim_ascii().is_empty() => {}
+                Err(_) => match serde_json::from_str(&String::from_utf8_lossy(strip_bom(&bytes))) {
+                    Ok(line) => survey.add(line),
+                    Err(_) => survey.only_metadata = false,
+                },
+            }
+            bytes.clear();
         }
-        bytes.clear();
+        if let Some(project) = gemini_project_dir(file).filter(|_| survey.folder.is_none()) {
+            survey.add_gemini(project, open(file)?);
+        }
+        survey.opted_out = std::mem::take(&mut survey.entered).iter().any(|dir| Project::of(dir).opted_out);
+        Ok(survey)
     }
-    Ok((!only_metadata).then_some(dirs))
+
+    fn enter(&mut self, dir: Option<PathBuf>) {
+        let Some(dir) = dir.filter(|dir| dir.has_root()) else { return };
+        self.folder.get_or_insert_with(|| dir.clone());
+        self.entered.insert(dir);
+    }
+
+    fn add(&mut self, mut line: Line<'_>) {
+        self.enter(line.cwd.take());
+        match (text(line.kind), text(line.session)) {
+            (kind @ ("session_meta" | "turn_context"), _) => {
+                let Some(payload) = nested(line.payload) else { return };
+                if kind == "session_meta" {
+                    self.session = text(payload.id).to_owned();
+                }
+                return self.enter(payload.cwd);
+            }
+            ("session.start" | "session.resume" | "session.context_changed", _) => {
+                let Some(data) = nested(line.data) else { return };
+                return self.enter(data.cwd.or_else(|| nested(data.context)?.cwd));
+            }
+            (_, "") => {}
+            (_, session) => session.clone_into(&mut self.session),
+        }
+        self.only_metadata &= line.message.or(line.role).or(line.payload).is_none();
+        self.add_call(&line, text(line.message.or(line.payload)));
+    }
+
+    fn add_call(&mut self, line: &Line<'_>, message: &str) {
+        static PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+            [r#""(tool_use_id|call_id)": ?"[^"]+"#, r"[0-9A-Za-z_.-]+/[0-9A-Za-z_-]+\.[a-z]{1,5}(?-u:\b)"]
+                .map(|pattern| Regex::new(pattern).expect("the pattern is valid"))
+        });
+        let [call_id, file_name] = &*PATTERNS;
+        if self.file_names.len() < MAX_FILE_NAMES && (message.contains("\"tool_use\"") || message.contains("_call\"")) {
+            let names = file_name.find_iter(message).take(MAX_FILE_NAMES / 8);
+            self.file_names.extend(names.map(|name| fingerprint(name.as_str())));
+        }
+        let Some((_, id)) = call_id.find(message).and_then(|found| found.as_str().rsplit_once('"')) else { return };
+        // Codex gives the lines of a fork new timestamps.
+        let origin = (id.len() < MIN_UNIQUE_ID_BYTES).then(|| (text(line.timestamp), text(line.uuid)));
+        if !self.session.is_empty() && origin.is_none_or(|(timestamp, _)| !timestamp.is_empty()) {
+            self.calls.entry(self.session.clone()).or_default().push(fingerprint((message, origin)));
+        }
+    }
+
+    /// Adds the project's root and the directories that were added to the session.
+    fn add_gemini(&mut self, project: &Path, file: impl Read) {
+        // Older versions record only a hash of the root.
+        self.enter(std::fs::read_to_string(project.join(".project_root")).ok().map(|root| root.trim().into()));
+        self.only_metadata = true;
+        for record in serde_json::Deserializer::from_reader(file).into_iter::<GeminiRecord>() {
+            let Ok(mut record) = record else { return self.only_metadata = false };
+            let record = record.update.take().map_or(record, |update| *update);
+            self.only_metadata &= record.messages.iter().chain([&record]).all(|message| message.r#type != "gemini");
+            self.entered.extend(record.directories);
+        }
+    }
+}
+
+fn open(path: &Path) -> io::Result<impl BufRead> {
+    // Opening a pipe would wait for a writer.
+    if !path.metadata()?.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    let mut file = BufReader::new(File::open(path)?);
+    let text: Box<dyn Read> = match file.fill_buf()? {
+        [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => Box::new(zstd::Decoder::with_buffer(file)?),
+        _ => Box::new(file),
+    };
+    Ok(BufReader::with_capacity(BUFFER_BYTES, text))
 }
 
 /// Gemini CLI keeps each project's sessions in `PROJECT/chats`.
@@ -111,20 +196,4 @@ struct GeminiRecord {
     directories: Vec<PathBuf>,
     #[serde(rename = "$set")]
     update: Option<Box<GeminiRecord>>,
-}
-
-/// The project's root and the directories added to a session. `None` if the model never answered in it.
-fn gemini_directories(file: &Path) -> io::Result<Option<Vec<PathBuf>>> {
-    let (mut added, mut has_answer) = (Vec::new(), false);
-    for record in serde_json::Deserializer::from_reader(BufReader::new(File::open(file)?)).into_iter::<GeminiRecord>() {
-        let mut record = record?;
-        let record = record.update.take().map_or(record, |update| *update);
-        has_answer |= record.messages.iter().chain([&record]).any(|message| message.r#type == "gemini");
-        added.extend(record.directories);
-    }
-    // Older versions record only a hash of the root.
-    let root = gemini_project_dir(file).and_then(|dir| std::fs::read_to_string(dir.join(".project_root")).ok());
-    let root = root.map(|root| PathBuf::from(root.trim())).filter(|root| root.is_absolute());
-    added.retain(|dir| root.is_some() || Project::of(dir).opted_out);
-    Ok(has_answer.then(|| root.into_iter().chain(added).collect()))
 }

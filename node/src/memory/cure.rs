@@ -85,7 +85,8 @@ impl Search<'_> {
         if tag.is_some() {
             return Ok(given);
         }
-        let words = text.trim().to_lowercase();
+        // `scan` shortens long errors.
+        let words = text.trim().trim_end_matches('…').to_lowercase();
         let is_same = |known: &Problem| match given.lesson {
             Some(_) => known.tags.iter().any(|tag| given.tags.contains(tag)),
             None => {

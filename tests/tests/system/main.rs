@@ -42,6 +42,7 @@ mod relevance;
 mod remote_client;
 mod restore;
 mod runs;
+mod scan;
 mod secrets;
 #[cfg(unix)]
 mod service;

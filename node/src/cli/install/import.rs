@@ -1,28 +1,31 @@
-//! Offers to learn from the transcripts that a client has already written.
-
-use std::{fmt, time::Duration};
+//! Ends an installation with a scan of the transcripts that the client has already written.
 
 use serde::Serialize;
 
 use super::{InstallArgs, bank::Sharing};
 use crate::{
-    api::{Answer, ImportResponse, PrivateImportRequest, Skipped},
+    api::{Answer, Skipped},
     cli::{
-        Context, background,
-        prompt::confirm,
-        words::{count, len},
+        Context,
+        scan::{
+            self,
+            learn::{Offer, RULES},
+            report::{self, DEFAULT_LIMIT},
+        },
     },
-    client::typed,
-    engine::local_bank,
-    install::{Transcripts, find_transcripts, transcripts_dir},
+    install::transcripts_dir,
+    scan::Options,
 };
 
-/// Keeps a request well below the HTTP body limit.
-const FILES_PER_REQUEST: usize = 32;
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(3600);
-
+/// Both parts are null if no transcripts were looked for.
 #[derive(Default, Serialize)]
 pub(super) struct Report {
+    transcripts: Option<Totals>,
+    scan: Option<report::Report>,
+}
+
+#[derive(Default, Serialize)]
+struct Totals {
     found: u64,
     opted_out: u64,
     imported: bool,
@@ -33,73 +36,42 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn has_skipped(&self) -> bool {
-        !self.skipped.is_empty()
+        self.transcripts.as_ref().is_some_and(|totals| !totals.skipped.is_empty())
     }
 }
 
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Found {}", count(self.found, "existing transcript"))?;
-        if self.opted_out > 0 {
-            write!(f, ", not counting {} of excluded projects", self.opted_out)?;
-        }
-        if self.imported {
-            write!(f, ": learned {} from {}", count(self.lessons, "lesson"), count(self.runs, "new run"))?;
-        } else if self.found > 0 {
-            write!(f, ": --import learns from them")?;
-        }
-        write!(f, ".")?;
-        self.skipped.iter().try_for_each(|item| write!(f, "\n  skipped {}: {}", item.path, item.reason))
-    }
-}
-
-/// Imports the transcripts if the user agrees. Returns `None` if none were looked for.
-pub(super) async fn offer(args: &InstallArgs, sharing: &Sharing, context: &mut Context) -> Answer<Option<Report>> {
+/// Shows the repeated errors, and learns from the transcripts if the user agrees.
+pub(super) async fn offer(args: &InstallArgs, sharing: &Sharing, context: &mut Context) -> Answer<Report> {
     let target = &args.target;
-    let Some(dir) = transcripts_dir(target.client).filter(|_| !args.no_import && !sharing.is_remote()) else {
+    if transcripts_dir(target.client).is_none() || args.no_import || sharing.is_remote() {
         if args.import {
             context.out.note(&format!("folklore: existing {} transcripts cannot be imported", target.client.name()));
         }
-        return Ok(None);
+        return Ok(Report::default());
+    }
+    let options = Options { within: target.project_dir()?, as_project: None };
+    let scan = scan::read(scan::client_files(target.client), &options, context);
+    let report = report::Report::new(&scan, DEFAULT_LIMIT, context).await;
+    if !context.out.is_json() && (scan.transcripts > 0 || args.import) {
+        context.out.text("");
+        report.print(context);
+    }
+    let offer = Offer { scan: &scan, bank: sharing.bank_id(), client: Some(target.client) };
+    let author = if target.dry_run {
+        None
+    } else if args.import {
+        Some(RULES.to_owned())
+    } else {
+        let project = if target.project { " --project" } else { "" };
+        let bank = offer.bank.map(|bank| format!(" --bank {bank}")).unwrap_or_default();
+        offer.ask(context, &format!("run 'folklore scan{project}{bank} --learn AUTHOR'"))?
     };
-    let transcripts =
-        Transcripts::sort(target.client, find_transcripts(target.client, &dir), target.project_dir()?.as_deref());
-    let found = transcripts.by_project.values().map(|files| len(files)).sum();
-    let mut report = Report { found, opted_out: transcripts.opted_out, ..Report::default() };
-    let question = format!(
-        "Learn from {} of {} in {}? {} will see the lessons.",
-        count(found, "transcript"),
-        count(transcripts.by_project.len() as u64, "project"),
-        dir.display(),
-        if sharing.bank_id().is_some() { "Every member of the bank" } else { "Only you" },
-    );
-    if !target.dry_run && (args.import || (found > 0 && confirm(context, &question)?)) {
-        import(transcripts, sharing, &mut report, context).await?;
+    let mut totals = Totals { found: scan.transcripts, opted_out: scan.opted_out, ..Totals::default() };
+    if let Some(author) = author {
+        let learned = offer.accept(&author, context).await?;
+        let skipped = scan.skipped.iter().cloned().chain(learned.skipped).collect();
+        totals =
+            Totals { imported: scan.transcripts > 0, runs: learned.runs, lessons: learned.lessons, skipped, ..totals };
     }
-    Ok(Some(report))
-}
-
-async fn import(transcripts: Transcripts, sharing: &Sharing, report: &mut Report, context: &Context) -> Answer<()> {
-    for (path, error) in transcripts.unreadable {
-        report.skipped.push(Skipped { path: path.display().to_string(), item: None, reason: error.to_string() });
-    }
-    if transcripts.by_project.is_empty() {
-        return Ok(());
-    }
-    background::ensure_running(&context.data()?, &[]).await?;
-    let client = context.client()?;
-    for (project, files) in transcripts.by_project {
-        // An unknown project may have opted out, so its lessons are never shared.
-        let bank = sharing.bank_id().filter(|_| project.is_some()).unwrap_or(local_bank::SELECTOR);
-        for paths in files.chunks(FILES_PER_REQUEST) {
-            let tags = project.iter().cloned().collect();
-            let request = PrivateImportRequest { paths: paths.to_vec(), bank: bank.to_owned(), tags };
-            let done: ImportResponse = typed(&client.post_long("import/private", &request, REQUEST_TIMEOUT).await?)?;
-            report.runs += done.runs;
-            report.lessons += done.lessons;
-            report.skipped.extend(done.skipped);
-        }
-    }
-    report.imported = true;
-    Ok(())
+    Ok(Report { transcripts: Some(totals), scan: Some(report) })
 }

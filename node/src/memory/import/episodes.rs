@@ -2,18 +2,18 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use folklore_fixes::{Ending, tags::PROJECT_PREFIX};
+use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::BankId;
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunStatus, digest_hex};
 
 use crate::{
     api::{self, Answer},
     episodes::{Episode, Watch},
-    hooks::Agent,
     induction::{Ask, Plan, author::Excerpt, compared::Compared, trace},
     ingest::upload,
-    install::Transcripts,
+    install::Survey,
     memory::jobs::{Jobs, episodes::imported_conversation},
+    project::Project,
     sanitize::Redactions,
 };
 
@@ -21,8 +21,6 @@ use crate::{
 const RECORDED: &str = "induction-recorded";
 /// Bounds the memory of an import with very many distinct errors.
 const MAX_ERRORS: usize = 16_384;
-/// The steps after a failure that an estimate includes, like a stored episode.
-const ESTIMATED_CHANGES: usize = 8;
 
 pub(super) struct ImportedEpisodes<'a> {
     jobs: &'a Jobs,
@@ -64,9 +62,9 @@ impl<'a> ImportedEpisodes<'a> {
         if is_below(upload::DIR) || !is_gemini && path.extension().is_none_or(|extension| extension != "jsonl") {
             return;
         }
-        let sorted =
-            Transcripts::sort(if is_gemini { Agent::Gemini } else { Agent::ClaudeCode }, vec![path.into()], None);
-        (self.project, self.opted_out) = (sorted.by_project.into_keys().next().flatten(), sorted.opted_out > 0);
+        let survey = Survey::of(path).unwrap_or_default();
+        self.project = survey.folder.filter(|_| !survey.opted_out).map(|folder| Project::of(&folder).tag());
+        self.opted_out = survey.opted_out;
     }
 
     /// Labelled runs are left to the prompts about whole runs.
@@ -92,15 +90,7 @@ impl<'a> ImportedEpisodes<'a> {
         if self.errors.len() >= MAX_ERRORS || self.errors.contains_key(&key) {
             return;
         }
-        let changes = &found.changes[found.changes.len().saturating_sub(ESTIMATED_CHANGES)..];
-        let steps = [&found.failed_step].into_iter().chain(changes).filter_map(|at| run.steps.get(*at));
-        let excerpt = Excerpt {
-            error: found.cause.line.clone(),
-            steps: steps.map(|step| folklore_store::run::Step { think: String::new(), ..step.clone() }).collect(),
-            was_broken: found.ending == Ending::AlreadyBroken,
-            revises: None,
-        };
-        let Some(prompt) = excerpt.prompt(u64::MAX) else { return };
+        let Some(prompt) = Excerpt::estimate(&run.steps, found).prompt(u64::MAX) else { return };
         self.errors.insert(key, prompt.tokens());
         self.first_prompt.get_or_insert_with(|| {
             let prompt = prompt.outgoing();

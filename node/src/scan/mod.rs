@@ -1,0 +1,233 @@
+//! Finds the errors that recur in transcripts. It needs no daemon and writes nothing. See `docs/scan.md`.
+//!
+//! A first pass surveys each file, which settles its project and which sessions repeat others. A second pass reads the
+//! runs of the files that are not mere copies. Both run in parallel, and keep only hashes and counts.
+
+mod failures;
+mod projects;
+mod tally;
+
+use std::{
+    cmp::Reverse,
+    collections::{HashMap, HashSet},
+    ops::ControlFlow,
+    path::{Path, PathBuf},
+};
+
+use folklore_store::run::RunStatus;
+use rayon::prelude::*;
+
+use self::failures::FileFailures;
+pub(crate) use self::{
+    failures::Kind,
+    projects::ScannedProject,
+    tally::{Cost, RecurringError},
+};
+use crate::{
+    api::Skipped,
+    formats::{self, FileError, Found, Item, ReadOptions},
+    install::{Survey, fingerprint},
+    sanitize::redacted,
+};
+
+/// Each thread may hold a session of 32 MiB.
+const MAX_THREADS: usize = 4;
+/// The files whose results are held until they are merged in order.
+const BATCH_FILES: usize = 64;
+
+/// Which transcripts count, and for which project.
+#[derive(Default)]
+pub(crate) struct Options {
+    /// Only sessions that started in or below this folder.
+    pub within: Option<PathBuf>,
+    /// Counts all sessions for the project of this folder.
+    pub as_project: Option<PathBuf>,
+}
+
+#[derive(Default)]
+pub(crate) struct Scan {
+    /// The transcripts that were read, or are copies of those.
+    pub transcripts: u64,
+    pub bytes: u64,
+    /// The transcripts that were left out because the session entered a project that has opted out.
+    pub opted_out: u64,
+    /// Those with the most conversations first.
+    pub projects: Vec<ScannedProject>,
+    /// Unreadable files, and the first unreadable item of other files.
+    pub skipped: Vec<Skipped>,
+}
+
+/// A surveyed file.
+struct Transcript {
+    file: Found,
+    bytes: u64,
+    survey: Survey,
+}
+
+/// The result of the second pass over one file.
+#[derive(Default)]
+struct Contents {
+    failures: FileFailures,
+    has_labels: bool,
+    skipped: Option<Skipped>,
+}
+
+/// `progress` gets the bytes that have been dealt with since its last call. They add up to twice the files' size.
+pub(crate) fn scan(files: Vec<Found>, options: &Options, progress: &(dyn Fn(u64) + Sync)) -> Scan {
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS);
+    let run = || {
+        let mut scan = Scan::default();
+        let transcripts = scan.survey(files, options, progress);
+        scan.read(&transcripts, options, progress);
+        scan
+    };
+    match rayon::ThreadPoolBuilder::new().num_threads(threads).build() {
+        Ok(pool) => pool.install(run),
+        Err(_) => run(),
+    }
+}
+
+pub(crate) fn size(file: &Found) -> u64 {
+    file.path.metadata().map_or(0, |metadata| metadata.len())
+}
+
+fn skipped(file: &Found, item: Option<String>, reason: impl ToString) -> Skipped {
+    Skipped { path: file.path.display().to_string(), item, reason: redacted(&reason.to_string()) }
+}
+
+impl Scan {
+    /// Returns the transcripts that may be read, the largest first.
+    fn survey(&mut self, files: Vec<Found>, options: &Options, progress: &(dyn Fn(u64) + Sync)) -> Vec<Transcript> {
+        let survey = |file: Found| {
+            let (bytes, survey) = (size(&file), file.problem.is_none().then(|| Survey::of(&file.path)));
+            progress(bytes);
+            (file, bytes, survey)
+        };
+        let is_outside = |survey: &Survey| {
+            let is_inside = |root| survey.folder.as_deref().is_some_and(|folder| is_below(folder, root));
+            !options.within.as_deref().is_none_or(is_inside)
+        };
+        let mut transcripts = Vec::new();
+        for (file, bytes, survey) in files.into_par_iter().with_max_len(1).map(survey).collect::<Vec<_>>() {
+            match survey {
+                None => {
+                    let problem = file.problem.as_ref().filter(|problem| !file.passes_over(problem));
+                    self.skipped.extend(problem.map(|problem| skipped(&file, None, problem)));
+                }
+                Some(Err(error)) => self.skipped.push(skipped(&file, None, error)),
+                Some(Ok(survey)) if is_outside(&survey) => {}
+                Some(Ok(survey)) if survey.opted_out => self.opted_out += 1,
+                Some(Ok(survey)) => {
+                    transcripts.push(Transcript { file, bytes, survey });
+                    continue;
+                }
+            }
+            progress(bytes);
+        }
+        transcripts.sort_by_key(|transcript| Reverse(transcript.bytes));
+        transcripts
+    }
+
+    fn read(&mut self, transcripts: &[Transcript], options: &Options, progress: &(dyn Fn(u64) + Sync)) {
+        let mut conversations = Conversations::default();
+        let (originals, copies): (Vec<_>, Vec<_>) = transcripts.iter().partition(|it| conversations.add(&it.survey));
+        self.transcripts = copies.len() as u64;
+        self.bytes = copies.iter().map(|copy| copy.bytes).sum();
+        progress(self.bytes);
+        let mut projects = projects::Projects::of(originals.iter().map(|it| &it.survey), options.as_project.as_deref());
+        let mut counted = HashSet::new();
+        for batch in originals.chunks(BATCH_FILES) {
+            let read = |it: &&Transcript| (read_file(it, &conversations), progress(it.bytes)).0;
+            for (transcript, contents) in
+                batch.iter().zip(batch.par_iter().with_max_len(1).map(read).collect::<Vec<_>>())
+            {
+                self.skipped.extend(contents.skipped);
+                if !contents.failures.runs.is_empty() {
+                    self.transcripts += 1;
+                    self.bytes += transcript.bytes;
+                    let project = projects.get_mut(&transcript.survey);
+                    let files = if contents.has_labels { &mut project.labelled_files } else { &mut project.files };
+                    files.push(transcript.file.path.clone());
+                    project.tally.add(contents.failures, &mut counted);
+                }
+            }
+        }
+        self.projects = projects.finish();
+    }
+}
+
+fn is_below(dir: &Path, root: &Path) -> bool {
+    let real = |path: &Path| folklore_os::dirs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    real(dir).starts_with(real(root))
+}
+
+fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &Conversations) -> Contents {
+    let mut contents = Contents::default();
+    let read = formats::read_path(&file.path, &ReadOptions::default(), &mut |item| {
+        match item {
+            Item::Run(run) => {
+                let conversation = match formats::session_id(&run).filter(|id| !id.is_empty()) {
+                    Some(session) => conversations.of(fingerprint(session)),
+                    None => {
+                        let steps: Vec<_> =
+                            run.steps.iter().map(|it| (&it.think, &it.action, &it.observation)).collect();
+                        fingerprint((&run.task_key, run.attempt, steps))
+                    }
+                };
+                contents.has_labels |= run.outcome.status != RunStatus::Unknown;
+                contents.failures.add(conversation, run.steps);
+            }
+            // A session is skipped if nothing was done in it.
+            Item::Skipped { item, reason } if !item.starts_with("session") => {
+                contents.skipped.get_or_insert_with(|| skipped(file, Some(item), reason));
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    });
+    // Clients keep indexes and settings beside their transcripts.
+    let is_other_document = |error: &FileError| {
+        matches!(error, FileError::UnknownFormat { .. }) && file.path.extension().is_some_and(|it| it == "json")
+    };
+    if let Err(error) = read
+        && !file.passes_over(&error)
+        && !(file.walked && (survey.only_metadata || is_other_document(&error)))
+    {
+        contents.skipped = Some(skipped(file, None, error));
+    }
+    contents
+}
+
+/// Joins the sessions that share a tool call, because one is a copy, a fork or the continuation of the other.
+#[derive(Default)]
+struct Conversations {
+    /// The session that had each call first.
+    owners: HashMap<u64, u64>,
+    /// A union-find forest of sessions.
+    parents: HashMap<u64, u64>,
+}
+
+impl Conversations {
+    /// Returns false if earlier transcripts have all of its calls.
+    fn add(&mut self, survey: &Survey) -> bool {
+        let known = self.owners.len();
+        for (session, calls) in &survey.calls {
+            let session = fingerprint(session.as_str());
+            for call in calls {
+                let owner = *self.owners.entry(*call).or_insert(session);
+                let (own, other) = (self.of(session), self.of(owner));
+                if own != other {
+                    self.parents.insert(own, other);
+                }
+            }
+        }
+        survey.calls.is_empty() || self.owners.len() > known
+    }
+
+    fn of(&self, mut session: u64) -> u64 {
+        while let Some(parent) = self.parents.get(&session) {
+            session = *parent;
+        }
+        session
+    }
+}
