@@ -86,6 +86,12 @@ pub(crate) fn sync_parents(path: &Path) -> io::Result<()> {
     path.ancestors().skip(1).take(3).try_for_each(file::sync)
 }
 
+/// Makes a file that was written without a sync durable, with its name. It may have been deleted since.
+pub(crate) fn sync(path: &Path) -> Result<(), FileError> {
+    let file = at(path, || optional(fs::File::options().write(true).open(path)))?;
+    file.map_or(Ok(()), |file| at(path, || file.sync_all().and_then(|()| sync_parents(path))))
+}
+
 /// Returns whether the file existed.
 pub(crate) fn remove(path: &Path) -> Result<bool, FileError> {
     at(path, || Ok(optional(fs::remove_file(path))?.is_some()))
@@ -127,6 +133,17 @@ impl LessonSet {
     pub fn remove(&self, id: &LessonId) -> Result<bool, FileError> {
         let path = self.path(id);
         Ok(remove(&path)? && at(&path, || sync_parents(&path).map(|()| true))?)
+    }
+
+    /// Like [`Self::insert`], but a power cut may undo it.
+    pub fn insert_unsynced(&self, id: &LessonId) -> Result<(), FileError> {
+        let path = self.path(id);
+        at(&path, || stage(&path, &[])?.commit_unsynced().map(drop))
+    }
+
+    /// Like [`Self::remove`], but a power cut may undo it.
+    pub fn remove_unsynced(&self, id: &LessonId) -> Result<bool, FileError> {
+        remove(&self.path(id))
     }
 
     pub fn contains(&self, id: &LessonId) -> bool {

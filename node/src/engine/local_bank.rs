@@ -38,11 +38,16 @@ pub(crate) fn check_shareable(bank: &BankInfo) -> Answer<()> {
     Ok(())
 }
 
-/// Returns this node's local bank, creating it durably on first use. Idempotent, also for concurrent callers.
-pub(crate) fn ensure(store: &Store, catalogue: &Catalogue, key: &Keypair) -> Result<BankInfo, WriteError> {
+/// The local bank of the node with this key, whether or not it exists yet.
+pub(crate) fn info(key: &Keypair) -> BankInfo {
     let secret = blake3::derive_key("folklore 2026 local bank salt v1", &key.seed());
     let salt = std::array::from_fn(|at| *SALT_MARK.get(at).unwrap_or(&secret[at]));
-    let bank = BankInfo::new(key.author(), salt, NAME);
+    BankInfo::new(key.author(), salt, NAME)
+}
+
+/// Returns this node's local bank, creating it durably on first use. Idempotent, also for concurrent callers.
+pub(crate) fn ensure(store: &Store, catalogue: &Catalogue, key: &Keypair) -> Result<BankInfo, WriteError> {
+    let bank = info(key);
     if !catalogue.banks().contains(&bank) {
         store.add_bank(bank.clone())?;
         catalogue.open_bank(bank.clone());

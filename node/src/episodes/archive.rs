@@ -27,6 +27,12 @@ impl Archive {
         files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(episode)?))?)
     }
 
+    /// Returns the file, which the caller syncs.
+    pub fn put_unsynced(&self, episode: &Episode) -> Result<PathBuf, FileError> {
+        let path = self.path(&episode.id);
+        files::at(&path, || files::stage(&path, &serde_json::to_vec(episode)?)?.commit_unsynced()).map(|_| path)
+    }
+
     /// `None` for an unknown, malformed or damaged one.
     pub fn get(&self, id: &str) -> Result<Option<Episode>, FileError> {
         if id.len() != 2 * HALF_ID_CHARS || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {

@@ -5,6 +5,7 @@
 
 mod answer;
 mod archive;
+mod deferred;
 mod draft;
 mod links;
 mod record;
@@ -21,20 +22,21 @@ use std::{
 };
 
 use folklore_fixes::{CauseKind, EPISODE_STEPS, Ending, Progress};
-use folklore_protocol::{BankId, LessonId};
+use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Run, Step};
 use parking_lot::Mutex;
 
 use self::archive::Archive;
 pub(crate) use self::{
     answer::{Authored, unknown_episode},
+    deferred::Deferred,
     draft::{add_expiry, title},
     record::{Episode, State},
     watch::Watch,
 };
 use crate::{
     api::{Answer, OtherBanks, Reason, UsageCounts},
-    config::private_files::{HOOKS_DIR, LessonSet},
+    config::private_files::{self, HOOKS_DIR, LessonSet},
     ingest::Ingest,
     recall::{Approvals, Audience, Selector, error_history::ErrorHistory},
 };
@@ -71,6 +73,10 @@ pub(crate) struct Scene<'a> {
     pub may_ask: bool,
     /// Whether it is in the control group. It has seen no lesson, so it neither revises nor retires one.
     pub is_control: bool,
+    /// Takes the writes that wait for the disk. Without it they are done at once.
+    pub deferred: Option<&'a Deferred>,
+    /// The conversation's ratings, which may not be committed yet.
+    pub verdicts: Vec<(LessonId, Verdict)>,
 }
 
 /// A request for a lesson.
@@ -126,7 +132,7 @@ impl Episodes {
             self.end_notes(scene, &step.action)?;
         }
         if scene.may_ask && request::is_statement(step) {
-            return self.ask(&Episode::of_statement(scene, watch, self.0.ingest.now_ms()), 1).map(Some);
+            return self.ask(scene, &Episode::of_statement(scene, watch, self.0.ingest.now_ms()), 1).map(Some);
         }
         let mut request = None;
         for found in &progress.episodes {
@@ -144,7 +150,7 @@ impl Episodes {
                 unasked(error, Reason::OtherRequest);
             }
             if is_asked {
-                request = Some(self.ask(&episode, seen.conversations)?);
+                request = Some(self.ask(scene, &episode, seen.conversations)?);
                 self.0.history.update(project, error, |seen| seen.asked());
             } else if seen
                 .episode
@@ -153,7 +159,7 @@ impl Episodes {
             {
                 continue;
             } else {
-                self.0.archive.put(&episode)?;
+                self.store(scene, &episode)?;
             }
             self.0.history.update(project, error, |seen| seen.episode = Some(episode.id.clone()));
         }
@@ -198,6 +204,9 @@ impl Episodes {
             if scene.is_control {
                 return Err(Reason::Known);
             }
+            if scene.verdicts.contains(&(known.lesson.id(), Verdict::Hurt)) {
+                return Ok(Some((known.lesson.id(), known.bank)));
+            }
             let mut changes = found.changes.iter().filter_map(|index| watch.step(*index));
             let worked = changes.any(|step| trial::follows(known.lesson.fields(), &failed.action, &step.action));
             let keeps_returning = self.0.history.update(project, error, |seen| seen.returned(worked));
@@ -206,14 +215,21 @@ impl Episodes {
                 .ok_or(Reason::Known);
         }
         if let Some(disputed) = selector.disputed(&errors).into_iter().next().filter(|_| !scene.is_control) {
-            return Ok(Some((disputed.lesson.id(), disputed.bank)));
+            let is_cleared = scene.verdicts.contains(&(disputed.lesson.id(), Verdict::Helped));
+            return (!is_cleared).then(|| Some((disputed.lesson.id(), disputed.bank))).ok_or(Reason::Known);
         }
         let is_known = self.0.history.get(project, error).conversations > 1;
         (found.ending != Ending::Fix || is_known).then_some(None).ok_or(Reason::FirstOccurrence)
     }
 
-    fn ask(&self, episode: &Episode, conversations: u32) -> Answer<Request> {
-        self.0.archive.put(episode)?;
+    /// The episode can be answered at once, and is durable with the scene's other writes.
+    fn store(&self, scene: &Scene<'_>, episode: &Episode) -> Answer<()> {
+        let path = self.0.archive.put_unsynced(episode)?;
+        self.write(scene, move |_| Ok(private_files::sync(&path)?))
+    }
+
+    fn ask(&self, scene: &Scene<'_>, episode: &Episode, conversations: u32) -> Answer<Request> {
+        self.store(scene, episode)?;
         self.0.ingest.usage().add(episode.bank, UsageCounts { requests: 1, ..UsageCounts::default() });
         Ok(Request { episode: episode.id.clone(), note: request::note(episode, conversations) })
     }
@@ -318,7 +334,8 @@ impl<'a> Scene<'a> {
     pub fn of_run(bank: BankId, conversation: &'a str, run: &'a Run) -> Self {
         let projects = run.tags.iter().filter(|tag| tag.starts_with(folklore_fixes::tags::PROJECT_PREFIX)).cloned();
         let audience = Audience { projects: projects.collect(), ..Audience::new(Some(bank), OtherBanks::None) };
-        Self { conversation, agent: &run.agent, bank, audience, may_ask: false, is_control: false }
+        let (deferred, verdicts) = Default::default();
+        Self { conversation, agent: &run.agent, bank, audience, may_ask: false, is_control: false, deferred, verdicts }
     }
 }
 

@@ -4,7 +4,7 @@ use folklore_fixes::{
     contradicts, passing_tags,
     tags::{CORRECTION, PROJECT_PREFIX},
 };
-use folklore_protocol::{BankId, Claim, Evidence, LessonId, State, Verdict};
+use folklore_protocol::{BankId, Claim, Evidence, LessonId, Standing, State, Verdict};
 
 use super::{Episodes, Scene};
 use crate::{
@@ -39,7 +39,7 @@ impl Episodes {
     pub(super) fn end_notes(&self, scene: &Scene<'_>, action: &str) -> Answer<()> {
         for tag in passing_tags(action).iter().filter(|tag| !self.0.ingest.catalogue().tagged_ids(&[tag]).is_empty()) {
             for Candidate { lesson, bank, .. } in self.selector(scene.audience.clone()).in_project(tag) {
-                self.retire(&bank, lesson.id(), None)?;
+                self.write(scene, move |episodes| episodes.retire(&bank, lesson.id(), None).map(drop))?;
             }
         }
         Ok(())
@@ -85,12 +85,21 @@ impl Episodes {
     /// Tells the team that the error of this node's lesson has now cost `conversations`, so that all rank it alike.
     pub(super) fn report_cost(&self, scene: &Scene<'_>, error_tag: &str, conversations: u32) -> Answer<()> {
         let me = self.0.ingest.author();
-        for Candidate { lesson, bank, standing } in self.selector(scene.audience.clone()).in_project(error_tag) {
-            let own = standing.authors.iter().position(|author| *author == me).and_then(|at| standing.evidence.get(at));
+        let outdated = move |standing: Standing| {
+            let (_, own) = standing.authors.into_iter().zip(standing.evidence).find(|(author, _)| *author == me)?;
             // Every record is replicated forever, so the count must have doubled.
-            if let Some(evidence) = own.filter(|it| conversations >= it.attempts.max(2).saturating_mul(2)) {
-                self.0.ingest.report_again(&bank, &lesson, Evidence { attempts: conversations, ..evidence.clone() })?;
+            (conversations >= own.attempts.max(2).saturating_mul(2)).then_some(own)
+        };
+        for Candidate { lesson, bank, standing } in self.selector(scene.audience.clone()).in_project(error_tag) {
+            if outdated(standing).is_none() {
+                continue;
             }
+            self.write(scene, move |Self(inner)| {
+                // Another step may have reported or withdrawn it meanwhile.
+                let standing = inner.ingest.catalogue().standing(&lesson.id(), Some(&bank));
+                let Some(own) = standing.and_then(|(.., standing)| outdated(standing)) else { return Ok(()) };
+                Ok(inner.ingest.report_again(&bank, &lesson, Evidence { attempts: conversations, ..own })?)
+            })?;
         }
         Ok(())
     }

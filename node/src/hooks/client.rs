@@ -68,6 +68,8 @@ pub(crate) fn run(
         event.subagent = report.subagent;
         // Steps that are only noticed at a stop get no reply.
         event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
+        // The end of a turn waits for the disk, and so acknowledges the turn's steps.
+        event.urgent = input.takes_context();
         event.bound();
         events.push(event);
     }

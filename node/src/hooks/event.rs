@@ -36,7 +36,7 @@ pub(crate) struct Event {
     /// The event was queued by the client, and nobody will see a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) replayed: bool,
-    /// The reply does not wait for the disk. The conversation's next event that is not urgent makes this one durable.
+    /// The reply comes before the sync and before learning. The reply to a later event that is not urgent acknowledges this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) urgent: bool,
     /// The names of all the agent's tools, if it has no shell. Its briefing then has no lesson about another tool.

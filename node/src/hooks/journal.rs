@@ -2,10 +2,21 @@
 //!
 //! The first line is a snapshot. A line that a crash or a full disk left incomplete was never acknowledged and is
 //! overwritten. Files, unlike rows in the store, free their space as soon as retention deletes them.
+//!
+//! Writes survive the end of the process at once, and a power cut after [`Journals::sync`]. No sync runs under a
+//! conversation's lock.
 
-use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    fs,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
-use folklore_os::file;
+use folklore_os::{Replacement, file};
 use parking_lot::Mutex;
 use serde_json::json;
 
@@ -22,14 +33,19 @@ const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
 const CACHED_JOURNALS: usize = 64;
 const CACHED_WATCHES: usize = 8;
 
-/// The lock of one conversation, with its journal if that is loaded.
-type Slot = Arc<Mutex<Option<Journal>>>;
+/// The locks of one conversation, in the order in which they are taken.
+#[derive(Default)]
+struct Slot {
+    learning: Mutex<()>,
+    /// With the journal, if that is loaded.
+    journal: Mutex<Option<Journal>>,
+}
 
 /// All journals of a home, with a bounded cache of loaded ones.
 pub(super) struct Journals {
     dir: PathBuf,
     /// By id, least recently used first. This lock is never held across a wait.
-    slots: Mutex<Vec<(String, Slot)>>,
+    slots: Mutex<Vec<(String, Arc<Slot>)>>,
 }
 
 /// What the file system says about a journal.
@@ -47,36 +63,55 @@ impl Journals {
 
     /// Runs `work` with exclusive access to a journal, which may not exist yet.
     pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<T> {
-        self.run(id, &mut self.slot(id).lock(), work)
-    }
-
-    /// Like [`Self::with`], but returns `None` instead of waiting for the conversation.
-    pub fn try_with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<Option<T>> {
-        self.slot(id).try_lock().map(|mut cached| self.run(id, &mut cached, work)).transpose()
-    }
-
-    fn run<T>(
-        &self,
-        id: &str,
-        cached: &mut Option<Journal>,
-        work: impl FnOnce(&mut Journal) -> Answer<T>,
-    ) -> Answer<T> {
-        let _span = tracing::info_span!("conversation", id).entered();
+        let (_span, slot) = (tracing::info_span!("conversation", id).entered(), self.slot(id));
+        let mut cached = slot.journal.lock();
         // After an error or a panic the journal stays out of the cache and is read from disk again.
         let mut journal = cached.take().map_or_else(|| Journal::load(self.dir.join(id)), Ok)?;
         let result = work(&mut journal)?;
-        journal.defers_sync = false;
         *cached = Some(journal).filter(|journal| journal.exists() && !journal.ended);
         Ok(result)
     }
 
-    /// A slot that is in use is never evicted, so a conversation has only one lock.
-    fn slot(&self, id: &str) -> Slot {
+    /// Runs `work` as the only one that learns from a conversation, ends it or deletes it. Steps are still recorded.
+    pub fn learning<T>(&self, id: &str, work: impl FnOnce() -> T) -> T {
+        let slot = self.slot(id);
+        let _alone = slot.learning.lock();
+        work()
+    }
+
+    /// Makes all that was written to a journal durable, and compacts it if that is due.
+    pub fn sync(&self, id: &str) -> Result<(), FileError> {
+        let (slot, stem) = (self.slot(id), self.dir.join(id));
+        if let Err(error) = compact(&slot.journal) {
+            tracing::warn!(%error, "cannot compact a hook run");
+        }
+        let cached = slot.journal.lock();
+        let is_name_synced = cached.as_ref().map_or_else(Arc::default, |journal| journal.is_name_synced.clone());
+        let path = stem.with_extension(if stem.with_extension(ENDED).exists() { ENDED } else { OPEN });
+        let file = files::at(&path, || files::optional(fs::File::options().write(true).open(&path)))?;
+        drop(cached);
+        let Some(file) = file else { return Ok(()) };
+        files::at(&path, || {
+            file.sync_data()?;
+            if !is_name_synced.load(Ordering::Acquire) {
+                files::sync_parents(&path)?;
+                is_name_synced.store(true, Ordering::Release);
+            }
+            Ok(())
+        })
+    }
+
+    pub fn sync_deletions(&self) -> Result<(), FileError> {
+        files::at(&self.dir, || files::optional(file::sync(&self.dir)).map(drop))
+    }
+
+    /// A slot that is in use is never evicted, so a conversation has only one.
+    fn slot(&self, id: &str) -> Arc<Slot> {
         let mut slots = self.slots.lock();
-        let slot = slots.iter().position(|(other, _)| other == id).map_or_else(Slot::default, |at| slots.remove(at).1);
+        let slot = slots.iter().position(|(other, _)| other == id).map_or_else(Arc::default, |at| slots.remove(at).1);
         slots.push((id.to_owned(), slot.clone()));
-        let is_idle = |slot: &Slot| Arc::strong_count(slot) == 1;
-        slots.retain(|(_, slot)| !is_idle(slot) || slot.lock().is_some());
+        let is_idle = |slot: &Arc<Slot>| Arc::strong_count(slot) == 1;
+        slots.retain(|(_, slot)| !is_idle(slot) || slot.journal.lock().is_some());
         let excess = slots.len().saturating_sub(CACHED_JOURNALS);
         slots.extract_if(.., |(_, slot)| is_idle(slot)).take(excess).for_each(drop);
         slot
@@ -92,6 +127,20 @@ impl Journals {
     }
 }
 
+/// Replaces a long journal by a snapshot. That holds acknowledged steps, so it is synced before it takes their place.
+fn compact(cached: &Mutex<Option<Journal>>) -> Result<(), FileError> {
+    let is_due = |journal: &&Journal| journal.bytes - journal.snapshot_bytes > COMPACT_AFTER_BYTES;
+    let due = cached.lock().as_ref().filter(is_due).map(|journal| (journal.path(), journal.bytes, journal.snapshot()));
+    let Some((path, bytes, line)) = due else { return Ok(()) };
+    let staged = files::at(&path, || files::stage(&path, line.as_bytes()))?;
+    files::at(&path, || staged.file().sync_all())?;
+    // If a step came meanwhile, its own sync tries again.
+    match cached.lock().as_mut().filter(|journal| journal.bytes == bytes) {
+        Some(journal) => journal.start_with(staged, line.len()),
+        None => Ok(()),
+    }
+}
+
 /// One conversation and its file.
 #[derive(Default)]
 pub(super) struct Journal {
@@ -101,10 +150,8 @@ pub(super) struct Journal {
     bytes: u64,
     snapshot_bytes: u64,
     session: Session,
-    /// Writes are not synced until the current work on the journal ends. The next synced one covers them.
-    pub defers_sync: bool,
-    /// The file was created without a sync of its directory.
-    is_name_unsynced: bool,
+    /// Whether the directory was synced since this file got its name.
+    is_name_synced: Arc<AtomicBool>,
     /// By subagent, most recently used last. Derived from the session's steps.
     watches: Vec<(Option<String>, Watch)>,
 }
@@ -148,23 +195,18 @@ impl Journal {
 
     pub fn create(&mut self, session: Session) -> Result<(), FileError> {
         self.session = session;
-        self.write_snapshot()
+        let (path, line) = (self.path(), self.snapshot());
+        self.start_with(files::at(&path, || files::stage(&path, line.as_bytes()))?, line.len())
     }
 
-    /// Writes `entries` durably and applies them. Reopens an ended conversation.
+    /// Writes `entries` and applies them. Reopens an ended conversation.
     pub fn append(&mut self, entries: Vec<Entry>) -> Result<(), FileError> {
         if entries.is_empty() {
             return Ok(());
         }
         self.set_ended(false)?;
-        if self.bytes - self.snapshot_bytes > COMPACT_AFTER_BYTES {
-            self.write_snapshot()?;
-        }
         let path = self.path();
-        self.bytes = files::at(&path, || files::write_lines(&path, self.bytes, &entries, !self.defers_sync))?;
-        if !self.defers_sync && std::mem::take(&mut self.is_name_unsynced) {
-            files::at(&path, || files::sync_parents(&path))?;
-        }
+        self.bytes = files::at(&path, || files::write_lines(&path, self.bytes, &entries, false))?;
         entries.into_iter().for_each(|entry| self.session.apply(entry));
         Ok(())
     }
@@ -178,26 +220,21 @@ impl Journal {
         files::at(&old, || file::rename(&old, &self.path()))
     }
 
+    /// Not synced; see [`Journals::sync_deletions`].
     pub fn delete(&mut self) -> Result<(), FileError> {
-        let path = self.path();
-        if files::remove(&path)? {
-            files::at(&path, || files::sync_parents(&path))?;
-        }
+        files::remove(&self.path())?;
         self.bytes = 0;
         Ok(())
     }
 
-    fn write_snapshot(&mut self) -> Result<(), FileError> {
-        let line = format!("{}\n", json!({"snapshot": self.session}));
-        let path = self.path();
-        // A file that replaces acknowledged steps is always synced.
-        self.is_name_unsynced = self.defers_sync && !self.exists();
-        match self.is_name_unsynced {
-            true => drop(files::at(&path, || files::stage(&path, line.as_bytes())?.commit_unsynced())?),
-            false => files::replace(&path, line.as_bytes())?,
-        }
-        self.bytes = line.len() as u64;
-        self.snapshot_bytes = self.bytes;
+    fn snapshot(&self) -> String {
+        format!("{}\n", json!({"snapshot": self.session}))
+    }
+
+    /// Makes a staged snapshot the journal's file.
+    fn start_with(&mut self, snapshot: Replacement, bytes: usize) -> Result<(), FileError> {
+        files::at(&self.path(), || snapshot.commit_unsynced())?;
+        (self.bytes, self.snapshot_bytes, self.is_name_synced) = (bytes as u64, bytes as u64, Arc::default());
         Ok(())
     }
 

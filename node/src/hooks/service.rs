@@ -1,13 +1,15 @@
-//! The daemon side of hooks: records events, learns from them and builds the replies. All of it blocks on the disk.
+//! The daemon side of hooks: records events, learns from them and builds the replies. All calls block.
 
 mod explain;
 pub(super) mod finish;
+mod follow_up;
 mod inject;
 mod listing;
 mod record;
 
 use std::{
     collections::HashSet,
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -17,9 +19,10 @@ use folklore_store::{bank::BankInfo, run::one_line};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
+use self::follow_up::{Backlog, FollowUp};
 use super::{
     event::{Event, Kind, Origin, Reply},
-    files::{self, FileError, HOOKS_DIR},
+    files::HOOKS_DIR,
     journal::{Journal, JournalFile, Journals},
     outages::{self, HealthSource, Outages},
     retention::{Expiry, Retention},
@@ -43,15 +46,20 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 const BANK_PREFIX_CHARS: usize = 16;
 
 /// Finds a bank by name or id.
-type BankResolver = Box<dyn Fn(&str) -> Answer<BankInfo> + Send + Sync>;
+type BankResolver = dyn Fn(&str) -> Answer<BankInfo> + Send + Sync;
 
 /// The service behind `/v1/hook`.
 pub(crate) struct Hooks {
     ingest: Ingest,
-    resolve_bank: BankResolver,
+    resolve_bank: Arc<BankResolver>,
+    /// The id that the local bank gets when it is first used.
+    unused_local_bank: BankId,
     journals: Journals,
+    backlog: Backlog,
     summaries: Mutex<listing::SummaryCache>,
     spool: Spool,
+    /// The spool's files that are recorded, and wait for their journal's sync.
+    replaying: Mutex<HashSet<PathBuf>>,
     retention: Retention,
     outages: Outages,
     approvals: Approvals,
@@ -65,14 +73,18 @@ impl Hooks {
         ingest: Ingest,
         episodes: Episodes,
         mailboxes: Arc<Mailboxes>,
-        resolve_bank: BankResolver,
+        resolve_bank: Box<BankResolver>,
         health: HealthSource,
     ) -> Result<Self, HomeError> {
+        let unused_local_bank = local_bank::info(&home.keypair()?).id;
         let (retention, home) = (Retention::load(home)?, home.dir());
         let dir = home.join(HOOKS_DIR);
         Ok(Self {
             journals: Journals::new(dir.join("runs")),
+            backlog: Backlog::new(),
             summaries: Mutex::default(),
+            replaying: Mutex::default(),
+            unused_local_bank,
             spool: Spool::new(home),
             retention,
             outages: Outages::new(health),
@@ -80,7 +92,7 @@ impl Hooks {
             episodes,
             mailboxes,
             ingest,
-            resolve_bank: Box::new(move |name| resolve_bank(local_bank::disambiguate(name))),
+            resolve_bank: Arc::new(move |name| resolve_bank(local_bank::disambiguate(name))),
         })
     }
 
@@ -97,58 +109,96 @@ impl Hooks {
         &self.approvals
     }
 
-    /// Records an event durably and returns what the agent and the user should see.
+    /// Records an event, durably unless it is urgent, and returns what the agent and the user should see.
     pub(crate) fn handle(&self, mut event: Event) -> Answer<Reply> {
         self.route_to_team(&mut event.origin);
         event.redact();
         let conversation = event.origin.run_id();
         // Spooled events happened earlier.
-        logged("replay queued events", self.replay(Some(&conversation)));
+        logged("replay queued events", self.replay(Some(&event)));
         if event.replayed {
             let queued = Spooled { event, reply_lost: true };
-            self.journals.with(&conversation, |journal| self.record_queued(journal, &queued))?;
-            return Ok(Reply::default());
+            let follow_up = self.journals.with(&conversation, |journal| self.record_queued(journal, &queued))?;
+            return self.complete(follow_up, |learned| self.announce_later(&learned)).map(|()| Reply::default());
         }
         let only = if event.origin.confined { self.chosen_bank(&event.origin)? } else { None };
-        let is_visible = |id: &LessonId| {
-            !event.origin.unattended && only.as_ref().is_none_or(|bank| self.ingest.catalogue().teaches(&bank.id, id))
-        };
         let call = tool_call(&event);
-        self.journals.with(&conversation, |journal| {
-            journal.defers_sync = event.urgent;
-            let mut learned = self.record(journal, &event, call.as_ref())?;
-            let is_shown = !matches!(event.kind, Kind::SessionStart | Kind::SessionEnd);
-            if !is_shown || !journal.exists() || journal.session().is_reply_lost(&event.id) {
-                self.announce_later(&learned)?;
-                return Ok(Reply::default());
+        let (follow_up, mut reply) = self.journals.with(&conversation, |journal| {
+            Ok((self.record(journal, &event, call.as_ref())?, self.answer(journal, &event, call.as_ref())?))
+        })?;
+        let announce = |learned: Vec<LessonId>| match event.kind {
+            Kind::SessionStart | Kind::SessionEnd => Ok(Vec::new()),
+            _ => self.journals.with(&conversation, |journal| self.announce(journal, &event, only.as_ref(), learned)),
+        };
+        let notices = if event.urgent {
+            let notices = announce(Vec::new());
+            if reply.context.is_some() {
+                self.postpone(follow_up)
+            } else {
+                self.postpone_briefly(follow_up)
             }
-            let subagent = event.subagent.as_deref();
-            if !event.missing.is_empty() {
-                learned.extend(journal.session().announced_by(&event.id));
-                journal.append(vec![
-                    Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }.of(subagent),
-                ])?;
-            }
-            let (mut reply, entries) = self.inject(journal.session(), &event, call.as_ref());
-            let mut entries: Vec<_> = entries.into_iter().map(|entry| entry.of(subagent)).collect();
-            // A notice states the fix, and some agents can read it. The control group hears only of its own lessons.
-            let unannounced =
-                if journal.session().is_control() { Vec::new() } else { self.episodes.unannounced().ids()? };
-            for id in unannounced.into_iter().filter(is_visible) {
-                learned.extend(self.episodes.unannounced().remove(&id)?.then_some(id));
-            }
-            let is_watched = subagent.is_none() && (matches!(event.kind, Kind::Prompt { .. }) || !learned.is_empty());
-            let outage = is_watched.then(|| self.outage_notice(journal.session())).flatten();
-            if !learned.is_empty() {
-                reply.notices.extend(learned.iter().filter_map(|id| self.learned_notice(id, only.as_ref())));
-                reply.notices.extend(self.sharing_notice(&event.origin));
-                entries.push(Entry::Announced { event: event.id.clone(), lessons: learned });
-            }
-            entries.extend(outage.as_ref().map(|_| Entry::OutageReported));
-            reply.notices.extend(outage);
-            journal.append(entries)?;
-            Ok(reply)
-        })
+            notices
+        } else {
+            self.complete(follow_up, announce)
+        };
+        reply.notices.extend(notices?);
+        if event.kind == Kind::TurnEnd {
+            let history = FollowUp::default();
+            history.writes.push(Episodes::save);
+            self.postpone(history);
+        }
+        Ok(reply)
+    }
+
+    /// The text for the model, and the notices about it.
+    fn answer(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> Answer<Reply> {
+        if !is_awaited(journal, event) {
+            return Ok(Reply::default());
+        }
+        let subagent = event.subagent.as_deref();
+        if !event.missing.is_empty() {
+            journal
+                .append(vec![Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }.of(subagent)])?;
+        }
+        let (reply, entries) = self.inject(journal.session(), event, call);
+        journal.append(entries.into_iter().map(|entry| entry.of(subagent)).collect())?;
+        Ok(reply)
+    }
+
+    /// The notices about new lessons and outages. A confined conversation hears `only` of one bank.
+    fn announce(
+        &self,
+        journal: &mut Journal,
+        event: &Event,
+        only: Option<&BankInfo>,
+        mut learned: Vec<LessonId>,
+    ) -> Answer<Vec<String>> {
+        if !is_awaited(journal, event) {
+            return self.announce_later(&learned).map(|()| Vec::new());
+        }
+        let (session, mut notices, mut entries) = (journal.session(), Vec::new(), Vec::new());
+        if !event.missing.is_empty() {
+            learned.extend(session.announced_by(&event.id));
+        }
+        let is_visible = |id: &LessonId| {
+            !event.origin.unattended && only.is_none_or(|bank| self.ingest.catalogue().teaches(&bank.id, id))
+        };
+        // A notice states the fix, and some agents can read it. The control group hears only of its own lessons.
+        let unannounced = if session.is_control() { Vec::new() } else { self.episodes.unannounced().ids()? };
+        for id in unannounced.into_iter().filter(is_visible) {
+            learned.extend(self.episodes.unannounced().remove_unsynced(&id)?.then_some(id));
+        }
+        let is_watched = event.subagent.is_none() && (matches!(event.kind, Kind::Prompt { .. }) || !learned.is_empty());
+        let outage = is_watched.then(|| self.outage_notice(session)).flatten();
+        if !learned.is_empty() {
+            notices.extend(learned.iter().filter_map(|id| self.learned_notice(id, only)));
+            notices.extend(self.sharing_notice(&event.origin));
+            entries.push(Entry::Announced { event: event.id.clone(), lessons: learned });
+        }
+        entries.extend(outage.as_ref().map(|_| Entry::OutageReported));
+        notices.extend(outage);
+        journal.append(entries)?;
+        Ok(notices)
     }
 
     /// Joining a project's team overrides the bank that the hooks were installed with.
@@ -165,43 +215,47 @@ impl Hooks {
     /// Records the spooled events now. On a machine that `is_ending`, also learns from the turns that did not finish.
     pub(crate) fn flush(&self, is_ending: bool) -> Answer<()> {
         self.replay(None)?;
+        self.await_backlog();
         for file in self.journals.files()?.iter().filter(|file| is_ending && !file.ended) {
-            self.journals.with(&file.id, |journal| self.learn(journal))?;
+            self.journals.learning(&file.id, || self.learn(&file.id))?;
         }
         Ok(())
     }
 
-    /// Records the spooled events. On behalf of one conversation, it skips the others that are busy.
-    fn replay(&self, caller: Option<&str>) -> Answer<()> {
-        let mut busy = HashSet::new();
+    /// Records the spooled events: all of them, or those of the conversation that `next` continues.
+    fn replay(&self, next: Option<&Event>) -> Answer<()> {
+        let (only, is_urgent) = (next.map(|event| event.origin.run_id()), next.is_some_and(|event| event.urgent));
         self.spool.for_each(|mut spooled, path| {
             self.route_to_team(&mut spooled.event.origin);
             let id = spooled.event.origin.run_id();
-            let record = |journal: &mut Journal| {
+            if only.as_ref().is_some_and(|only| *only != id) {
+                return Ok(());
+            }
+            let recorded = self.journals.with(&id, |journal| {
                 // Another thread may have recorded it meanwhile.
-                if path.exists() {
-                    self.record_queued(journal, &spooled)?;
-                    files::remove(path)?;
+                if self.replaying.lock().contains(path) || !path.exists() {
+                    return Ok(None);
                 }
-                Ok(())
-            };
-            if caller.is_none_or(|caller| caller == id) {
-                self.journals.with(&id, record)?;
-            } else if !busy.contains(&id) && self.journals.try_with(&id, record)?.is_none() {
-                // Its later events must not overtake this one.
-                busy.insert(id);
+                let mut follow_up = self.record_queued(journal, &spooled)?;
+                self.replaying.lock().insert(follow_up.spooled.insert(path.to_owned()).clone());
+                Ok(Some(follow_up))
+            })?;
+            match recorded {
+                Some(follow_up) if is_urgent => self.postpone(follow_up),
+                Some(follow_up) => self.complete(follow_up, |learned| self.announce_later(&learned))?,
+                None => {}
             }
             Ok(())
         })
     }
 
-    fn record_queued(&self, journal: &mut Journal, Spooled { event, reply_lost }: &Spooled) -> Answer<()> {
-        self.announce_later(&self.record(journal, event, tool_call(event).as_ref())?)?;
+    fn record_queued(&self, journal: &mut Journal, Spooled { event, reply_lost }: &Spooled) -> Answer<FollowUp> {
+        let follow_up = self.record(journal, event, tool_call(event).as_ref())?;
         if *reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
             self.announce_later(journal.session().announced_by(&event.id))?;
             journal.append(vec![Entry::ReplyLost { event: event.id.clone() }.of(event.subagent.as_deref())])?;
         }
-        Ok(())
+        Ok(follow_up)
     }
 
     /// Who a conversation's lessons are selected for. It has seen none.
@@ -217,7 +271,7 @@ impl Hooks {
     }
 
     fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {
-        match origin.bank.as_deref().map(&self.resolve_bank).transpose()? {
+        match origin.bank.as_deref().map(&*self.resolve_bank).transpose()? {
             Some(bank) if bank.is_public() => Err(ApiError::refused(format!("bank '{}' is public", bank.name))),
             bank => Ok(bank),
         }
@@ -225,8 +279,17 @@ impl Hooks {
 
     /// The bank under which a conversation is listed and counted.
     fn bank_of(&self, origin: &Origin) -> Option<BankId> {
-        let chosen = self.chosen_bank(origin).ok().flatten();
-        chosen.or_else(|| (self.resolve_bank)(local_bank::NAME).ok()).map(|bank| bank.id)
+        Some(self.chosen_bank(origin).ok().flatten().map_or_else(|| self.local_bank(), |bank| bank.id))
+    }
+
+    /// Does not create it, which takes a sync.
+    fn local_bank(&self) -> BankId {
+        self.ingest
+            .store()
+            .banks()
+            .into_iter()
+            .find(local_bank::is_local)
+            .map_or(self.unused_local_bank, |bank| bank.id)
     }
 
     fn lesson(&self, id: &LessonId) -> Option<Lesson> {
@@ -251,8 +314,8 @@ impl Hooks {
         self.outages.notice(&self.chosen_bank(&session.origin).ok()??.id).filter(|_| !session.outage_reported)
     }
 
-    fn announce_later(&self, lessons: &[LessonId]) -> Result<(), FileError> {
-        lessons.iter().try_for_each(|id| self.episodes.unannounced().insert(id))
+    fn announce_later(&self, lessons: &[LessonId]) -> Answer<()> {
+        Ok(lessons.iter().try_for_each(|id| self.episodes.unannounced().insert_unsynced(id))?)
     }
 
     pub(crate) fn ended_runs(&self) -> Answer<Vec<JournalFile>> {
@@ -261,15 +324,27 @@ impl Hooks {
 
     /// Deletes a conversation without learning from it.
     pub(crate) fn delete_run(&self, id: &str) -> Answer<()> {
-        self.episodes.erase_conversation(id)?;
-        self.journals.with(id, |journal| {
-            logged("count a conversation", self.save_tally(journal.session(), true));
-            Ok(journal.delete()?)
-        })
+        self.journals.learning(id, || self.delete(id))
     }
 
-    /// Replays the spool, polls for outages and applies retention until `stop`.
+    fn delete(&self, id: &str) -> Answer<()> {
+        self.episodes.erase_conversation(id)?;
+        logged("count a conversation", self.save_final_tally(id));
+        self.journals.with(id, |journal| Ok(journal.delete()?))?;
+        Ok(self.journals.sync_deletions()?)
+    }
+
+    fn save_final_tally(&self, id: &str) -> Answer<()> {
+        self.journals.with(id, |journal| Ok(self.save_tally(journal.session(), true)))?.map_or(Ok(()), |save| save())
+    }
+
+    /// Completes urgent events, replays the spool, polls for outages and applies retention until `stop`.
     pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
+        tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop));
+        logged("save the error history", self.blocking(|hooks| hooks.episodes.save()).await);
+    }
+
+    async fn poll(self: Arc<Self>, stop: &CancellationToken) {
         let (mut pause, mut next_sweep, mut next_poll) = (Duration::ZERO, Instant::now(), Instant::now());
         while tokio::time::timeout(pause, stop.cancelled()).await.is_err() {
             let replayed = self.clone().blocking(|hooks| hooks.replay(None)).await;
@@ -285,30 +360,33 @@ impl Hooks {
                 next_sweep = Instant::now() + self.retention.check_interval();
             }
         }
-        logged("save the error history", self.blocking(|hooks| hooks.episodes.save()).await);
     }
 
     fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
         for (id, expiry) in self.retention.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
-            logged("expire a run", self.journals.with(id, |journal| self.expire(journal, *expiry)));
+            logged("expire a run", self.journals.learning(id, || self.expire(id, *expiry)));
         }
         self.episodes.sweep().and_then(|()| self.episodes.save())
     }
 
-    fn expire(&self, journal: &mut Journal, expiry: Expiry) -> Answer<()> {
-        let learned = self.learn(journal).and_then(|lessons| Ok(self.announce_later(&lessons)?));
-        let learned = learned.and(self.save_tally(journal.session(), true));
+    fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
+        let learned = self.learn(id).and_then(|lessons| self.announce_later(&lessons));
         match expiry {
-            Expiry::End if learned.is_ok() => journal.set_ended(true)?,
-            Expiry::End => {}
-            // Also if learning failed: the disk may be full.
-            Expiry::Delete => {
-                journal.delete()?;
-                self.episodes.erase_conversation(&journal.session().origin.run_id())?;
+            Expiry::End => {
+                learned.and(self.save_final_tally(id))?;
+                // A step that came during the extraction keeps it open.
+                self.journals.with(id, |journal| Ok(journal.set_ended(journal.session().unlearned == 0)?))
             }
+            // Also if learning failed: the disk may be full.
+            Expiry::Delete => self.delete(id).and(learned),
         }
-        learned
     }
+}
+
+/// Whether a client shows the reply to `event`.
+fn is_awaited(journal: &Journal, event: &Event) -> bool {
+    let is_shown = !matches!(event.kind, Kind::SessionStart | Kind::SessionEnd);
+    is_shown && journal.exists() && !journal.session().is_reply_lost(&event.id)
 }
 
 fn tool_call(event: &Event) -> Option<ToolCall<'_>> {

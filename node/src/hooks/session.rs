@@ -4,7 +4,7 @@ mod inspect;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use folklore_protocol::{BankId, LessonId, Outcome};
+use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
@@ -113,6 +113,16 @@ pub(super) struct Offer {
     pub withheld: bool,
 }
 
+impl Offer {
+    /// The rating that its trial calls for.
+    pub fn verdict(&self) -> Option<Verdict> {
+        match self.trial {
+            Some(Trial::Rated(verdict)) if verdict == Verdict::Helped || !self.withheld => Some(verdict),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Entry {
@@ -149,6 +159,11 @@ pub(super) enum Entry {
         outcome: Outcome,
     },
     Learned,
+    /// Like `Learned`, if more was recorded during the extraction: it covered this many steps and rules.
+    LearnedFirst {
+        steps: usize,
+        rules: usize,
+    },
     OutageReported,
     Compacted,
     Request {
@@ -200,6 +215,11 @@ impl Context {
     pub fn request(&self, steps: u32) -> Option<&str> {
         let is_due = |it: &&PendingRequest| it.delivered_by.is_none() && steps.saturating_sub(it.step) <= REQUEST_STEPS;
         self.request.as_ref().filter(is_due).map(|request| request.note.as_str())
+    }
+
+    /// The lessons whose trial has ended.
+    pub fn verdicts(&self) -> Vec<(LessonId, Verdict)> {
+        self.offers.values().filter_map(|offer| Some((offer.lesson, offer.verdict()?))).collect()
     }
 
     /// Forgets what the reply to `event` carried.
@@ -257,6 +277,10 @@ impl Session {
                 self.outcome = Some(outcome);
             }
             Entry::Learned => (self.unlearned, self.new_rules) = (0, Vec::new()),
+            Entry::LearnedFirst { steps, rules } => {
+                self.unlearned = self.unlearned.saturating_sub(steps);
+                self.new_rules.drain(..rules.min(self.new_rules.len()));
+            }
             Entry::Rules { rules } => self.new_rules.extend(rules),
             Entry::Compacted => {
                 let context = self.context_mut(subagent);
@@ -323,6 +347,12 @@ impl Session {
     /// Whether extraction cannot wait for the end of the turn. Successive windows overlap by half.
     pub fn is_window_due(&self) -> bool {
         self.unlearned >= WINDOW_STEPS / 2
+    }
+
+    /// A copy of what learning needs besides the steps.
+    pub fn without_steps(&self) -> Self {
+        let (origin, missing, new_rules) = (self.origin.clone(), self.missing.clone(), self.new_rules.clone());
+        Self { origin, missing, new_rules, unlearned: self.unlearned, ..Self::default() }
     }
 
     /// The recent steps of each agent as a run of its own.

@@ -37,7 +37,11 @@ impl Spool {
     /// The spool from which no daemon, however old, would drop `event`.
     pub fn for_event(home: &Path, event: &Event) -> Self {
         let spool = Self::new(home);
-        if older_daemon::is_in_first_format(event) { spool } else { spool.newer_formats() }
+        if older_daemon::is_in_first_format(&Event { urgent: false, ..event.clone() }) {
+            spool
+        } else {
+            spool.newer_formats()
+        }
     }
 
     fn newer_formats(&self) -> Self {
@@ -52,6 +56,7 @@ impl Spool {
     /// Redacts and stores an event that happened at `time`.
     pub fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<(), FileError> {
         spooled.event.redact();
+        spooled.event.urgent = false;
         let waiting = files::list(&self.0)?.len();
         let nanos = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         let path = self.0.join(format!("{nanos:020}-{}-{}.json", spooled.event.id, u8::from(spooled.reply_lost)));

@@ -10,7 +10,7 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::config::private_files::{self as files, FileError};
@@ -128,15 +128,7 @@ impl ErrorHistory {
 
     /// Writes the counts if they have changed.
     pub fn save(&self) -> Result<(), FileError> {
-        self.write(self.saving.lock())
-    }
-
-    /// Like [`Self::save`], but leaves the changes to the next save if another thread is writing.
-    pub fn try_save(&self) -> Result<(), FileError> {
-        self.saving.try_lock().map_or(Ok(()), |saving| self.write(saving))
-    }
-
-    fn write(&self, _saving: MutexGuard<'_, ()>) -> Result<(), FileError> {
+        let _saving = self.saving.lock();
         if !self.unsaved.swap(false, Ordering::SeqCst) {
             return Ok(());
         }

@@ -70,15 +70,18 @@ impl Tally {
 
 pub(crate) struct ControlGroup {
     share_ppm: u32,
+    /// Never held across a write, so that a new conversation does not wait for the disk. Taken after `log`.
+    rows: Mutex<Rows>,
     log: Mutex<Log>,
 }
+
+/// By conversation and bank.
+type Rows = BTreeMap<(String, String), Row>;
 
 /// A file of JSON lines, in which a conversation's last row counts. An incomplete last line is overwritten.
 #[derive(Default)]
 struct Log {
     path: PathBuf,
-    /// By conversation and bank.
-    rows: BTreeMap<(String, String), Row>,
     /// The number and length of the complete lines.
     lines: usize,
     bytes: u64,
@@ -88,14 +91,15 @@ impl ControlGroup {
     /// Skips damaged lines. An unreadable file is replaced at the next write.
     pub fn open(home: &Path, share: f64) -> Self {
         let mut log = Log { path: home.join(HOOKS_DIR).join(FILE), ..Log::default() };
+        let mut rows = Rows::new();
         let content = files::at(&log.path, || files::optional(fs::read(&log.path)));
         let content = content.inspect_err(|error| tracing::warn!(%error, "cannot read the control group's counts"));
         let content = content.ok().flatten().unwrap_or_default();
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
             (log.lines, log.bytes) = (log.lines + 1, log.bytes + line.len() as u64);
-            log.rows.extend(serde_json::from_slice::<Row>(line).map(|row| (row.key(), row)));
+            rows.extend(serde_json::from_slice::<Row>(line).map(|row| (row.key(), row)));
         }
-        Self { share_ppm: (share * MILLION).round() as u32, log: Mutex::new(log) }
+        Self { share_ppm: (share * MILLION).round() as u32, rows: Mutex::new(rows), log: Mutex::new(log) }
     }
 
     /// Assigns a new conversation, or returns `None` if the control group is off.
@@ -106,8 +110,8 @@ impl ControlGroup {
         let hash = blake3::hash([node, agent, session].join("\0").as_bytes());
         let (conversation, &[.., a, b, c, d]) = (hash.to_hex()[..16].to_owned(), hash.as_bytes());
         // A conversation that is resumed after its journal was deleted goes on as it was, whatever the share is now.
-        let (log, share_ppm) = (self.log.lock(), self.share_ppm);
-        let earlier = log.rows.range((conversation.clone(), String::new())..).next().map(|(_, row)| &row.tally);
+        let (rows, share_ppm) = (self.rows.lock(), self.share_ppm);
+        let earlier = rows.range((conversation.clone(), String::new())..).next().map(|(_, row)| &row.tally);
         if let Some(earlier) = earlier.filter(|it| it.conversation == conversation) {
             return Some(earlier.clone());
         }
@@ -118,12 +122,12 @@ impl ControlGroup {
 
     /// Stores a conversation's counts, and syncs them if it has ended. Idempotent.
     pub fn record(&self, row: Row) -> Result<(), FileError> {
-        self.log.lock().put(row)
+        self.log.lock().put(&self.rows, row)
     }
 
     /// Compares the conversations of `banks` that began in the last `days` days. `None` if it is off and has none.
     pub(super) fn compare(&self, banks: &[String], days: u64) -> Option<ControlComparison> {
-        let (now, mut rows) = (TimeMs::now(), Vec::from_iter(self.log.lock().rows.values().cloned()));
+        let (now, mut rows) = (TimeMs::now(), Vec::from_iter(self.rows.lock().values().cloned()));
         rows.retain(|row| banks.contains(&row.bank) && row.began_ms >= first_ms(now, MAX_STATS_DAYS));
         // Hooks for two banks record the same conversation twice.
         rows.sort_by(|a, b| (&a.tally.conversation, b.ended).cmp(&(&b.tally.conversation, a.ended)));
@@ -141,16 +145,18 @@ impl Row {
 }
 
 impl Log {
-    fn put(&mut self, row: Row) -> Result<(), FileError> {
-        let key = row.key();
-        if self.rows.get(&key) == Some(&row) && self.bytes > 0 {
+    fn put(&mut self, rows: &Mutex<Rows>, row: Row) -> Result<(), FileError> {
+        let known = rows.lock().get(&row.key()).cloned();
+        // The row of a conversation's start is written in the background, and may come after that of its end.
+        let is_stale = known.as_ref().is_some_and(|known| !row.ended && known.ended && known.began_ms == row.began_ms);
+        if is_stale || known.as_ref() == Some(&row) && self.bytes > 0 {
             return Ok(());
         }
         // If the write fails, the next one replaces the whole file.
         let offset = std::mem::take(&mut self.bytes);
-        self.rows.insert(key, row.clone());
+        rows.lock().insert(row.key(), row.clone());
         if offset == 0 || self.lines >= 2 * MAX_ROWS {
-            return self.compact();
+            return self.compact(rows);
         }
         self.bytes = files::at(&self.path, || files::write_lines(&self.path, offset, &[&row], row.ended))?;
         self.lines += 1;
@@ -158,16 +164,17 @@ impl Log {
     }
 
     /// Rewrites the file with the newest conversations.
-    fn compact(&mut self) -> Result<(), FileError> {
+    fn compact(&mut self, kept: &Mutex<Rows>) -> Result<(), FileError> {
         let first = first_ms(TimeMs::now(), MAX_STATS_DAYS);
-        let mut rows: Vec<_> = std::mem::take(&mut self.rows).into_values().filter(|it| it.began_ms >= first).collect();
+        let mut rows: Vec<_> = kept.lock().values().filter(|it| it.began_ms >= first).cloned().collect();
         rows.sort_by_key(|row| row.began_ms);
         rows.drain(..rows.len().saturating_sub(MAX_ROWS));
         let lines = files::at(&self.path, || files::json_lines(&rows));
-        self.rows = rows.into_iter().map(|row| (row.key(), row)).collect();
+        let count = rows.len();
+        *kept.lock() = rows.into_iter().map(|row| (row.key(), row)).collect();
         let lines = lines?;
         files::replace(&self.path, &lines)?;
-        (self.lines, self.bytes) = (self.rows.len(), lines.len() as u64);
+        (self.lines, self.bytes) = (count, lines.len() as u64);
         Ok(())
     }
 }
@@ -214,7 +221,7 @@ mod tests {
         let rows = Vec::from_iter((0..2 * MAX_ROWS).map(|it| Row { began_ms: yesterday, ..row(&group, it, "old") }));
         files::replace(&group.log.lock().path, &files::json_lines(&rows).unwrap()).unwrap();
         ControlGroup::open(home.path(), 0.5).record(row(&group, 0, "new")).unwrap();
-        let log = ControlGroup::open(home.path(), 0.5).log.into_inner();
-        assert_eq!((log.lines, log.rows.values().filter(|row| row.bank == "new").count()), (MAX_ROWS, 1));
+        let ControlGroup { log, rows, .. } = ControlGroup::open(home.path(), 0.5);
+        assert_eq!((log.lock().lines, rows.lock().values().filter(|row| row.bank == "new").count()), (MAX_ROWS, 1));
     }
 }

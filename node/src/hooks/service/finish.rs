@@ -26,6 +26,7 @@ impl Hooks {
         }
         self.route_to_team(&mut event.origin);
         event.redact();
+        event.urgent = false;
         let conversation = event.origin.run_id();
         self.handle(event)?;
         self.journals.with(&conversation, |journal| {

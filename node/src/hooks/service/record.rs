@@ -1,72 +1,80 @@
-//! Records an event, and learns from it: ratings, episodes, and at the end of a turn the rules' lessons.
+//! Records an event, and finds what to learn from it: ratings, episodes, and at the end of a turn the rules' lessons.
 
 use folklore_fixes::corrections;
-use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
+use folklore_protocol::{BankId, LessonId, Outcome};
 use folklore_store::{
     bank::BankInfo,
     run::{Run, Step},
 };
 
-use super::{Hooks, logged};
+use super::{
+    Hooks,
+    follow_up::{FollowUp, Learning},
+    logged,
+};
 use crate::{
     api::{Answer, ApiError, Reason},
     engine::local_bank,
-    episodes::{
-        Scene,
-        trial::{ToolCall, Trial},
-    },
+    episodes::{Deferred, Scene, trial::ToolCall},
     hooks::{
         event::{Event, Kind, Origin},
         journal::Journal,
-        retention::Expiry,
         session::{Context, Entry, Offer, PROMPT_ACTION, Session},
     },
     usage::{Row, Source},
 };
 
 impl Hooks {
-    /// Checkpoints an event and returns the lessons that it completed. Idempotent.
-    pub(super) fn record(
+    /// Writes an event to its journal, without a wait for the disk. Idempotent.
+    pub(super) fn record(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> Answer<FollowUp> {
+        let mut follow_up = FollowUp::of(event.origin.run_id());
+        if !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
+            self.begin(journal, &event.origin, &follow_up.writes)?;
+        }
+        if let Some(outcome) =
+            event.outcome.filter(|it| *it != Outcome::Unknown && journal.session().outcome != Some(*it))
+            && journal.exists()
+        {
+            append(journal, event, vec![Entry::Outcome { outcome }])?;
+        }
+        match &event.kind {
+            Kind::TurnEnd => follow_up.learning = Some(Learning::Turn),
+            Kind::SessionEnd => follow_up.learning = Some(Learning::End),
+            _ if journal.session().has_recorded(&event.id) => {}
+            Kind::SessionStart | Kind::SubagentStart { .. } => {}
+            Kind::Compacted => append(journal, event, vec![Entry::Compacted])?,
+            Kind::Prompt { text } => {
+                follow_up.learning =
+                    self.record_step(journal, event, [PROMPT_ACTION, text], None, &follow_up.writes)?;
+            }
+            Kind::Tool { action, observation } => {
+                follow_up.learning =
+                    self.record_step(journal, event, [action, observation], call, &follow_up.writes)?;
+            }
+        }
+        Ok(follow_up)
+    }
+
+    fn record_step(
         &self,
         journal: &mut Journal,
         event: &Event,
+        [action, observation]: [&str; 2],
         call: Option<&ToolCall<'_>>,
-    ) -> Answer<Vec<LessonId>> {
-        if let Some(outcome) =
-            event.outcome.filter(|it| *it != Outcome::Unknown && journal.session().outcome != Some(*it))
-            && (journal.exists() || matches!(event.kind, Kind::Prompt { .. } | Kind::Tool { .. }))
-        {
-            self.append(journal, event, vec![Entry::Outcome { outcome }])?;
-        }
-        let (action, observation) = match &event.kind {
-            Kind::SessionStart => return Ok(Vec::new()),
-            Kind::TurnEnd => {
-                logged("save the error history", self.episodes.history().try_save().map_err(ApiError::from));
-                return Ok(logged("learn", self.learn(journal)));
-            }
-            Kind::SessionEnd => {
-                logged("end a run", self.expire(journal, Expiry::End));
-                return Ok(Vec::new());
-            }
-            _ if journal.session().has_recorded(&event.id) => return Ok(Vec::new()),
-            Kind::SubagentStart { .. } => return self.append(journal, event, Vec::new()).map(|()| Vec::new()),
-            Kind::Compacted => return self.append(journal, event, vec![Entry::Compacted]).map(|()| Vec::new()),
-            Kind::Prompt { text } => (PROMPT_ACTION, text),
-            Kind::Tool { action, observation } => (action.as_str(), observation),
-        };
-        let step = Step { think: String::new(), action: action.to_owned(), observation: observation.clone() };
-        let (subagent, is_urgent) = (event.subagent.as_deref(), journal.defers_sync);
-        self.begin(journal, &event.origin)?;
+        writes: &Deferred,
+    ) -> Answer<Option<Learning>> {
+        let step = Step { think: String::new(), action: action.to_owned(), observation: observation.to_owned() };
+        let subagent = event.subagent.as_deref();
         let ((session, watch), conversation) = (journal.watch(subagent), event.origin.run_id());
         let progress = match call {
             Some(call) => watch.push_parsed(&step, &call.analysis),
             None => watch.push(&step),
         };
-        let mut entries = self.entries(session, event, step, call);
+        let mut entries = self.entries(session, event, step, call, writes);
         if session.tally.is_some() && self.episodes.is_repeat(&session.projects(), &conversation, &progress) {
             entries.push(Entry::RepeatedError);
         }
-        self.append(journal, event, entries)?;
+        append(journal, event, entries)?;
         if let Some(error) = call.and_then(|call| call.analysis.error.as_ref())
             && let Some(bank) = self.bank_of(&event.origin)
         {
@@ -76,29 +84,53 @@ impl Hooks {
         let (bar, mut entries) = (self.bar_to_asking(session), Vec::new());
         // The prompt of a subagent is another model's, not the user's.
         let may_ask = bar.is_none() && (call.is_some() || subagent.is_none());
-        let scene = self.scene(session, &conversation).map(|scene| Scene { may_ask, ..scene });
-        let learns_now = session.origin.unattended && !is_urgent && watch.has_overcome(&progress);
+        let learns_now = session.origin.unattended && !event.urgent && watch.has_overcome(&progress);
         let mut unasked = |error: &str, reason| {
             let reason = bar.filter(|_| reason == Reason::OtherRequest).unwrap_or(reason);
             entries.push(Entry::Unasked { error: error.to_owned(), reason });
         };
-        let request =
-            scene.and_then(|scene| self.episodes.stepped_with_reasons(&scene, watch, &progress, &mut unasked));
+        let request = self.target_bank(&session.origin).and_then(|bank| {
+            let scene = Scene {
+                conversation: &conversation,
+                agent: &session.origin.agent,
+                bank,
+                audience: self.audience(session),
+                may_ask,
+                is_control: session.is_control(),
+                deferred: Some(writes),
+                verdicts: session.context(subagent).verdicts(),
+            };
+            let request = self.episodes.stepped_with_reasons(&scene, watch, &progress, &mut unasked)?;
+            match self.creation_of(bank) {
+                // The agent may answer at once.
+                Some(create) if request.is_some() => create()?,
+                Some(create) => writes.push(|_| create()),
+                None => {}
+            }
+            Ok(request)
+        });
         entries.extend(logged("record an episode", request).map(|request| Entry::Request { note: request.note }));
-        self.append(journal, event, entries)?;
-        Ok(if learns_now || !is_urgent && journal.session().is_window_due() {
-            logged("learn", self.learn(journal))
+        append(journal, event, entries)?;
+        Ok(if learns_now {
+            Some(Learning::Turn)
         } else {
-            Vec::new()
+            journal.session().is_window_due().then_some(Learning::Window)
         })
     }
 
     /// The entries for a prompt or a tool call.
-    fn entries(&self, session: &Session, event: &Event, step: Step, call: Option<&ToolCall<'_>>) -> Vec<Entry> {
+    fn entries(
+        &self,
+        session: &Session,
+        event: &Event,
+        step: Step,
+        call: Option<&ToolCall<'_>>,
+        writes: &Deferred,
+    ) -> Vec<Entry> {
         let (id, at_ms, n) = (event.id.clone(), self.ingest.now_ms(), session.steps.saturating_add(1));
         let Step { action, observation, .. } = step;
         if let Some(call) = call {
-            let trials = self.rate(session.context(event.subagent.as_deref()), n, call);
+            let trials = self.rate(session.context(event.subagent.as_deref()), n, call, writes);
             return [Entry::Step { event: id, at_ms, n, action, observation }].into_iter().chain(trials).collect();
         }
         let is_task = session.task.is_empty() && session.steps == 0 && event.subagent.is_none();
@@ -114,38 +146,28 @@ impl Hooks {
     }
 
     /// Creates the journal of a new conversation, which fixes its group.
-    fn begin(&self, journal: &mut Journal, origin: &Origin) -> Answer<()> {
+    fn begin(&self, journal: &mut Journal, origin: &Origin, writes: &Deferred) -> Answer<()> {
         if !journal.exists() {
             let (control, node) = (self.ingest.usage().control(), self.ingest.author().to_string());
             let tally = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
             journal.create(Session::new(origin.clone(), self.ingest.now_ms(), tally))?;
-            logged("count a conversation", self.save_tally(journal.session(), false));
+            self.save_tally(journal.session(), false).into_iter().for_each(|save| writes.push(|_| save()));
         }
         Ok(())
     }
 
-    /// Copies a conversation's counts to where they outlast its journal.
-    pub(super) fn save_tally(&self, session: &Session, ended: bool) -> Answer<()> {
-        let Some((tally, group)) = session.tally.clone().zip(self.ingest.usage().control()) else { return Ok(()) };
-        let Some(bank) = self.bank_of(&session.origin) else { return Ok(()) };
-        Ok(group.record(Row { bank: bank.to_string(), began_ms: session.began_ms, ended, tally })?)
+    /// The write that copies a conversation's counts to where they outlast its journal.
+    pub(super) fn save_tally(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+        let (tally, bank) = (session.tally.clone()?, self.bank_of(&session.origin)?.to_string());
+        let (row, usage) = (Row { bank, began_ms: session.began_ms, ended, tally }, self.ingest.usage().clone());
+        Some(move || Ok(usage.control().map_or(Ok(()), |group| group.record(row))?))
     }
 
-    fn append(&self, journal: &mut Journal, event: &Event, entries: Vec<Entry>) -> Answer<()> {
-        self.begin(journal, &event.origin)?;
-        Ok(journal.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
-    }
-
-    fn scene<'a>(&self, session: &'a Session, conversation: &'a str) -> Answer<Scene<'a>> {
-        let (bank, audience) = (self.target_bank(&session.origin)?, self.audience(session));
-        Ok(Scene {
-            conversation,
-            agent: &session.origin.agent,
-            bank,
-            audience,
-            may_ask: false,
-            is_control: session.is_control(),
-        })
+    /// The write that creates `bank`, if that is the local bank and has not been used yet.
+    fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+        let resolve = self.resolve_bank.clone();
+        let is_new = bank == self.unused_local_bank && self.ingest.catalogue().roster(&bank).is_none();
+        is_new.then_some(move || resolve(local_bank::NAME).map(drop))
     }
 
     /// The bank that gets a conversation's lessons.
@@ -155,39 +177,49 @@ impl Hooks {
         if chosen.is_none() && origin.confined {
             return Err(ApiError::refused("the conversation is confined to a bank that this node cannot write to"));
         }
-        Ok(chosen.map_or_else(|| (self.resolve_bank)(local_bank::NAME), Ok)?.id)
+        Ok(chosen.map_or_else(|| self.local_bank(), |bank| bank.id))
     }
 
-    /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
-    pub(super) fn learn(&self, journal: &mut Journal) -> Answer<Vec<LessonId>> {
-        let session = journal.session();
-        if session.unlearned == 0 {
-            return Ok(Vec::new());
+    /// Call it within [`Journals::learning`](crate::hooks::journal::Journals::learning). After an error the steps stay
+    /// unlearned, and the next turn or the idle timeout tries again.
+    pub(super) fn learn(&self, id: &str) -> Answer<Vec<LessonId>> {
+        let unlearned = self.journals.with(id, |journal| {
+            let session = journal.session();
+            Ok((session.unlearned > 0).then(|| (session.without_steps(), session.runs_by_agent())))
+        })?;
+        let Some((session, runs)) = unlearned else { return Ok(Vec::new()) };
+        let (bank, audience, mut ids) = (self.target_bank(&session.origin)?, self.audience(&session), Vec::new());
+        self.creation_of(bank).map_or(Ok(()), |create| create())?;
+        for run in runs.into_iter().map(|run| without_user(&session.origin, run)) {
+            ids.extend(self.ingest.learn(&bank, &session.origin.session, run)?);
         }
-        let (scene, mut ids) = (self.scene(session, "")?, Vec::new());
-        for run in session.runs_by_agent().into_iter().map(|run| without_user(&session.origin, run)) {
-            ids.extend(self.ingest.learn(&scene.bank, &session.origin.session, run)?);
-        }
-        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&scene.bank, &scene.audience, rule))?;
+        session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&bank, &audience, rule))?;
         // No user waits for these to be announced.
         ids.retain(|_| !session.origin.unattended);
-        journal.append(vec![Entry::Learned])?;
+        let (steps, rules) = (session.unlearned, session.new_rules.len());
+        self.journals.with(id, |journal| {
+            let is_all = journal.session().unlearned == steps;
+            Ok(journal.append(vec![if is_all { Entry::Learned } else { Entry::LearnedFirst { steps, rules } }])?)
+        })?;
         Ok(ids)
     }
 
-    /// Advances the trials of an agent's lessons and publishes their verdicts.
-    fn rate(&self, context: &Context, n: u32, call: &ToolCall<'_>) -> Vec<Entry> {
+    /// Advances the trials of an agent's lessons, and adds their verdicts to `writes`.
+    fn rate(&self, context: &Context, n: u32, call: &ToolCall<'_>, writes: &Deferred) -> Vec<Entry> {
         let advance = |(identity, offer): (&String, &Offer)| {
             let trial = offer.trial.as_ref()?.advance(self.lesson(&offer.lesson)?.fields(), n, call)?;
-            if let Trial::Rated(verdict) = trial
-                && (verdict == Verdict::Helped || !offer.withheld)
-            {
-                logged("rate a lesson", self.episodes.rate(&offer.bank, offer.lesson, verdict));
+            let offer @ Offer { bank, lesson, .. } = Offer { trial: Some(trial), ..offer.clone() };
+            if let Some(verdict) = offer.verdict() {
+                writes.push(move |episodes| episodes.rate(&bank, lesson, verdict));
             }
-            Some(Entry::Offer { identity: identity.clone(), offer: Offer { trial: Some(trial), ..offer.clone() } })
+            Some(Entry::Offer { identity: identity.clone(), offer })
         };
         context.offers.iter().filter_map(advance).collect()
     }
+}
+
+fn append(journal: &mut Journal, event: &Event, entries: Vec<Entry>) -> Answer<()> {
+    Ok(journal.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
 }
 
 /// An unattended agent's prompts come from programs or customers, so like a subagent's they state no standing rule.

@@ -14,5 +14,6 @@ mod recordings;
 mod reliability;
 mod retention;
 mod sharing;
+mod slow_disk;
 mod upkeep;
 mod why;

@@ -1,0 +1,44 @@
+//! Writes that wait for the disk, collected so that a reply can go out before them.
+
+use std::cell::RefCell;
+
+use super::{Episodes, Scene};
+use crate::api::Answer;
+
+type Write = Box<dyn FnOnce(&Episodes) -> Answer<()> + Send>;
+
+/// The durable writes that one step calls for, in order.
+#[derive(Default)]
+pub(crate) struct Deferred(RefCell<Vec<Write>>);
+
+impl Deferred {
+    pub fn push(&self, write: impl FnOnce(&Episodes) -> Answer<()> + Send + 'static) {
+        self.0.borrow_mut().push(Box::new(write));
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.borrow().is_empty()
+    }
+
+    /// A write that fails is logged, and costs no other.
+    pub fn run(&self, episodes: &Episodes) {
+        for error in self.0.take().into_iter().filter_map(|write| write(episodes).err()) {
+            tracing::warn!(%error, "cannot store what a step showed");
+        }
+    }
+}
+
+impl Episodes {
+    /// Runs `write` now, unless the scene defers its writes.
+    pub(super) fn write(
+        &self,
+        scene: &Scene<'_>,
+        write: impl FnOnce(&Self) -> Answer<()> + Send + 'static,
+    ) -> Answer<()> {
+        match scene.deferred {
+            Some(deferred) => deferred.push(write),
+            None => write(self)?,
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,171 @@
+//! The part of an event that waits for the disk: commits, the journal's sync, and learning.
+//!
+//! None of it runs under a conversation's lock. For an urgent event it runs on one background task, so a slow disk
+//! occupies one thread, and the events that pile up share a sync.
+
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, mpsc::RecvTimeoutError},
+    time::Duration,
+};
+
+use folklore_protocol::LessonId;
+use tokio::sync::{Mutex, mpsc};
+use tokio_util::sync::CancellationToken;
+
+use super::{Hooks, logged};
+use crate::{
+    api::Answer,
+    episodes::Deferred,
+    hooks::{files, retention::Expiry},
+};
+
+/// Beyond this many follow-ups, an urgent event waits for its own.
+const MAX_BACKLOG: usize = 16_384;
+/// How long a reply without text for the model waits for its commits, so that the next call usually sees them.
+const COMMIT_WAIT: Duration = Duration::from_millis(250);
+
+/// Why a conversation is learned from.
+#[derive(Clone, Copy)]
+pub(super) enum Learning {
+    /// Its window of steps is filling up.
+    Window,
+    Turn,
+    End,
+}
+
+/// What is left to do after an event is in its journal.
+#[derive(Default)]
+pub(super) struct FollowUp {
+    /// `None` if there are only writes.
+    pub conversation: Option<String>,
+    pub writes: Deferred,
+    pub learning: Option<Learning>,
+    /// The event's file in the spool, which stays until the journal is synced.
+    pub spooled: Option<PathBuf>,
+    /// Dropped once the writes are done.
+    written: Option<std::sync::mpsc::Sender<()>>,
+}
+
+impl FollowUp {
+    pub fn of(conversation: String) -> Self {
+        Self { conversation: Some(conversation), ..Self::default() }
+    }
+}
+
+pub(super) struct Backlog {
+    sender: mpsc::Sender<FollowUp>,
+    receiver: Mutex<mpsc::Receiver<FollowUp>>,
+}
+
+impl Backlog {
+    pub fn new() -> Self {
+        let (sender, receiver) = mpsc::channel(MAX_BACKLOG);
+        Self { sender, receiver: Mutex::new(receiver) }
+    }
+}
+
+impl Hooks {
+    /// Makes an event durable, and passes the lessons that it completed to `announce`.
+    pub(super) fn complete<T>(
+        &self,
+        follow_up: FollowUp,
+        announce: impl FnOnce(Vec<LessonId>) -> Answer<T>,
+    ) -> Answer<T> {
+        follow_up.writes.run(&self.episodes);
+        let synced = follow_up.conversation.as_ref().map_or(Ok(()), |id| self.journals.sync(id));
+        self.conclude(follow_up, synced.map_err(Into::into), announce)
+    }
+
+    /// Leaves `follow_up` to the background task.
+    pub(super) fn postpone(&self, follow_up: FollowUp) {
+        // The queue is full, or the daemon is stopping.
+        if let Err(refused) = self.backlog.sender.try_send(follow_up) {
+            logged("sync a run", self.complete(refused.into_inner(), |learned| self.announce_later(&learned)));
+        }
+    }
+
+    /// Like [`Self::postpone`], but gives the writes a moment.
+    pub(super) fn postpone_briefly(&self, follow_up: FollowUp) {
+        let (is_awaited, (sender, written)) = (!follow_up.writes.is_empty(), std::sync::mpsc::channel());
+        self.postpone(FollowUp { written: Some(sender), ..follow_up });
+        if is_awaited && written.recv_timeout(COMMIT_WAIT) == Err(RecvTimeoutError::Timeout) {
+            tracing::debug!("replying before a step's commits");
+        }
+    }
+
+    /// Waits for the follow-ups that are postponed now.
+    pub(super) fn await_backlog(&self) {
+        // The first marks the writes. The second is in a later batch, which starts after the syncs and the learning.
+        for _ in 0..2 {
+            let (sender, written) = std::sync::mpsc::channel();
+            self.postpone(FollowUp { written: Some(sender), ..FollowUp::default() });
+            written.recv().unwrap_or_default();
+        }
+    }
+
+    /// Completes postponed follow-ups until `stop`, and then those that still wait.
+    pub(super) async fn work_off_backlog(self: Arc<Self>, stop: &CancellationToken) {
+        let mut receiver = self.backlog.receiver.lock().await;
+        loop {
+            let mut batch = Vec::new();
+            if stop.run_until_cancelled(receiver.recv_many(&mut batch, MAX_BACKLOG)).await.is_none() {
+                receiver.close();
+                if receiver.recv_many(&mut batch, MAX_BACKLOG).await == 0 {
+                    return;
+                }
+            }
+            let work = |hooks: &Self| {
+                hooks.complete_all(batch);
+                Ok(())
+            };
+            logged("sync runs", self.clone().blocking(work).await);
+        }
+    }
+
+    fn complete_all(&self, mut batch: Vec<FollowUp>) {
+        for follow_up in &mut batch {
+            follow_up.writes.run(&self.episodes);
+            follow_up.written = None;
+        }
+        let mut synced = BTreeMap::new();
+        for id in batch.iter().filter_map(|follow_up| follow_up.conversation.clone()) {
+            synced.entry(id).or_insert_with_key(|id| self.journals.sync(id).map_err(Into::into));
+        }
+        for follow_up in batch {
+            let synced = follow_up.conversation.as_ref().and_then(|id| synced.get(id)).cloned().unwrap_or(Ok(()));
+            logged("sync a run", self.conclude(follow_up, synced, |learned| self.announce_later(&learned)));
+        }
+    }
+
+    /// What follows the journal's sync.
+    fn conclude<T>(
+        &self,
+        FollowUp { conversation, learning, spooled, .. }: FollowUp,
+        synced: Answer<()>,
+        announce: impl FnOnce(Vec<LessonId>) -> Answer<T>,
+    ) -> Answer<T> {
+        let result = synced.and_then(|()| match conversation.zip(learning) {
+            None => announce(Vec::new()),
+            Some((id, learning)) => {
+                self.journals.learning(&id, || announce(logged("learn", self.teach(&id, learning))))
+            }
+        });
+        let Some(path) = spooled else { return result };
+        let result = result.and_then(|value| Ok(files::remove(&path).map(|_| value)?));
+        self.replaying.lock().remove(&path);
+        result
+    }
+
+    fn teach(&self, id: &str, learning: Learning) -> Answer<Vec<LessonId>> {
+        match learning {
+            // An earlier follow-up has done it.
+            Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
+                Ok(Vec::new())
+            }
+            Learning::Window | Learning::Turn => self.learn(id),
+            Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
+        }
+    }
+}
