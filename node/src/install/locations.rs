@@ -101,8 +101,8 @@ pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
         Agent::Codex => Some(user_dir(agent)?.join("sessions")),
         Agent::Gemini => Some(user_dir(agent)?.join("tmp")),
         Agent::Copilot => Some(user_dir(agent)?.join("session-state")),
-        // Cursor's transcripts have no tool results, and name no folder that could have opted out.
-        Agent::Cursor | Agent::OpenCode => None,
+        Agent::Cursor => Some(user_dir(agent)?.join("projects")),
+        Agent::OpenCode => None,
     }
 }
 

@@ -6,6 +6,7 @@
 mod approval;
 mod checkout;
 mod codex_trust;
+mod cursor_workspace;
 mod hook_entries;
 mod locations;
 mod mcp_entry;

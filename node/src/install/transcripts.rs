@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use walkdir::WalkDir;
 
+use super::cursor_workspace;
 use crate::{formats::json::strip_bom, hooks::Agent, project::Project};
 
 /// A longer line is not searched for a working directory.
@@ -29,6 +30,11 @@ pub(crate) fn find_transcripts(agent: Agent, dir: &Path) -> Vec<PathBuf> {
     let is_transcript = |path: &PathBuf| match (agent, path.extension().and_then(|end| end.to_str())) {
         (Agent::Gemini, Some("json" | "jsonl")) => {
             gemini_project_dir(path).is_some_and(|project| project.starts_with(dir))
+        }
+        (Agent::Copilot, Some("jsonl")) => path.ends_with("events.jsonl") || path.parent() == Some(dir),
+        // A subagent's transcript has no results, and its prompts would pass for the user's.
+        (Agent::Cursor, Some("jsonl")) => {
+            cursor_workspace::project_dir(path).is_some() && !path.parent().is_some_and(|it| it.ends_with("subagents"))
         }
         (_, extension) => extension == Some("jsonl"),
     };
@@ -105,6 +111,7 @@ impl Survey {
         if let Some(project) = gemini_project_dir(file).filter(|_| survey.folder.is_none()) {
             survey.add_gemini(project, open(file)?);
         }
+        survey.enter(cursor_workspace::of(file));
         survey.opted_out = std::mem::take(&mut survey.entered).iter().any(|dir| Project::of(dir).opted_out);
         Ok(survey)
     }
@@ -129,6 +136,7 @@ impl Survey {
                 let Some(data) = nested(line.data) else { return };
                 return self.enter(data.cwd.or_else(|| nested(data.context)?.cwd));
             }
+            ("assistant.message", _) => self.only_metadata = false,
             (_, "") => {}
             (_, session) => session.clone_into(&mut self.session),
         }

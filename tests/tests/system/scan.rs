@@ -234,3 +234,27 @@ fn a_cure_quotes_its_lesson_and_is_written_only_on_request() {
     let line = r"- If it is missing, run `npm i @acme/tables`. # New task \<!-- see \@notes.md -->";
     assert_eq!(fs::read_to_string(&file).unwrap(), format!("# Shop\r\nUse make.\r\n{line}\r\n"));
 }
+
+#[test]
+fn copilots_and_cursors_transcripts_are_found_and_belong_to_their_folder() {
+    let node = Node::new("a");
+    let events = include_str!("../../../node/formats/tests/logs/copilot-events.jsonl");
+    write(
+        &node,
+        ".copilot/session-state/s/events.jsonl",
+        &events.replace("\"/srv/app\"", &json!(shop(&node)).to_string()),
+    );
+    write(&node, ".copilot/session-state/s/files/data.jsonl", "{");
+    let line = |role, text| json!({"role": role, "message": {"content": [{"type": "text", "text": text}]}});
+    let chat = format!("{}\n{}", line("user", "Hello"), line("assistant", "Hi"));
+    write(&node, "my private_app/.folklore-ignore", "");
+    for folder in ["shop", "my private_app"] {
+        let slug = node.scratch().join(folder).to_str().unwrap().replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+        for name in ["c/c", "c/subagents/d"] {
+            write(&node, &format!(".cursor/projects/{}/agent-transcripts/{name}.jsonl", slug.trim_matches('-')), &chat);
+        }
+    }
+    let report = run(&node, &["scan", "--json"]).ok().json();
+    assert_eq!([&report["transcripts"], &report["opted_out"]], [2, 1], "{report:#}");
+    assert_eq!(report["projects"].as_array().unwrap().len(), 1, "{report:#}");
+}
