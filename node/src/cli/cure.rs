@@ -24,6 +24,7 @@ use crate::{
 
 /// The start of every lesson id.
 const ID_START: &str = "bafk";
+const NONE_KNOWN: &str = "This node knows no repeated error. Name one, for example from 'folklore scan'.";
 
 #[derive(Debug, Args)]
 pub(super) struct CureArgs {
@@ -62,8 +63,7 @@ pub(super) async fn run(args: CureArgs, context: &mut Context) -> Answer<u8> {
     let cures = find(request, context).await?;
     let mut outcome = Outcome { cures, written: None };
     let Some(cure) = outcome.cures.first() else {
-        return context
-            .show_own(&outcome, |_| "No error has recurred yet. 'folklore scan' looks in old transcripts.".into());
+        return context.show_own(&outcome, |_| NONE_KNOWN.into());
     };
     let text = match (&args.write, args.agents_md) {
         (None, false) => cure.task.clone(),

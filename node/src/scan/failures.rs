@@ -95,7 +95,9 @@ impl FileFailures {
                 !is_retry && at - failed < EPISODE_STEPS
             });
             for episode in &progress.episodes {
-                let Some((_, error)) = self.errors.get_mut(&fingerprint(episode.cause.id())) else { continue };
+                // The author is also asked about an output's further errors, which are not counted.
+                let key = self.note(&episode.cause);
+                let Some((_, error)) = key.and_then(|key| self.errors.get_mut(&key)) else { continue };
                 error.is_clear |= episode.ending != Ending::Fix;
                 let tokens = || Some(Excerpt::estimate(&steps, episode).prompt(u64::MAX)?.tokens());
                 error.prompt_tokens = error.prompt_tokens.or_else(tokens);
