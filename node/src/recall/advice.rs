@@ -75,9 +75,9 @@ fn normal_form(text: &str) -> String {
             words.push(word);
         }
         starts_sentence = stem.is_some() && !is_quoted;
-        words.extend(starts_sentence.then(|| ".".to_owned()));
+        words.extend(starts_sentence.then(|| "\n".to_owned()));
     }
-    words.pop_if(|last| last == ".");
+    words.pop_if(|last| last == "\n");
     words.join(" ")
 }
 
