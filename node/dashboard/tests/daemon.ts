@@ -38,6 +38,12 @@ export class Daemon {
     return run([...args, "--data", this.home], {});
   }
 
+  /** Runs `team init` or `team join` in a checkout. */
+  team(command: string, checkout: string, name: string): void {
+    const args = ["team", command, "--yes", "--no-install", "--name", name, "--data", this.home];
+    run(args, { PATH: process.env.PATH, HOME: this.home }, checkout);
+  }
+
   /** The login link that a remote user gets with a new lasting token. */
   linkForToken(...tokenArgs: string[]): string {
     return run(["ui", "--url", this.url], { FOLKLORE_TOKEN: this.cli("token", "create", ...tokenArgs) });
@@ -91,6 +97,6 @@ export class Daemon {
   }
 }
 
-function run(args: string[], env: NodeJS.ProcessEnv): string {
-  return execFileSync(PROGRAM, args, { env, encoding: "utf8", stdio: "pipe", maxBuffer: Infinity }).trim();
+function run(args: string[], env: NodeJS.ProcessEnv, cwd?: string): string {
+  return execFileSync(PROGRAM, args, { env, cwd, encoding: "utf8", stdio: "pipe", maxBuffer: Infinity }).trim();
 }

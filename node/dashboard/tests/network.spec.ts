@@ -39,10 +39,11 @@ test("a team that syncs through git shows its members and its project's briefing
   execFileSync("git", ["init", "-q", checkout]);
   execFileSync("git", ["init", "-q", "--bare", remote]);
   execFileSync("git", ["-C", checkout, "remote", "add", "origin", remote]);
-  const team = { checkout, projects: ["shop"], environment: { PATH: process.env.PATH } };
-  const { bank } = await daemon.post<{ bank: string }>("team/init", { ...team, bank: "shop", name: "desk" });
-  await laptop.post("team/join", { ...team, bank, name: "laptop" });
-  await laptop.converse("Build the calculator", RECOVERY, { project: "shop" });
+  daemon.team("init", checkout, "desk");
+  laptop.team("join", checkout, "laptop");
+  await open(ui, "Briefings");
+  const project = await ui.getByRole("combobox", { name: "Project" }).inputValue();
+  await laptop.converse("Build the calculator", RECOVERY, { project });
   await laptop.post("team/sync", {});
   await laptop.stop();
   await daemon.post("team/sync", {});
@@ -52,5 +53,5 @@ test("a team that syncs through git shows its members and its project's briefing
   await open(ui, "Briefings");
   const shown = card(ui, "As the agent gets it").locator("pre");
   await expect(shown).toContainText("-lm");
-  expect(await shown.textContent()).toBe(await daemon.converse("Rename a button", [], { project: "shop" }));
+  expect(await shown.textContent()).toBe(await daemon.converse("Rename a button", [], { project }));
 });
