@@ -274,11 +274,14 @@ pub struct DetailedHit {
     /// Whether the lesson carries the signature of an error in the query.
     #[serde(default)]
     pub error_match: bool,
+    /// The danger for which the lesson waits for `approve`. Until then it is not injected, whatever its state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<String>,
 }
 
 impl From<Hit> for DetailedHit {
     fn from(hit: Hit) -> Self {
-        Self { hit, bank: None, bank_name: None, taught_at: None, error_match: false }
+        Self { hit, bank: None, bank_name: None, taught_at: None, error_match: false, held: None }
     }
 }
 

@@ -99,6 +99,9 @@ pub(crate) struct DetailedShow {
     /// The lesson's authors and those of the claims on this page.
     #[serde(default)]
     pub members: Vec<super::Author>,
+    /// The danger for which the lesson waits for `approve`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<String>,
 }
 
 /// Why a lesson has its state on this node.

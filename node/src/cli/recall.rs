@@ -8,7 +8,7 @@ use folklore_protocol::lesson::LessonKind;
 use super::{
     Context,
     input::{kinds, number, read_bytes, scopes},
-    words::{count, fields, indent, len, standing},
+    words::{count, fields, indent, len, standing, state},
 };
 use crate::{
     api::{
@@ -275,7 +275,7 @@ fn hit_text(number: usize, detailed: &DetailedHit) -> String {
     let from = if hit.source == "local" { "this node" } else { &hit.source };
     let about = fields(&[
         ("id", &hit.lesson.id),
-        ("state", &standing(&hit.standing)),
+        ("state", &state(&hit.standing, detailed.held.as_deref())),
         ("said by", &hit.authors.join("\n")),
         ("from", from),
         ("bank", detailed.bank_name.as_deref().unwrap_or_default()),

@@ -98,6 +98,11 @@ pub(super) fn standing(s: &Standing) -> String {
     )
 }
 
+/// A hold takes the place of the standing, because agents do not get a held lesson, however trusted it is.
+pub(super) fn state(reputation: &Standing, held: Option<&str>) -> String {
+    held.map_or_else(|| standing(reputation), |danger| format!("held: it {danger}; see 'folklore review'"))
+}
+
 /// Collapses white space.
 pub(super) fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")

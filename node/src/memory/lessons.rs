@@ -205,7 +205,9 @@ impl Lessons {
         let roster = self.banks.roster(&self.banks.resolve(Some(&shown.bank))?);
         let keys: BTreeSet<_> = shown.authors.iter().chain(shown.claims.iter().map(|claim| &claim.author)).collect();
         let members = keys.iter().filter_map(|key| Some(to_author(&roster, &key.parse().ok()?, &self.banks.me)));
-        Ok(api::DetailedShow { members: members.collect(), shown, why: why.transpose()? })
+        let lesson = self.banks.catalogue.lesson(&self.resolve(&shown.lesson.id)?)?;
+        let held = lesson.filter(|_| shown.standing.state != api::LessonState::Withdrawn).and_then(|it| self.held(&it));
+        Ok(api::DetailedShow { members: members.collect(), held, shown, why: why.transpose()? })
     }
 
     /// A lesson and one page of its claims.

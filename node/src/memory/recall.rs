@@ -25,7 +25,10 @@ use super::{
 use crate::{
     api::{self, Answer, ApiError},
     metrics::Metrics,
-    recall::network_recall::{Gathered, Plan, Policy, Responses},
+    recall::{
+        Approvals,
+        network_recall::{Gathered, Plan, Policy, Responses},
+    },
     sanitize::redacted,
 };
 
@@ -51,6 +54,7 @@ struct Lookup {
 
 pub(crate) struct Recall {
     pub(super) banks: Arc<Banks>,
+    pub(super) approvals: Approvals,
     pub(super) embedders: Arc<Embedders>,
     pub(super) deliveries: Arc<Deliveries>,
     pub(super) metrics: Arc<Metrics>,
@@ -169,8 +173,10 @@ impl Recall {
         }
         let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
         catalogue.cache_used(&gathered.hits, &ids);
+        let dangers: Vec<_> = recalled.hits.iter().map(|hit| self.approvals.holds(&hit.lesson)).collect();
         let (mut response, banks) = (self.to_response(recalled, &gathered, options.explain), catalogue.banks());
-        for (hit, id) in response.hits.iter_mut().zip(ids) {
+        for ((hit, id), danger) in response.hits.iter_mut().zip(ids).zip(dangers) {
+            hit.held = danger.map(|danger| danger.to_string());
             hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
             let from_peer = || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
             if let Some(record) = catalogue.teaching(&id, options.bank.as_ref()).or_else(from_peer) {

@@ -110,6 +110,7 @@ export interface Hit {
   bank: string | null;
   bank_name: string | null;
   error_match: boolean;
+  held?: string;
   explain?: { standing_factor: number; gate: { reached: number; bar: number; passes: boolean } };
 }
 

@@ -53,7 +53,7 @@ function Projects({ chosen, task }: { chosen: string | null; task: string }) {
               </label>
               <label>
                 First prompt (optional)
-                <input name="task" defaultValue={task} placeholder="Adds the lesson that matches it best" />
+                <input name="task" defaultValue={task} placeholder="Adds its best match" />
               </label>
               <button>Preview</button>
             </form>

@@ -2,7 +2,7 @@ import type { Hit } from "../api/types";
 import { lessonHref } from "../router";
 import { Badge } from "../ui/Badge";
 import { Prose } from "../ui/Prose";
-import { CheckedStateBadge } from "./StateBadge";
+import { StateBadge } from "./StateBadge";
 
 export function SearchHit({ hit, rank }: { hit: Hit; rank?: number }) {
   return (
@@ -16,7 +16,7 @@ export function SearchHit({ hit, rank }: { hit: Hit; rank?: number }) {
           <p class="meta">
             <span>{hit.bank_name}</span>
             <Badge state={hit.lesson.kind} />
-            <CheckedStateBadge id={hit.lesson.id} bank={hit.bank ?? undefined} />
+            <StateBadge state={hit.standing.state} held={hit.held} />
           </p>
         </div>
         <p class="excerpt">
