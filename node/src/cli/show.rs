@@ -5,11 +5,11 @@ use clap::Args;
 use super::{
     Context,
     input::number,
-    words::{author, count, fields, indent, short_node, standing, table},
+    words::{author, count, fields, indent, short_node, state, table},
 };
 use crate::api::{
     Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT, ShowRequest,
-    ShowResponse, TrustExplanation, VoteInfo,
+    TrustExplanation, VoteInfo,
 };
 
 #[derive(Debug, Args)]
@@ -35,7 +35,7 @@ pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
     let shown = |it: &DetailedShow| {
         let why = it.why.as_ref().map(|why| explanation(why, &it.members));
-        text(&it.shown, &it.members) + &why.unwrap_or_default()
+        text(it) + &why.unwrap_or_default()
     };
     context.post("show", &request, shown).await
 }
@@ -46,14 +46,14 @@ fn member(node: &str, members: &[Author]) -> String {
     known.map_or_else(|| node.to_owned(), author)
 }
 
-fn text(response: &ShowResponse, members: &[Author]) -> String {
+fn text(DetailedShow { shown: response, members, held, .. }: &DetailedShow) -> String {
     let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
     let lesson = &response.lesson.fields;
     let about = fields(&[
         ("id", &response.lesson.id),
         ("bank", &response.bank),
         ("taught by", &authors.join(", ")),
-        ("state", &standing(&response.standing)),
+        ("state", &state(&response.standing, held.as_deref())),
         ("task", &lesson.task),
         ("domain", &lesson.domain),
         ("applies when", &lesson.applies_when),
