@@ -21,6 +21,7 @@ mod mailbox;
 mod mcp;
 pub mod memory;
 pub mod metrics;
+mod notes;
 mod project;
 mod recall;
 mod runs;

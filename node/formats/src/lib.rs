@@ -40,6 +40,8 @@ mod langfuse;
 mod langsmith;
 mod lats;
 mod lats_log;
+#[doc(hidden)]
+pub mod markdown;
 mod memento;
 mod messages;
 mod mini_swe_agent;
@@ -191,6 +193,7 @@ pub fn formats() -> &'static [Format] {
         messages::LIST,
         reasoning_traces::FORMAT,
         events::FORMAT,
+        markdown::FORMAT,
     ];
     FORMATS
 }
@@ -298,9 +301,10 @@ fn read_source(
 ) -> Result<FileSummary, FileError> {
     let file = file_name(source.path());
     let unreadable = |error| FileError::unreadable(&file, error);
-    let is_forced_text = options.format.is_some_and(|format| matches!(format.read, Read::Text(_)));
+    let known = options.format.or_else(|| markdown::is_named_as_note(source.path()).then_some(&markdown::FORMAT));
+    let is_forced_text = known.is_some_and(|format| matches!(format.read, Read::Text(_)));
     let (container, text_format) = detect::container(source, &file, is_forced_text)?;
-    let format = match options.format.or(text_format) {
+    let format = match known.or(text_format) {
         Some(format) => format,
         None => detect::format(container, source, &file)?,
     };

@@ -18,6 +18,10 @@ pub enum NoteKind {
     EmptyTask,
     /// Runs that replaced an earlier, shorter version of their transcript.
     Continued,
+    /// Lessons from personal notes that were kept out of the import's bank.
+    Personal,
+    /// Lessons from an earlier version of a note file that the file no longer has.
+    Outdated,
 }
 
 /// Occurrences with the same kind and reason.

@@ -99,7 +99,7 @@ impl Default for RawLesson<'_> {
 }
 
 impl RawLesson<'_> {
-    fn into_draft(self) -> (LessonDraft, Evidence) {
+    pub(super) fn into_draft(self) -> (LessonDraft, Evidence) {
         let mut evidence = Evidence::told(IMPORTED);
         if let Some((outcome, judge)) = self.outcome {
             evidence.outcome = outcome;

@@ -1,6 +1,6 @@
 //! Expands the paths given to `import` into a list of files, walking directories in sorted order.
 
-use super::{FileError, file_name, harbor::TrialFile, input::UNSUPPORTED};
+use super::{FileError, file_name, harbor::TrialFile, input::UNSUPPORTED, markdown};
 use crate::{ImportNotes, NoteKind};
 use std::{
     collections::BTreeSet,
@@ -124,6 +124,9 @@ fn walk(root: &Path, found: &mut Vec<Found>, visited: &mut BTreeSet<PathBuf>, no
                     entries.skip_current_dir();
                 }
             }
+            Ok(entry) if markdown::is_foreign(entry.path(), root) => {
+                notes.add(NoteKind::PassedOver, "a dependency's notes", &file_name(entry.path()));
+            }
             Ok(entry) => {
                 let role = TrialFile::of(entry.path(), root, Path::is_file);
                 found.extend(Found::in_directory(entry.path(), role, notes));
@@ -140,6 +143,7 @@ fn walk(root: &Path, found: &mut Vec<Found>, visited: &mut BTreeSet<PathBuf>, no
 
 fn is_candidate(path: &Path) -> bool {
     has_extension(&uncompressed(path), &["json", "jsonl", "ndjson", "traj", "md", "txt", "eval", "zip"])
+        || markdown::is_named_as_note(path)
 }
 
 /// The path without a compressor's extension.

@@ -72,6 +72,9 @@ pub(crate) struct ResolvedBank {
     pub bank: BankLabel,
     /// Whether `bank use` pinned this bank as the default.
     pub pinned: bool,
+    /// Whether the bank is public, or has other members or invitations.
+    #[serde(default)]
+    pub shared: bool,
 }
 
 /// Response of `banks`.

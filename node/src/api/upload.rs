@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{DEFAULT_INDUCE, Shard};
+use crate::notes::NoteOrigin;
 
 /// Maximum size of an upload, with its manifest.
 pub(crate) const MAX_UPLOAD_BYTES: usize = 1024 * 1024 * 1024;
@@ -34,6 +35,9 @@ pub(crate) struct UploadManifest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub shard: Option<Shard>,
+    /// Import personal notes too. Otherwise they are left out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub personal: bool,
 }
 
 impl Default for UploadManifest {
@@ -48,6 +52,7 @@ impl Default for UploadManifest {
             max_tokens: None,
             dry_run: false,
             shard: None,
+            personal: false,
         }
     }
 }
@@ -60,4 +65,7 @@ pub(crate) struct UploadFile {
     pub name: String,
     /// Size in bytes.
     pub size: u64,
+    /// For a note such as `CLAUDE.md`, where it is on the sender's machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<NoteOrigin>,
 }

@@ -1,5 +1,8 @@
 //! `folklore import`: import runs and lessons from files.
 
+mod consent;
+mod history;
+
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
@@ -15,22 +18,24 @@ use super::{
     Context, EXIT_SKIPPED,
     induce::{ModelArgs, prompt as prompt_text},
     output::clean,
-    upload,
-    words::{count, in_bank, len, replaced},
+    prompt, upload,
+    words::{bank_label, count, in_bank, len, replaced},
 };
 use crate::api::{
     Answer, ApiError, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport, ImportRequest,
-    ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled, Redacted, Shard, ShardedImportRequest,
-    Skipped, Unlabelled,
+    ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled, Redacted, ResolvedBank, Shard,
+    ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
 };
+use crate::client::{Client, Download};
 
 /// Number of distinct "no lesson" reasons listed in the summary.
 const SHOWN_REASONS: usize = 5;
 
 #[derive(Debug, Args)]
 pub(super) struct ImportArgs {
-    /// Files or directories, plain or as gzip, zstd or zip; '-' reads standard input
-    #[arg(required = true, value_name = "PATH")]
+    /// Runs, transcripts or notes (CLAUDE.md, AGENTS.md, rules, skills, memory): files or directories, plain or as
+    /// gzip, zstd or zip; '-' reads standard input
+    #[arg(required_unless_present_any = ["undo", "list"], value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Format of all files; see 'folklore formats' [default: detected from the content]
     #[arg(long, value_name = "FORMAT")]
@@ -62,11 +67,28 @@ pub(super) struct ImportArgs {
     /// Stream events as JSON lines; a file is reported only once it is durable
     #[arg(long)]
     events: bool,
+    /// Put personal notes into the bank too [default: they stay in the bank that is never shared]
+    #[arg(long)]
+    personal: bool,
+    /// Do not ask before a large import into a shared bank
+    #[arg(long, short)]
+    yes: bool,
+    /// Take back what the last import added, or the import with this number
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["paths", "dry_run", "list"])]
+    undo: Option<Option<u64>>,
+    /// List the recent imports with their numbers
+    #[arg(long, conflicts_with_all = ["paths", "bank"])]
+    list: bool,
 }
 
 pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u8> {
+    if let Some(id) = args.undo {
+        return history::undo(UndoRequest { id, bank: args.bank }, context).await;
+    } else if args.list {
+        return history::list(context).await;
+    }
     let client = context.client()?;
-    let (events_wanted, dry_run, shard) = (args.events, args.dry_run, args.shard);
+    let ImportArgs { events: events_wanted, dry_run, shard, personal, yes, .. } = args;
     let _spool = spool_stdin(&mut args, context)?;
     let mut notes = ImportNotes::default();
     let (request, mut unsent) = request(args)?;
@@ -74,12 +96,20 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
     }
     // The import itself reports an unknown bank.
-    let bank = super::bank::resolve(&client, request.bank.clone()).await.ok().map(|target| target.bank);
-    let request = ShardedImportRequest { request, shard };
-    let mut events = match context.remote()? {
-        Some(_) => client.upload(upload::body(request, &mut unsent, &mut notes)?).await?,
-        None => client.download("import", Some(serde_json::json!(request))).await?,
-    };
+    let target = super::bank::resolve(&client, request.bank.clone()).await.ok();
+    let request = ShardedImportRequest { request, shard, personal };
+    // Any other caller gets the line once the request is accepted, so that a refusal stays its only output.
+    let is_watched = prompt::is_interactive(context);
+    if let Some(target) = target.as_ref().filter(|_| is_watched) {
+        announce(target, dry_run, events_wanted, context);
+        if target.shared && !yes && !dry_run {
+            consent::ask(&client, &request, &target.bank, context).await?;
+        }
+    }
+    let mut events = start(&client, request, context, &mut unsent, &mut notes).await?;
+    if let Some(target) = target.as_ref().filter(|_| !is_watched) {
+        announce(target, dry_run, events_wanted, context);
+    }
     let bar = context.progress_bar("{bar:30} {bytes}/{total_bytes} {wide_msg}").filter(|_| !events_wanted);
     let mut shown = Shown { context, bar, events: events_wanted, dry_run };
     unsent.iter().for_each(|item| shown.skipped(item));
@@ -108,12 +138,45 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         notes.iter().for_each(|note| context.out.note(&format!("folklore: {}", note_line(note))));
     } else {
         done.notes.merge(notes);
-        context.show_own(&InBank { response: done, bank }, |InBank { response, bank }| {
+        context.show_own(&InBank { response: done, bank: target.map(|it| it.bank) }, |InBank { response, bank }| {
+            let has_added = !dry_run && response.totals.lessons + response.totals.runs > 0;
+            let undo = bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
             let notes = response.notes.iter().map(|note| format!("\n  {}", note_line(note)));
-            [summary(&response.totals)].into_iter().chain(notes).chain([in_bank(bank.as_ref())]).collect::<String>()
+            [summary(&response.totals)]
+                .into_iter()
+                .chain(notes)
+                .chain([in_bank(bank.as_ref())])
+                .chain(undo)
+                .collect::<String>()
         })?;
     }
     Ok(code)
+}
+
+/// Names the bank. Where stdout is JSON, only a shared one is worth a line on stderr.
+fn announce(target: &ResolvedBank, dry_run: bool, is_streamed: bool, context: &mut Context) {
+    let verb = if dry_run { "would import" } else { "importing" };
+    let audience = if target.shared { ", which other nodes share" } else { "" };
+    let line = format!("{verb} into {}{audience}", bank_label(&target.bank));
+    if !context.out.is_json() && !is_streamed {
+        context.out.text(&line);
+    } else if target.shared {
+        context.out.note(&format!("folklore: {line}"));
+    }
+}
+
+/// Sends the request, with its files if the daemon is remote.
+async fn start(
+    client: &Client,
+    request: ShardedImportRequest,
+    context: &Context,
+    unsent: &mut Vec<Skipped>,
+    notes: &mut ImportNotes,
+) -> Answer<Download> {
+    match context.remote()? {
+        Some(_) => client.upload(upload::body(request, unsent, notes)?).await,
+        None => client.download("import", Some(serde_json::json!(request))).await,
+    }
 }
 
 /// Replaces the path `-` with a private copy of standard input, because importers read their input more than once.
@@ -144,9 +207,13 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::UnreadCall => ("could not read", "tool call"),
         NoteKind::EmptyTask => ("empty task in", "run"),
         NoteKind::Continued => ("continued", "run"),
+        NoteKind::Personal => ("found", "personal lesson"),
+        NoteKind::Outdated => ("found", "outdated lesson"),
         _ => ("noted", "item"),
     };
-    let more = if note.count > len(&note.examples) { ", …" } else { "" };
+    // A file may have several lessons.
+    let is_complete = note.count <= len(&note.examples) || (noun.ends_with("lesson") && note.examples.len() < 3);
+    let more = if is_complete { "" } else { ", …" };
     format!("{what} {} ({}{more}): {}", count(note.count, noun), note.examples.join(", "), note.reason)
 }
 
@@ -222,7 +289,10 @@ impl Shown<'_> {
 }
 
 fn name_of(path: &str) -> &str {
-    Path::new(path).file_name().and_then(|name| name.to_str()).unwrap_or(path)
+    let name = Path::new(path).file_name().and_then(|name| name.to_str()).unwrap_or(path);
+    // Every skill has this name, and is known by its folder.
+    let start = path.rmatch_indices(std::path::is_separator).nth(1).filter(|_| name == "SKILL.md");
+    start.map_or(name, |(at, _)| &path[at + 1..])
 }
 
 fn file_line(file: &ImportedFile, dry_run: bool) -> String {

@@ -17,6 +17,7 @@ use crate::{
     },
     client::UPLOAD_CHUNK_BYTES,
     formats::{self, Outcomes},
+    notes::{NoteOrigin, is_note_file},
 };
 
 /// A local file and its entry in the manifest.
@@ -26,19 +27,20 @@ struct Source {
 }
 
 impl Source {
-    fn new(path: &Path, name: String) -> io::Result<Self> {
+    fn new(path: &Path, name: String, format: Option<&str>) -> io::Result<Self> {
         // A pipe has no size to announce, and opening it may block.
         if !fs::metadata(path)?.is_file() {
             return Err(io::Error::other("only regular files can be uploaded"));
         }
         let size = fs::File::open(path)?.metadata()?.len();
-        Ok(Self { path: path.to_owned(), entry: UploadFile { name, size } })
+        let note = is_note_file(path, format).then(|| NoteOrigin::of(path));
+        Ok(Self { path: path.to_owned(), entry: UploadFile { name, size, note } })
     }
 }
 
 /// A body that streams the request's files from disk. Files that cannot be read are added to `skipped`.
 pub(super) fn body(
-    ShardedImportRequest { request, shard }: ShardedImportRequest,
+    ShardedImportRequest { request, shard, personal }: ShardedImportRequest,
     skipped: &mut Vec<Skipped>,
     notes: &mut ImportNotes,
 ) -> Answer<reqwest::Body> {
@@ -46,7 +48,7 @@ pub(super) fn body(
     if !model.is_default() {
         return Err(ApiError::bad_request("a remote import uses the daemon's model settings: omit the model options"));
     }
-    let files = collect(&paths, skipped, notes);
+    let files = collect(&paths, format.as_deref(), skipped, notes);
     if files.is_empty() {
         let reason = notes.iter().map(|note| &note.reason).chain(skipped.iter().map(|item| &item.reason)).next();
         let reason = reason.map_or("no run files were found", String::as_str);
@@ -56,10 +58,21 @@ pub(super) fn body(
     let labels = outcomes.map(|path| Outcomes::read_with_notes(&path, notes)).transpose();
     let labels = labels.map_err(|error| ApiError::bad_request(error.to_string()))?;
     let table = labels.as_ref().map(|labels| labels.to_json().to_string()).unwrap_or_default();
-    let outcomes = labels.map(|labels| UploadFile { name: labels.file().to_owned(), size: table.len() as u64 });
+    let outcomes =
+        labels.map(|labels| UploadFile { name: labels.file().to_owned(), size: table.len() as u64, note: None });
     let entries = files.iter().map(|file| file.entry.clone()).collect();
-    let manifest =
-        UploadManifest { files: entries, outcomes, format, induce, bank, max_calls, max_tokens, dry_run, shard };
+    let manifest = UploadManifest {
+        files: entries,
+        outcomes,
+        format,
+        induce,
+        bank,
+        max_calls,
+        max_tokens,
+        dry_run,
+        shard,
+        personal,
+    };
     let head = format!("{}\n{table}", serde_json::json!(manifest));
 
     let bytes = files.iter().fold(head.len() as u64, |sum, source| sum.saturating_add(source.entry.size));
@@ -77,7 +90,12 @@ pub(super) fn body(
 }
 
 /// The files that a local import would open. Names start at the path that the user gave and reveal nothing above it.
-fn collect(paths: &[PathBuf], skipped: &mut Vec<Skipped>, notes: &mut ImportNotes) -> Vec<Source> {
+fn collect(
+    paths: &[PathBuf],
+    format: Option<&str>,
+    skipped: &mut Vec<Skipped>,
+    notes: &mut ImportNotes,
+) -> Vec<Source> {
     let (mut sources, mut roots) = (Vec::new(), BTreeSet::new());
     for path in paths {
         let root = unique_name(path, &mut roots);
@@ -92,7 +110,7 @@ fn collect(paths: &[PathBuf], skipped: &mut Vec<Skipped>, notes: &mut ImportNote
                     continue;
                 }
                 Some(problem) => Err(problem.to_string()),
-                None => Source::new(&found.path, name).map_err(|error| error.to_string()),
+                None => Source::new(&found.path, name, format).map_err(|error| error.to_string()),
             };
             match source {
                 Ok(source) => sources.push(source),

@@ -97,6 +97,12 @@ impl Episodes {
             && catalogue.lesson(id).ok().flatten().is_some_and(|lesson| self.0.approvals.holds(&lesson).is_none())
     }
 
+    /// The stored episodes that are `wanted`, in any state.
+    pub fn matching(&self, wanted: impl Fn(&Episode) -> bool) -> Answer<Vec<Episode>> {
+        let all = self.0.archive.ids()?.into_iter().filter_map(|id| self.0.archive.get(&id).transpose());
+        Ok(all.filter(|episode| episode.as_ref().map_or(true, &wanted)).collect::<Result<_, _>>()?)
+    }
+
     fn evidence(&self, episode: &Episode, author: &str) -> Evidence {
         let count = |id: &str| self.0.history.get(episode.project(), id).conversations;
         Evidence {

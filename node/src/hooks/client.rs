@@ -70,6 +70,9 @@ pub(crate) fn run(
         event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
         // The end of a turn waits for the disk, and so acknowledges the turn's steps.
         event.urgent = input.takes_context();
+        if !event.replayed && !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
+            event.loaded = crate::notes::loaded_by(agent, &project, input.folders.first());
+        }
         event.bound();
         events.push(event);
     }

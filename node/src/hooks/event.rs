@@ -42,6 +42,9 @@ pub(crate) struct Event {
     /// The names of all the agent's tools, if it has no shell. Its briefing then has no lesson about another tool.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) tools: Vec<String>,
+    /// The tags of the notes that the client loads by itself. Their lessons are not injected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) loaded: Vec<String>,
     /// How the conversation's task ended, if the caller knows. The latest one other than `unknown` counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::api::schema::Outcome>")]
@@ -116,6 +119,7 @@ impl Event {
             replayed: false,
             urgent: false,
             tools: Vec::new(),
+            loaded: Vec::new(),
             outcome: None,
         }
     }
@@ -154,6 +158,7 @@ impl Event {
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(super) fn redact(&mut self) {
         self.origin.aliases.truncate(MAX_NAMES);
+        self.loaded.truncate(crate::notes::MAX_LOADED);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         for (text, _) in self.texts() {

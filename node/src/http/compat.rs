@@ -38,8 +38,8 @@ async fn handle<M: MemoryApi>(route: &'static Route, mut request: Request, calls
     match route.operation.path {
         "/metrics" => routes::metrics(call, async move { memory.metrics().await }).await,
         "/v1/import" => {
-            let ShardedImportRequest { request, shard } = import::parse(&call.body.read_all().await?)?;
-            offered(shard.is_none())?;
+            let ShardedImportRequest { request, shard, personal } = import::parse(&call.body.read_all().await?)?;
+            offered(shard.is_none() && !personal)?;
             import::start(call.calls, |events| async move { memory.import_with_notes(request, events).await }).await
         }
         path => {

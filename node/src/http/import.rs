@@ -1,9 +1,10 @@
 //! The import endpoints. Progress is streamed as newline-delimited JSON.
 
 use std::{
+    collections::BTreeMap,
     convert::Infallible,
     io,
-    path::MAIN_SEPARATOR,
+    path::{MAIN_SEPARATOR, PathBuf},
     pin::pin,
     sync::{Arc, OnceLock},
 };
@@ -30,6 +31,7 @@ use crate::{
     },
     ingest::upload::{Upload, read_manifest},
     memory::ImportOptions,
+    notes::NoteOrigin,
 };
 
 type Events = mpsc::Sender<ImportEvent>;
@@ -41,7 +43,7 @@ const MAX_WAITING_EVENTS: usize = 16;
 /// Imports files that the daemon can read.
 pub(super) async fn paths(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let request = parse(&body.read_all().await?)?;
-    start(calls, |events| async move { s.call(false, import(&s, request, events)).await }).await
+    start(calls, |events| async move { s.call(false, import(&s, request, None, events)).await }).await
 }
 
 /// Imports the files in the request body, once all of them have arrived.
@@ -87,13 +89,18 @@ async fn import_staged(s: Authorized, upload: Upload, events: Events) -> Answer<
         }
         Answer::Ok(())
     };
-    let (imported, forwarded) = tokio::join!(import(s, upload.request(), sender), forward);
+    let (imported, forwarded) = tokio::join!(import(s, upload.request(), Some(upload.notes()), sender), forward);
     upload.remove().await;
     substitutions.apply(forwarded.and(imported))
 }
 
-async fn import(s: &Authorized, request: ShardedImportRequest, events: Events) -> Answer<ImportReport> {
-    let options = ImportOptions { shard: request.shard, ..Default::default() };
+async fn import(
+    s: &Authorized,
+    request: ShardedImportRequest,
+    uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
+    events: Events,
+) -> Answer<ImportReport> {
+    let options = ImportOptions { shard: request.shard, personal: request.personal, uploaded, ..Default::default() };
     s.blocking(move |s| s.importer.import(&request.request, &options, Some(&events))).await
 }
 

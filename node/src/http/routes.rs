@@ -123,6 +123,8 @@ fn learning() -> Vec<Route> {
         .request(Content::of::<api::UploadManifest>("application/octet-stream"))
         .body_limit(api::MAX_UPLOAD_BYTES),
         post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
+        get("/v1/imports", WriteLessons, "List recent imports", |s| Ok(s.importer.history())),
+        post("/v1/import/undo", EraseRuns, "Take back what an import added", |s, q| s.importer.undo(&q)),
         post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce),
         post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
             .body_limit(MAX_ANSWER_BODY_BYTES),

@@ -14,6 +14,7 @@ use folklore_store::{
     error::ReadError,
     jobs::Settings,
     learn,
+    redact::Classes,
     run::{MAX_STEP_TEXT_BYTES, Run, digest_hex, one_line},
     runs::{MAX_RUN_BYTES, RunRow},
 };
@@ -23,6 +24,7 @@ use super::{
     dry_run::DryRun,
     error::Result,
     extract::{Backend, is_label_free, jobs_for_run},
+    journal::ImportLog,
     pipeline::{Pipeline, Report},
     relabel::{Provenance, Relabel},
     transcripts::{Transcripts, Version},
@@ -84,9 +86,15 @@ pub(crate) struct Bulk<'a> {
 }
 
 impl<'a> Bulk<'a> {
-    pub(super) fn new(ingest: &'a Ingest, bank: BankId, backend: Backend, dry_run: bool) -> Self {
+    pub(super) fn new(
+        ingest: &'a Ingest,
+        bank: BankId,
+        backend: Backend,
+        dry_run: bool,
+        log: &'a ImportLog<'a>,
+    ) -> Self {
         let mut pipeline = Pipeline::new(ingest, bank);
-        pipeline.dry = dry_run.then(DryRun::default);
+        (pipeline.dry, pipeline.log) = (dry_run.then(DryRun::default), Some(log));
         Self {
             ingest,
             bank,
@@ -108,6 +116,11 @@ impl<'a> Bulk<'a> {
             repeats_labels: false,
             queued_runs: None,
         }
+    }
+
+    /// Redacts a text that is about to be split into lessons.
+    pub fn redact(&mut self, text: &mut String) {
+        self.redactions.redact(text, Classes::ALL);
     }
 
     /// Buffers a lesson until [`Bulk::stage_lessons`].
@@ -195,6 +208,7 @@ impl<'a> Bulk<'a> {
         }
         let version = self.transcripts.add(store, run, digest);
         if let Some(Version::Extends { stored, is_private }) = version {
+            self.pipeline.log.inspect(|log| log.continues(&stored, digest));
             self.continued.push((stored, digest, run.source.clone()));
             if is_private && !run.is_private() {
                 run.source = one_line(&Run::recorded(&run.source, false));
@@ -353,7 +367,9 @@ impl<'a> Bulk<'a> {
                 pipeline.contrast_task(task)?;
             } else if let Some(work) = plan.and_then(|plan| pipeline.contrast_job(task, plan))
                 && !waiting.contains(&work.runs)
-                && (relabelled.contains(task) || !pipeline.was_done(&work))
+                && (relabelled.contains(task)
+                    || pipeline.log.is_some_and(|log| log.restores(&work.runs))
+                    || !pipeline.was_done(&work))
             {
                 let runs = if pipeline.dry.is_some() { pipeline.load_runs(&work.runs)? } else { Vec::new() };
                 pipeline.add_job(work, &runs.iter().collect::<Vec<_>>());

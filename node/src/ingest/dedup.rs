@@ -121,6 +121,9 @@ impl<'a> Deduplicator<'a> {
             let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| same_identity(lesson, it)) else {
                 continue;
             };
+            if standing.withdrawn && relabel::was_undone(self.ingest, &self.bank, &id) {
+                continue;
+            }
             let (claimed, same_text) = (self.is_claimed(&id), texts(lesson) == texts(&stored));
             // In a public bank anyone could copy the tags to suppress or replace this node's lesson.
             if !(claimed || is_private || (same_text && !standing.withdrawn)) {

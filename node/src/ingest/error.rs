@@ -7,7 +7,7 @@ use folklore_store::{
     runs::log::RunError,
 };
 
-use crate::{api::ApiError, engine::Stopped};
+use crate::{api::ApiError, config::private_files::FileError, engine::Stopped};
 
 pub(super) type Result<T, E = IngestError> = std::result::Result<T, E>;
 
@@ -29,6 +29,8 @@ pub(crate) enum IngestError {
     Run(#[from] RunError),
     #[error(transparent)]
     Stopped(#[from] Stopped),
+    #[error("cannot use the journal of imports: {0}")]
+    Journal(#[from] FileError),
 }
 
 impl From<IngestError> for ApiError {
@@ -42,6 +44,7 @@ impl From<IngestError> for ApiError {
             IngestError::Write(error) => error.into(),
             IngestError::Run(error) => error.into(),
             IngestError::Stopped(error) => error.into(),
+            IngestError::Journal(_) => Self::failed(error.to_string()),
         }
     }
 }

@@ -10,6 +10,7 @@ mod dry_run;
 mod error;
 mod extract;
 mod jobs;
+mod journal;
 mod pipeline;
 mod relabel;
 mod sightings;
@@ -32,7 +33,9 @@ pub(crate) use self::{
     dry_run::prompt_view,
     error::IngestError,
     extract::Backend,
+    journal::{Entry, ImportLog, Journal},
     pipeline::{Pipeline, Report},
+    relabel::{OUTDATED, UNDONE},
     transcripts::is_continued,
     writer::Ingest,
 };
@@ -46,7 +49,7 @@ use crate::{
 const LESSONS_PER_COMMIT: usize = 256;
 
 impl Ingest {
-    /// Whether relabelling, rather than a person, withdrew a lesson.
+    /// Whether an import or its undo, rather than a person, withdrew a lesson.
     pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
         relabel::was_retracted(self, bank, lesson)
     }
@@ -57,8 +60,8 @@ impl Ingest {
     }
 
     /// Starts an import.
-    pub fn bulk(&self, bank: BankId, backend: Backend, dry_run: bool) -> Bulk<'_> {
-        Bulk::new(self, bank, backend, dry_run)
+    pub fn bulk<'a>(&'a self, bank: BankId, backend: Backend, dry_run: bool, log: &'a ImportLog<'a>) -> Bulk<'a> {
+        Bulk::new(self, bank, backend, dry_run, log)
     }
 
     /// Commits a lesson as given, apart from redaction. If an agent wrote it, the values in it are withheld too.
@@ -112,13 +115,25 @@ impl Ingest {
 
     /// Teaches lessons exactly as they are, because they were redacted before.
     pub fn teach_stored(&self, bank: &BankId, lessons: Vec<(Lesson, Evidence)>) -> Result<()> {
-        let taught = |(lesson, evidence): &(Lesson, Evidence)| {
-            (Claim::Taught { lesson_id: lesson.id(), evidence: evidence.clone() }, Some(lesson.clone()))
-        };
-        lessons.chunks(LESSONS_PER_COMMIT).try_for_each(|lessons| {
-            let claims = lessons.iter().map(taught).collect();
-            self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
-        })
+        let taught =
+            |(lesson, evidence): (Lesson, Evidence)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
+        self.claim_at(bank, lessons.into_iter().map(taught), None)
+    }
+
+    /// Commits any number of claims in batches. `stamp_ms` is the timestamp of the import that they belong to.
+    pub fn claim_at(
+        &self,
+        bank: &BankId,
+        mut claims: impl Iterator<Item = (Claim, Option<Lesson>)>,
+        stamp_ms: Option<u64>,
+    ) -> Result<()> {
+        loop {
+            let claims: Vec<_> = claims.by_ref().take(LESSONS_PER_COMMIT).collect();
+            if claims.is_empty() {
+                return Ok(());
+            }
+            self.commit_at(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None, stamp_ms)?;
+        }
     }
 
     /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.

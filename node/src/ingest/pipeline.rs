@@ -18,12 +18,14 @@ use super::{
     dry_run::DryRun,
     error::Result,
     extract::{Backend, is_label_free, is_unconfirmed, jobs_for_run},
+    journal::ImportLog,
     sightings, transcripts,
     writer::Ingest,
 };
 use crate::{
     api,
     induction::{Ask, Plan, Work, prompt, trace},
+    notes,
     runs::archive,
     sanitize::{Redactions, Supplied},
 };
@@ -49,6 +51,8 @@ pub(crate) struct Report {
     pub runs: u64,
     /// Runs and imported lessons that the bank already had.
     pub duplicates: u64,
+    /// The lessons that stand for the imported notes, new or not.
+    pub notes: Vec<LessonId>,
 }
 
 impl Report {
@@ -81,6 +85,8 @@ pub(crate) struct Pipeline<'a> {
     /// Locked from deduplication to commit, so concurrent runs cannot each create the same recovery lesson.
     sightings: Option<sightings::Update<'a>>,
     pub(super) dry: Option<DryRun>,
+    /// Present in an import.
+    pub(super) log: Option<&'a ImportLog<'a>>,
     pub(super) report: Report,
 }
 
@@ -98,6 +104,7 @@ impl<'a> Pipeline<'a> {
             reserved: None,
             sightings: None,
             dry: None,
+            log: None,
             report: Report::default(),
         }
     }
@@ -288,12 +295,15 @@ impl<'a> Pipeline<'a> {
 
     /// Stages a lesson from another system, unless this node has already taught or withdrawn it.
     pub(super) fn add_imported(&mut self, lesson: Lesson, hash: [u8; 32], evidence: Evidence) {
+        let is_note = notes::is_note(&lesson.tags);
         if self.staged.contains(&lesson.id()) || self.dedup.is_claimed(&lesson.id()) {
+            self.report.notes.extend(is_note.then(|| lesson.id()));
             self.report.duplicates += 1;
             return;
         }
         let equal = if evidence.induced_by == api::EXPORTED { None } else { self.dedup.equal(&lesson, hash) };
         let lesson = self.merge(lesson, equal);
+        self.report.notes.extend(is_note.then(|| lesson.id()));
         self.stage_once(lesson, evidence);
     }
 
@@ -373,6 +383,10 @@ impl<'a> Pipeline<'a> {
             runs.into_iter().for_each(|row| dry.store(row));
             return Ok(());
         }
+        if let Some(log) = self.log.filter(|_| !lessons.is_empty() || !runs.is_empty()) {
+            let new = runs.iter().map(|row| row.digest).filter(|run| self.ingest.store.run_outcome(run).is_none());
+            log.prepare(self.bank, new.collect())?;
+        }
         self.staged.clear();
         self.dedup = Deduplicator::new(self.ingest, self.bank);
         settings.extend(reserved.iter().flat_map(Queued::settings));
@@ -380,7 +394,7 @@ impl<'a> Pipeline<'a> {
         let claim =
             |(lesson, evidence): (Lesson, _)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
         let batch = Batch { claims: lessons.iter().cloned().map(claim).collect(), runs, skip_if_taught: !self.reteach };
-        let written = self.ingest.commit(&self.bank, batch, &settings, ending)?;
+        let written = self.ingest.commit_at(&self.bank, batch, &settings, ending, self.log.map(|log| log.stamp_ms))?;
         if let Some(reserved) = reserved {
             reserved.keep();
             self.ingest.induction.wake();

@@ -11,6 +11,8 @@ use crate::runs::archive;
 // These prefixes are stored in signed records and distinguish a retraction from a person's withdrawal. Never edit them.
 const RETRACTED_SINGLE: &str = "Its run was held to be a ";
 const RETRACTED_CONTRAST: &str = "One of its runs was held to be a ";
+pub(crate) const UNDONE: &str = "Its import was undone.";
+pub(crate) const OUTDATED: &str = "The note that it was imported from no longer says so.";
 
 /// A change of a run's outcome.
 #[derive(Debug)]
@@ -104,5 +106,15 @@ pub(super) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -
 }
 
 fn is_retraction(reason: &str) -> bool {
-    reason.starts_with(RETRACTED_SINGLE) || reason.starts_with(RETRACTED_CONTRAST)
+    [RETRACTED_SINGLE, RETRACTED_CONTRAST, UNDONE, OUTDATED].iter().any(|prefix| reason.starts_with(prefix))
+}
+
+/// Whether a lesson is withdrawn only because imports were undone, here or by other members.
+pub(super) fn was_undone(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -> bool {
+    let records = ingest.catalogue.claims(bank, lesson).unwrap_or_default();
+    let mut reasons = records.iter().filter_map(|record| match record.claim() {
+        Claim::Withdrawn { reason, .. } => Some(reason),
+        _ => None,
+    });
+    reasons.next().is_some_and(|first| first == UNDONE) && reasons.all(|reason| reason == UNDONE)
 }

@@ -1,7 +1,7 @@
 //! Stages uploaded files in a private directory of the home, because importers need files that they can seek in.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io::{self, ErrorKind},
     path::{Path, PathBuf},
     sync::Arc,
@@ -19,6 +19,7 @@ use crate::{
         Answer, ApiError, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, ShardedImportRequest,
         UploadFile, UploadManifest, json,
     },
+    notes::NoteOrigin,
     sanitize::brief,
 };
 
@@ -84,7 +85,7 @@ impl Upload {
 
     /// The import of the staged files.
     pub(crate) fn request(&self) -> ShardedImportRequest {
-        let UploadManifest { files, outcomes, format, induce, bank, max_calls, max_tokens, dry_run, shard } =
+        let UploadManifest { files, outcomes, format, induce, bank, max_calls, max_tokens, dry_run, shard, personal } =
             self.manifest.clone();
         let ([outcomes_dir, files_dir], mut seen) = (self.directories(), BTreeSet::new());
         let roots = files.iter().filter_map(|file| file.name.split('/').next()).filter(|root| seen.insert(*root));
@@ -101,7 +102,13 @@ impl Upload {
             max_tokens,
             dry_run,
         };
-        ShardedImportRequest { request, shard }
+        ShardedImportRequest { request, shard, personal }
+    }
+
+    /// Where the staged notes came from.
+    pub(crate) fn notes(&self) -> BTreeMap<PathBuf, NoteOrigin> {
+        let [_, dir] = self.directories();
+        self.manifest.files.iter().filter_map(|file| Some((dir.join(&file.name), file.note.clone()?))).collect()
     }
 
     /// Deletes the files without blocking the runtime.

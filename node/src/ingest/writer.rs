@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 
 use super::{
     error::{IngestError, Result},
+    journal::Imports,
     sightings::Sightings,
 };
 use crate::{
@@ -35,6 +36,7 @@ pub(crate) struct Ingest {
     pub(super) induction: Arc<Induction>,
     pub(super) sightings: Arc<Sightings>,
     pub(super) recent_values: Arc<Mutex<RecentValues>>,
+    pub imports: Arc<Imports>,
     /// Whether its lessons count as imported rather than learned.
     is_import: bool,
 }
@@ -58,6 +60,7 @@ impl Ingest {
             induction,
             sightings,
             recent_values: Arc::default(),
+            imports: Arc::default(),
             is_import: false,
         }
     }
@@ -142,14 +145,27 @@ impl Ingest {
         settings: &Settings,
         end: Option<&Ending>,
     ) -> Result<Written> {
+        self.commit_at(bank, batch, settings, end, None)
+    }
+
+    /// Like [`Self::commit`]. `stamp_ms` is the timestamp of the import that the batch belongs to.
+    pub(super) fn commit_at(
+        &self,
+        bank: &BankId,
+        batch: Batch,
+        settings: &Settings,
+        end: Option<&Ending>,
+        stamp_ms: Option<u64>,
+    ) -> Result<Written> {
         // The policy may have changed since the request began, and records that peers reject never converge.
         if let Some((claim, _)) = batch.claims.first() {
             self.check(bank, self.catalogue.check_claim(bank, claim), claim.is_control())?;
         }
         let write = |store: &Store, batch| -> Result<Written> {
+            let at_ms = stamp_ms.unwrap_or_else(|| self.imports.ordinary_stamp(self.now_ms()));
             Ok(match end {
-                Some(ending) => store.end_run_with(&self.key, self.now_ms(), batch, settings, ending)?,
-                None => store.write_with(*bank, &self.key, self.now_ms(), batch, settings)?,
+                Some(ending) => store.end_run_with(&self.key, at_ms, batch, settings, ending)?,
+                None => store.write_with(*bank, &self.key, at_ms, batch, settings)?,
             })
         };
         let commit = Replica::new(&self.store, &self.catalogue).commit_local(bank, batch, write)?;

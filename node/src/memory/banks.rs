@@ -137,7 +137,21 @@ impl Banks {
 
     pub fn describe(&self, request: &api::BankRequest) -> Answer<api::ResolvedBank> {
         let bank = self.resolve(request.bank.as_deref())?;
-        Ok(api::ResolvedBank { bank: (&bank).into(), pinned: self.home.pinned_bank()? == Some(bank.id) })
+        let pinned = self.home.pinned_bank()? == Some(bank.id);
+        Ok(api::ResolvedBank { bank: (&bank).into(), pinned, shared: self.is_shared(&bank)? })
+    }
+
+    /// Whether other nodes receive a bank, as far as this node knows: an unused plain ticket leaves no trace. Blocks.
+    pub fn is_shared(&self, bank: &BankInfo) -> Answer<bool> {
+        if local_bank::is_local(bank) {
+            return Ok(false);
+        }
+        let (roster, peers) = (self.roster(bank), wait(self.engine.bank_peers(bank.id))?);
+        let has_members = !peers.sharing.is_empty()
+            || !peers.query_only.is_empty()
+            || self.catalogue.authors(&bank.id).keys().any(|key| roster.role(key).current_key != self.me);
+        let invites = roster.is_closed() || roster.invitations().next().is_some();
+        Ok(bank.is_public() || !self.owns(bank) || has_members || invites)
     }
 
     /// Makes a bank the default, whatever is joined later.

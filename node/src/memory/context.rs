@@ -50,6 +50,7 @@ impl Contexts {
             projects,
             missing: &request.missing,
             tools: &[],
+            loaded: &[],
             seen: self.seen(&request.exclude)?,
             matches: request.k.unwrap_or(api::DEFAULT_K),
             is_hook: false,

@@ -1,25 +1,33 @@
 //! The import service: finds and parses files, feeds their runs and lessons to ingest, and reports progress.
 
 mod episodes;
+mod notes;
+mod undo;
 
 use std::{
     cell::Cell,
+    collections::BTreeMap,
     fs,
     ops::ControlFlow,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use folklore_store::run::Run;
+use folklore_protocol::{LessonDraft, canonical::shorten};
+use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;
 
-use self::episodes::ImportedEpisodes;
+use self::{
+    episodes::ImportedEpisodes,
+    notes::{NoteFile, Notes},
+};
 use super::{induce::check_client, jobs::Jobs, visibility::short_bank_id};
 use crate::{
     api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile},
     formats::{self, FileError, Item, Outcomes, ReadOptions},
     induction::{Induction, budget::Amount, config::MIN_TOKENS, worker::OpenImport},
     ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
+    notes::NoteOrigin,
     sanitize::{brief, redacted},
 };
 
@@ -27,6 +35,8 @@ use crate::{
 const PROGRESS_BYTES: u64 = 1024 * 1024;
 /// A file with more new lessons is reported in several events, because clients limit the size of one.
 const EVENT_LESSONS: usize = 500_000;
+/// Bytes of file names that the journal keeps of an import.
+const MAX_INPUT_BYTES: usize = 80;
 
 /// Options that apply to every run of an import.
 #[derive(Debug, Clone, Default)]
@@ -36,16 +46,24 @@ pub(crate) struct ImportOptions {
     /// Added to each run's tags.
     pub tags: Vec<String>,
     pub shard: Option<api::Shard>,
+    /// Personal notes go to the import's bank like all others.
+    pub personal: bool,
+    /// For an upload, where its notes came from, by staged path.
+    pub uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
 }
 
 impl ImportOptions {
     /// A task's runs stay together so that they can be contrasted, and so do the versions of a lesson.
     fn includes(&self, item: &Item) -> bool {
-        self.shard.is_none_or(|shard| match item {
-            Item::Run(run) => shard.contains(&[&run.task_key]),
-            Item::Lesson(lesson) => shard.contains(&[&lesson.fields.task, &lesson.fields.title]),
+        match item {
+            Item::Run(run) => self.shard.is_none_or(|shard| shard.contains(&[&run.task_key])),
+            Item::Lesson(lesson) => self.includes_lesson(&lesson.fields),
             Item::Skipped { .. } => true,
-        })
+        }
+    }
+
+    fn includes_lesson(&self, lesson: &LessonDraft) -> bool {
+        self.shard.is_none_or(|shard| shard.contains(&[&lesson.task, &lesson.title]))
     }
 }
 
@@ -85,7 +103,10 @@ impl Importer {
             _ => None,
         };
 
-        let mut bulk = self.ingest.bulk(bank, backend, request.dry_run);
+        let _running = self.ingest.imports.running.read();
+        let log = self.journal().begin(bank, input_names(request, options), options.private);
+        episodes.iter().for_each(|_| log.expect_jobs());
+        let mut bulk = self.ingest.bulk(bank, backend, request.dry_run, &log);
         let position = Cell::new(0);
         let mut reader = Reader {
             read: ReadOptions { format, outcomes: outcomes.as_ref(), position: Some(&position) },
@@ -93,11 +114,13 @@ impl Importer {
             events,
             episodes,
             notes,
+            note_files: Notes::new(self, &log, bank, request.dry_run),
             total_bytes: 0,
             done_bytes: 0,
             response: api::ImportResponse { bound, ..Default::default() },
         };
         reader.read_paths(&request.paths, &mut bulk)?;
+        reader.note_files.withdraw_outdated(&mut reader.notes)?;
 
         let mut together = ImportedFile { path: "(runs of one task together)".into(), ..ImportedFile::default() };
         let report = bulk.finish(&mut reader.response, &mut reader.notes)?;
@@ -113,7 +136,7 @@ impl Importer {
 
     /// Imports runs that no peer may list or fetch.
     pub fn import_private(&self, request: &api::PrivateImportRequest) -> Answer<api::ImportResponse> {
-        let options = ImportOptions { private: true, tags: request.tags.clone(), shard: None };
+        let options = ImportOptions { private: true, tags: request.tags.clone(), ..Default::default() };
         Ok(self.import(&request.to_import(), &options, None)?.totals)
     }
 
@@ -151,6 +174,15 @@ impl Importer {
     }
 }
 
+/// What the journal says that an import read.
+fn input_names(request: &api::ImportRequest, options: &ImportOptions) -> String {
+    if options.private {
+        return "a client's transcripts".into();
+    }
+    let names: Vec<_> = request.paths.iter().take(MAX_INPUT_BYTES).map(|path| formats::file_name(path)).collect();
+    shorten(&redacted(&one_line(&names.join(", "))), MAX_INPUT_BYTES)
+}
+
 fn check_paths(request: &api::ImportRequest) -> Answer<()> {
     let [first, others @ ..] = &request.paths[..] else {
         return Err(ApiError::bad_request("name at least one file or directory"));
@@ -179,6 +211,7 @@ struct Reader<'a> {
     done_bytes: u64,
     response: api::ImportResponse,
     notes: ImportNotes,
+    note_files: Notes<'a>,
 }
 
 impl Reader<'_> {
@@ -197,11 +230,25 @@ impl Reader<'_> {
             if self.progress(&file, 0).is_break() {
                 break;
             }
-            let error = if entry.problem.is_none() { self.read_file(&entry.path, bulk, &mut file)? } else { None };
+            let error = match &entry.problem {
+                Some(_) => None,
+                None if self.is_note(&entry.path) => match self.read_note(&entry.path, bulk, &mut file)? {
+                    NoteFile::Read => None,
+                    NoteFile::Failed(error) => Some(error),
+                    NoteFile::NoAdvice => {
+                        empty_dirs.retain(|dir| !entry.path.starts_with(dir));
+                        continue;
+                    }
+                },
+                None => self.read_file(&entry.path, bulk, &mut file)?,
+            };
             match error.as_ref().or(entry.problem.as_ref()) {
                 Some(error) if entry.passes_over(error) => {
                     entry.note_passed_over(error, &mut self.notes);
                     continue;
+                }
+                Some(error @ FileError::UnknownFormat { .. }) if file.path.ends_with(".md") => {
+                    skip(&mut file, None, format!("{error}; --format notes splits any Markdown into lessons"));
                 }
                 Some(error) => skip(&mut file, None, error.to_string()),
                 None => {}
@@ -318,6 +365,7 @@ impl Reader<'_> {
     }
 
     fn add_report(&mut self, report: Report, file: &mut ImportedFile) {
+        self.note_files.keep(&report.notes);
         file.runs += report.runs;
         file.duplicates += report.duplicates;
         file.queued += report.jobs.len() as u64;

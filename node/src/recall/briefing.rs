@@ -30,7 +30,9 @@ impl Selector<'_> {
         self.take(matches, self.audience.matches);
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
         used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
-        for mut candidates in [pitfalls, rules] {
+        let notes =
+            self.audience.projects.iter().flat_map(|it| self.tagged(&[it, crate::notes::STANDING], &[])).collect();
+        for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }
     }

@@ -116,6 +116,8 @@ pub(crate) struct Audience<'a> {
     pub missing: &'a [String],
     /// All tools of an agent that has no shell. Empty if any tool or program may be available.
     pub tools: &'a [String],
+    /// The tags of the notes that the client loads by itself.
+    pub loaded: &'a [String],
     /// By [`identity`].
     pub seen: BTreeMap<String, Seen>,
     /// The maximum number of matches for a query.
@@ -133,6 +135,7 @@ impl Audience<'_> {
             projects: Vec::new(),
             missing: &[],
             tools: &[],
+            loaded: &[],
             seen: BTreeMap::new(),
             matches: 1,
             is_hook: false,

@@ -1,4 +1,5 @@
-//! Whether a lesson still holds: it has not expired, what it needs is there, and no later one replaces it.
+//! Whether a lesson is worth giving: it has not expired, what it needs is there, no later one replaces it, and the
+//! client has not loaded it already.
 
 use folklore_fixes::{
     dependencies,
@@ -7,7 +8,7 @@ use folklore_fixes::{
 use folklore_protocol::{Lesson, LessonId};
 
 use super::Selector;
-use crate::api::TimeMs;
+use crate::{api::TimeMs, notes};
 
 /// Characters of a lesson id that fit into a tag.
 const ID_CHARS: usize = 48;
@@ -38,6 +39,19 @@ impl Selector<'_> {
         let missing = self.audience.missing;
         let lacks_file = !missing.is_empty() && needs(lesson).iter().any(|need| missing.contains(need));
         let successors = self.tagged(&[&supersedes_tag(&lesson.id())], &[]);
-        !has_expired && !lacks_file && successors.iter().all(|it| self.approvals.holds(&it.lesson).is_some())
+        let is_current = successors.iter().all(|it| self.approvals.holds(&it.lesson).is_some());
+        !has_expired && !lacks_file && is_current && !self.is_loaded(lesson)
+    }
+
+    /// Whether the client reads the same words in a note: the lesson's own file, or another one that has a copy.
+    fn is_loaded(&self, lesson: &Lesson) -> bool {
+        let loaded = self.audience.loaded;
+        if loaded.is_empty() || !notes::is_note(&lesson.tags) {
+            return false;
+        }
+        let is_read = |note: &Lesson| !self.is_foreign(note) && note.tags.iter().any(|tag| loaded.contains(tag));
+        let wording = notes::wording_tag(&lesson.content);
+        (lesson.tags.contains(&wording) && is_read(lesson))
+            || self.tagged(&[&wording], &[]).iter().any(|copy| is_read(&copy.lesson))
     }
 }

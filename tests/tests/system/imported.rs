@@ -1,12 +1,23 @@
 //! What comes from other systems: lessons that are not induced here, and imports that are cut short.
 
-use std::{fmt::Write, path::PathBuf};
+mod notes;
+mod undo;
+
+use std::{
+    fmt::Write,
+    path::{Path, PathBuf},
+};
 
 use folklore_tests::{
     Node,
     inputs::{Dice, hotel_run, write},
 };
 use serde_json::{Value, json};
+
+#[track_caller]
+fn import(node: &Node, path: &Path, more: &[&str]) -> Value {
+    node.json(["import".as_ref(), path.as_os_str()].into_iter().chain(more.iter().map(AsRef::as_ref)))
+}
 
 #[test]
 fn a_bank_of_another_system_is_taught_once_and_says_where_it_comes_from() {

@@ -2,6 +2,7 @@
 
 /// Format, content, runs, lessons.
 pub const SAMPLES: &[(&str, &str, usize, usize)] = &[
+    ("notes", "---\nname: ports\ndescription: Test ports\ntype: project\n---\nThe tests need port 5433.\n", 0, 1),
     ("folklore", r#"{"kind":"procedure","title":"Halve","content":"Divide by 2.","tags":["math"]}"#, 0, 1),
     (
         "mini-swe-agent",

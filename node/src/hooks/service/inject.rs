@@ -27,6 +27,7 @@ impl Hooks {
             seen: context.seen(session.steps),
             missing: &event.missing,
             tools: &event.tools,
+            loaded: &event.loaded,
             ..self.audience(session)
         };
         let task = match &event.kind {

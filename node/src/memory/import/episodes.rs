@@ -1,10 +1,16 @@
 //! Finds the episodes of an import's unlabelled runs, and queues one job for each distinct error.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::BankId;
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunStatus, digest_hex};
+use folklore_store::{
+    bank::Store,
+    run::{MAX_STEP_TEXT_BYTES, Run, RunStatus, digest_hex},
+};
 
 use crate::{
     api::{self, Answer},
@@ -21,6 +27,22 @@ use crate::{
 const RECORDED: &str = "induction-recorded";
 /// Bounds the memory of an import with very many distinct errors.
 const MAX_ERRORS: usize = 16_384;
+
+fn recorded_key(bank: &BankId, digest: &str) -> [u8; 8] {
+    blake3::hash(format!("{bank} {digest}").as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default()
+}
+
+/// Lets a later import record the episodes of these runs again. `digests` are in hex.
+pub(super) fn forget_recorded<'a>(
+    store: &Store,
+    banks: &[BankId],
+    digests: impl Iterator<Item = &'a String>,
+) -> Answer<()> {
+    let keys: BTreeSet<_> = digests.flat_map(|digest| banks.iter().map(|bank| recorded_key(bank, digest))).collect();
+    let Some(recorded) = store.setting(RECORDED) else { return Ok(()) };
+    let kept = recorded.as_chunks().0.iter().filter(|key| !keys.contains(*key));
+    Ok(store.set_setting(RECORDED, &kept.flatten().copied().collect::<Vec<u8>>())?)
+}
 
 pub(super) struct ImportedEpisodes<'a> {
     jobs: &'a Jobs,
@@ -114,8 +136,7 @@ impl<'a> ImportedEpisodes<'a> {
         let mut recorded = Compared::from_bytes(store.setting(RECORDED).as_deref());
         for run in self.batch.drain(..) {
             let digest = digest_hex(&run.digest());
-            let key = blake3::hash(format!("{} {digest}", self.bank).as_bytes());
-            if recorded.insert(key.as_bytes().first_chunk().copied().unwrap_or_default()) {
+            if recorded.insert(recorded_key(&self.bank, &digest)) {
                 episodes.record_run(self.bank, &imported_conversation(&run, &digest), &run)?;
             }
         }

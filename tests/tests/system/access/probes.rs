@@ -193,6 +193,7 @@ impl Fixture {
             "import" | "import/private" => {
                 vec![json!({"paths": [hotel_file(self.node.scratch(), "a.json", 0..1)], "bank": id})]
             }
+            "import/undo" => in_bank(&[json!({}), json!({"id": 1})]),
             "bank/join" => vec![json!({"ticket": self.node.ticket()})],
             "team/init" | "team/join" => vec![json!({"checkout": self.node.scratch(), "projects": ["plant"]})],
             "team/status" => in_bank(&[json!({})]),

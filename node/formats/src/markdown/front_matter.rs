@@ -1,0 +1,102 @@
+//! The front matter of a note. It is often not valid YAML, as in Cursor's `globs: *.ts`, so it is read line by line.
+
+use std::collections::BTreeMap;
+
+use crate::error::Parsed;
+
+/// The types of Claude Code's memories.
+const MEMORY_TYPES: [&str; 4] = ["user", "feedback", "project", "reference"];
+
+/// Values by lower-case key. Nesting is ignored, and a list is joined with commas.
+#[derive(Default)]
+pub(super) struct FrontMatter(BTreeMap<String, String>);
+
+impl FrontMatter {
+    /// The front matter, which may be empty, and the rest of `text`.
+    pub fn split(text: &str) -> Parsed<(Self, &str)> {
+        let start = text.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+        let is_delimiter = |line: &str| line.starts_with("---") && line.trim_end().chars().all(|c| c == '-');
+        let (first, mut rest) = start.split_once('\n').unwrap_or_default();
+        let separator = if first.trim_end() == "+++" { '=' } else { ':' };
+        let is_content = |line: &&str| !line.trim().is_empty() && !line.starts_with('#');
+        let has_keys = rest.lines().find(is_content).is_some_and(|line| entry(line, separator).is_some());
+        if !(is_delimiter(first) || separator == '=') || !has_keys {
+            return Ok((Self::default(), text));
+        }
+        let (mut values, mut open) = (BTreeMap::<String, String>::new(), None::<(String, usize)>);
+        while !rest.is_empty() {
+            let line;
+            (line, rest) = rest.split_once('\n').unwrap_or((rest, ""));
+            if is_delimiter(line) || ["...", "+++"].contains(&line.trim_end()) {
+                return Ok((Self(values.into_iter().map(|(key, value)| (key, unquote(&value))).collect()), rest));
+            }
+            let indent = line.len() - line.trim_start().len();
+            let continues = |(key, depth): &(String, usize)| indent > *depth && key != "metadata";
+            if let Some((key, value)) = entry(line, separator).filter(|_| !open.as_ref().is_some_and(continues)) {
+                let is_block = value.len() <= 2 && value.starts_with(['>', '|']);
+                values.insert(key.clone(), if is_block { String::new() } else { value.to_owned() });
+                open = Some((key, indent));
+            } else if let Some(value) = open.as_ref().filter(|_| is_content(&line)).and_then(|it| values.get_mut(&it.0))
+            {
+                let item = line.trim().strip_prefix("- ");
+                value.push_str(if item.is_some() && !value.is_empty() { ", " } else { " " });
+                value.push_str(&item.map_or_else(|| line.trim().to_owned(), unquote));
+            }
+        }
+        Err("its front matter never ends: add a line '---' below the last field".into())
+    }
+
+    /// Empty if the key is absent.
+    pub fn get(&self, key: &str) -> &str {
+        self.0.get(key).map_or("", String::as_str)
+    }
+
+    /// Ignores letter case and a comment.
+    pub fn has(&self, key: &str, value: &str) -> bool {
+        unquote(self.get(key).split(" #").next().unwrap_or_default()).eq_ignore_ascii_case(value)
+    }
+
+    pub fn is_memory(&self) -> bool {
+        let has_type = MEMORY_TYPES.iter().any(|name| self.has("type", name));
+        self.0.contains_key("name") && (has_type || self.has("node_type", "memory"))
+    }
+
+    /// The name of a skill or a memory, in words.
+    pub fn subject(&self) -> Option<String> {
+        let name = self.get("name");
+        let words = if name.contains(' ') { name.to_owned() } else { name.replace(['-', '_'], " ") };
+        (!words.is_empty()).then_some(words)
+    }
+
+    /// The files that a rule is limited to.
+    fn patterns(&self) -> Option<String> {
+        let patterns = ["globs", "applyto", "paths"].map(|key| self.get(key)).concat().replace(['"', '\''], "");
+        let patterns = patterns.trim_start_matches('[').trim_end_matches(']').trim();
+        let is_limited = !["", "*", "**", "**/*"].contains(&patterns) && !self.has("alwaysapply", "true");
+        is_limited.then(|| patterns.to_owned())
+    }
+
+    /// When a rule applies. Empty if it is not limited to some files.
+    pub fn condition(&self) -> String {
+        self.patterns().map(|patterns| format!("Working on {patterns}")).unwrap_or_default()
+    }
+
+    /// Whether its client loads the note whatever the task is.
+    pub fn always_applies(&self) -> bool {
+        self.patterns().is_none() && !self.has("alwaysapply", "false") && !self.0.contains_key("name")
+    }
+}
+
+fn entry(line: &str, separator: char) -> Option<(String, &str)> {
+    let (key, value) = line.split_once(separator)?;
+    let key = key.trim().trim_matches(['"', '\'']);
+    let is_key = key.starts_with(char::is_alphabetic) && key.chars().all(|c| c.is_alphanumeric() || "_-".contains(c));
+    is_key.then(|| (key.to_lowercase(), value.trim()))
+}
+
+fn unquote(value: &str) -> String {
+    let value = value.trim();
+    let between = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
+    let double = between('"').map(|inner| serde_json::from_str(value).unwrap_or_else(|_| inner.to_owned()));
+    double.or_else(|| Some(between('\'')?.replace("''", "'"))).unwrap_or_else(|| value.to_owned())
+}

@@ -1,0 +1,55 @@
+//! Asks before a large import into a bank that other nodes receive.
+
+use std::fs;
+
+use super::start;
+use crate::{
+    api::{Answer, BankLabel, ImportEvent, ImportNotes, ImportRequest, ShardedImportRequest},
+    cli::{
+        Context,
+        prompt::{confirm, declined},
+        words::{bank_label, bytes, count, len},
+    },
+    client::Client,
+    formats,
+};
+
+/// An import is large from this number of lessons, runs or model jobs.
+const LARGE_ITEMS: u64 = 50;
+/// More input than this is large without being counted in a dry run.
+const MAX_COUNTED_BYTES: u64 = 16 * 1024 * 1024;
+
+/// Fails if the import is large and the user does not agree to it.
+pub(super) async fn ask(
+    client: &Client,
+    request: &ShardedImportRequest,
+    bank: &BankLabel,
+    context: &mut Context,
+) -> Answer<()> {
+    let Some(amount) = large_amount(client, request, context).await? else { return Ok(()) };
+    let question = format!("Import {amount} into {}? Every member of the bank will get the lessons.", bank_label(bank));
+    if confirm(context, &question)? {
+        return Ok(());
+    }
+    Err(declined(context, "nothing was imported; with --bank hooks-local, the lessons stay on this node"))
+}
+
+/// The size of the import in words, if it is large.
+async fn large_amount(client: &Client, request: &ShardedImportRequest, context: &Context) -> Answer<Option<String>> {
+    let files = formats::expand(&request.request.paths);
+    let size: u64 = files.iter().filter_map(|file| fs::metadata(&file.path).ok()).map(|it| it.len()).sum();
+    if size > MAX_COUNTED_BYTES {
+        return Ok(Some(format!("{} ({})", count(len(&files), "file"), bytes(size))));
+    }
+    let trial =
+        ShardedImportRequest { request: ImportRequest { dry_run: true, ..request.request.clone() }, ..*request };
+    let mut events = start(client, trial, context, &mut Vec::new(), &mut ImportNotes::default()).await?;
+    while let Some((event, _)) = events.next_event().await? {
+        if let ImportEvent::Done(done) = event {
+            let amounts = [(done.lessons, "lesson"), (done.runs, "run"), (done.queued, "model job")];
+            let words: Vec<_> = amounts.iter().filter(|(n, _)| *n > 0).map(|(n, noun)| count(*n, noun)).collect();
+            return Ok(amounts.iter().any(|(n, _)| *n >= LARGE_ITEMS).then(|| words.join(", ")));
+        }
+    }
+    Ok(Some(count(len(&files), "file")))
+}

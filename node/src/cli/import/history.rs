@@ -1,0 +1,56 @@
+//! `folklore import --list` and `--undo`.
+
+use std::time::Duration;
+
+use crate::{
+    api::{Answer, ImportHistory, PastImport, UndoRequest, UndoneImport},
+    cli::{
+        Context,
+        words::{bank_label, count, table, with_lines},
+    },
+};
+
+/// Withdrawing millions of lessons takes minutes.
+const UNDO_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
+
+pub(super) async fn list(context: &mut Context) -> Answer<u8> {
+    let row = |import: &PastImport| {
+        let state = if import.undone { " (undone)" } else { "" };
+        vec![import.id.to_string(), import.at.to_string(), bank_label(&import.bank), format!("{}{state}", import.input)]
+    };
+    let text = |history: &ImportHistory| match history.imports.is_empty() {
+        true => "no import has added anything yet".to_owned(),
+        false => table(history.imports.iter().map(row)),
+    };
+    context.get("imports", text).await
+}
+
+pub(super) async fn undo(request: UndoRequest, context: &mut Context) -> Answer<u8> {
+    let answer = context.client()?.post_long("import/undo", &request, UNDO_TIMEOUT).await?;
+    context.show_with_warnings(&answer, undone)
+}
+
+fn undone(done: &UndoneImport) -> String {
+    let PastImport { id, bank, input, .. } = &done.import;
+    let (lessons, runs) = (count(done.withdrawn, "lesson"), count(done.runs, "run"));
+    let first = format!("undid import {id} ({input}) in {}: {lessons} withdrawn, {runs} erased", bank_label(bank));
+    let counts = [
+        (done.restored, "lesson", "of the files' earlier version restored"),
+        (done.kept, "lesson", "kept, because other members teach the same"),
+        (done.jobs, "model job", "dropped"),
+    ];
+    let counts = counts.iter().filter(|(n, ..)| *n > 0).map(|(n, noun, what)| format!("  {} {what}", count(*n, noun)));
+    let shared = [
+        (
+            done.withdrawn,
+            "members who have synced since the import have these lessons. Their agents stop getting them at",
+        ),
+        (
+            done.withdrawn,
+            "their next sync, but the text stays on their disks; 'folklore forget --everywhere ID' erases it",
+        ),
+        (done.runs, "a member who has fetched one of the runs keeps that copy"),
+    ];
+    let shared = shared.iter().filter(|(n, _)| done.shared && *n > 0).map(|(_, line)| format!("  {line}"));
+    with_lines(first, counts.chain(shared))
+}

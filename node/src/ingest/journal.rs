@@ -1,0 +1,191 @@
+//! Remembers what recent imports added, so that they can be undone.
+//!
+//! All records of one import carry the same timestamp, and no other record of this node does, so they need no list.
+//! The keys of its runs go into a file. Both are durable before the batch that they describe.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::Write,
+    path::{Path, PathBuf},
+};
+
+use folklore_protocol::{BankId, RunDigest};
+use parking_lot::{Mutex, RwLock};
+use serde::{Deserialize, Serialize};
+
+use super::{error::Result, writer::Ingest};
+use crate::config::private_files::{self as files, FileError};
+
+const SETTING: &str = "imports";
+const DIR: &str = "imports";
+/// Older imports cannot be undone.
+const MAX_ENTRIES: usize = 50;
+/// `install` and `scan` import transcripts in many requests. Those within this time are one import.
+const SERIES_MS: u64 = 10 * 60 * 1000;
+
+/// An import that wrote something.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub id: u64,
+    /// The timestamp of its records.
+    pub stamp_ms: u64,
+    /// The bank that it named, then the local one if that got personal notes.
+    pub banks: Vec<BankId>,
+    /// The names of its files.
+    pub input: String,
+    pub is_series: bool,
+    /// Whether it queued jobs, whose lessons have timestamps of their own.
+    pub has_jobs: bool,
+    pub is_undone: bool,
+}
+
+/// What the imports of a node share.
+#[derive(Default)]
+pub(crate) struct Imports {
+    /// Each import holds it for reading, and an undo for writing.
+    pub running: RwLock<()>,
+    /// Held while the setting is changed.
+    updating: Mutex<()>,
+    /// The lowest timestamp that an ordinary record may get.
+    floor_ms: Mutex<u64>,
+}
+
+impl Imports {
+    /// The timestamp for records that belong to no import.
+    pub(super) fn ordinary_stamp(&self, now_ms: u64) -> u64 {
+        let mut floor = self.floor_ms.lock();
+        *floor = now_ms.max(*floor);
+        *floor
+    }
+
+    fn reserve_stamp(&self, now_ms: u64) -> u64 {
+        let mut floor = self.floor_ms.lock();
+        *floor = now_ms.max(*floor) + 2;
+        *floor - 1
+    }
+}
+
+/// The journal of a home.
+pub(crate) struct Journal<'a> {
+    ingest: &'a Ingest,
+    dir: PathBuf,
+}
+
+impl<'a> Journal<'a> {
+    pub fn new(ingest: &'a Ingest, home: &Path) -> Self {
+        Self { ingest, dir: home.join(DIR) }
+    }
+
+    /// Oldest first. An unreadable setting counts as empty, which undoes nothing.
+    pub fn entries(&self) -> Vec<Entry> {
+        self.ingest.store.setting(SETTING).and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+    }
+
+    /// Starts an import. It is listed once it writes something.
+    pub fn begin(self, bank: BankId, input: String, is_series: bool) -> ImportLog<'a> {
+        let (entries, now_ms) = (self.entries(), self.ingest.now_ms());
+        let follows_undo = entries.iter().any(|entry| entry.is_undone && entry.banks.contains(&bank));
+        let continues = |last: &&Entry| {
+            is_series && last.is_series && !last.is_undone && now_ms.abs_diff(last.stamp_ms) < SERIES_MS
+        };
+        let entry = entries.last().filter(continues).cloned().unwrap_or_else(|| Entry {
+            id: 0,
+            stamp_ms: self.ingest.imports.reserve_stamp(now_ms),
+            banks: vec![bank],
+            input,
+            is_series,
+            has_jobs: false,
+            is_undone: false,
+        });
+        let (stamp_ms, runs, kept) = (entry.stamp_ms, BTreeSet::new(), BTreeSet::new());
+        ImportLog { journal: self, stamp_ms, follows_undo, state: Mutex::new(State { entry, runs, kept }) }
+    }
+
+    /// Stores an entry, and numbers it if it is new.
+    pub fn save(&self, entry: &mut Entry) -> Result<()> {
+        let (_updating, mut entries) = (self.ingest.imports.updating.lock(), self.entries());
+        if entry.id == 0 {
+            entry.id = entries.last().map_or(0, |last| last.id) + 1;
+        }
+        entries.retain(|other| other.id != entry.id);
+        entries.insert(entries.partition_point(|other| other.id < entry.id), entry.clone());
+        let expired: Vec<Entry> = entries.drain(..entries.len().saturating_sub(MAX_ENTRIES)).collect();
+        self.ingest.store.set_setting(SETTING, serde_json::json!(entries).to_string().as_bytes())?;
+        for entry in expired.iter().chain(Some(&*entry).filter(|entry| entry.is_undone)) {
+            files::remove(&self.runs_file(entry))?;
+        }
+        Ok(())
+    }
+
+    /// The storage keys of the runs that an import added. Some may not be stored.
+    pub fn runs(&self, entry: &Entry) -> Result<BTreeSet<RunDigest>> {
+        let path = self.runs_file(entry);
+        let bytes = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
+        Ok(bytes.as_chunks().0.iter().copied().collect())
+    }
+
+    fn append_runs(&self, entry: &Entry, runs: &[RunDigest]) -> Result<(), FileError> {
+        let path = self.runs_file(entry);
+        if !path.exists() {
+            return files::replace(&path, runs.as_flattened());
+        }
+        files::at(&path, || {
+            let mut file = fs::File::options().append(true).open(&path)?;
+            // A full disk may have cut the last key short.
+            let padding = file.metadata()?.len().wrapping_neg() % size_of::<RunDigest>() as u64;
+            file.write_all(&[&vec![0; padding as usize], runs.as_flattened()].concat())?;
+            file.sync_data()
+        })
+    }
+
+    fn runs_file(&self, entry: &Entry) -> PathBuf {
+        self.dir.join(format!("{}.runs", entry.stamp_ms))
+    }
+}
+
+/// The journal's side of an import in progress.
+pub(crate) struct ImportLog<'a> {
+    journal: Journal<'a>,
+    pub stamp_ms: u64,
+    follows_undo: bool,
+    state: Mutex<State>,
+}
+
+struct State {
+    entry: Entry,
+    runs: BTreeSet<RunDigest>,
+    /// Longer versions of runs that were stored before. An undo keeps them, because the shorter ones are gone.
+    kept: BTreeSet<RunDigest>,
+}
+
+impl ImportLog<'_> {
+    /// Call this before writing to `bank`. `runs` are those that the store lacks.
+    pub fn prepare(&self, bank: BankId, mut runs: Vec<RunDigest>) -> Result<()> {
+        let State { entry, runs: known, kept } = &mut *self.state.lock();
+        if entry.id == 0 || !entry.banks.contains(&bank) {
+            entry.banks.extend((!entry.banks.contains(&bank)).then_some(bank));
+            self.journal.save(entry)?;
+        }
+        runs.retain(|run| !kept.contains(run) && known.insert(*run));
+        Ok(if runs.is_empty() { Ok(()) } else { self.journal.append_runs(entry, &runs) }?)
+    }
+
+    /// Declares that models may write lessons about this import's runs.
+    pub fn expect_jobs(&self) {
+        self.state.lock().entry.has_jobs = true;
+    }
+
+    /// Declares that `new` replaces the run `old`.
+    pub(super) fn continues(&self, old: &RunDigest, new: RunDigest) {
+        let mut state = self.state.lock();
+        if !state.runs.contains(old) {
+            state.kept.insert(new);
+        }
+    }
+
+    /// Whether an undo may have withdrawn what a model once wrote about these runs.
+    pub(super) fn restores(&self, runs: &[RunDigest]) -> bool {
+        self.follows_undo && runs.iter().any(|run| self.state.lock().runs.contains(run))
+    }
+}

@@ -1,0 +1,160 @@
+//! The notes of an import: tags their lessons, keeps personal ones local, and withdraws earlier wordings.
+
+use std::{collections::BTreeSet, path::Path};
+
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, lesson::MAX_TAG_BYTES};
+
+use super::{ImportOptions, Importer, Reader};
+use crate::{
+    api::{Answer, ImportNotes, ImportedFile, NoteKind},
+    engine::local_bank,
+    formats::{FileError, IMPORTED, file_name, markdown},
+    ingest::{Backend, Bulk, ImportLog, OUTDATED},
+    notes::{self, NoteOrigin},
+};
+
+const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; --personal puts them with the rest";
+const LEFT_OUT: &str = "they were left out; --personal imports them";
+const NO_ADVICE: &str = "it has no advice, apart from an index, references or exported lessons";
+const WITHDRAWN: &str = "the file no longer says so, and they are withdrawn";
+const OF_OTHERS: &str = "the file no longer says so, but they stay until the members who imported it do so again";
+
+pub(super) struct Notes<'a> {
+    importer: &'a Importer,
+    log: &'a ImportLog<'a>,
+    bank: BankId,
+    dry_run: bool,
+    /// The identifying tags and the name of each file that was read to its end.
+    files: BTreeSet<(Vec<String>, String)>,
+    /// The lessons that these files have now.
+    current: BTreeSet<LessonId>,
+}
+
+impl<'a> Notes<'a> {
+    pub fn new(importer: &'a Importer, log: &'a ImportLog<'a>, bank: BankId, dry_run: bool) -> Self {
+        Self { importer, log, bank, dry_run, files: BTreeSet::new(), current: BTreeSet::new() }
+    }
+
+    pub fn keep(&mut self, lessons: &[LessonId]) {
+        self.current.extend(lessons);
+    }
+
+    /// The bank for personal notes. The local bank of a daemon that takes uploads is not the caller's.
+    fn personal_bank(&self, options: &ImportOptions) -> Option<BankId> {
+        let banks = &self.importer.jobs.banks;
+        let local = banks.all().iter().find(|bank| local_bank::is_local(bank)).map(|bank| bank.id);
+        if options.personal || local == Some(self.bank) {
+            return Some(self.bank);
+        }
+        // A dry run creates no bank.
+        let create = || banks.resolve(Some(local_bank::SELECTOR)).ok().map(|bank| bank.id);
+        local.or_else(|| if self.dry_run { Some(self.bank) } else { create() }).filter(|_| options.uploaded.is_none())
+    }
+
+    /// Withdraws the lessons that the files used to have, also in banks that only this node reads.
+    pub fn withdraw_outdated(&self, notes: &mut ImportNotes) -> Answer<()> {
+        let (ingest, banks) = (&self.importer.ingest, &self.importer.jobs.banks);
+        for bank in banks.all().into_iter().filter(|_| !self.files.is_empty()) {
+            if bank.id != self.bank && banks.is_shared(&bank)? {
+                continue;
+            }
+            let is_curator = !bank.is_public() && banks.roster(&bank).role(&banks.me).curator;
+            let mut outdated = BTreeSet::new();
+            for (tags, name) in &self.files {
+                let earlier = banks.catalogue.tagged_ids(&tags.iter().map(String::as_str).collect::<Vec<_>>());
+                for id in earlier.into_iter().filter(|id| !self.current.contains(id)) {
+                    let standing = banks.catalogue.standing(&id, Some(&bank.id)).map(|(.., standing)| standing);
+                    // A person's edit of a lesson keeps its tags.
+                    let is_imported = |it: &Standing| it.evidence.iter().any(|it| it.induced_by == IMPORTED);
+                    let standing = standing.filter(|it| !it.withdrawn && is_imported(it) && !outdated.contains(&id));
+                    let Some(standing) = standing else { continue };
+                    let is_final = is_curator || standing.authors == [banks.me];
+                    notes.add(NoteKind::Outdated, if is_final { WITHDRAWN } else { OF_OTHERS }, name);
+                    outdated.extend((is_curator || standing.authors.contains(&banks.me)).then_some(id));
+                }
+            }
+            if !outdated.is_empty() && !self.dry_run {
+                self.log.prepare(bank.id, Vec::new())?;
+                let claim = |lesson_id| (Claim::Withdrawn { lesson_id, reason: OUTDATED.into() }, None::<Lesson>);
+                ingest.claim_at(&bank.id, outdated.into_iter().map(claim), Some(self.log.stamp_ms))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The outcome of reading a note file.
+pub(super) enum NoteFile {
+    Read,
+    NoAdvice,
+    Failed(FileError),
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn is_note(&self, path: &Path) -> bool {
+        let is_declared = self.options.uploaded.as_ref().is_some_and(|origins| origins.contains_key(path));
+        is_declared || notes::is_note_file(path, self.read.format.map(|format| format.name))
+    }
+
+    pub(super) fn read_note(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<NoteFile> {
+        let mut lessons = match markdown::read(path, &mut |text| bulk.redact(text)) {
+            Ok(lessons) => lessons,
+            Err(error) => return Ok(NoteFile::Failed(error)),
+        };
+        let (name, options) = (file_name(path), self.options);
+        let origin = match &options.uploaded {
+            Some(origins) => origins.get(path).cloned().unwrap_or_default(),
+            None => NoteOrigin::of(path),
+        };
+        // A shard has only some of the file's lessons.
+        if options.shard.is_none() && notes::is_note(&origin.file) {
+            self.note_files.files.insert((origin.file.clone(), name.clone()));
+        }
+        if lessons.is_empty() {
+            self.notes.add(NoteKind::PassedOver, NO_ADVICE, &name);
+            return Ok(NoteFile::NoAdvice);
+        }
+        lessons.retain(|note| options.includes_lesson(&note.fields));
+        lessons.iter_mut().for_each(|note| add_tags(note, &origin, options.uploaded.is_none()));
+        let (personal, others): (Vec<_>, Vec<_>) =
+            lessons.into_iter().partition(|it| it.is_personal || origin.personal);
+        self.add_notes(others, bulk, file)?;
+        if personal.is_empty() {
+            return Ok(NoteFile::Read);
+        }
+        let Notes { importer, log, dry_run, .. } = self.note_files;
+        let bank = self.note_files.personal_bank(options);
+        if bank != Some(self.note_files.bank) || (dry_run && !options.personal) {
+            let reason = if bank.is_some() { KEPT_LOCAL } else { LEFT_OUT };
+            personal.iter().for_each(|_| self.notes.add(NoteKind::Personal, reason, &name));
+        }
+        if let Some(bank) = bank {
+            self.add_notes(personal, &mut importer.ingest.bulk(bank, Backend::None, dry_run, log), file)?;
+        }
+        Ok(NoteFile::Read)
+    }
+
+    fn add_notes(&mut self, notes: Vec<markdown::Note>, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<()> {
+        for note in notes {
+            bulk.add_lesson(note.position, note.fields, note.evidence);
+            if bulk.is_full() {
+                self.flush(bulk, file)?;
+            }
+        }
+        self.flush(bulk, file)
+    }
+}
+
+/// `is_local` is false for an upload, whose folders are on another machine.
+fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool) {
+    let project = note.folder.as_deref().filter(|_| is_local).and_then(notes::project_of);
+    let is_standing = note.is_rule && origin.subfolder.is_none();
+    let fields = &mut note.fields;
+    fields.tags.extend(origin.file.iter().cloned().chain(origin.project.clone().or(project)));
+    fields.tags.extend(Some(origin.name.clone()).filter(|name| name.len() <= MAX_TAG_BYTES));
+    fields.tags.extend(is_standing.then(|| notes::STANDING.to_owned()));
+    fields.tags.push(notes::wording_tag(&fields.content));
+    if let Some(subfolder) = origin.subfolder.as_ref().filter(|_| fields.applies_when.is_empty()) {
+        fields.applies_when = format!("Working in {subfolder}/");
+    }
+}

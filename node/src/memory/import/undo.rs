@@ -1,0 +1,223 @@
+//! Lists recent imports and takes one back. Each step can be repeated, so an interrupted undo is simply run again.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use folklore_protocol::{BankId, Claim, Evidence, LessonId, RunDigest};
+use folklore_store::{bank::BankInfo, learn::digest_together, run::digest_hex};
+
+use super::{Importer, episodes};
+use crate::{
+    api::{self, Answer, ApiError, TimeMs},
+    episodes::{Episode, State},
+    formats::IMPORTED,
+    induction::Work,
+    ingest::{Entry, Journal, OUTDATED, UNDONE},
+    memory::jobs::episodes::imported_conversation,
+    runs::archive,
+};
+
+/// An interrupted import stops at its next batch, which an undo waits for.
+const MAX_WAIT: Duration = Duration::from_secs(15);
+/// Runs of a task that are paired to recognise a model's contrasts.
+const MAX_PAIRED_RUNS: usize = 256;
+
+/// What leads from an import's runs to the lessons that models wrote about them later.
+#[derive(Default)]
+struct ModelWork {
+    /// The digests that such lessons cite.
+    cited: BTreeSet<RunDigest>,
+    episodes: Vec<Episode>,
+}
+
+impl Importer {
+    pub(super) fn journal(&self) -> Journal<'_> {
+        Journal::new(&self.ingest, self.jobs.banks.home.dir())
+    }
+
+    /// The imports whose bank the caller can see, newest first.
+    fn visible(&self) -> Vec<(Entry, BankInfo)> {
+        let banks = self.jobs.banks.all();
+        let with_bank = |entry: Entry| {
+            let bank = banks.iter().find(|bank| entry.banks.first() == Some(&bank.id))?.clone();
+            let is_confined = self.jobs.banks.view.bank.is_some();
+            (!is_confined || entry.banks.len() == 1).then_some((entry, bank))
+        };
+        self.journal().entries().into_iter().rev().filter_map(with_bank).collect()
+    }
+
+    pub fn history(&self) -> api::ImportHistory {
+        api::ImportHistory { imports: self.visible().iter().map(|(entry, bank)| describe(entry, bank)).collect() }
+    }
+
+    pub fn undo(&self, request: &api::UndoRequest) -> Answer<api::UndoneImport> {
+        let _alone = self.ingest.imports.running.try_write_for(MAX_WAIT).ok_or_else(|| {
+            ApiError::unavailable("an import is still running: stop it or wait for its end, then undo again")
+        })?;
+        let (banks, journal) = (&self.jobs.banks, self.journal());
+        let (mut entry, bank) = self.find(request)?;
+        let mut runs = journal.runs(&entry)?;
+        // A run that was erased or never committed may have been added by a later import.
+        for later in journal.entries().iter().filter(|later| later.id > entry.id) {
+            runs = &runs - &journal.runs(later)?;
+        }
+        runs.retain(|run| banks.store.run_outcome(run).is_some());
+        let mut done = api::UndoneImport {
+            import: api::PastImport { undone: true, ..describe(&entry, &bank) },
+            withdrawn: 0,
+            kept: 0,
+            restored: 0,
+            runs: runs.len() as u64,
+            jobs: 0,
+            shared: false,
+            warnings: Vec::new(),
+        };
+        let conversations = if entry.has_jobs { self.conversations(&runs) } else { BTreeMap::new() };
+        let in_bank = |episode: &Episode| {
+            entry.banks.contains(&episode.bank) && conversations.contains_key(&episode.conversation)
+        };
+        done.jobs = self.drop_jobs(&runs, &self.jobs.episodes.matching(in_bank)?)?;
+        // Read again, because a job may have answered an episode meanwhile.
+        let cited = if entry.has_jobs { self.cited(&runs) } else { BTreeSet::new() };
+        let work = ModelWork { cited, episodes: self.jobs.episodes.matching(in_bank)? };
+        for bank in banks.all().iter().filter(|bank| entry.banks.contains(&bank.id)) {
+            self.revert_records(&entry, bank, &work, &mut done)?;
+            done.shared |= banks.is_shared(bank)?;
+        }
+        work.episodes.iter().try_for_each(|episode| self.jobs.episodes.erase_conversation(&episode.conversation))?;
+        episodes::forget_recorded(&banks.store, &entry.banks, conversations.values().flatten())?;
+        if !runs.is_empty() {
+            done.warnings = archive::erase(&banks.store, &Vec::from_iter(runs))?;
+        }
+        entry.is_undone = true;
+        journal.save(&mut entry)?;
+        Ok(done)
+    }
+
+    fn find(&self, request: &api::UndoRequest) -> Answer<(Entry, BankInfo)> {
+        let only = self.jobs.banks.search_filter(request.bank.as_deref())?;
+        let mut entries = self.visible().into_iter().filter(|(_, bank)| only.is_none_or(|only| only == bank.id));
+        let found = entries.find(|(entry, _)| request.id.map_or(!entry.is_undone, |id| id == entry.id));
+        let message = match (found, request.id) {
+            (Some(found), _) if !found.0.is_undone => return Ok(found),
+            (Some(_), Some(id)) => format!("import {id} is already undone"),
+            (None, Some(id)) => format!("there is no import {id}"),
+            (_, None) => "there is no import to undo".to_owned(),
+        };
+        Err(ApiError::not_found(format!("{message}: see 'folklore import --list'")))
+    }
+
+    /// The names under which the runs' episodes are kept, each with the digests of its runs in hex.
+    fn conversations(&self, runs: &BTreeSet<RunDigest>) -> BTreeMap<String, Vec<String>> {
+        let mut found = BTreeMap::<_, Vec<_>>::new();
+        for (run, _) in runs.iter().filter_map(|key| archive::load(self.ingest.store(), key).ok()) {
+            let digest = digest_hex(&run.digest());
+            found.entry(imported_conversation(&run, &digest)).or_default().push(digest);
+        }
+        found
+    }
+
+    /// The digests of the runs, and of each pair of one of them with another run of its task.
+    fn cited(&self, runs: &BTreeSet<RunDigest>) -> BTreeSet<RunDigest> {
+        let store = self.ingest.store();
+        let load = |key: &RunDigest| archive::load(store, key).ok();
+        let (mut cited, mut tasks) = (BTreeSet::new(), BTreeMap::new());
+        for (run, task) in runs.iter().filter_map(load) {
+            let others: &Vec<RunDigest> = tasks.entry(task).or_insert_with_key(|task| {
+                let keys = store.run_digests_of_task(task);
+                keys.iter().take(MAX_PAIRED_RUNS).filter_map(load).map(|(run, _)| run.digest()).collect()
+            });
+            let digest = run.digest();
+            cited.extend(others.iter().map(|other| digest_together(&[digest, *other])).chain([digest]));
+        }
+        cited
+    }
+
+    fn drop_jobs(&self, runs: &BTreeSet<RunDigest>, episodes: &[Episode]) -> Answer<u64> {
+        let mut dropped = 0;
+        for (job, _) in self.induction.jobs.list() {
+            let is_ours = match Work::from_episode_bytes(&job.work) {
+                Some((_, id)) => episodes.iter().any(|episode| episode.id == id),
+                None => Work::from_bytes(&job.work).is_ok_and(|work| work.runs.iter().any(|run| runs.contains(run))),
+            };
+            dropped += u64::from(is_ours && self.induction.jobs.drop_job(&job.id())?);
+        }
+        Ok(dropped)
+    }
+
+    fn revert_records(
+        &self,
+        entry: &Entry,
+        bank: &BankInfo,
+        work: &ModelWork,
+        done: &mut api::UndoneImport,
+    ) -> Answer<()> {
+        let (banks, roster) = (&self.jobs.banks, self.jobs.banks.roster(bank));
+        let is_own = |author: &_| roster.role(author).current_key == banks.me;
+        let answers: BTreeSet<LessonId> = work.episodes.iter().filter_map(answer).collect();
+        let (mut added, mut outdated, mut earlier) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        banks.store.for_each_record(&bank.id, |record| {
+            let Some(id) = record.claim().lesson_id().filter(|_| is_own(&record.author())) else { return };
+            let at_ms = record.fields().at_ms;
+            match record.claim() {
+                Claim::Taught { evidence, .. } => {
+                    let is_later_work =
+                        answers.contains(&id) || evidence.run_digest.is_some_and(|run| work.cited.contains(&run));
+                    if at_ms == entry.stamp_ms || (is_later_work && at_ms > entry.stamp_ms && !earlier.contains(&id)) {
+                        added.insert(id);
+                    } else if is_later_work {
+                        earlier.insert(id);
+                    }
+                    outdated.remove(&id);
+                }
+                Claim::Withdrawn { reason, .. } => {
+                    added.remove(&id);
+                    earlier.remove(&id);
+                    outdated.remove(&id);
+                    outdated.extend((at_ms == entry.stamp_ms && reason == OUTDATED).then_some(id));
+                }
+                _ => {}
+            }
+        })?;
+        // A curator's withdrawal would also remove what other members teach.
+        added.retain(|id| {
+            let standing = banks.catalogue.standing(id, Some(&bank.id)).map(|(.., standing)| standing);
+            let Some(standing) = standing.filter(|standing| !standing.withdrawn) else { return false };
+            let is_only_ours = standing.authors.iter().all(is_own);
+            *(if is_only_ours { &mut done.withdrawn } else { &mut done.kept }) += 1;
+            is_only_ours
+        });
+        let withdrawal = |lesson_id| (Claim::Withdrawn { lesson_id, reason: UNDONE.into() }, None);
+        self.ingest.claim_at(&bank.id, added.into_iter().map(withdrawal), None)?;
+        for id in outdated {
+            done.restored += u64::from(self.restore(&bank.id, &id)?);
+        }
+        Ok(())
+    }
+
+    /// Teaches a lesson again with its earlier timestamp, so that it still belongs to the import that added it.
+    fn restore(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+        let banks = &self.jobs.banks;
+        let Some(lesson) = banks.store.lesson(id)? else { return Ok(false) };
+        let mut teachings = banks.catalogue.claims(bank, id)?;
+        teachings.retain(|record| record.author() == banks.me && record.claim().body().is_some());
+        let stamp_ms = teachings.last().map(|record| record.fields().at_ms);
+        let claim = Claim::Taught { lesson_id: *id, evidence: Evidence::told(IMPORTED) };
+        self.ingest.claim_at(bank, [(claim, Some(lesson))].into_iter(), stamp_ms)?;
+        Ok(true)
+    }
+}
+
+fn answer(episode: &Episode) -> Option<LessonId> {
+    match episode.state {
+        State::Answered(lesson) => Some(lesson),
+        _ => None,
+    }
+}
+
+fn describe(entry: &Entry, bank: &BankInfo) -> api::PastImport {
+    let (id, input, undone) = (entry.id, entry.input.clone(), entry.is_undone);
+    api::PastImport { id, at: TimeMs(entry.stamp_ms), bank: bank.into(), input, undone }
+}

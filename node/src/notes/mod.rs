@@ -1,0 +1,60 @@
+//! Where a note file belongs, and which notes a client loads by itself. The two meet in a lesson's tags.
+
+mod loaded;
+mod origin;
+
+use std::path::Path;
+
+pub(crate) use self::{
+    loaded::{MAX_LOADED, loaded_by},
+    origin::{NoteOrigin, project_of},
+};
+use crate::formats::markdown;
+
+// These are stored in signed lessons, so their spelling is fixed.
+/// Followed by a hash of the file's path, which is relative for a file in its project.
+const FILE_PREFIX: &str = "note:";
+/// Followed by the file's name, after `*/` for the instructions of a project's subfolder.
+const NAME_PREFIX: &str = "from:";
+/// Followed by a hash of the content. Copies of a passage in several files share it.
+const WORDING_PREFIX: &str = "wording:";
+/// Marks a note that holds for every task in its project.
+pub(crate) const STANDING: &str = "standing";
+
+/// The tag of the file at the canonical path `real`, which may be in the checkout at `root`.
+fn file_tag(real: &Path, root: Option<&Path>) -> String {
+    let path = root.and_then(|root| real.strip_prefix(root).ok()).unwrap_or(real);
+    hashed(FILE_PREFIX, &path.to_string_lossy().replace('\\', "/"))
+}
+
+/// The tag of the instruction files of this name in any subfolder.
+fn nested_tag(name: &str) -> String {
+    format!("{NAME_PREFIX}*/{name}")
+}
+
+/// A lesson that was edited after its import no longer has the tag of its content.
+pub(crate) fn wording_tag(content: &str) -> String {
+    hashed(WORDING_PREFIX, &content.split_whitespace().collect::<String>())
+}
+
+/// Whether a file is read as a note, given the format that the user insists on.
+pub(crate) fn is_note_file(path: &Path, format: Option<&str>) -> bool {
+    match format {
+        Some(name) => name == markdown::NAME && path.extension().is_none_or(|extension| extension != "zip"),
+        None => markdown::is_note(path),
+    }
+}
+
+/// Whether a lesson with these tags comes from a note.
+pub(crate) fn is_note(tags: &[String]) -> bool {
+    tags.iter().any(|tag| tag.starts_with(FILE_PREFIX))
+}
+
+fn hashed(prefix: &str, text: &str) -> String {
+    format!("{prefix}{}", &blake3::hash(text.as_bytes()).to_hex()[..16])
+}
+
+/// The name under which Claude Code keeps a folder's transcripts and memories.
+fn slug(folder: &Path) -> String {
+    folder.to_string_lossy().chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect()
+}
