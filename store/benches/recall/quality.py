@@ -84,7 +84,7 @@ def measure(args: argparse.Namespace, data: RetrievalSet, padding: list[str]) ->
             counts = Counter(queries=len(queries))
             for text, relevant in queries:
                 right, start = {ids[n] for n in relevant}, time.monotonic()
-                best = node.best(text)
+                best = node.best(text, min_score=args.min_score)
                 counts["microseconds"] += round(1e6 * (time.monotonic() - start))
                 counts["answered"] += best is not None
                 if right:
@@ -92,6 +92,8 @@ def measure(args: argparse.Namespace, data: RetrievalSet, padding: list[str]) ->
                     counts["suppressed"] += best not in right and node.best(text, min_score=0) in right
             if "right" in counts and not padding:
                 counts["bm25"] = bm25_hits(args.binary, data.lessons, queries)
+                if args.baseline and data.language == "en":
+                    counts.update(compared=len(queries), baseline=args.baseline.hits(data.lessons, queries))
             if queries:
                 yield kind, counts
 
@@ -102,7 +104,8 @@ def describe(name: str, kind: str, counts: Counter[str]) -> str:
     if "right" not in counts:
         return f"{line}answered {counts['answered'] / total:.1%}"
     line += f"hit@1 {right / total:.3f}  suppressed {suppressed / max(1, right + suppressed):.1%}"
-    return line + (f"  BM25 {counts['bm25'] / total:.3f}" if "bm25" in counts else "")
+    line += f"  BM25 {counts['bm25'] / total:.3f}" if "bm25" in counts else ""
+    return line + (f"  MiniLM + BM25 {counts['baseline'] / total:.3f}" if counts["compared"] == total else "")
 
 
 def main() -> None:
@@ -111,6 +114,8 @@ def main() -> None:
     parser.add_argument("data", type=Path, help="the folder with the public data")
     parser.add_argument("--split", choices=["tuning", "held-out"], default="held-out")
     parser.add_argument("--model", help="a model for '--embedder local'")
+    parser.add_argument("--baseline", action="store_true", help="also run MiniLM + BM25 on the English sets")
+    parser.add_argument("--min-score", type=float, help="recall with this minimum score")
     parser.add_argument("--sets", nargs="+", help="use only these sets")
     parser.add_argument("--languages", nargs="+", help="replace the split's languages, for example by fa and it")
     parser.add_argument("--kinds", nargs="+", help="use only these kinds of queries")
@@ -119,6 +124,10 @@ def main() -> None:
     parser.add_argument("--pad-from", type=Path, nargs="+", help="source folders whose comments pad one merged bank")
     parser.add_argument("--padding", type=int, default=200_000, help="the number of such lessons")
     args = parser.parse_args()
+    if args.baseline:
+        from baseline import Baseline  # Only this option needs third-party packages.
+
+        args.baseline = Baseline(args.data / "minilm")
     padding = distractors(args.pad_from, args.padding) if args.pad_from else []
     totals: dict[tuple[str, str], Counter[str]] = defaultdict(Counter)
     sets = [merged(args.data, args.split)] if padding else list(build(args.data, args.split, args.languages))

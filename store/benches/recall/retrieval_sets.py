@@ -1,8 +1,8 @@
 """Builds the recall benchmark's sets from checkouts of public data. docs/recall-quality.md lists the sources.
 
 A hash assigns each topic, with its lessons and queries, to the tuning or the held-out split. Each split has its own
-languages and its own model-written chat wrappers (chat.json). The COVID questions are held out entirely, and so are
-the few tldr pages of the held-out languages.
+languages and its own model-written chat wrappers (chat.json). The COVID questions and the abstracts are held out
+entirely, and so are the few tldr pages of the held-out languages.
 """
 
 import csv
@@ -11,6 +11,8 @@ import hashlib
 import json
 import math
 import re
+import subprocess
+import zipfile
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
@@ -18,6 +20,9 @@ from pathlib import Path
 from typing import Any
 
 TOPICS = 120
+# These sets have few lessons for each topic, so they get more topics.
+LARGE_SETS = {"abstracts", "code", "compiler", "conversations", "faq"}
+LARGE_TOPICS = 600
 QUERIES = 100
 OFF_TOPIC = 60
 SMALL_BANKS = 4
@@ -26,6 +31,7 @@ OMIT_ONE_IN = 6
 LANGUAGES = {"tuning": ["de", "es", "ru", "zh"], "held-out": ["ar", "el", "hi", "ro", "th", "tr"]}
 # The queries of a split's same-language sets add up to this many full sets, and so do the cross-language ones.
 FOREIGN_SETS = 2
+CRANFIELD = "cran.all.1400", "cran.qry"
 # Languages outside XQuAD, in the same format.
 OTHER_PASSAGES = {
     "fa": "PersianQA/dataset/pqa_test.json",
@@ -130,6 +136,75 @@ def covid(root: Path) -> Iterator[Topic]:
         yield Topic(question, [(question, question)], texts)
 
 
+def untitled(text: str) -> tuple[str, str]:
+    return " ".join(text.split())[:60], text[:1500]
+
+
+def functions(root: Path) -> Iterator[Topic]:
+    rows = [row for path in sorted(root.glob("CoCLR/data/search/*-500.json")) for row in read_json(path)]
+    for code, texts in grouped((row["doc"], row["code"]) for row in rows).items():
+        yield Topic(code, [(code.partition("\n")[0], code[:1500])], texts)
+
+
+def tools(root: Path) -> Iterator[Topic]:
+    requests = grouped(read_csv(root / "MetaTool/dataset/data/all_clean_data.csv"))
+    for name, description in read_json(root / "MetaTool/dataset/plugin_des.json").items():
+        yield Topic(name, [(name, description)], requests.get(name, [])[:5])
+
+
+def faq(root: Path) -> Iterator[Topic]:
+    for path in sorted(root.glob("perlfaq/lib/perlfaq?.pod")):
+        text = re.sub(r"\b[BCFIL]<([^<>]*)>", r"\1", re.sub(r"\bX<[^>]*>|\(contributed by .*\)", "", path.read_text()))
+        for question, answer in re.findall(r"^=head2 (.+)\n((?s:.+?))(?=^=head)", text, re.M):
+            yield Topic(question, [untitled(answer.strip())], [question])
+
+
+def compile_examples(scratch: Path) -> Iterator[tuple[str, str, str]]:
+    """Each error code of rustc with its explanation's prose, and the message for the explanation's first example."""
+    for code in (f"E{number:04}" for number in range(1, 800)):
+        page = subprocess.run(["rustc", "--explain", code], capture_output=True, text=True).stdout
+        parts = re.split(r"^```.*\n", page, flags=re.M)
+        if len(parts) < 3 or "no longer emitted" in page:
+            continue
+        source = parts[1] if "fn main" in parts[1] else f"fn main() {{\n{parts[1]}}}"
+        command = ["rustc", "-", "--edition=2021", "--error-format=short", "--emit=metadata=-"]
+        errors = subprocess.run(command, input=source.encode(), capture_output=True, cwd=scratch).stderr.decode()
+        for message in re.findall(rf"error\[{code}\]: (.+)", errors)[:1]:
+            yield code, "".join(parts[::2]).replace("Erroneous code example:", ""), message
+
+
+def compiler(root: Path) -> Iterator[Topic]:
+    cache = root / "rustc.json"
+    if not cache.exists():
+        cache.write_text(json.dumps(list(compile_examples(root))))
+    for code, prose, message in read_json(cache):
+        yield Topic(code, [(" ".join(prose.partition("\n\n")[0].split()), prose[:1500])], [message])
+
+
+def conversations(root: Path) -> Iterator[Topic]:
+    with zipfile.ZipFile(root / "locomo/data/locomo10.zip") as archive:
+        for name in sorted(name for name in archive.namelist() if name.endswith(".json")):
+            record = json.loads(archive.read(name))
+            turns = (turn for key, session in record.items() if re.fullmatch(r"session_\d+", key) for turn in session)
+            texts = {turn["dia_id"]: f"{turn['speaker']}: {turn['text']}" for turn in turns}
+            # Category 5 has no answer.
+            pairs = ((qa["question"], *qa["evidence"]) for qa in record["qa"] if qa["category"] != 5)
+            for turn, questions in grouped(pair for pair in pairs if len(pair) == 2 and pair[1] in texts).items():
+                yield Topic(name, [untitled(texts[turn])], questions)
+
+
+def abstracts(root: Path) -> Iterator[Topic]:
+    folder = root / "cranvectors"
+    papers, questions = (re.split(r"^\.I .*\n", (folder / name).read_text(), flags=re.M) for name in CRANFIELD)
+    # A paper belongs to the question that it answers best. Grade 1 is the best, and -1 marks the question's source.
+    rows = [list(map(int, line.split())) for line in (folder / "cranqrel").read_text().splitlines()]
+    owners = {paper: question for question, paper, grade in sorted(rows, key=lambda row: -row[2]) if 0 < grade < 4}
+    for question, numbers in grouped((str(paper), str(question)) for paper, question in owners.items()).items():
+        fields = ([" ".join(part.split()) for part in re.split(r"^\.\w$", papers[int(n)], flags=re.M)] for n in numbers)
+        lessons = [(parts[1], parts[-1][:1000]) for parts in fields if parts[1] and parts[-1]][:2]
+        yield Topic(question, lessons, [" ".join(questions[int(question)].split()[1:])])
+
+
 def bury(query: str, chat: list[str]) -> str:
     """The query as one paragraph among about 150 words of chat."""
     paragraphs = [wrapper.format("").strip() for wrapper in chat]
@@ -140,7 +215,8 @@ def bury(query: str, chat: list[str]) -> str:
 def assemble(name: str, language: str, topics: list[Topic], off_topic: list[str], chat: list[str]) -> RetrievalSet:
     result = RetrievalSet(name, language)
     plain, near = [], []
-    for number, topic in enumerate(sorted(topics, key=lambda topic: digest(topic.lessons))[:TOPICS]):
+    topics = sorted(topics, key=lambda topic: digest(topic.lessons))[: LARGE_TOPICS if name in LARGE_SETS else TOPICS]
+    for number, topic in enumerate(topics):
         if number % OMIT_ONE_IN == 0:
             near += topic.queries
             continue
@@ -193,9 +269,15 @@ def build(root: Path, split: str, languages: list[str] | None = None) -> Iterato
         ("banking", banking, sample(commands, reports, wikipedia)),
         ("assistant", assistant, sample(commands, reports, wikipedia)),
         ("passages", wikipedia, sample(commands, reports, banking)),
+        ("code", half(functions(root)), sample(banking, assistant, wikipedia)),
+        ("faq", half(faq(root)), sample(banking, assistant, wikipedia)),
+        ("compiler", half(compiler(root)), sample(commands, banking, wikipedia)),
+        ("tools", half(tools(root)), sample(commands, reports, wikipedia)),
+        ("conversations", half(conversations(root)), sample(commands, reports, banking)),
     ]
     if split == "held-out":
         english.append(("covid", list(covid(root)), sample(commands, banking, wikipedia)))
+        english.append(("abstracts", list(abstracts(root)), sample(commands, banking, wikipedia)))
     for name, topics, off_topic in english:
         yield assemble(name, "en", topics, off_topic, chat["en"])
     same, cross = [], []
