@@ -19,6 +19,7 @@ fn varint(bytes: &mut Vec<u8>, mut value: u64) {
 }
 
 /// Decodes a list written by [`push`]. Stops early on truncated input.
+#[derive(Clone)]
 pub(super) struct Unpack<'a> {
     bytes: &'a [u8],
     next: u64,
@@ -53,6 +54,34 @@ impl<'a> Unpack<'a> {
             }
         }
         self.all(|(number, count)| take(number, count));
+    }
+
+    /// Calls `take` with each number below `end` and its count, and keeps the rest. For the lists of rare terms, whose
+    /// gaps take one or two bytes at random: neither that nor a count causes a branch.
+    #[inline(always)]
+    pub(super) fn each_below(&mut self, end: u64, mut take: impl FnMut(u32, u32)) {
+        let mut rest = self.clone();
+        while let Some((number, count)) = rest.next_short().or_else(|| rest.next())
+            && u64::from(number) < end
+        {
+            take(number, count);
+            *self = rest.clone();
+        }
+    }
+
+    /// The next entry, if its gap has at most two bytes and its count one.
+    #[inline(always)]
+    fn next_short(&mut self) -> Option<(u32, u32)> {
+        let word = u32::from_le_bytes(*self.bytes.first_chunk()?);
+        let (is_long, has_count) = ((word >> 7) & 1, word & 1);
+        let head = (word & 0x7f) | ((word >> 1) & 0x3f80 & is_long.wrapping_neg());
+        let count = ((word >> (8 << is_long)) & 0xff & has_count.wrapping_neg()) | (has_count ^ 1);
+        let number = u32::try_from(self.next + u64::from(head >> 1)).ok()?;
+        if word & 0x8080 == 0x8080 || !(1..0x80).contains(&count) {
+            return None;
+        }
+        (self.bytes, self.next) = (&self.bytes[(1 + is_long + has_count) as usize..], u64::from(number) + 1);
+        Some((number, count))
     }
 
     #[inline(always)]
@@ -118,6 +147,17 @@ mod tests {
                 read.len() <= enough
             });
             proptest::prop_assert_eq!(read, Unpack::new(&bytes).take(enough + 1).collect::<Vec<_>>());
+        }
+
+        #[test]
+        fn reading_in_windows_says_the_same_of_any_bytes(bytes in proptest::collection::vec(0u8..0x90, 0..60), window in 1usize..3000) {
+            let (mut read, mut list) = (Vec::new(), Unpack::new(&bytes));
+            for end in (0..30_000).step_by(window).chain([u64::MAX]) {
+                let before = read.len();
+                list.each_below(end, |number, count| read.push((number, count)));
+                proptest::prop_assert!(read[before..].iter().all(|(number, _)| u64::from(*number) < end));
+            }
+            proptest::prop_assert_eq!(read, Unpack::new(&bytes).collect::<Vec<_>>());
         }
 
         #[test]

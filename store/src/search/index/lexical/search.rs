@@ -25,6 +25,8 @@ const POSTINGS_MIN: usize = 200_000;
 const RESCORED_PER_HIT: usize = 8;
 /// Documents that a bounded search scores at a time, so that their sums and lengths stay in the CPU cache.
 pub(super) const WINDOW: usize = 8192;
+/// Sums that one SIMD loop compares with the threshold.
+const COMPARED_TOGETHER: usize = 32;
 /// Postings read to find near-duplicates, whatever the size of the index.
 const DUPLICATE_POSTINGS: usize = 16_384;
 
@@ -251,29 +253,30 @@ impl LexicalIndex {
             spent <= budget
         };
         let (rare, rest) = query.order.split_at(query.order.iter().take_while(fits).count());
-        let cursor = |at: &usize| {
-            let mut postings = self.term(query, *at)?.postings();
-            Some((postings.next(), postings, query.parts(*at)))
-        };
-        let mut cursors: Vec<_> = rare.iter().filter_map(cursor).collect();
-        let (mut sums, mut best) = (Sums::default(), Best::new(k.min(self.len()) * RESCORED_PER_HIT));
-        sums.grow(WINDOW);
+        let lists = |at: &usize| Some(self.term(query, *at)?.lists().map(|list| (list, query.parts(*at))));
+        let mut lists: Vec<_> = rare.iter().filter_map(lists).flatten().collect();
+        let (mut sums, mut best) = (vec![0f32; WINDOW], Best::new(k.min(self.len()) * RESCORED_PER_HIT));
         for (first, lengths) in (0u32..).step_by(WINDOW).zip(self.lengths.chunks(WINDOW)) {
             prefetch(bytemuck::cast_slice(lengths));
-            for (next, postings, part) in &mut cursors {
-                while let Some((place, count)) = *next
-                    && let Some(&length) = lengths.get(place.wrapping_sub(first) as usize)
-                {
-                    sums.add(place - first, if length == REMOVED { 0.0 } else { part(count, length) });
-                    *next = postings.next();
+            for (list, part) in &mut lists {
+                list.each_below(u64::from(first) + lengths.len() as u64, |place, count| {
+                    let at = place.wrapping_sub(first) as usize;
+                    if let (Some(sum), Some(length)) = (sums.get_mut(at), lengths.get(at)) {
+                        *sum += part(count, *length);
+                    }
+                });
+            }
+            for (first, sums) in (first..).step_by(COMPARED_TOGETHER).zip(sums.as_chunks::<COMPARED_TOGETHER>().0) {
+                let bar = best.worst_kept.max(0.0);
+                if sums.iter().fold(false, |any, sum| any | (*sum > bar)) {
+                    let is_open = |place: u32| {
+                        self.lengths[place as usize] != REMOVED && among.is_none_or(|among| self.is_among(among, place))
+                    };
+                    let found = (first..).zip(sums).filter(|(place, sum)| **sum > bar && is_open(*place));
+                    found.for_each(|(place, sum)| best.offer(place, *sum));
                 }
             }
-            for (at, sum) in sums.found() {
-                if sum > best.worst_kept && among.is_none_or(|among| self.is_among(among, first + at)) {
-                    best.offer(first + at, sum);
-                }
-            }
-            sums.clear();
+            sums.fill(0.0);
         }
         let open = best.done();
         (open.len() >= k).then(|| self.finish_best(query, open, rest, k))

@@ -424,6 +424,11 @@ impl<'a> TermRef<'a> {
         Unpack::new(self.stored).chain(Unpack::behind(self.added, self.from))
     }
 
+    /// The stored postings and the added ones.
+    pub fn lists(&self) -> [Unpack<'a>; 2] {
+        [Unpack::new(self.stored), Unpack::behind(self.added, self.from)]
+    }
+
     /// Like [`TermRef::postings`], but faster for long lists. `take` returns false for an unknown document number,
     /// which means that the rest of that byte sequence is corrupt.
     #[inline(always)]
