@@ -30,7 +30,7 @@ IDLE_SECONDS = 12
 # Lessons per imported file. Generating one takes less time than the daemon needs to notice a pause.
 CHUNK_LESSONS = 100_000
 # Growth stops while the disk still has room to rebuild the vector index, and at least the reserve.
-REBUILD_BYTES_PER_LESSON = 2_100
+REBUILD_BYTES_PER_LESSON = 1_100
 RESERVED_BYTES = 7 << 30
 
 Vectors = NDArray[np.float32]

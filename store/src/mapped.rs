@@ -6,10 +6,11 @@
 use std::{hash::BuildHasher, io, ops::Range, path::Path};
 
 use foldhash::fast::RandomState;
-use hashbrown::HashTable;
+use hashbrown::{HashTable, hash_table::Entry};
 use memmap2::MmapMut;
+use rayon::prelude::*;
 
-use crate::search::raw::map_scratch;
+use crate::search::raw::{map_scratch, prefetch};
 
 /// Rows per file. Tens of millions of lessons stay well below Linux's limit of 65,530 mappings.
 const CHUNK_ROWS: usize = 1 << 15;
@@ -17,6 +18,21 @@ const CHUNK_ROWS: usize = 1 << 15;
 const RESERVED_BYTES: u64 = 256 << 20;
 /// An index grows one shard at a time, which keeps the pauses for rehashing short.
 const SHARDS: usize = 64;
+/// The bytes of a key that are hashed. Keys are hashes themselves, or shorter.
+const HASHED_BYTES: usize = 16;
+/// Searches whose rows are prefetched together.
+const FOUND_TOGETHER: usize = 128;
+
+/// Rows by number.
+pub(crate) trait Rows {
+    fn row(&self, number: u32) -> Option<&[u8]>;
+}
+
+impl<const N: usize> Rows for MappedRows<N> {
+    fn row(&self, number: u32) -> Option<&[u8]> {
+        self.get(number).map(|row| &row[..])
+    }
+}
 
 /// A growable array of rows of `N` bytes.
 #[derive(Debug, Default)]
@@ -25,8 +41,8 @@ pub(crate) struct MappedRows<const N: usize> {
     /// The chunks after the mapped ones.
     heap: Vec<Vec<[u8; N]>>,
     len: u32,
-    /// The number of full chunks at the last attempt to spill.
-    attempted: usize,
+    /// The number of full chunks when spilling last failed.
+    failed_at: usize,
 }
 
 impl<const N: usize> MappedRows<N> {
@@ -38,7 +54,12 @@ impl<const N: usize> MappedRows<N> {
     pub fn push(&mut self, row: [u8; N]) -> u32 {
         match self.heap.last_mut().filter(|chunk| chunk.len() < CHUNK_ROWS) {
             Some(chunk) => chunk.push(row),
-            None => self.heap.push(vec![row]),
+            None => {
+                // Only the first chunk grows, because most arrays stay small.
+                let mut chunk = Vec::with_capacity(if self.len == 0 { 1 } else { CHUNK_ROWS });
+                chunk.push(row);
+                self.heap.push(chunk);
+            }
         }
         self.len += 1;
         self.len - 1
@@ -68,19 +89,17 @@ impl<const N: usize> MappedRows<N> {
         self.mapped.iter().flat_map(|chunk| chunk.as_chunks().0).chain(self.heap.iter().flatten())
     }
 
-    /// Moves all full chunks to files in `dir`. After an error, the remaining ones stay on the heap until the next chunk
-    /// is full.
-    pub fn spill(&mut self, dir: &Path) -> io::Result<()> {
+    /// Moves the oldest full chunk to a file in `dir`, and returns whether there was one. After an error, chunks stay on
+    /// the heap until the next one is full.
+    pub fn spill(&mut self, dir: &Path) -> io::Result<bool> {
         let full = self.len() / CHUNK_ROWS;
-        if std::mem::replace(&mut self.attempted, full) == full {
-            return Ok(());
+        if self.mapped.len() == full || self.failed_at == full {
+            return Ok(false);
         }
-        while let Some(chunk) = self.heap.first().filter(|chunk| chunk.len() == CHUNK_ROWS) {
-            require_space(dir, RESERVED_BYTES)?;
-            self.mapped.push(map_scratch(dir, chunk.as_flattened())?);
-            self.heap.remove(0);
-        }
-        Ok(())
+        let mapped = require_space(dir, RESERVED_BYTES).and_then(|()| map_scratch(dir, self.heap[0].as_flattened()));
+        self.mapped.push(mapped.inspect_err(|_| self.failed_at = full)?);
+        self.heap.remove(0);
+        Ok(true)
     }
 }
 
@@ -135,39 +154,86 @@ impl<const START: usize, const END: usize> RowIndex<START, END> {
         self.shards.iter().map(HashTable::len).sum()
     }
 
-    pub fn reserve<const N: usize>(&mut self, rows: &MappedRows<N>, additional: usize) {
-        for shard in &mut self.shards {
-            shard.reserve(additional / SHARDS, |row| self.hasher.hash_one(Self::key(rows, *row)));
+    /// Indexes these rows. Of two with one key, the later is kept. Also returns the rows that were displaced.
+    ///
+    /// Several times as fast as inserting them one by one, because each shard is filled while it is in the CPU cache.
+    pub fn of(rows: &(impl Rows + Sync), numbers: impl Iterator<Item = u32>) -> (Self, Vec<u32>) {
+        let Self { mut shards, hasher } = Self::default();
+        let expected = numbers.size_hint().1.unwrap_or(0) / (SHARDS - 2);
+        let mut members = Vec::from_iter((0..SHARDS).map(|_| Vec::with_capacity(expected)));
+        for number in numbers {
+            let (shard, hash) = locate(&hasher, Self::key(rows, number));
+            members[shard].push((hash, number));
         }
+        let fill = |(shard, members): (&mut HashTable<u32>, Vec<(u64, u32)>)| {
+            let rehash = |row: &u32| locate(&hasher, Self::key(rows, *row)).1;
+            shard.reserve(members.len(), rehash);
+            let insert = |(hash, number)| match shard.entry(
+                hash,
+                |row| Self::key(rows, *row) == Self::key(rows, number),
+                rehash,
+            ) {
+                Entry::Occupied(mut earlier) => Some(std::mem::replace(earlier.get_mut(), number)),
+                Entry::Vacant(vacant) => {
+                    vacant.insert(number);
+                    None
+                }
+            };
+            Vec::from_iter(members.into_iter().filter_map(insert))
+        };
+        let displaced = shards.par_iter_mut().zip(members).flat_map_iter(fill).collect();
+        (Self { shards, hasher }, displaced)
     }
 
-    pub fn find<const N: usize>(&self, rows: &MappedRows<N>, key: &[u8]) -> Option<u32> {
-        let (shard, hash) = self.locate(key);
-        self.shards[shard].find(hash, |row| Self::key(rows, *row) == key).copied()
+    /// The row of each of these keys, cut to [`HASHED_BYTES`]. Several times as fast as one search after
+    /// the other, because their cache misses overlap.
+    pub fn find_all(&self, rows: &impl Rows, keys: &[[u8; HASHED_BYTES]]) -> Vec<Option<u32>> {
+        let guess = |key: &[u8; HASHED_BYTES]| {
+            let (shard, hash) = locate(&self.hasher, key);
+            self.shards[shard].iter_hash(hash).next()
+        };
+        let mut found = Vec::with_capacity(keys.len());
+        for keys in keys.chunks(FOUND_TOGETHER) {
+            let guesses: Vec<Option<&u32>> = keys.iter().map(guess).collect();
+            let guesses: Vec<Option<u32>> = guesses.into_iter().map(Option::<&u32>::copied).collect();
+            guesses.iter().flatten().for_each(|row| prefetch(Self::key(rows, *row)));
+            let confirm = |(key, guess): (&[u8; HASHED_BYTES], Option<u32>)| {
+                guess.filter(|row| Self::key(rows, *row).first_chunk() == Some(key)).or_else(|| self.find(rows, key))
+            };
+            found.extend(keys.iter().zip(guesses).map(confirm));
+        }
+        found
+    }
+
+    /// The row whose key is, or starts with, these bytes.
+    pub fn find(&self, rows: &impl Rows, key: &[u8]) -> Option<u32> {
+        let (shard, hash) = locate(&self.hasher, key);
+        self.shards[shard].find(hash, |row| Self::key(rows, *row).starts_with(key)).copied()
     }
 
     /// Indexes a row in place of any other with its key.
-    pub fn insert<const N: usize>(&mut self, rows: &MappedRows<N>, number: u32) {
+    pub fn insert(&mut self, rows: &impl Rows, number: u32) {
         let key = Self::key(rows, number);
-        let (shard, hash) = self.locate(key);
-        let rehash = |row: &u32| self.hasher.hash_one(Self::key(rows, *row));
+        let (shard, hash) = locate(&self.hasher, key);
+        let rehash = |row: &u32| locate(&self.hasher, Self::key(rows, *row)).1;
         self.shards[shard].entry(hash, |row| Self::key(rows, *row) == key, rehash).insert(number);
     }
 
-    pub fn remove<const N: usize>(&mut self, rows: &MappedRows<N>, key: &[u8]) -> Option<u32> {
-        let (shard, hash) = self.locate(key);
+    pub fn remove(&mut self, rows: &impl Rows, key: &[u8]) -> Option<u32> {
+        let (shard, hash) = locate(&self.hasher, key);
         Some(self.shards[shard].find_entry(hash, |row| Self::key(rows, *row) == key).ok()?.remove().0)
     }
 
-    fn key<const N: usize>(rows: &MappedRows<N>, number: u32) -> &[u8] {
-        rows.get(number).map_or(&[], |row| &row[Self::KEY])
+    fn key(rows: &impl Rows, number: u32) -> &[u8] {
+        rows.row(number).map_or(&[], |row| &row[Self::KEY])
     }
+}
 
-    /// The shard comes from the middle of the hash, because the table uses both ends.
-    fn locate(&self, key: &[u8]) -> (usize, u64) {
-        let hash = self.hasher.hash_one(key);
-        ((hash >> 40) as usize % SHARDS, hash)
-    }
+/// A key's shard and hash. The shard comes from the middle of the hash, because the table uses both ends.
+#[inline]
+fn locate(hasher: &RandomState, key: &[u8]) -> (usize, u64) {
+    let hash = hasher.hash_one(&key[..key.len().min(HASHED_BYTES)]);
+    ((hash >> 40) as usize % SHARDS, hash)
 }
 
 #[cfg(test)]
@@ -187,7 +253,7 @@ mod tests {
             }
         }
         assert_eq!((rows.mapped.len(), rows.iter().count()), (0, count as usize));
-        rows.spill(dir.path()).unwrap();
+        assert_eq!([(); 3].map(|()| rows.spill(dir.path()).unwrap()), [true, true, false]);
         assert_eq!((rows.mapped.len(), rows.heap.len(), dir.path().read_dir().unwrap().count()), (2, 1, 0));
         assert!(rows.iter().map(|row| u32::from_le_bytes(field(row, 0))).eq(0..count));
         assert!((0..count).all(|n| index.find(&rows, &n.to_le_bytes()) == Some(n)));

@@ -157,8 +157,8 @@ mod tests {
         assert!(home.daemon().unwrap_err().to_string().contains("daemon.json is damaged"));
         fs::write(home.dir().join(DAEMON), r#"{"pid":1,"http":"192.0.2.1:80","token":"t"}"#).unwrap();
         assert!(home.daemon().unwrap_err().to_string().contains("not a loopback address"));
-        fs::write(home.dir().join(MANIFEST), r#"{"version":2,"bank":"x"}"#).unwrap();
-        assert!(home.bank().unwrap_err().to_string().contains("layout 2"));
+        fs::write(home.dir().join(MANIFEST), r#"{"version":3,"bank":"x"}"#).unwrap();
+        assert!(home.bank().unwrap_err().to_string().contains("layout 3"));
         fs::write(home.dir().join(IDENTITY), "zz").unwrap();
         assert!(home.keypair().unwrap_err().to_string().contains("identity.key is damaged"));
     }

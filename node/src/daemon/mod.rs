@@ -1,6 +1,7 @@
 //! The daemon's lifecycle: opens the home, starts the store, engine, network and HTTP API, and shuts them down in
 //! order.
 
+mod compression;
 mod error;
 mod peering;
 mod provision;
@@ -160,7 +161,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, hooks: &Arc<Hooks>, stop: &CancellationToken) -> [Task; 7] {
+    fn spawn_tasks(&self, hooks: &Arc<Hooks>, stop: &CancellationToken) -> [Task; 8] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention { ingest: memory.ingest().clone(), hooks: hooks.clone() };
         let usage = memory.ingest().usage().clone();
@@ -177,6 +178,15 @@ impl Node {
             (
                 spawn(maintain_catalogue(self.catalogue.clone(), stop.clone())),
                 "catalogue maintenance stopped unexpectedly",
+            ),
+            (
+                spawn(compression::enable_once_large(
+                    memory.home().clone(),
+                    self.lock.clone(),
+                    memory.ingest().store().clone(),
+                    stop.clone(),
+                )),
+                "the store's size was not watched, so new lessons were not compressed",
             ),
         ]
     }
@@ -215,7 +225,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 7],
+    tasks: [Task; 8],
     stop: CancellationToken,
 }
 

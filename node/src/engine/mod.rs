@@ -160,6 +160,15 @@ enum TaskResult {
 }
 
 impl Engine {
+    fn open_stored_banks(&mut self) {
+        let mut banks = self.store.banks();
+        banks.retain(|bank| !is_local(bank) && !self.catalogue.has_left(&bank.id));
+        for info in banks {
+            let held = complete_records(&self.store, &self.catalogue, &info.id);
+            self.handle_local(Event::BankOpened { bank: info.id, held });
+        }
+    }
+
     async fn run(
         mut self,
         mut events: mpsc::Receiver<NetworkEvent>,
@@ -167,11 +176,10 @@ impl Engine {
         mut results: mpsc::UnboundedReceiver<TaskResult>,
         dial: Vec<String>,
     ) {
-        let mut banks = self.store.banks();
-        banks.retain(|bank| !is_local(bank) && !self.catalogue.has_left(&bank.id));
-        for info in banks {
-            let held = complete_records(&self.store, &self.catalogue, &info.id);
-            self.handle_local(Event::BankOpened { bank: info.id, held });
+        // A million records take half a second, and requests that need no engine must not queue behind that.
+        match tokio::runtime::Handle::current().runtime_flavor() {
+            tokio::runtime::RuntimeFlavor::MultiThread => tokio::task::block_in_place(|| self.open_stored_banks()),
+            _ => self.open_stored_banks(),
         }
         for (bank, head, about) in self.store.told_runs() {
             self.handle(Event::RunShared { bank, head, about });

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{BankId, Item, Lesson, Record, RecordId, message::ITEMS_BUDGET_BYTES};
+use folklore_protocol::{BankId, Item, Lesson, Record, RecordId, known::ShortId, message::ITEMS_BUDGET_BYTES};
 use folklore_store::{bank::Store, catalogue::Catalogue};
+use rayon::prelude::*;
 
 /// A bank's records, except those whose body is awaited. Anti-entropy then fetches those again with their body.
 pub(super) fn complete_records(store: &Store, catalogue: &Catalogue, bank: &BankId) -> Vec<RecordId> {
     let mut held = store.record_ids(bank);
+    // The protocol builds its id tree several times as fast from sorted ids.
+    held.par_sort_unstable_by_key(|id| u64::from_be_bytes(ShortId::of(id).0));
     let missing = catalogue.awaited_bodies(bank);
     if missing.is_empty() {
         return held;

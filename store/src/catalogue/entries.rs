@@ -1,4 +1,4 @@
-//! The table of lessons by slot and by id, kept in [mapped files](crate::mapped).
+//! The table of lessons by slot and by id, read in place from the catalogue file, with later changes on the heap.
 //!
 //! A row has the same layout here and in the catalogue file:
 //!
@@ -9,12 +9,18 @@
 //!
 //! The row of a forgotten lesson is all zeros.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, sync::Arc};
 
+use foldhash::HashMap;
 use folklore_protocol::{Fingerprint, LessonId, LessonKind, State};
 
-use crate::mapped::{MappedRows, RowIndex, field, row};
+use crate::{
+    mapped::{RowIndex, Rows, field, row},
+    search::sections::Sections,
+};
 
+/// The catalogue file's section of rows.
+pub(super) const ENTRIES: usize = 1;
 pub(super) const ENTRY_BYTES: usize = 60;
 /// The states in the order of their stored numbers.
 pub(super) const STATES: [State; 5] =
@@ -101,10 +107,60 @@ pub(super) struct View {
     pub weight: f32,
 }
 
+/// One row per slot.
+#[derive(Debug, Default)]
+struct Table {
+    file: Option<Arc<Sections>>,
+    /// The file's rows that have changed since it was written.
+    changed: HashMap<u32, [u8; ENTRY_BYTES]>,
+    /// The rows after those of the file.
+    added: Vec<[u8; ENTRY_BYTES]>,
+}
+
+impl Table {
+    fn of(file: Arc<Sections>) -> Self {
+        Self { file: Some(file), ..Self::default() }
+    }
+
+    #[inline]
+    fn stored(&self) -> &[[u8; ENTRY_BYTES]] {
+        self.file.as_ref().map_or(&[], |file| file.get(ENTRIES).as_chunks().0)
+    }
+
+    fn len(&self) -> usize {
+        self.stored().len() + self.added.len()
+    }
+
+    #[inline]
+    fn get(&self, slot: u32) -> Option<&[u8; ENTRY_BYTES]> {
+        let stored = self.stored();
+        match stored.get(slot as usize) {
+            Some(row) => self.changed.get(&slot).or(Some(row)),
+            None => self.added.get(slot as usize - stored.len()),
+        }
+    }
+
+    fn set(&mut self, slot: u32, row: [u8; ENTRY_BYTES]) {
+        if self.get(slot).is_some_and(|before| *before != row) {
+            match (slot as usize).checked_sub(self.stored().len()) {
+                Some(at) => self.added[at] = row,
+                None => drop(self.changed.insert(slot, row)),
+            }
+        }
+    }
+}
+
+impl Rows for Table {
+    #[inline]
+    fn row(&self, slot: u32) -> Option<&[u8]> {
+        self.get(slot).map(|row| &row[..])
+    }
+}
+
 /// All entries. Slots are never reused while the catalogue is open.
 #[derive(Debug, Default)]
 pub(super) struct Entries {
-    rows: MappedRows<ENTRY_BYTES>,
+    rows: Table,
     by_id: RowIndex<0, 32>,
     more_views: BTreeMap<u32, Vec<View>>,
     /// The slots of the catalogue file, ascending by id.
@@ -114,17 +170,11 @@ pub(super) struct Entries {
 }
 
 impl Entries {
-    /// Loads the rows of a catalogue file, which must all [decode](Entry::decode).
-    pub fn load(rows: &[[u8; ENTRY_BYTES]], sorted: Vec<u32>) -> Self {
-        let mut entries = Self { sorted, ..Self::default() };
-        entries.by_id.reserve(&entries.rows, rows.len());
-        for row in rows {
-            let slot = entries.rows.push(*row);
-            if entries.id(slot).is_some() {
-                entries.by_id.insert(&entries.rows, slot);
-            }
-        }
-        entries
+    /// The entries of a catalogue file, whose rows must all [decode](Entry::decode).
+    pub fn load(file: Arc<Sections>, sorted: Vec<u32>) -> Self {
+        let entries = Self { rows: Table::of(file), sorted, ..Self::default() };
+        let live = (0..entries.len() as u32).filter(|slot| entries.id(*slot).is_some());
+        Self { by_id: RowIndex::of(&entries.rows, live).0, ..entries }
     }
 
     /// The number of slots, including those of forgotten lessons.
@@ -153,6 +203,11 @@ impl Entries {
         self.by_id.find(&self.rows, &id.0)
     }
 
+    /// The slots of the ids that start with these bytes.
+    pub fn slots_with_prefixes(&self, prefixes: &[[u8; 16]]) -> Vec<Option<u32>> {
+        self.by_id.find_all(&self.rows, prefixes)
+    }
+
     /// One entry per slot.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = Entry> {
         (0..self.len()).filter_map(|slot| self.get(slot))
@@ -160,7 +215,8 @@ impl Entries {
 
     /// Appends an entry that has no views yet, and returns its slot.
     pub fn push(&mut self, entry: &Entry) -> u32 {
-        let slot = self.rows.push(entry.encode());
+        let slot = self.len() as u32;
+        self.rows.added.push(entry.encode());
         self.by_id.insert(&self.rows, slot);
         self.recent.insert(entry.id, slot);
         slot
@@ -194,16 +250,9 @@ impl Entries {
         })
     }
 
-    /// Takes the order of all slots from a new catalogue file.
-    pub fn set_order(&mut self, sorted: Vec<u32>) {
-        (self.sorted, self.recent) = (sorted, BTreeMap::new());
-    }
-
-    /// Moves the older rows from the heap to scratch files in `dir`.
-    pub fn spill(&mut self, dir: &Path) {
-        if let Err(error) = self.rows.spill(dir) {
-            tracing::warn!(%error, "cannot write the lesson table to disk; it stays in memory until there is room");
-        }
+    /// Switches to a catalogue file that was just written from these entries, given its order of the slots.
+    pub fn adopt(&mut self, file: Arc<Sections>, sorted: Vec<u32>) {
+        (self.rows, self.sorted, self.recent) = (Table::of(file), sorted, BTreeMap::new());
     }
 }
 

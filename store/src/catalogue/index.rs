@@ -55,7 +55,6 @@ impl Index {
                 inner.refresh(&self.store, other, awaited);
             }
         }
-        self.dir.iter().for_each(|dir| inner.entries.spill(dir));
         policy_changed
     }
 

@@ -170,7 +170,6 @@ impl Inner {
             // Steps double until the next save, so that a gap in the numbers takes few of them.
             let below = end.min(first.saturating_add((first - saved_below).max(step as u64)));
             self.replay(store, first..below)?;
-            dir.inspect(|dir| self.entries.spill(dir));
             if below == end {
                 return Ok(saved);
             }

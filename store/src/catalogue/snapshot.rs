@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     bank_state::{BankState, TrustState},
     claim_keys::{CLAIM_BYTES, CLAIMS, ClaimKey, STARTS, StoredClaims, decode_claim},
-    entries::{ENTRY_BYTES, Entries, Entry, STATES, View, state_number},
+    entries::{ENTRIES, ENTRY_BYTES, Entries, Entry, STATES, View, state_number},
     keys::KeyIndex,
     rescan::rules_in_force,
     state::Inner,
@@ -48,7 +48,6 @@ use crate::{
 pub(super) const FILE: &str = "catalogue";
 pub(crate) const MAGIC: &[u8; 8] = b"FLCATLG\x01";
 const HEADER: usize = 0;
-const ENTRIES: usize = 1;
 const BY_ID: usize = 2;
 const WORDS: usize = CLAIMS + 1;
 const KEYS: usize = WORDS + LexicalIndex::SECTIONS;
@@ -141,7 +140,7 @@ impl Snapshot {
         {
             return None;
         }
-        let (lessons, mut entries) = (sorted.len(), Entries::load(rows, sorted));
+        let (lessons, mut entries) = (sorted.len(), Entries::load(file.clone(), sorted));
         for (slot, bank, state, weight) in &header.more_views {
             let view =
                 View { bank_number: *bank, state: *STATES.get(usize::from(*state))?, weight: f32::from_bits(*weight) };
@@ -162,7 +161,9 @@ impl Snapshot {
 
     /// Attaches stored vectors to the catalogue file's lessons and returns the slots that have none.
     pub fn claim_vectors(&self, ranker: &mut Ranker) -> Vec<u32> {
-        ranker.claim_all((0..self.entries.len() as u32).filter_map(|slot| Some((slot, self.entries.id(slot)?.0))))
+        let mut unclaimed = ranker.claim_all(self.entries.len(), |ids| self.entries.slots_with_prefixes(ids));
+        unclaimed.retain(|slot| self.entries.id(*slot).is_some());
+        unclaimed
     }
 }
 
@@ -243,7 +244,7 @@ impl Inner {
     pub fn adopt(&mut self, file: Arc<Sections>) {
         let Some(words) = open_words(&file, &self.entries) else { return };
         self.ranker.set_words(words);
-        self.entries.set_order(slots_by_id(&file));
+        self.entries.adopt(file.clone(), slots_by_id(&file));
         self.keys = KeyIndex::open(file.clone(), KEYS);
         self.stored = StoredClaims(Some(file));
         for bank in &mut self.bank_states {

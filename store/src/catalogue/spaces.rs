@@ -187,7 +187,7 @@ impl VectorSpaces {
         let Some((space, lists, frozen)) = due else { return Ok(()) };
         let frozen = frozen?;
         tracing::info!(lists, "rebuilding the vector index in the background");
-        let Some(mut fresh) = frozen.rebuilt(lists, false, proceed)? else { return Ok(()) };
+        let Some(mut fresh) = frozen.rebuilt(lists, proceed)? else { return Ok(()) };
         let inner = self.index.inner.upgradable_read();
         inner.ranker.vector_indexes().nth(space).map(|vectors| vectors.catch_up(&frozen, &mut fresh)).transpose()?;
         let mut inner = RwLockUpgradableReadGuard::upgrade(inner);

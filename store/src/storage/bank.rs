@@ -17,6 +17,7 @@ mod group_commit;
 mod id_map;
 mod incoming;
 mod index;
+mod index_loading;
 mod lost;
 mod maintenance;
 mod marker;
@@ -79,6 +80,7 @@ pub(crate) use self::{
 };
 use crate::storage::{
     error::{OpenError, open_io},
+    frame::Packer,
     runs::{RunRow, RunStored},
 };
 
@@ -134,6 +136,8 @@ struct Inner {
     compacting: Mutex<()>,
     /// Set when the last clone is dropped, to cancel long operations.
     closing: AtomicBool,
+    /// Whether new packs are [compressed](Store::compress_packs).
+    compresses: AtomicBool,
     upkeep: Mutex<Upkeep>,
     unreadable: read::Unreadable,
     wanted: missing::LossTracker,
@@ -366,7 +370,6 @@ impl Store {
             CountFile::open(&paths.count).map_err(|e| open_io("open the count file", &paths.count, e))?;
         let recovered = recover::open(&paths, found)?;
         let mut scan = recovered.scan;
-        scan.index.spill(&paths.dir);
         let before = if let CountFileState::Count(count) = found { count } else { Count::default() };
         let session = before.session.max(scan.session) + 1;
         let count = Count { session, tally: scan.tally, ..before };
@@ -404,6 +407,7 @@ impl Store {
             session: AtomicU64::new(session),
             compacting: Mutex::new(()),
             closing: AtomicBool::new(false),
+            compresses: AtomicBool::new(false),
             upkeep: Mutex::default(),
             unreadable: read::Unreadable::default(),
             wanted: missing::LossTracker::new(recovered.missing, &paths.lost, recovered.amiss),
@@ -492,6 +496,16 @@ impl Store {
     /// Returns a weak handle that reports whether this store is open.
     pub fn watch(&self) -> BankWatch {
         BankWatch(Arc::downgrade(&self.0.open))
+    }
+
+    /// Compresses the records and lessons that bulk writes and compactions store from now until the store is closed.
+    /// Releases that predate compression take such values for damage, so the caller must keep them from the store.
+    pub fn compress_packs(&self) {
+        self.0.compresses.store(true, Ordering::Relaxed);
+    }
+
+    fn packer(&self) -> Packer {
+        Packer::new(self.0.compresses.load(Ordering::Relaxed))
     }
 
     /// Durable syncs since the bank was opened.

@@ -17,9 +17,12 @@
 //! replaced value returns only if its replacement is damaged.
 //!
 //! sled's overhead is per value, so the small frames of records and lessons are concatenated into **packs** of up to
-//! [`MAX_PACK_BYTES`], keyed by their lowest arrival number. Packing does not change a frame's bytes.
+//! [`MAX_PACK_BYTES`], keyed by their lowest arrival number. Packing does not change a frame's bytes, but a large
+//! store compresses its packs.
 
 use std::fmt;
+
+use super::compression;
 
 /// Most payload bytes in one frame. A frame stays under 32 KiB, beyond which sled bloats; the longest record fits.
 pub const MAX_PART_BYTES: usize = 28 * 1024;
@@ -39,7 +42,7 @@ const PACK_BYTES: usize = 8 * 1024;
 pub const PACK_LETTER: u8 = b'p';
 
 const MAGIC: [u8; 4] = *b"FLB\x01";
-const HASHED_HEADER_BYTES: usize = 30;
+pub(super) const HASHED_HEADER_BYTES: usize = 30;
 /// Payload size from which header and payload are concatenated before hashing. BLAKE3 hashes chunks in parallel, but
 /// not after a partial chunk, and the copy costs much less than that saves.
 const HASHED_TOGETHER_MIN: usize = 3 * 1024;
@@ -250,33 +253,38 @@ impl<'a> Frame<'a> {
 
     /// Reads a frame at the start of `bytes` without looking at its hash: to pass over it.
     pub(crate) fn unchecked(bytes: &'a [u8]) -> Result<Self, FrameError> {
-        let (head, rest) = bytes.split_first_chunk::<HEADER_BYTES>().ok_or(FrameError::Length)?;
-        if head[..4] != MAGIC {
-            return Err(FrameError::Header);
-        }
-        let tree = Tree::from_letter(head[4]).ok_or(FrameError::Header)?;
-        let kind = match head[5] {
-            0 => Kind::Value,
-            1 => Kind::Erased,
-            _ => return Err(FrameError::Header),
-        };
-        let part = u16::from_le_bytes([head[6], head[7]]);
-        let parts = u16::from_le_bytes([head[8], head[9]]);
-        if part >= parts {
-            return Err(FrameError::Header);
-        }
-        let arrival = u64_at(head, 10);
-        let generation = u64_at(head, 18);
-        let len = u32::from_le_bytes([head[26], head[27], head[28], head[29]]) as usize;
-        if len > MAX_PART_BYTES {
-            return Err(FrameError::Header);
-        }
-        let payload = rest.get(..len).ok_or(FrameError::Length)?;
-        Ok(Self { key: Key { tree, arrival, part }, kind, parts, generation, payload })
+        let (head, _) = bytes.split_first_chunk().ok_or(FrameError::Length)?;
+        decode(head, bytes.get(HEADER_BYTES..).ok_or(FrameError::Length)?)
     }
 }
 
-fn u64_at(head: &[u8; HEADER_BYTES], at: usize) -> u64 {
+/// The frame with this header, whose payload starts `rest`.
+pub(super) fn decode<'a>(head: &[u8; HASHED_HEADER_BYTES], rest: &'a [u8]) -> Result<Frame<'a>, FrameError> {
+    if head[..4] != MAGIC {
+        return Err(FrameError::Header);
+    }
+    let tree = Tree::from_letter(head[4]).ok_or(FrameError::Header)?;
+    let kind = match head[5] {
+        0 => Kind::Value,
+        1 => Kind::Erased,
+        _ => return Err(FrameError::Header),
+    };
+    let part = u16::from_le_bytes([head[6], head[7]]);
+    let parts = u16::from_le_bytes([head[8], head[9]]);
+    if part >= parts {
+        return Err(FrameError::Header);
+    }
+    let arrival = u64_at(head, 10);
+    let generation = u64_at(head, 18);
+    let len = u32::from_le_bytes([head[26], head[27], head[28], head[29]]) as usize;
+    if len > MAX_PART_BYTES {
+        return Err(FrameError::Header);
+    }
+    let payload = rest.get(..len).ok_or(FrameError::Length)?;
+    Ok(Frame { key: Key { tree, arrival, part }, kind, parts, generation, payload })
+}
+
+fn u64_at(head: &[u8; HASHED_HEADER_BYTES], at: usize) -> u64 {
     let mut out = [0; 8];
     out.copy_from_slice(&head[at..at + 8]);
     u64::from_le_bytes(out)
@@ -364,9 +372,15 @@ pub(crate) struct Packer {
     first: u64,
     /// Reused across packs: regrowing it would double the time.
     bytes: Vec<u8>,
+    compresses: bool,
 }
 
 impl Packer {
+    /// A packer that, if it `compresses`, does so to the packs that are at least half full.
+    pub fn new(compresses: bool) -> Self {
+        Self { compresses, ..Self::default() }
+    }
+
     /// Adds a frame. Returns a pack that had no room for it, with its lowest arrival number.
     pub fn push(&mut self, frame: &Frame<'_>) -> Option<(u64, sled::IVec)> {
         let full = if self.bytes.len() + frame.len() > PACK_BYTES { self.take() } else { None };
@@ -380,7 +394,9 @@ impl Packer {
 
     /// The pack that is not full yet, if anything is in it.
     pub fn take(&mut self) -> Option<(u64, sled::IVec)> {
-        let pack = (!self.bytes.is_empty()).then(|| (self.first, self.bytes[..].into()));
+        let is_due = self.compresses && self.bytes.len() >= PACK_BYTES / 2;
+        let compressed = is_due.then(|| compression::compress(&self.bytes)).flatten();
+        let pack = (!self.bytes.is_empty()).then(|| (self.first, compressed.as_deref().unwrap_or(&self.bytes).into()));
         self.bytes.clear();
         pack
     }

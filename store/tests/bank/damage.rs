@@ -41,7 +41,7 @@ pub fn fill(dir: &Path, groups: u32, each: u32) -> Vec<RecordId> {
     ids
 }
 
-fn copy(from: &Path, to: &Path) {
+pub fn copy(from: &Path, to: &Path) {
     let done = Command::new("cp").arg("-a").arg(from.join(".")).arg(to).status().unwrap();
     assert!(done.success());
 }
@@ -77,7 +77,7 @@ fn open_whole(dir: &Path, ids: &[RecordId]) -> (Store, OpenReport) {
 }
 
 /// A bank that was damaged goes on: it takes writes, and reopens without a word about the damage.
-fn goes_on(dir: &Path, store: Store) {
+pub fn goes_on(dir: &Path, store: Store) {
     assert!(store.verify(|_| ()).unwrap().ok(), "{:?}", store.verify(|_| ()));
     store.add_bank(home()).unwrap();
     store.write(home().id, &key(1), 1, teach([900_000])).unwrap();
@@ -128,11 +128,11 @@ fn a_flipped_bit_loses_at_most_what_it_hit_and_is_told() {
 }
 
 /// Bytes of sled's file before the padding at its end.
-fn used(path: &Path) -> u64 {
+pub fn used(path: &Path) -> u64 {
     fs::read(path).unwrap().iter().rposition(|b| *b != 0).map_or(0, |at| at as u64 + 1)
 }
 
-fn flip(path: &Path, at: u64) {
+pub fn flip(path: &Path, at: u64) {
     let file = FileOptions::new().read(true).write(true).open(path).unwrap();
     let mut byte = [0];
     file.read_exact_at(&mut byte, at).unwrap();

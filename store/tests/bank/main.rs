@@ -6,6 +6,7 @@ mod dump;
 mod faults;
 mod forget;
 mod kill;
+mod large;
 mod logs;
 mod made;
 mod missing;

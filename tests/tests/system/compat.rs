@@ -11,7 +11,7 @@ use std::{
     process::Command,
 };
 
-use folklore_tests::{Node, command::finish, folklore, node::text, program::workspace};
+use folklore_tests::{Node, PATIENCE, command::finish, folklore, node::text, program::workspace, until};
 use serde_json::{Value, json};
 
 /// The first release that has hooks, tokens, invitations, bundles, backups and an MCP server.
@@ -197,15 +197,45 @@ fn open_and_use_home(release: &str) {
 }
 
 #[test]
+fn a_released_home_that_grows_large_moves_to_the_compressed_layout_and_loses_nothing() {
+    let mut node = released_home(HOOKS_RELEASE);
+    let manifest = node.data().join("home.json");
+    let layout = || serde_json::from_slice::<Value>(&fs::read(&manifest).unwrap()).unwrap()["version"].clone();
+    let import = |node: &Node, numbers: std::ops::Range<u32>| {
+        let file = node.scratch().join("lessons.jsonl");
+        let line =
+            |n| format!("{}\n", json!({"kind": "strategy", "title": format!("Valve {n}"), "content": "Warm it."}));
+        fs::write(&file, numbers.map(line).collect::<String>()).unwrap();
+        node.json(["import", file.to_str().unwrap(), "--bank", "large"]);
+    };
+    let has_compressed_packs =
+        |node: &Node| fs::read(node.data().join("store/bank/db")).unwrap().windows(4).any(|it| it == b"FLZ\x01");
+    node.up();
+    let (before, bank) = (node.lesson_ids(), node.json(["bank", "create", "large"]));
+    import(&node, 0..1_000);
+    assert_eq!((layout(), has_compressed_packs(&node)), (json!(1), false), "{bank}");
+    import(&node, 1_000..20_000);
+    until("the home moves to layout 2", PATIENCE, || (layout() == 2).then_some(()));
+    node.stop();
+    node.up();
+    import(&node, 20_000..22_000);
+    node.kill();
+    node.up();
+    assert!(has_compressed_packs(&node));
+    assert_eq!(node.json(["list", "--bank", "large"])["total"], 22_000);
+    assert!(!before.is_empty() && before.iter().all(|id| node.show(id).is_object()));
+}
+
+#[test]
 fn a_newer_home_asks_for_an_upgrade_and_is_not_rewritten() {
     let node = released_home(HOOKS_RELEASE);
     let settings = node.data().join("home.json");
-    fs::write(&settings, r#"{"version": 2}"#).unwrap();
+    fs::write(&settings, r#"{"version": 3}"#).unwrap();
     for args in [&["up"][..], &["up", "--detach"], &["init"]] {
         let ran = node.run(args).code(1);
         assert!(ran.one_line().contains("upgrade") && !ran.stderr.contains("damaged"), "{args:?}: {}", ran.stderr);
     }
-    assert_eq!(fs::read_to_string(settings).unwrap(), r#"{"version": 2}"#);
+    assert_eq!(fs::read_to_string(settings).unwrap(), r#"{"version": 3}"#);
 }
 
 #[test]

@@ -13,8 +13,10 @@ use super::{
 use crate::api::ticket::Ticket;
 
 pub(super) const MANIFEST: &str = "home.json";
-/// The version of the home's layout that this build reads and writes.
+/// The layout version of a new home.
 pub(super) const LAYOUT: u32 = 1;
+/// The newest layout. It differs only in that the store may have compressed packs.
+const COMPRESSED_LAYOUT: u32 = 2;
 const RESTORE: &str = "put it back from a copy";
 
 #[derive(Default, Serialize, Deserialize)]
@@ -46,7 +48,9 @@ struct Layout {
 
 /// Carried by [`HomeError::Io`], because a new variant would break exhaustive matches in other crates.
 #[derive(Debug, thiserror::Error)]
-#[error("a newer version wrote this home (layout {0}, this build reads layout {LAYOUT}): upgrade folklore to open it")]
+#[error(
+    "a newer version wrote this home (layout {0}, this build reads up to {COMPRESSED_LAYOUT}): upgrade folklore to open it"
+)]
 struct UpgradeRequired(u32);
 
 impl Home {
@@ -54,7 +58,7 @@ impl Home {
         let missing = || self.damaged_manifest("the file is missing");
         // The version first: another layout may have other fields.
         match self.read_json::<Layout>(MANIFEST, RESTORE)?.ok_or_else(missing)?.version {
-            LAYOUT => self.read_json(MANIFEST, RESTORE)?.ok_or_else(missing),
+            LAYOUT | COMPRESSED_LAYOUT => self.read_json(MANIFEST, RESTORE)?.ok_or_else(missing),
             newer if newer > LAYOUT => {
                 Err(HomeError::io(&self.dir)(io::Error::new(io::ErrorKind::Unsupported, UpgradeRequired(newer))))
             }
@@ -115,6 +119,15 @@ impl Home {
     pub(crate) fn pin_bank(&self, lock: &HomeLock, bank: BankId) -> Result<(), HomeError> {
         let _one_at_a_time = lock.change();
         self.write_json(MANIFEST, &Manifest { pinned: Some(bank.to_string()), ..self.manifest()? })
+    }
+
+    /// Moves the home to the layout that allows compression, which earlier releases refuse to open.
+    pub(crate) fn allow_compression(&self, lock: &HomeLock) -> Result<(), HomeError> {
+        let _one_at_a_time = lock.change();
+        match self.manifest()? {
+            Manifest { version: COMPRESSED_LAYOUT, .. } => Ok(()),
+            manifest => self.write_json(MANIFEST, &Manifest { version: COMPRESSED_LAYOUT, ..manifest }),
+        }
     }
 
     /// Whether a daemon has ever opened the store. If so, an empty store means that it was lost.

@@ -317,9 +317,13 @@ impl Ranker {
         &self.lexical
     }
 
-    /// Attaches stored vectors to lessons and returns the slots that have none. Fastest with ascending ids.
-    pub(crate) fn claim_all(&mut self, lessons: impl Iterator<Item = (u32, [u8; 32])>) -> Vec<u32> {
-        lessons.filter(|(slot, id)| !self.space.dense.claim(*slot, id)).map(|(slot, _)| slot).collect()
+    /// Attaches stored vectors to lessons, as [`DenseIndex::claim_all`] does.
+    pub(crate) fn claim_all(
+        &mut self,
+        slots: usize,
+        slots_of: impl Fn(&[[u8; 16]]) -> Vec<Option<u32>> + Sync,
+    ) -> Vec<u32> {
+        self.space.dense.claim_all(slots, slots_of)
     }
 
     /// Embeds a lesson whose terms are already indexed.

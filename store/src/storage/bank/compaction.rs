@@ -26,11 +26,7 @@ use super::{
     sled_support::{panic_text, release_scanned, sled_text},
     summary::Summary,
 };
-use crate::storage::{
-    bank::recover,
-    error::WriteError,
-    frame::{self, Packer},
-};
+use crate::storage::{bank::recover, compression::expand, error::WriteError, frame};
 
 /// Ratio of database file size to live data above which compaction is due. sled's normal ratio is 1.5 to 2.5.
 const WASTEFUL_TIMES: u64 = 3;
@@ -235,7 +231,7 @@ impl Store {
     /// Copies all values, merging packs below `mark` and skipping later ones.
     fn copy_all(&self, fresh: &mut Fresh, mark: u64) -> Result<(), RewriteError> {
         let db = self.0.disk.handle().ok_or(RewriteError::Closing)?;
-        let mut packer = Packer::default();
+        let mut packer = self.packer();
         for entry in db.iter() {
             let (key, value) = entry.map_err(|e| failed("read the database", sled_text(&e)))?;
             match frame::pack_first(&key) {
@@ -243,7 +239,7 @@ impl Store {
                 Some(first) if first >= mark => {}
                 Some(_) => {
                     release_scanned(&db, &key, &value).map_err(|e| failed("read the database", sled_text(&e)))?;
-                    for piece in frame::unpack(&value) {
+                    for piece in frame::unpack(&expand(&value)) {
                         // The value count check detects a skipped frame.
                         let Ok(frame) = piece else { continue };
                         if let Some((first, pack)) = packer.push(&frame) {

@@ -19,6 +19,7 @@ use super::{
     write::Plan,
 };
 use crate::storage::{
+    compression::expand,
     error::{ReadError, WriteError},
     frame::{self, Frame, Key, Kind, Tree},
 };
@@ -212,11 +213,11 @@ impl Plan<'_> {
             let read = |raw: &[u8]| store.0.disk.with(|db| db.get(raw));
             let first = self.index.pack_of(arrival);
             let held = match first.filter(|first| !packs.contains_key(first)) {
-                Some(first) => read(&frame::pack_key(first))?.map(|bytes| (first, bytes.to_vec())),
+                Some(first) => read(&frame::pack_key(first))?.map(|bytes| (first, bytes)),
                 None => None,
             };
             self.group.freed += held.as_ref().map_or(0, |(_, bytes)| bytes.len() as u64);
-            packs.extend(held);
+            packs.extend(held.map(|(first, bytes)| (first, expand(&bytes).into_owned())));
             let pack = first.and_then(|first| packs.get_mut(&first));
             let in_pack = match &pack {
                 Some(bytes) => frame::find(bytes, key).map_err(|e| damaged(&e.to_string()))?.is_some(),

@@ -13,6 +13,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use super::{
     count::{Count, CountFile, ValueCount},
     facts::Fact,
+    scan::WALKED_VALUES,
     sled_support::{SLED_PAGE_VALUES, SLED_QUEUE_PLACES, guarded, io_text},
     summary::{FileFingerprint, Summary},
 };
@@ -244,8 +245,9 @@ impl Drop for Disk {
         let closed = catch_unwind(AssertUnwindSafe(|| drop(base)));
         let summary = self.summary().take();
         if let (Ok(()), Some(summary), false) = (closed, summary, self.doubtful.load(Ordering::Relaxed)) {
-            recover::keep_log_short(&self.paths);
-            let done = FileFingerprint::at(&self.paths.database).and_then(|look| summary.close(&tally, look));
+            let has_no_log = recover::keep_log_short(&self.paths, tally.next_arrival > WALKED_VALUES);
+            let live = has_no_log.then(|| self.live.load(Ordering::Relaxed));
+            let done = FileFingerprint::at(&self.paths.database).and_then(|look| summary.close(&tally, look, live));
             if let Err(error) = done {
                 tracing::warn!(%error, "cannot finish the summary file; the next start scans the whole database");
             }

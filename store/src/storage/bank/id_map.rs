@@ -10,6 +10,9 @@ use crate::mapped::{MappedRows, RowIndex, field, row};
 /// The arrival number in the row of a removed id.
 const REMOVED: u64 = u64::MAX;
 
+/// Marks the row of a local record that neither teaches nor withdraws a lesson.
+const NO_LESSON: u8 = 2;
+
 /// A 32-byte id.
 pub(crate) trait Id {
     fn new(bytes: [u8; 32]) -> Self;
@@ -56,8 +59,17 @@ impl<K: Id> Arrivals<K> {
         self.by_id.len()
     }
 
-    pub fn reserve(&mut self, additional: usize) {
-        self.by_id.reserve(&self.rows, additional);
+    /// Adds a row that is not found by id until [`Arrivals::index_appended`].
+    pub fn append(&mut self, id: K, arrival: u64) -> u32 {
+        self.rows.push(row(&[id.bytes(), &arrival.to_le_bytes()]))
+    }
+
+    /// Indexes a table that was only appended to. An id keeps its last row. Returns whether any had several.
+    pub fn index_appended(&mut self) -> bool {
+        let displaced;
+        (self.by_id, displaced) = RowIndex::of(&self.rows, 0..self.rows.len() as u32);
+        displaced.iter().for_each(|number| self.rows.set(*number, row(&[&[0; 32], &REMOVED.to_le_bytes()])));
+        !displaced.is_empty()
     }
 
     pub fn contains_key(&self, id: &K) -> bool {
@@ -96,7 +108,7 @@ impl<K: Id> Arrivals<K> {
         self.rows.iter().filter_map(Self::decode)
     }
 
-    pub fn spill(&mut self, dir: &Path) -> io::Result<()> {
+    pub fn spill(&mut self, dir: &Path) -> io::Result<bool> {
         self.rows.spill(dir)
     }
 
@@ -109,7 +121,7 @@ impl<K: Id> Arrivals<K> {
 /// A local author's records in one bank.
 #[derive(Debug, Default)]
 pub(crate) struct OwnState {
-    /// Sequence number u64 · record id 32 · lesson id 32 · taught u8.
+    /// Sequence number u64 · record id 32 · lesson id 32 · taught u8, or [`NO_LESSON`].
     rows: MappedRows<73>,
     first_by_seq: RowIndex<0, 8>,
     latest_by_lesson: RowIndex<40, 72>,
@@ -126,15 +138,38 @@ pub(crate) struct LatestTeaching {
 
 impl OwnState {
     pub fn add(&mut self, record: &RecordFact) {
-        let (lesson, taught) = record.word.unwrap_or((LessonId([0; 32]), false));
-        let number = self.rows.push(row(&[&record.seq.to_le_bytes(), &record.id.0, &lesson.0, &[taught.into()]]));
+        let number = self.append(record);
         if self.with_seq(record.seq).is_none() {
             self.first_by_seq.insert(&self.rows, number);
         }
-        let teaching = LatestTeaching { seq: record.seq, record: record.id, taught };
-        if record.word.is_some() && self.latest(&lesson) < Some(teaching) {
+        self.keep_if_latest(number);
+    }
+
+    /// Adds a record that is not found until [`OwnState::index_appended`].
+    pub fn append(&mut self, record: &RecordFact) -> u32 {
+        let (lesson, taught) = record.word.map_or(([0; 32], NO_LESSON), |(lesson, taught)| (lesson.0, taught.into()));
+        self.rows.push(row(&[&record.seq.to_le_bytes(), &record.id.0, &lesson, &[taught]]))
+    }
+
+    /// Indexes a state that was only appended to.
+    pub fn index_appended(&mut self) {
+        let all = 0..self.rows.len() as u32;
+        let displaced;
+        self.first_by_seq = RowIndex::of(&self.rows, all.clone().rev()).0;
+        (self.latest_by_lesson, displaced) = RowIndex::of(&self.rows, all.filter(|row| self.teaching(*row).is_some()));
+        displaced.into_iter().for_each(|number| self.keep_if_latest(number));
+    }
+
+    fn keep_if_latest(&mut self, number: u32) {
+        if self.teaching(number).is_some_and(|(lesson, teaching)| self.latest(&lesson) < Some(teaching)) {
             self.latest_by_lesson.insert(&self.rows, number);
         }
+    }
+
+    fn teaching(&self, number: u32) -> Option<(LessonId, LatestTeaching)> {
+        let row = self.rows.get(number).filter(|row| row[72] != NO_LESSON)?;
+        let (seq, record) = (u64::from_le_bytes(field(row, 0)), RecordId(field(row, 8)));
+        Some((LessonId(field(row, 40)), LatestTeaching { seq, record, taught: row[72] == 1 }))
     }
 
     /// The first record that arrived with this sequence number.
@@ -144,12 +179,10 @@ impl OwnState {
     }
 
     pub fn latest(&self, lesson: &LessonId) -> Option<LatestTeaching> {
-        let row = self.rows.get(self.latest_by_lesson.find(&self.rows, &lesson.0)?)?;
-        let (seq, record) = (u64::from_le_bytes(field(row, 0)), RecordId(field(row, 8)));
-        Some(LatestTeaching { seq, record, taught: row[72] == 1 })
+        Some(self.teaching(self.latest_by_lesson.find(&self.rows, &lesson.0)?)?.1)
     }
 
-    pub fn spill(&mut self, dir: &Path) -> io::Result<()> {
+    pub fn spill(&mut self, dir: &Path) -> io::Result<bool> {
         self.rows.spill(dir)
     }
 }

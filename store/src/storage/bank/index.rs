@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    hint::black_box,
     ops::Range,
     path::Path,
 };
@@ -64,6 +63,15 @@ pub(crate) struct BankState {
     pub missing: HashSet<LessonId>,
 }
 
+impl BankState {
+    /// Adds the record in a row of [`Index::records`].
+    pub fn add(&mut self, row: u32, record: &RecordFact) {
+        self.records.push(row);
+        let highest = self.highest_seq.entry(record.author).or_default();
+        *highest = record.seq.max(*highest);
+    }
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct SettingRef {
     pub arrival: u64,
@@ -106,32 +114,17 @@ impl Index {
         rows.iter().filter_map(|row| self.records.at(*row))
     }
 
-    /// Moves the older rows of all tables from the heap to scratch files in `dir`.
-    pub fn spill(&mut self, dir: &Path) {
-        let own = self.banks.iter_mut().flat_map(|bank| bank.own.values_mut()).try_for_each(|own| own.spill(dir));
-        if let Err(error) = own.and_then(|()| self.records.spill(dir)).and_then(|()| self.lessons.spill(dir)) {
-            tracing::warn!(%error, "cannot write the store's index to disk; it stays in memory until there is room");
-        }
-    }
-
-    /// Reserves capacity for the given numbers of records and lesson bodies.
-    pub fn reserve(&mut self, records: usize, lessons: usize) {
-        self.records.reserve(records);
-        self.lessons.reserve(lessons);
+    /// Moves some older rows of each table from the heap to scratch files in `dir`. Returns whether there were any.
+    pub fn spill(&mut self, dir: &Path) -> bool {
+        let own = self.banks.iter_mut().flat_map(|bank| bank.own.values_mut()).map(|own| own.spill(dir));
+        own.chain([self.records.spill(dir), self.lessons.spill(dir)]).fold(false, |any, spilled| {
+            let warn = |error| tracing::warn!(%error, "cannot write the store's index to disk; it stays in memory until there is room");
+            any | spilled.map_err(warn).unwrap_or(false)
+        })
     }
 
     /// Applies a fact. Order matters only among a bank's records, and for a body stored again after its tombstone.
     pub fn apply(&mut self, fact: &Fact) {
-        self.apply_but_own(fact);
-        if let Fact::Record(_, record) = fact
-            && self.own.contains(&record.author)
-        {
-            self.bank_mut(&record.bank).own.entry(record.author).or_default().add(record);
-        }
-    }
-
-    /// Like [`Index::apply`], but skips local-author state, which another thread builds.
-    pub fn apply_but_own(&mut self, fact: &Fact) {
         match fact {
             Fact::Pack(first) => self.packs.push(*first),
             Fact::Record(arrival, record) => self.add_record(*arrival, record),
@@ -143,26 +136,20 @@ impl Index {
         }
     }
 
-    /// Prefetches the entries for these facts, so that their cache misses overlap.
-    pub fn look_ahead(&self, facts: &[Fact]) {
-        for fact in facts {
-            black_box(match fact {
-                Fact::Record(_, record) => self.records.contains_key(&record.id),
-                Fact::Lesson(_, id) => self.lessons.contains_key(id),
-                _ => false,
-            });
+    fn add_record(&mut self, arrival: u64, record: &RecordFact) {
+        if self.own.contains(&record.author) {
+            self.bank_mut(&record.bank).own.entry(record.author).or_default().add(record);
         }
+        let Some(row) = self.records.insert(record.id, arrival) else { return };
+        self.bank_mut(&record.bank).add(row, record);
+        record.body().into_iter().for_each(|lesson| self.await_body(&record.bank, lesson));
     }
 
-    fn add_record(&mut self, arrival: u64, record: &RecordFact) {
-        let Some(row) = self.records.insert(record.id, arrival) else { return };
-        let here = |lesson: &LessonId| self.lessons.contains_key(lesson) || self.forgotten.contains(lesson);
-        let missing = record.body().filter(|lesson| !here(lesson));
-        let bank = self.bank_mut(&record.bank);
-        bank.records.push(row);
-        let highest = bank.highest_seq.entry(record.author).or_default();
-        *highest = record.seq.max(*highest);
-        bank.missing.extend(missing);
+    /// Lists a lesson that a bank teaches as missing, unless its body is stored or forgotten.
+    pub fn await_body(&mut self, bank: &BankId, lesson: LessonId) {
+        if !self.lessons.contains_key(&lesson) && !self.forgotten.contains(&lesson) {
+            self.bank_mut(bank).missing.insert(lesson);
+        }
     }
 
     fn forget(&mut self, arrival: u64, lesson: LessonId) {

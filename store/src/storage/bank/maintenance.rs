@@ -88,7 +88,7 @@ impl Drop for MaintenanceThread {
 
 fn run(store: &Store, signal: &Signal) {
     let (mut retry, mut retry_at) = (FIRST_RETRY, None);
-    let mut no_rewrite_before = Instant::now();
+    let (mut no_rewrite_before, mut may_spill) = (Instant::now(), true);
     loop {
         {
             let mut stop = signal.stop.lock();
@@ -103,7 +103,10 @@ fn run(store: &Store, signal: &Signal) {
                 continue;
             }
             match store.resume_writing() {
-                Ok(()) => tracing::info!("the bank accepts writes again"),
+                Ok(()) => {
+                    may_spill = true;
+                    tracing::info!("the bank accepts writes again");
+                }
                 Err(error) => {
                     retry = (retry * 2).min(LONGEST_RETRY);
                     retry_at = Some(Instant::now() + retry);
@@ -114,6 +117,11 @@ fn run(store: &Store, signal: &Signal) {
             }
         }
         (retry, retry_at) = (FIRST_RETRY, None);
+        // Not while opening, which it would delay.
+        while may_spill && !store.0.closing.load(Ordering::Relaxed) {
+            let _order = store.order();
+            may_spill = store.index_mut().spill(&store.0.disk.paths.dir);
+        }
         let owed = store.rewrite_owed().is_some();
         if (owed || store.wasteful()) && Instant::now() >= no_rewrite_before {
             // Rechecked under the lock: a concurrent `forget` may already be compacting.

@@ -18,6 +18,7 @@ use crate::{
     parallel::in_order,
     run::digest_hex,
     storage::{
+        compression::expand,
         error::{ReadError, WriteError},
         frame::{self, Frame, Key, Kind, Tree},
         runs::RunRow,
@@ -99,7 +100,7 @@ impl ContentDigest {
 /// Reads values, keeping the last pack at hand: neighbours are often read one after the other.
 pub(super) struct Reader<'a> {
     store: &'a Store,
-    pack: Option<(u64, sled::IVec)>,
+    pack: Option<(u64, Vec<u8>)>,
 }
 
 impl<'a> Reader<'a> {
@@ -134,7 +135,7 @@ impl<'a> Reader<'a> {
                 let found = self.store.0.disk.with(|db| db.get(frame::pack_key(first)))?;
                 let lookups = found.as_ref().map_or(0, |pack| pack.len() / PACK_BYTES_PER_LOOKUP);
                 self.store.0.disk.ask_again(&frame::pack_key(first), lookups)?;
-                self.pack = found.map(|bytes| (first, bytes));
+                self.pack = found.map(|bytes| (first, expand(&bytes).into_owned()));
             }
             if let Some((_, bytes)) = &self.pack
                 && let Some(frame) = frame::find(bytes, key).map_err(|e| damaged(key, e))?

@@ -357,17 +357,17 @@ pub(crate) fn open_sled(path: &Path) -> Result<sled::Db, sled::Error> {
     sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None).segment_size(SEGMENT_BYTES).open()
 }
 
-/// Reopens sled at shutdown if its log is long. sled snapshots only on open, and every open must back up and replay the
-/// log since the last snapshot.
-pub(crate) fn keep_log_short(paths: &Paths) {
-    match salvage::unsummed_segments(paths) {
-        Ok(segments) if segments > MAX_UNSUMMED_SEGMENTS => {}
-        _ => return,
+/// Reopens sled at shutdown if its log is long, or `always`. sled snapshots only on open, and every open must back up
+/// and replay the log since the last snapshot. Returns whether it made one.
+pub(crate) fn keep_log_short(paths: &Paths, always: bool) -> bool {
+    if !always && !salvage::unsummed_segments(paths).is_ok_and(|segments| segments > MAX_UNSUMMED_SEGMENTS) {
+        return false;
     }
-    let opened = catch_unwind(AssertUnwindSafe(|| open_sled(&paths.bank).map(drop)));
-    if !matches!(opened, Ok(Ok(()))) {
+    let is_done = matches!(catch_unwind(AssertUnwindSafe(|| open_sled(&paths.bank).map(drop))), Ok(Ok(())));
+    if !is_done {
         tracing::warn!("cannot snapshot sled's log at shutdown; the next start will be slower");
     }
+    is_done
 }
 
 pub(crate) fn is_lock_error(error: &sled::Error) -> bool {

@@ -17,15 +17,16 @@ use super::{
     BankInfo, MAX_BANK_VALUE_BYTES, SETTING_OWN, SETTING_SEQ_FLOOR,
     count::ValueCount,
     facts::{Fact, RecordFact, RunRef},
-    id_map::OwnState,
     index::{Index, SettingRef},
+    index_loading::{read_facts, read_own},
     run_logs,
     sled_support::release_scanned,
-    summary::{LoadedSummary, Names, Summary},
+    summary::{LoadedSummary, Summary},
 };
 use crate::{
     parallel::for_each_in_order,
     storage::{
+        compression::expand,
         frame::{self, Frame, Key, Kind, Tree},
         runs::RunHead,
     },
@@ -33,8 +34,8 @@ use crate::{
 
 /// Packs read before they are decoded together: 4 to 14 MB.
 const PACKS_AT_ONCE: usize = 512;
-/// Facts per prefetch batch.
-const FACTS_AT_ONCE: usize = 32;
+/// The newest values, which are the only ones that opening a larger, cleanly closed store looks for in the database.
+pub(super) const WALKED_VALUES: u64 = 1 << 16;
 
 /// A value that could not be read back.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,7 +61,7 @@ pub(super) fn without_damaged(
         frame::pack_first(key)?;
         let pack = read(key)?;
         let mut out = Vec::with_capacity(pack.len());
-        frame::carve(&pack)
+        frame::carve(&expand(&pack))
             .filter(|(_, frame)| !bad.contains(&frame.key))
             .for_each(|(_, frame)| frame.append(&mut out));
         (!out.is_empty()).then_some(out)
@@ -108,8 +109,13 @@ struct Value {
 impl Scan {
     /// Loads facts from the summary file, reads settings, banks, notes and run logs, and walks the packs without
     /// decoding them. `None` unless the database contains exactly the values that the facts list.
+    ///
+    /// If sled had no log to replay, it cannot have discarded anything, and only the newest packs are walked. Damage to
+    /// an older one is found when it is read.
     pub fn quick(db: &sled::Db, loaded: LoadedSummary) -> Result<Option<Self>, sled::Error> {
-        let tally = loaded.tally;
+        let (tally, live_bytes) = (loaded.tally, loaded.live_bytes);
+        let unwalked = live_bytes.map_or(0, |_| tally.next_arrival.saturating_sub(WALKED_VALUES));
+        let first = db.get_lt(frame::pack_key(unwalked))?.and_then(|(key, _)| frame::pack_first(&key)).unwrap_or(0);
         let mut scan = Self::default();
         for tree in [Tree::Setting, Tree::Bank, Tree::Note, Tree::Log] {
             scan.read_tree(db, tree)?;
@@ -122,7 +128,7 @@ impl Scan {
             let (index, loaded) = (&mut scan.index, &loaded);
             let read = scope.spawn(move || read_facts(loaded, index));
             let own = scope.spawn(move || read_own(loaded, &authors));
-            (walk(db), read.join(), own.join())
+            (walk(db, first), read.join(), own.join())
         });
         let (Some((met, bytes)), Ok(Some((mut named, names))), Ok(own)) = (walked?, read, own) else { return Ok(None) };
         for ((bank, author), state) in own {
@@ -133,14 +139,17 @@ impl Scan {
         // Erased values are listed twice.
         named.dedup();
         let items = (named.len() + scan.index.runs.len() + scan.index.erased_runs.len()) as u64 + alone;
-        if named != met || items != tally.items || !scan.damaged.is_empty() {
+        if named[named.partition_point(|arrival| *arrival < first)..] != met
+            || items != tally.items
+            || !scan.damaged.is_empty()
+        {
             return Ok(None);
         }
         // Runs are not read, so estimate each run's last part as half full.
         const PART_BYTES: u64 = (frame::HEADER_BYTES + frame::RUN_PART_BYTES) as u64;
         let runs = scan.index.runs.values().map(|run| u64::from(run.parts) * PART_BYTES);
         let runs: u64 = runs.map(|bytes| bytes.saturating_sub(PART_BYTES / 2)).sum();
-        scan.bytes += bytes + runs;
+        scan.bytes = live_bytes.unwrap_or(scan.bytes + bytes + runs);
         (scan.tally, scan.below, scan.from_summary) = (tally, tally, true);
         scan.arrivals.clear();
         scan.index.next_arrival = tally.next_arrival;
@@ -344,7 +353,7 @@ impl Scan {
     /// Decodes packs and applies them in order.
     fn packs(&mut self, packs: &[(u64, sled::IVec)]) {
         let counted = self.below.next_arrival;
-        let work = |(): &mut (), (first, bytes): &(u64, sled::IVec)| PackRead::new(*first, bytes, counted);
+        let work = |(): &mut (), (first, bytes): &(u64, sled::IVec)| PackRead::new(*first, &expand(bytes), counted);
         let take = |read: PackRead| {
             self.session = self.session.max(read.session);
             self.tally.merge(&read.tally);
@@ -377,64 +386,27 @@ impl Scan {
     }
 }
 
-/// Indexes the summary's facts, except local-author state. Returns the arrival numbers it lists.
-fn read_facts(loaded: &LoadedSummary, index: &mut Index) -> Option<(Vec<u64>, Names)> {
-    let mut named = Vec::with_capacity(2 * loaded.about());
-    index.reserve(loaded.about(), loaded.about());
-    let mut facts = Vec::with_capacity(FACTS_AT_ONCE);
-    let mut take = |facts: &mut Vec<Fact>| {
-        index.look_ahead(facts);
-        facts.drain(..).for_each(|fact| index.apply_but_own(&fact));
-    };
-    let names = loaded.read(|fact| {
-        if let Fact::Record(arrival, _)
-        | Fact::Lesson(arrival, _)
-        | Fact::Erased(Tree::Record | Tree::Lesson, arrival, _) = &fact
-        {
-            named.push(*arrival);
-        }
-        facts.push(fact);
-        if facts.len() == FACTS_AT_ONCE {
-            take(&mut facts);
-        }
-    })?;
-    take(&mut facts);
-    Some((named, names))
-}
-
-/// Builds each bank's local-author state from the summary.
-fn read_own(loaded: &LoadedSummary, authors: &BTreeSet<AuthorId>) -> BTreeMap<(BankId, AuthorId), OwnState> {
-    let mut own = BTreeMap::<_, OwnState>::new();
-    loaded.read(|fact| {
-        if let Fact::Record(_, record) = &fact
-            && authors.contains(&record.author)
-        {
-            own.entry((record.bank, record.author)).or_default().add(record);
-        }
-    });
-    own
-}
-
-/// The sorted arrival numbers and total size of all packed or packable values. sled verifies its own checksums during
-/// the walk. `None` if a pack contains anything else.
-fn walk(db: &sled::Db) -> Result<Option<(Vec<u64>, u64)>, sled::Error> {
+/// The sorted arrival numbers and total size of the packed or packable values from `first` on. sled verifies its own
+/// checksums during the walk. `None` if a pack contains anything else.
+fn walk(db: &sled::Db, first: u64) -> Result<Option<(Vec<u64>, u64)>, sled::Error> {
     let (mut met, mut bytes) = (Vec::new(), 0);
     for tree in [Tree::Lesson, Tree::Record] {
         for entry in db.scan_prefix([tree.letter()]) {
             let (key, value) = entry?;
             bytes += value.len() as u64;
             let Some(key) = Key::from_bytes(&key) else { return Ok(None) };
-            met.push(key.arrival);
+            met.extend(Some(key.arrival).filter(|arrival| *arrival >= first));
         }
     }
-    for entry in db.scan_prefix([frame::PACK_LETTER]) {
+    for entry in db.range(&frame::pack_key(first)[..]..&[frame::PACK_LETTER + 1][..]) {
         let (key, value) = entry?;
         if frame::pack_first(&key).is_none() {
             return Ok(None);
         }
         bytes += value.len() as u64;
         release_scanned(db, &key, &value)?;
-        let mut rest = &value[..];
+        let pack = expand(&value);
+        let mut rest = &pack[..];
         while !rest.is_empty() {
             let Ok(frame) = Frame::unchecked(rest) else { return Ok(None) };
             met.push(frame.key.arrival);

@@ -62,6 +62,7 @@ impl FileFingerprint {
 struct Closed {
     tally: ValueCount,
     look: FileFingerprint,
+    live_bytes: Option<u64>,
 }
 
 /// Appends facts. An error disables the summary without affecting the store.
@@ -89,6 +90,8 @@ pub(crate) struct Names {
 #[derive(Debug)]
 pub(crate) struct LoadedSummary {
     pub tally: ValueCount,
+    /// The size of all values. Present only if sled was closed with no log to replay.
+    pub live_bytes: Option<u64>,
     bytes: Vec<u8>,
     /// Where the last block of facts ends.
     end: usize,
@@ -135,7 +138,7 @@ impl Summary {
         // Without its closing block, the summary no longer counts as cleanly closed.
         file.set_len(end as u64)?;
         file.seek(SeekFrom::End(0))?;
-        Ok(Some(LoadedSummary { tally: closed.tally, bytes, end, chain, file }))
+        Ok(Some(LoadedSummary { tally: closed.tally, live_bytes: closed.live_bytes, bytes, end, chain, file }))
     }
 
     /// Calls `f` with each fact up to the first damaged block, even if the summary file is stale or unfinished. Used to
@@ -189,12 +192,13 @@ impl Summary {
         self.file.write_all(&self.pending)
     }
 
-    /// Durably writes the final block with the closed database's count and fingerprint.
-    pub fn close(mut self, tally: &ValueCount, look: FileFingerprint) -> io::Result<()> {
+    /// Durably writes the final block with the closed database's count, fingerprint and
+    /// [size](LoadedSummary::live_bytes).
+    pub fn close(mut self, tally: &ValueCount, look: FileFingerprint, live_bytes: Option<u64>) -> io::Result<()> {
         self.flush();
         self.pending = vec![tag::CLOSED];
         self.pending.extend_from_slice(&tally.to_bytes());
-        for word in [look.ino, look.len, look.changed_s as u64, look.changed_ns as u64] {
+        for word in [look.ino, look.len, look.changed_s as u64, look.changed_ns as u64].into_iter().chain(live_bytes) {
             self.pending.extend_from_slice(&word.to_le_bytes());
         }
         self.flush();
@@ -365,7 +369,7 @@ impl Closed {
         let tally = ValueCount::from_bytes(&fields.array()?);
         let (ino, len) = (fields.u64()?, fields.u64()?);
         let (changed_s, changed_ns) = (fields.u64()? as i64, fields.u64()? as i64);
-        Some(Self { tally, look: FileFingerprint { ino, len, changed_s, changed_ns } })
+        Some(Self { tally, look: FileFingerprint { ino, len, changed_s, changed_ns }, live_bytes: fields.u64() })
     }
 }
 
@@ -501,9 +505,10 @@ mod tests {
                 all.extend(new);
             }
             let tally = ValueCount::below(round);
-            summary.close(&tally, look()).unwrap();
+            let live_bytes = round.checked_sub(1);
+            summary.close(&tally, look(), live_bytes).unwrap();
             let loaded = Summary::load(&path, look()).unwrap().unwrap();
-            assert_eq!(loaded.tally, tally);
+            assert_eq!((loaded.tally, loaded.live_bytes), (tally, live_bytes));
             let mut read = Vec::new();
             let names = loaded.read(|fact| read.push(fact)).unwrap();
             summary = loaded.go_on(names);
@@ -527,7 +532,7 @@ mod tests {
         assert_eq!(read(), facts(0), "open");
         let second = fs::metadata(&path).unwrap().len() as usize;
         facts(100).iter().for_each(|fact| summary.add(fact));
-        summary.close(&ValueCount::default(), look()).unwrap();
+        summary.close(&ValueCount::default(), look(), None).unwrap();
         assert_eq!(read(), [facts(0), facts(100)].concat());
         let mut bytes = fs::read(&path).unwrap();
         bytes[second + BLOCK_HEAD_BYTES + 5] ^= 1;
@@ -546,7 +551,7 @@ mod tests {
         facts(0).iter().for_each(|fact| summary.add(fact));
         summary.flush();
         assert!(Summary::load(&path, look()).unwrap().is_none(), "open");
-        summary.close(&ValueCount::default(), look()).unwrap();
+        summary.close(&ValueCount::default(), look(), None).unwrap();
         let good = fs::read(&path).unwrap();
         assert!(Summary::load(&path, FileFingerprint { len: 9, ..look() }).unwrap().is_none(), "another database");
         for at in 0..good.len() {

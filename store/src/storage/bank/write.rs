@@ -55,13 +55,13 @@ pub(super) enum Add {
 }
 
 impl<'a> Plan<'a> {
-    fn new(index: &'a Index, session: u64) -> Self {
+    fn new(index: &'a Index, session: u64, packer: Packer) -> Self {
         let group = Group { next_arrival: index.next_arrival, ..Group::default() };
         Self {
             index,
             session,
             group,
-            packer: Packer::default(),
+            packer,
             adds: Vec::new(),
             new_lessons: HashSet::new(),
             new_records: HashSet::new(),
@@ -441,7 +441,7 @@ impl Store {
             let _order = order;
             self.0.queue.check()?;
             let index = self.index();
-            let mut planned = Plan::new(&index, self.0.session.load(Ordering::Relaxed));
+            let mut planned = Plan::new(&index, self.0.session.load(Ordering::Relaxed), self.packer());
             let result = plan(self, &mut planned)?;
             let (group, adds) = planned.finish();
             drop(index);

@@ -10,8 +10,7 @@
 //!        vectors    4096 × f32 × dim, or in a compact index 4-bit quantization residuals
 //! ```
 //!
-//! 8-bit quantization changes a cosine by about 0.0005. Among tens of millions of vectors that is the gap between the
-//! tenth and eleventh neighbour, and changes one result in twenty. The 4-bit residuals reduce the error sixteenfold.
+//! A [packed](Precision::Packed) block has 6-bit integers, only the first 16 bytes of each id, and no `vectors`.
 
 use std::borrow::Cow;
 
@@ -28,8 +27,21 @@ use crate::search::raw::{Buffer, GROUP, NIBBLE_BYTES, as_bytes, as_f32, as_i16, 
 pub(super) const BLOCK_ROWS: usize = 4096;
 /// Vectors encoded per batch, in whole groups. Queries score vectors that have no code yet by their 8-bit values.
 const CODED_TOGETHER: usize = 4 * GROUP;
-/// Size of a stored key, including its checksum.
-const KEY_BYTES: usize = 40;
+/// The bytes of an id that every block keeps. No two lessons share them.
+pub(super) const ID_PREFIX: usize = 16;
+/// Bytes of a stored key after its id.
+const KEY_TAIL: usize = 8;
+
+/// How closely vectors are stored. The errors are those of a cosine at 256 dimensions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Precision {
+    /// As given.
+    Exact,
+    /// In 12 bits: an error of about 0.00003.
+    Compact,
+    /// In 6 bits: an error of about 0.002.
+    Packed,
+}
 
 /// Identifies a vector: one text of an item with a 32-byte id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -47,13 +59,35 @@ pub struct Key {
 pub(super) struct Shape {
     /// Components of a vector.
     pub dim: usize,
-    /// Whether exact vectors are stored. Otherwise final scores use the 8-bit values and their residuals.
-    pub exact: bool,
+    pub precision: Precision,
     /// Whether the index is IVF-partitioned, which implies long codes; see `basis`.
     pub parted: bool,
 }
 
 impl Shape {
+    pub fn is_exact(&self) -> bool {
+        self.precision == Precision::Exact
+    }
+
+    fn is_packed(&self) -> bool {
+        self.precision == Precision::Packed
+    }
+
+    fn id_bytes(&self) -> usize {
+        if self.is_packed() { ID_PREFIX } else { 32 }
+    }
+
+    /// An id as [`Block::key`] returns it: with zeros for the bytes that are not stored.
+    pub fn stored_id(&self, id: &[u8; 32]) -> [u8; 32] {
+        crate::mapped::row(&[&id[..self.id_bytes()]])
+    }
+
+    /// The byte range of a key in the cold part.
+    fn key_at(&self, row: usize) -> std::ops::Range<usize> {
+        let bytes = self.id_bytes() + KEY_TAIL;
+        row * bytes..(row + 1) * bytes
+    }
+
     /// Bits of a code.
     pub fn code_len(&self) -> usize {
         code_len(self.dim, !self.parted)
@@ -77,17 +111,24 @@ impl Shape {
     }
 
     pub fn keys_bytes(&self) -> usize {
-        BLOCK_ROWS * KEY_BYTES
+        self.key_at(BLOCK_ROWS).start
+    }
+
+    /// The ranges of the codes and factors in the hot part, and of the keys in the cold part, that a block of `rows`
+    /// vectors stores. A packed block leaves the rest as holes, because about half of an IVF list's last block is empty.
+    pub fn stored_ranges(&self, rows: usize) -> [std::ops::Range<usize>; 3] {
+        let rows = if self.is_packed() { rows } else { BLOCK_ROWS };
+        [0..rows.div_ceil(GROUP) * self.group_bytes(), self.codes_bytes()..self.hot_bytes(), 0..self.key_at(rows).start]
     }
 
     /// Bytes of the warm part used by `rows` vectors. The rest is zero.
     pub fn warm_used(&self, rows: usize) -> usize {
-        rows * integers::row_bytes(self.dim)
+        rows * if self.is_packed() { integers::packed_bytes(self.dim) } else { integers::row_bytes(self.dim) }
     }
 
     /// Bytes of the cold part used by `rows` vectors. The rest is zero.
     pub fn cold_used(&self, rows: usize) -> usize {
-        self.keys_bytes() + rows * self.vector_bytes()
+        if self.is_packed() { self.key_at(rows).start } else { self.keys_bytes() + rows * self.vector_bytes() }
     }
 
     /// The byte range of a vector's quantized row in the warm part.
@@ -97,12 +138,16 @@ impl Shape {
 
     /// Bytes of a vector beyond its integers.
     fn vector_bytes(&self) -> usize {
-        if self.exact { self.dim * size_of::<f32>() } else { self.dim.div_ceil(2) }
+        match self.precision {
+            Precision::Exact => self.dim * size_of::<f32>(),
+            Precision::Compact => self.dim.div_ceil(2),
+            Precision::Packed => 0,
+        }
     }
 
     /// The byte range of an exact vector or its residuals in the cold part.
     fn vector_at(&self, row: usize) -> std::ops::Range<usize> {
-        self.cold_used(row)..self.cold_used(row + 1)
+        self.cold_used(row)..self.cold_used(row) + self.vector_bytes()
     }
 
     pub fn cold_bytes(&self) -> usize {
@@ -137,11 +182,11 @@ impl<'a> Block<'a> {
 
     /// The key of a vector; `None` beyond the last.
     pub fn key(&self, row: usize) -> Option<(Key, u32)> {
-        let bytes = self.cold.get(row * KEY_BYTES..(row + 1) * KEY_BYTES).filter(|_| row < self.rows)?;
-        let (id, rest) = bytes.split_first_chunk::<32>()?;
+        let bytes = self.cold.get(self.shape.key_at(row)).filter(|_| row < self.rows)?;
+        let (id, rest) = bytes.split_at(self.shape.id_bytes());
         let (part, rest) = rest.split_first_chunk::<2>()?;
         let (of, check) = rest.split_first_chunk::<2>()?;
-        let key = Key { id: *id, part: u16::from_le_bytes(*part), of: u16::from_le_bytes(*of) };
+        let key = Key { id: crate::mapped::row(&[id]), part: u16::from_le_bytes(*part), of: u16::from_le_bytes(*of) };
         Some((key, u32::from_le_bytes(*check.first_chunk::<4>()?)))
     }
 
@@ -157,24 +202,27 @@ impl<'a> Block<'a> {
 
     /// Prefetches the data that [`Block::vector`] reads into the cache.
     pub fn prefetch_vector(&self, row: usize) {
-        prefetch(self.cold.get(row * KEY_BYTES..(row + 1) * KEY_BYTES).unwrap_or_default());
+        prefetch(self.cold.get(self.shape.key_at(row)).unwrap_or_default());
         prefetch(self.cold.get(self.shape.vector_at(row)).unwrap_or_default());
     }
 
     /// The vectors as they were given, one a row; none where they are not kept.
     pub fn vectors(&self) -> Option<ArrayView2<'a, f32>> {
         let floats = as_f32(self.cold.get(self.shape.keys_bytes()..)?).get(..self.rows * self.shape.dim)?;
-        ArrayView2::from_shape((self.rows, self.shape.dim), floats).ok().filter(|_| self.shape.exact)
+        ArrayView2::from_shape((self.rows, self.shape.dim), floats).ok().filter(|_| self.shape.is_exact())
     }
 
-    /// The exact vector, or its reconstruction from 8-bit values and residuals. `None` if absent or its checksum fails.
+    /// The exact vector, or its reconstruction from integers. `None` if absent or its checksum fails.
     pub fn vector(&self, row: usize) -> Option<Cow<'a, [f32]>> {
         let (_, check) = self.key(row)?;
         let beyond = self.cold.get(self.shape.vector_at(row))?;
         if check_of(self.row(row), beyond) != check {
             return None;
         }
-        if self.shape.exact {
+        if self.shape.is_packed() {
+            return integers::read_packed(self.row(row), self.shape.dim).map(Cow::Owned);
+        }
+        if self.shape.is_exact() {
             return Some(Cow::Borrowed(as_f32(beyond))).filter(|vector| vector.len() == self.shape.dim);
         }
         let (integers, scale) = integers::read(self.row(row))?;
@@ -232,16 +280,19 @@ impl OpenBlock {
         let (warm, cold) = (self.warm.bytes_mut(), self.cold.bytes_mut());
         let mut none = [];
         let row = warm.get_mut(shape.integers_at(at)).unwrap_or(&mut none);
-        integers::write(vector, row);
-        let beyond: Cow<'_, [u8]> =
-            if shape.exact { as_bytes(vector).into() } else { integers::left_of(vector).into() };
+        (if shape.is_packed() { integers::write_packed } else { integers::write })(vector, row);
+        let beyond: Cow<'_, [u8]> = match shape.precision {
+            Precision::Exact => as_bytes(vector).into(),
+            Precision::Compact => integers::left_of(vector).into(),
+            Precision::Packed => Cow::default(),
+        };
         if let Some(out) = cold.get_mut(shape.vector_at(at)) {
             out.copy_from_slice(&beyond);
         }
         let check = check_of(row, &beyond);
-        if let Some(out) = cold.get_mut(at * KEY_BYTES..(at + 1) * KEY_BYTES) {
+        if let Some(out) = cold.get_mut(shape.key_at(at)) {
             let numbers = [key.part.to_le_bytes(), key.of.to_le_bytes()].concat();
-            out.copy_from_slice(&[&key.id[..], &numbers, &check.to_le_bytes()].concat());
+            out.copy_from_slice(&[&key.id[..shape.id_bytes()], &numbers, &check.to_le_bytes()].concat());
         }
         self.rows += 1;
         if let Some(basis) = basis.filter(|_| self.rows.is_multiple_of(CODED_TOGETHER)) {
@@ -255,7 +306,7 @@ impl OpenBlock {
     pub fn push_row(&mut self, from: &Block<'_>, row: usize) -> bool {
         let (at, shape) = (self.rows, self.shape);
         let Some((key, check)) = from.key(row).filter(|_| !self.is_full()) else { return false };
-        if (from.shape.dim, from.shape.exact) != (shape.dim, shape.exact) {
+        if (from.shape.dim, from.shape.precision) != (shape.dim, shape.precision) {
             return from.vector(row).is_some_and(|vector| self.push(&key, &vector, None));
         }
         let is_intact = |beyond: &&[u8]| check_of(from.row(row), beyond) == check;
@@ -263,7 +314,7 @@ impl OpenBlock {
         self.warm.bytes_mut()[shape.integers_at(at)].copy_from_slice(from.row(row));
         let cold = self.cold.bytes_mut();
         cold[shape.vector_at(at)].copy_from_slice(beyond);
-        cold[at * KEY_BYTES..][..KEY_BYTES].copy_from_slice(&from.cold[row * KEY_BYTES..][..KEY_BYTES]);
+        cold[shape.key_at(at)].copy_from_slice(&from.cold[shape.key_at(row)]);
         self.rows += 1;
         true
     }
@@ -327,7 +378,7 @@ pub(super) fn erase(shape: Shape, [hot, warm, cold]: [&mut [u8]; 3], at: usize) 
     warm.get_mut(shape.integers_at(at))?.fill(0);
     cold.get_mut(shape.vector_at(at))?.fill(0);
     let check = check_of(warm.get(shape.integers_at(at))?, cold.get(shape.vector_at(at))?);
-    let key = cold.get_mut(at * KEY_BYTES..(at + 1) * KEY_BYTES)?;
+    let key = cold.get_mut(shape.key_at(at))?;
     key.fill(0);
     key.last_chunk_mut::<4>()?.copy_from_slice(&check.to_le_bytes());
     let (group, within) = (at / GROUP, at % GROUP);
@@ -362,7 +413,7 @@ fn check_of(row: &[u8], exact: &[u8]) -> u32 {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::samples::gaussian_unit, *};
+    use super::{super::samples::gaussian_unit, Precision::*, *};
 
     fn key(n: u8) -> Key {
         Key { id: [n; 32], part: u16::from(n), of: 300 }
@@ -370,8 +421,8 @@ mod tests {
 
     #[test]
     fn what_was_added_is_read_back() {
-        for (dim, exact) in [(2, true), (100, true), (100, false), (256, true)] {
-            let mut block = OpenBlock::new(Shape { dim, exact, parted: false }, 0);
+        for (dim, precision) in [(2, Exact), (100, Exact), (100, Compact), (256, Exact)] {
+            let mut block = OpenBlock::new(Shape { dim, precision, parted: false }, 0);
             for n in 0..40 {
                 assert!(block.push(&key(n), &gaussian_unit(dim, n.into()), None));
             }
@@ -384,16 +435,16 @@ mod tests {
                 let vector = view.vector(n.into()).unwrap();
                 for (a, b) in vector.iter().zip(gaussian_unit(dim, n.into())) {
                     let scale = integers::scale_of(&gaussian_unit(dim, n.into()));
-                    assert!((a - b).abs() <= if exact { 0.0 } else { scale / 31.0 });
+                    assert!((a - b).abs() <= if precision == Exact { 0.0 } else { scale / 31.0 });
                 }
             }
-            assert_eq!(view.vectors().is_some(), exact);
+            assert_eq!(view.vectors().is_some(), precision == Exact);
         }
     }
 
     #[test]
     fn a_vector_that_is_not_kept_exactly_stays_what_it_is_when_it_is_written_again() {
-        let shape = Shape { dim: 256, exact: false, parted: false };
+        let shape = Shape { dim: 256, precision: Compact, parted: false };
         let (mut first, mut again) = (OpenBlock::new(shape, 0), OpenBlock::new(shape, 0));
         for n in 0..200 {
             first.push(&key(n), &gaussian_unit(256, n.into()), None);
@@ -409,12 +460,12 @@ mod tests {
 
     #[test]
     fn any_flipped_bit_of_a_vector_is_noticed() {
-        for exact in [true, false] {
+        for precision in [Exact, Compact, Packed] {
             let dim = 71;
-            let mut block = OpenBlock::new(Shape { dim, exact, parted: false }, 0);
+            let mut block = OpenBlock::new(Shape { dim, precision, parted: false }, 0);
             block.push(&key(1), &gaussian_unit(dim, 1), None);
             let (shape, mut copy) = (block.shape, block.clone());
-            let cold = shape.vector_at(0).chain(KEY_BYTES - 4..KEY_BYTES).map(|at| (false, at));
+            let cold = shape.vector_at(0).chain(shape.key_at(0).rev().take(4)).map(|at| (false, at));
             for (warm, at) in shape.integers_at(0).map(|at| (true, at)).chain(cold) {
                 for bit in 0..8 {
                     let flip = |block: &mut OpenBlock| {
@@ -439,8 +490,8 @@ mod tests {
         let sample = ndarray::Array2::from_shape_vec((134, dim), vectors.concat()).unwrap();
         let basis = Basis::learn(sample.view(), 134, code_len(dim, true), 1);
         let (mut at_once, mut later) = (
-            OpenBlock::new(Shape { dim, exact: true, parted: false }, 0),
-            OpenBlock::new(Shape { dim, exact: true, parted: false }, 0),
+            OpenBlock::new(Shape { dim, precision: Exact, parted: false }, 0),
+            OpenBlock::new(Shape { dim, precision: Exact, parted: false }, 0),
         );
         for vector in &vectors {
             at_once.push(&key(1), vector, Some(&basis));

@@ -28,7 +28,7 @@ use folklore_os::file::FileExt;
 
 use super::{
     basis::Basis,
-    block::{BLOCK_ROWS, Block, OpenBlock, Shape, erase},
+    block::{BLOCK_ROWS, Block, OpenBlock, Precision, Shape, erase},
     head::Head,
     log::{self, Entry, Log},
 };
@@ -114,7 +114,11 @@ fn space_name(identity: &EmbedderIdentity) -> String {
 
 impl Files {
     /// Opens the space of an embedder below `vectors`, or begins it.
-    pub fn open(vectors: &Path, identity: &EmbedderIdentity, exact: bool) -> Result<(Self, Found), VectorFileError> {
+    pub fn open(
+        vectors: &Path,
+        identity: &EmbedderIdentity,
+        precision: Precision,
+    ) -> Result<(Self, Found), VectorFileError> {
         let space = vectors.join(space_name(identity));
         fs::create_dir_all(&space).map_err(VectorFileError::new("make", &space))?;
         let mut generations = generations(&space).map_err(VectorFileError::new("list", &space))?;
@@ -141,7 +145,7 @@ impl Files {
             Some(files) => files,
             None => {
                 let dir = space.join(format!("g{next}"));
-                let shape = Shape { dim: identity.dim, exact, parted: false };
+                let shape = Shape { dim: identity.dim, precision, parted: false };
                 let files = Self::create(&dir, Head::new(identity.clone(), shape, u64::from(next)))?;
                 files.write_head()?;
                 files
@@ -305,11 +309,10 @@ impl Files {
     fn check(&self, number: usize) -> Option<(u32, u32)> {
         let start = number * self.hot_stride();
         let (header, hot) = self.hot_map.bytes().get(start..start + self.hot_stride())?.split_at(HEADER_BYTES);
-        let keys = self.cold_block(number).get(..self.shape.keys_bytes())?;
         let rows = u32::from_le_bytes(*header.get(16..)?.first_chunk::<4>()?);
         let centre = u32::from_le_bytes(*header.get(20..)?.first_chunk::<4>()?);
-        let expected = header_of(number, (rows, centre), hot, keys);
-        (header.get(..expected.len())? == expected && rows as usize <= BLOCK_ROWS).then_some((rows, centre))
+        let expected = header_of(self.shape, number, (rows, centre), hot, self.cold_block(number))?;
+        header.starts_with(&expected).then_some((rows, centre))
     }
 
     fn cold_block(&self, number: usize) -> &[u8] {
@@ -400,14 +403,17 @@ impl Files {
     /// Writes the used portion of a block, header last.
     fn put(&mut self, number: usize, counts: (u32, u32), [hot, warm, cold]: [&[u8]; 3]) -> io::Result<()> {
         let (shape, rows) = (self.shape, counts.0 as usize);
-        let mut header = header_of(number, counts, hot, cold.get(..shape.keys_bytes()).unwrap_or_default());
+        let mut header = header_of(shape, number, counts, hot, cold).ok_or(io::ErrorKind::InvalidInput)?;
         header.resize(HEADER_BYTES, 0);
         let cold = cold.get(..shape.cold_used(rows)).unwrap_or_default();
         self.cold.write_all_at(cold, (number * shape.cold_bytes()) as u64)?;
         let warm = warm.get(..shape.warm_used(rows)).unwrap_or_default();
         self.warm.write_all_at(warm, (number * shape.warm_bytes()) as u64)?;
         let start = (number * self.hot_stride()) as u64;
-        self.hot.write_all_at(hot, start + HEADER_BYTES as u64)?;
+        let [codes, factors, _] = shape.stored_ranges(rows);
+        for range in [codes, factors] {
+            self.hot.write_all_at(&hot[range.clone()], start + (HEADER_BYTES + range.start) as u64)?;
+        }
         self.hot.write_all_at(&header, start)
     }
 
@@ -432,7 +438,9 @@ impl Files {
         // Skip the holes after the last row: on a full tmpfs, reading a mapped hole raises `SIGBUS`.
         let warm = &block.warm[..self.shape.warm_used(block.rows)];
         let cold = &block.cold[..self.shape.cold_used(block.rows)];
-        let [mut hot, mut warm, mut cold] = [block.hot, warm, cold].map(<[u8]>::to_vec);
+        let [mut hot, mut warm, mut cold] = [vec![0; block.hot.len()], warm.to_vec(), cold.to_vec()];
+        let [codes, factors, _] = self.shape.stored_ranges(block.rows);
+        [codes, factors].into_iter().for_each(|range| hot[range.clone()].copy_from_slice(&block.hot[range]));
         let erased = rows
             .iter()
             .filter_map(|row| erase(self.shape, [&mut hot, &mut warm, &mut cold], *row as usize % BLOCK_ROWS));
@@ -483,15 +491,17 @@ impl Drop for Files {
     }
 }
 
-fn header_of(number: usize, (rows, centre): (u32, u32), hot: &[u8], keys: &[u8]) -> Vec<u8> {
+/// `None` if the block cannot have that many rows.
+fn header_of(shape: Shape, number: usize, (rows, centre): (u32, u32), hot: &[u8], cold: &[u8]) -> Option<Vec<u8>> {
+    let [codes, factors, keys] = shape.stored_ranges(Some(rows as usize).filter(|rows| *rows <= BLOCK_ROWS)?);
     let counts = [rows.to_le_bytes(), centre.to_le_bytes()].concat();
     let mut header = [&MAGIC[..], &(number as u64).to_le_bytes(), &counts].concat();
-    header.extend(blake3::hash(hot).as_bytes());
-    header.extend(blake3::hash(keys).as_bytes());
+    header.extend(blake3::Hasher::new().update(hot.get(codes)?).update(hot.get(factors)?).finalize().as_bytes());
+    header.extend(blake3::hash(cold.get(keys)?).as_bytes());
     debug_assert_eq!(header.len(), HEADER_USED);
     header.extend(blake3::hash(&header).as_bytes());
     debug_assert_eq!(header.len(), HEADER_USED + HASH_BYTES);
-    header
+    Some(header)
 }
 
 /// The subdirectories of `dir`; empty if `dir` does not exist.
@@ -528,13 +538,13 @@ pub(super) fn is_of(space: &Path, identity: &EmbedderIdentity) -> bool {
     space.ends_with(space_name(identity))
 }
 
-/// A space's embedder and whether it stores exact vectors; `None` without a valid header.
-pub(super) fn identity_of(space: &Path) -> Result<Option<(EmbedderIdentity, bool)>, VectorFileError> {
-    let read = || -> io::Result<Option<(EmbedderIdentity, bool)>> {
+/// A space's embedder and precision; `None` without a valid header.
+pub(super) fn identity_of(space: &Path) -> Result<Option<(EmbedderIdentity, Precision)>, VectorFileError> {
+    let read = || -> io::Result<Option<(EmbedderIdentity, Precision)>> {
         for number in generations(space)? {
             let head = Head::read(&space.join(format!("g{number}")).join("head"))?;
             if let Some(head) = head.filter(|head| is_of(space, &head.identity)) {
-                return Ok(Some((head.identity, head.shape.exact)));
+                return Ok(Some((head.identity, head.shape.precision)));
             }
         }
         Ok(None)
@@ -566,7 +576,7 @@ mod tests {
     fn an_opening_leaves_in_memory_what_the_system_has_there() {
         let dir = tempfile::tempdir().unwrap();
         let identity = EmbedderIdentity { name: "test".into(), revision: "1".into(), dim: 2 };
-        let (mut files, _) = Files::open(dir.path(), &identity, true).unwrap();
+        let (mut files, _) = Files::open(dir.path(), &identity, Precision::Exact).unwrap();
         let sample = Array2::from_elem((1, 2), 1.0);
         files.set_basis(Basis::learn(sample.view(), 1, files.shape().code_len(), 1)).unwrap();
         // Holes: blocks that count as damaged.
@@ -579,7 +589,7 @@ mod tests {
             file.set_len((blocks * stride) as u64).unwrap();
         }
         drop(files);
-        let (mut files, _) = Files::open(dir.path(), &identity, true).unwrap();
+        let (mut files, _) = Files::open(dir.path(), &identity, Precision::Exact).unwrap();
         assert_eq!(files.blocks(), blocks);
         assert!(!files.is_reread_due());
         files.rows.resize(2 * blocks, (0, 0));

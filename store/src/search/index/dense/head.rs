@@ -7,7 +7,7 @@
 //!       · if directions are learned at this dimension: f32 × dim per centre and code bit
 //! ```
 //!
-//! Form 1 stores exact vectors, form 2 quantization residuals. Codes 1 are short; codes 2 are long and relative to list
+//! Form 1 stores exact vectors, form 2 quantization residuals, form 3 packed rows. Codes 1 are short; codes 2 are long and relative to list
 //! centroids. Numbers are little-endian. The header file is replaced atomically. If its layout is unknown, the index is
 //! rebuilt.
 
@@ -18,14 +18,14 @@ use ndarray::{Array2, ArrayView2};
 use super::{
     MAX_DIM,
     basis::{Basis, learns},
-    block::Shape,
+    block::{Precision, Shape},
 };
 use crate::search::embed::EmbedderIdentity;
 
 const MAGIC: &[u8; 8] = b"FLKVECT3";
 const HASH_BYTES: usize = 32;
-const EXACT: u8 = 1;
-const COMPACT: u8 = 2;
+/// In the order of their stored numbers, from 1.
+const FORMS: [Precision; 3] = [Precision::Exact, Precision::Compact, Precision::Packed];
 const SHORT: u8 = 1;
 const LONG: u8 = 2;
 /// Upper bound on the header's size. Covers the names and either the maximum number of centroids at 4,096 dimensions,
@@ -72,7 +72,7 @@ impl Head {
         }
         body.extend((self.identity.dim as u32).to_le_bytes());
         body.extend(self.seed.to_le_bytes());
-        body.push(if self.shape.exact { EXACT } else { COMPACT });
+        body.extend((1..).zip(FORMS).find_map(|(form, it)| (it == self.shape.precision).then_some::<u8>(form)));
         body.push(if self.shape.parted { LONG } else { SHORT });
         body.push(self.basis.is_some().into());
         if let Some(basis) = &self.basis {
@@ -107,10 +107,11 @@ impl Head {
         let dim = u32::from_le_bytes(take(&mut rest)?) as usize;
         let seed = u64::from_le_bytes(take(&mut rest)?);
         let [form, codes, has_basis] = take::<3>(&mut rest)?;
-        if ![EXACT, COMPACT].contains(&form) || ![SHORT, LONG].contains(&codes) || has_basis > 1 {
+        if ![SHORT, LONG].contains(&codes) || has_basis > 1 {
             return None;
         }
-        let shape = Shape { dim, exact: form == EXACT, parted: codes == LONG };
+        let precision = *FORMS.get(usize::from(form).checked_sub(1)?)?;
+        let shape = Shape { dim, precision, parted: codes == LONG };
         let basis = match has_basis {
             1 => Some(decode_basis(rest, shape, seed)?),
             _ if rest.is_empty() => None,
@@ -162,7 +163,7 @@ mod tests {
 
     fn head(basis: bool, parted: bool) -> Head {
         let identity = EmbedderIdentity { name: "näme".into(), revision: "1".into(), dim: 70 };
-        let shape = Shape { dim: 70, exact: true, parted };
+        let shape = Shape { dim: 70, precision: Precision::Exact, parted };
         let mut head = Head::new(identity, shape, 9);
         let sample = |seed| Array2::from_shape_vec((3, 70), gaussian_unit(210, seed)).unwrap();
         if parted {
@@ -205,13 +206,13 @@ mod tests {
 
     #[test]
     fn a_head_has_one_encoding_and_lists_that_take_no_bytes_are_none() {
-        for right in [[1, 1, 0], [2, 1, 0], [2, 2, 0]] {
+        for right in [[1, 1, 0], [2, 1, 0], [2, 2, 0], [3, 2, 0]] {
             assert!(Head::decode(&sealed(3, &right)).is_some(), "{right:?}");
         }
         let endless = [&[1, 1, 1][..], &[9, 0, 0, 0], &[255; 4]].concat();
         let wrong: [(u32, &[u8]); 8] = [
             (3, &[0, 1, 0]),
-            (3, &[3, 1, 0]),
+            (3, &[4, 1, 0]),
             (3, &[1, 0, 0]),
             (3, &[1, 3, 0]),
             (3, &[1, 1, 2]),

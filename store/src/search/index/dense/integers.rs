@@ -1,4 +1,9 @@
-//! 8-bit scalar quantization, which reads a quarter of the bytes of floats when rescoring.
+//! Scalar quantization to 8 bits, which reads a quarter of the bytes of floats when rescoring, or to 6 bits.
+//!
+//! A *packed* row has 6 bits for each of its `4n` components in `3n` bytes. Byte `i` has component `i` in its high bits.
+//! The low bits of bytes `i`, `n + i` and `2n + i` together are component `3n + i`.
+
+use ndarray::{Array1, ArrayView1};
 
 use crate::search::raw::{Kernels, as_i8};
 
@@ -15,6 +20,11 @@ fn row_len(dim: usize) -> usize {
 /// Size of a quantized row, including its scale.
 pub(super) fn row_bytes(dim: usize) -> usize {
     row_len(dim) + SCALE_BYTES
+}
+
+/// Size of a packed row, including its scale.
+pub(super) fn packed_bytes(dim: usize) -> usize {
+    row_len(dim) / 4 * 3 + SCALE_BYTES
 }
 
 /// The largest absolute component, never zero. Ignores NaN.
@@ -68,6 +78,42 @@ pub(super) fn write(vector: &[f32], row: &mut [u8]) {
     }
 }
 
+/// Writes a vector as a packed row. Its scale keeps the product with the original vector exact.
+pub(super) fn write_packed(vector: &[f32], row: &mut [u8]) {
+    let Some((bytes, scale)) = row.split_last_chunk_mut::<SCALE_BYTES>() else { return };
+    let step = largest_of(vector) / 31.0;
+    let mut integers: Vec<i8> = vector.iter().map(|x| 4 * round(x / step).clamp(-31, 31) as i8).collect();
+    let (vector, rounded) = (ArrayView1::from(vector), Array1::from_iter(integers.iter().map(|x| f32::from(*x))));
+    *scale = (vector.dot(&vector) / vector.dot(&rounded).max(f32::MIN_POSITIVE)).to_le_bytes();
+    integers.resize(bytes.len() / 3 * 4, 0);
+    let (first, last) = integers.split_at(bytes.len());
+    for ((bytes, first), shift) in bytes.chunks_mut(last.len()).zip(first.chunks(last.len())).zip([2, 4, 6]) {
+        for ((byte, high), low) in bytes.iter_mut().zip(first).zip(last) {
+            *byte = high.cast_unsigned() | ((low.cast_unsigned() >> shift) & 3);
+        }
+    }
+}
+
+/// Writes a packed row's values to `integers`, which is a third longer, and returns their scale.
+fn unpack(row: &[u8], integers: &mut [i8]) -> Option<f32> {
+    let (bytes, scale) = row.split_last_chunk().filter(|(bytes, _)| 4 * bytes.len() == 3 * integers.len())?;
+    let (first, last) = integers.split_at_mut(bytes.len());
+    first.iter_mut().zip(bytes).for_each(|(integer, byte)| *integer = (byte & !3).cast_signed());
+    let (low, rest) = bytes.split_at(last.len());
+    let (middle, high) = rest.split_at(last.len());
+    for (((integer, low), middle), high) in last.iter_mut().zip(low).zip(middle).zip(high) {
+        *integer = ((low & 3) << 2 | (middle & 3) << 4 | high << 6).cast_signed();
+    }
+    Some(f32::from_le_bytes(*scale))
+}
+
+/// The vector of a packed row.
+pub(super) fn read_packed(row: &[u8], dim: usize) -> Option<Vec<f32>> {
+    let mut integers = vec![0; row_len(dim)];
+    let scale = unpack(row, &mut integers)?;
+    Some(integers[..dim].iter().map(|integer| f32::from(*integer) * scale).collect())
+}
+
 /// A row's quantized values and scale.
 pub(super) fn read(row: &[u8]) -> Option<(&[i8], f32)> {
     let (integers, scale) = row.split_last_chunk::<SCALE_BYTES>()?;
@@ -95,6 +141,13 @@ impl Query {
         let (integers, scale) = read(row).filter(|(integers, _)| integers.len() == self.integers.len())?;
         Some(self.kernels.dot(integers, &self.integers) as f32 * (scale * self.unit))
     }
+
+    /// Like [`Query::product`], for a row that may be packed. `room` is reused for unpacking.
+    pub fn product_of_any(&self, row: &[u8], room: &mut Vec<i8>) -> Option<f32> {
+        room.resize(self.integers.len(), 0);
+        let packed = unpack(row, room).map(|scale| self.kernels.dot(room, &self.integers) as f32 * (scale * self.unit));
+        packed.or_else(|| self.product(row))
+    }
 }
 
 #[cfg(test)]
@@ -115,5 +168,25 @@ mod tests {
             }
         }
         assert_eq!(Query::new(&[1.0; 64], Kernels::best()).product(&[]), None);
+    }
+
+    #[test]
+    fn a_packed_row_changes_a_cosine_by_thousandths_and_survives_being_packed_again() {
+        for dim in [100, 256, 384] {
+            let mut squares = 0.0;
+            for seed in 0..200 {
+                let (vector, query) = (gaussian_unit(dim, seed), gaussian_unit(dim, 1_000 + seed));
+                let (mut row, mut again) = (vec![0; packed_bytes(dim)], vec![0; packed_bytes(dim)]);
+                write_packed(&vector, &mut row);
+                let product =
+                    |query: &[f32]| Query::new(query, Kernels::best()).product_of_any(&row, &mut Vec::new()).unwrap();
+                let exact: f32 = vector.iter().zip(&query).map(|(a, b)| a * b).sum();
+                squares += (product(&query) - exact).powi(2);
+                assert!((product(&vector) - 1.0).abs() < 1e-3);
+                write_packed(&read_packed(&row, dim).unwrap(), &mut again);
+                assert_eq!(row[..row.len() - SCALE_BYTES], again[..row.len() - SCALE_BYTES]);
+            }
+            assert!((squares / 200.0).sqrt() < 0.032 / (dim as f32).sqrt(), "{dim}: {squares}");
+        }
     }
 }

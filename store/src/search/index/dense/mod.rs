@@ -36,7 +36,7 @@ use ndarray::{Array2, ArrayView1};
 pub(crate) use self::rebuild::Proceed;
 use self::{
     basis::Basis,
-    block::{BLOCK_ROWS, Block, OpenBlock, Shape},
+    block::{BLOCK_ROWS, Block, OpenBlock, Precision, Shape},
     file::Files,
     log::Entry,
     slots::Slots,
@@ -128,7 +128,7 @@ impl DenseIndex {
     /// An empty index, in memory, of vectors with `dim` components.
     #[must_use]
     pub fn new(dim: usize) -> Self {
-        let shape = Shape { dim, exact: true, parted: false };
+        let shape = Shape { dim, precision: Precision::Exact, parted: false };
         DenseIndex {
             shape,
             seed: MEMORY_SEED,
@@ -154,7 +154,7 @@ impl DenseIndex {
     /// # Errors
     /// On an I/O error. The index files are unchanged, except that damaged tails may have been truncated.
     pub fn open(vectors: &Path, identity: &EmbedderIdentity) -> Result<(Self, Vec<String>), VectorFileError> {
-        Self::open_files(vectors, identity, true)
+        Self::open_files(vectors, identity, Precision::Exact)
     }
 
     /// Like [`DenseIndex::open`], but a new index stores no exact vectors: it takes a third of the space, with a cosine
@@ -163,15 +163,15 @@ impl DenseIndex {
     /// # Errors
     /// As [`DenseIndex::open`].
     pub fn open_compact(vectors: &Path, identity: &EmbedderIdentity) -> Result<(Self, Vec<String>), VectorFileError> {
-        Self::open_files(vectors, identity, false)
+        Self::open_files(vectors, identity, Precision::Compact)
     }
 
     fn open_files(
         vectors: &Path,
         identity: &EmbedderIdentity,
-        exact: bool,
+        precision: Precision,
     ) -> Result<(Self, Vec<String>), VectorFileError> {
-        let (files, found) = Files::open(vectors, identity, exact)?;
+        let (files, found) = Files::open(vectors, identity, precision)?;
         let mut index = DenseIndex::new(identity.dim);
         index.shape = files.shape();
         index.seed = files.seed();
@@ -242,6 +242,7 @@ impl DenseIndex {
     /// Attaches the stored vectors of `id` to `slot` if all are present. Returns whether they were.
     pub fn claim(&mut self, slot: u32, id: &[u8; 32]) -> bool {
         let Some(mut stored) = self.stored.take() else { return false };
+        let id = &self.shape.stored_id(id);
         let rows = stored.next(self, id).or_else(|| stored.complete(self, id));
         for row in rows.iter().flatten() {
             self.slots.assign(*row, slot);
@@ -373,6 +374,7 @@ impl DenseIndex {
     /// # Errors
     /// On an I/O error. The vectors are no longer searchable, but some of their bytes may remain.
     pub fn erase(&mut self, ids: &HashSet<[u8; 32]>) -> Result<(), VectorFileError> {
+        let ids: HashSet<[u8; 32]> = ids.iter().map(|id| self.shape.stored_id(id)).collect();
         let is_meant = |row: &u32| {
             let block = self.block(*row as usize / BLOCK_ROWS);
             block.and_then(|block| block.key(*row as usize % BLOCK_ROWS)).is_some_and(|(key, _)| ids.contains(&key.id))
@@ -413,8 +415,8 @@ impl DenseIndex {
         ids: &HashSet<[u8; 32]>,
     ) -> Vec<VectorFileError> {
         let erase = |space: &Path| -> Result<(), VectorFileError> {
-            let Some((identity, exact)) = file::identity_of(space)? else { return file::remove_space(space) };
-            let (mut index, _) = Self::open_files(vectors, &identity, exact)?;
+            let Some((identity, precision)) = file::identity_of(space)? else { return file::remove_space(space) };
+            let (mut index, _) = Self::open_files(vectors, &identity, precision)?;
             index.erase(ids)?;
             index.write_log()
         };
@@ -557,7 +559,7 @@ impl DenseIndex {
     fn gather<'r>(&self, rows: impl ExactSizeIterator<Item = &'r u32>) -> Array2<f32> {
         let mut out = Array2::zeros((rows.len(), self.shape.dim));
         for (at, (mut out, row)) in out.rows_mut().into_iter().zip(rows).enumerate() {
-            if self.shape.exact && at.is_multiple_of(GATHERED_TOGETHER) {
+            if self.shape.is_exact() && at.is_multiple_of(GATHERED_TOGETHER) {
                 self.files.iter().for_each(Files::let_go);
             }
             let block = self.block(*row as usize / BLOCK_ROWS);

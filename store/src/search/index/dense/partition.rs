@@ -12,7 +12,7 @@ use rayon::prelude::*;
 
 use super::{
     basis::{Basis, Probe},
-    block::{BLOCK_ROWS, Block, Key, OpenBlock, Shape},
+    block::{BLOCK_ROWS, Block, Key, OpenBlock, Precision, Shape},
     integers,
 };
 use crate::search::raw::{GROUP, Hit, Kernels};
@@ -78,7 +78,7 @@ impl Nearest {
         // A centre of length zero points nowhere, so nothing is near it.
         let norms = centres.map_axis(Axis(1), |centre| centre.dot(&centre).sqrt().max(f32::MIN_POSITIVE));
         let units = centres / &norms.insert_axis(Axis(1));
-        let shape = Shape { dim: centres.ncols(), exact: true, parted: false };
+        let shape = Shape { dim: centres.ncols(), precision: Precision::Exact, parted: false };
         let basis = Basis::learn(units.view(), units.nrows(), shape.code_len(), 0);
         let block = |units: ArrayView2<'_, f32>| {
             let mut block = OpenBlock::new(shape, 0);

@@ -1,4 +1,4 @@
-//! Rewrites an index as a new generation: without deleted vectors and, once it is large, compact and partitioned.
+//! Rewrites an index as a new generation: without deleted vectors and, once it is large, less precise and partitioned.
 //!
 //! A background rebuild reads a [frozen view](DenseIndex::freeze) of the full blocks with no lock held. The new index
 //! then [catches up](DenseIndex::catch_up) and [replaces](DenseIndex::replace) the old one. Until it has caught up it
@@ -12,7 +12,7 @@ use rayon::prelude::*;
 use super::{
     DenseIndex,
     basis::Basis,
-    block::{BLOCK_ROWS, Key, OpenBlock, Shape},
+    block::{BLOCK_ROWS, Key, OpenBlock, Precision, Shape},
     file::{Files, VectorFileError},
     partition::{self, PARTITION_MIN},
     stored::Stored,
@@ -35,7 +35,8 @@ impl DenseIndex {
         let live = self.slots.live();
         let unlisted: usize = self.blocks().filter(|it| !self.shape.parted || it.centre == 0).map(|it| it.rows).sum();
         let lists = if live >= PARTITION_MIN { partition::lists_for(live) } else { 0 };
-        let is_due = (lists > 0 && unlisted > live / UNLISTED_ONE_IN) || (self.shape.exact && live >= COMPACT_MIN);
+        let is_due = (lists > 0 && (unlisted > live / UNLISTED_ONE_IN || self.shape.precision != Precision::Packed))
+            || (self.shape.is_exact() && live >= COMPACT_MIN);
         (is_due && self.is_kept()).then_some(lists)
     }
 
@@ -44,10 +45,10 @@ impl DenseIndex {
         let has_grown = rows_before < COMPACT_MIN && self.open_base() >= COMPACT_MIN;
         let awaits_claims = self.stored.is_some() && self.dead_rows() > 0;
         if has_grown
-            && self.shape.exact
+            && self.shape.is_exact()
             && self.is_on_disk()
             && !awaits_claims
-            && let Err(error) = self.rewrite_as(0, false)
+            && let Err(error) = self.rewrite_as(0, Precision::Compact)
         {
             tracing::warn!(%error, "cannot compact the vector index");
         }
@@ -62,26 +63,31 @@ impl DenseIndex {
 
     /// Compacts the live vectors in place, partitioning them if `lists` is nonzero.
     pub(super) fn rewrite(&mut self, lists: usize) -> Result<(), VectorFileError> {
-        self.rewrite_as(lists, self.shape.exact)
+        self.rewrite_as(lists, self.shape.precision)
     }
 
-    fn rewrite_as(&mut self, lists: usize, exact: bool) -> Result<(), VectorFileError> {
-        if let Some(mut fresh) = self.rebuilt(lists, exact, &|| true)? {
+    fn rewrite_as(&mut self, lists: usize, precision: Precision) -> Result<(), VectorFileError> {
+        if let Some(mut fresh) = self.copied_to_new(lists, precision, &|| true)? {
             fresh.commit()?;
             self.replace(fresh);
         }
         Ok(())
     }
 
-    /// Copies the live vectors to an uncommitted generation. Returns `None` if cancelled.
-    pub(crate) fn rebuilt(
+    /// Copies the live vectors to an uncommitted generation in the form for a large index. Returns `None` if cancelled.
+    pub(crate) fn rebuilt(&self, lists: usize, proceed: Proceed<'_>) -> Result<Option<DenseIndex>, VectorFileError> {
+        let is_packed = lists > 0 || self.shape.precision == Precision::Packed;
+        self.copied_to_new(lists, if is_packed { Precision::Packed } else { Precision::Compact }, proceed)
+    }
+
+    fn copied_to_new(
         &self,
         lists: usize,
-        exact: bool,
+        precision: Precision,
         proceed: Proceed<'_>,
     ) -> Result<Option<DenseIndex>, VectorFileError> {
         let live: Vec<u32> = self.rows().filter(|row| self.slots.is_live(*row)).collect();
-        let shape = Shape { parted: lists > 0, exact, ..self.shape };
+        let shape = Shape { parted: lists > 0, precision, ..self.shape };
         let mut fresh = DenseIndex::new(shape.dim);
         (fresh.shape, fresh.seed, fresh.kernels) = (shape, self.seed, self.kernels);
         fresh.files = self.files.as_ref().map(|files| files.next_generation(shape, live.len())).transpose()?;

@@ -394,7 +394,7 @@ impl DenseIndex {
 
     /// The best candidates by integer score, a few more than `keep`, unordered.
     fn score_integers(&self, query: &[f32], candidates: Vec<Candidate>, keep: usize) -> Vec<Candidate> {
-        let query = integers::Query::new(query, self.kernels);
+        let (query, mut room) = (integers::Query::new(query, self.kernels), Vec::new());
         let (mut ahead, mut rows) = (Rows::of(self), Rows::of(self));
         let mut best = Best::new(keep.saturating_add(EXACT_EXTRA.max(keep / 4)));
         for (at, candidate) in candidates.iter().enumerate() {
@@ -402,7 +402,8 @@ impl DenseIndex {
                 prefetch(ahead.integers(later.row));
             }
             // A corrupt row may yield a non-finite score.
-            if let Some(score) = query.product(rows.integers(candidate.row)).filter(|score| score.is_finite()) {
+            let score = query.product_of_any(rows.integers(candidate.row), &mut room);
+            if let Some(score) = score.filter(|score| score.is_finite()) {
                 best.push(Candidate::of_row(score, candidate.row));
             }
         }

@@ -1,5 +1,7 @@
 //! The mapping between vectors and slots, and the bitset used for filters.
 
+use crate::search::raw::prefetch;
+
 /// No slot, or no further vector.
 const NONE: u32 = u32::MAX;
 
@@ -23,6 +25,20 @@ pub(super) struct Slots {
 impl Slots {
     /// Gives a vector that has none a slot.
     pub fn assign(&mut self, row: u32, slot: u32) {
+        self.link(row, slot);
+        self.per_slot_max = self.per_slot_max.max(self.rows(slot).count());
+    }
+
+    /// [Assigns](Slots::assign) each row its slot. No slot may then have more than `per_slot` vectors: counting them
+    /// would cost a cache miss each.
+    pub fn assign_all(&mut self, pairs: &[(u32, u32)], per_slot: usize) {
+        let last_of = |(_, slot): &(u32, u32)| self.last_of.get(*slot as usize..=*slot as usize);
+        pairs.iter().filter_map(last_of).for_each(|last| prefetch(bytemuck::cast_slice(last)));
+        pairs.iter().for_each(|(row, slot)| self.link(*row, *slot));
+        self.per_slot_max = self.per_slot_max.max(per_slot);
+    }
+
+    fn link(&mut self, row: u32, slot: u32) {
         let needed = row as usize + 1;
         if self.slot_of.len() < needed {
             self.slot_of.resize(needed, NONE);
@@ -45,7 +61,6 @@ impl Slots {
         self.live_rows.insert(row);
         (*owner, *before) = (slot, *last);
         *last = row;
-        self.per_slot_max = self.per_slot_max.max(self.rows(slot).count());
     }
 
     /// Deletes all vectors of a slot; says whether there were any.

@@ -1,7 +1,7 @@
 //! Compares the index with exact search, and tests recovery from damaged files.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     fs::{self, File},
     path::{Path, PathBuf},
     sync::OnceLock,
@@ -442,7 +442,7 @@ fn an_index_that_keeps_no_exact_vectors_finds_the_same_and_stays_so() {
     index.settle().unwrap();
     drop(index);
     let (index, made, notes) = load(dir.path(), 4_500);
-    assert_eq!((made, notes, index.shape.exact), (0, vec![], false));
+    assert_eq!((made, notes, index.shape.precision), (0, vec![], Precision::Compact));
     let found = (0..4_500).step_by(50).filter(|slot| {
         let found = index.search(&pair(*slot)[1], 1, None);
         found.first().is_some_and(|found| found.0 == *slot as u32 && (found.1 - 1.0).abs() < 0.02)
@@ -472,10 +472,10 @@ fn a_background_rebuild_keeps_concurrent_changes_and_an_interrupted_one_loses_no
     let (index, ..) = load(dir.path(), 2_500);
     let space = generation_dir(dir.path()).parent().unwrap().to_owned();
     let generations = || fs::read_dir(&space).unwrap().count();
-    assert!(index.freeze().unwrap().rebuilt(4, false, &|| false).unwrap().is_none());
+    assert!(index.freeze().unwrap().rebuilt(4, &|| false).unwrap().is_none());
     assert_eq!(generations(), 1);
     // A killed process runs no destructor.
-    std::mem::forget(index.freeze().unwrap().rebuilt(4, false, &|| true).unwrap());
+    std::mem::forget(index.freeze().unwrap().rebuilt(4, &|| true).unwrap());
     assert_eq!(generations(), 2);
     drop(index);
     let (mut index, made, _) = load(dir.path(), 2_500);
@@ -483,7 +483,7 @@ fn a_background_rebuild_keeps_concurrent_changes_and_an_interrupted_one_loses_no
 
     let frozen = index.freeze().unwrap();
     index.batch(|index| (2_500..4_500).for_each(|slot| add_pair(index, slot)));
-    let mut fresh = frozen.rebuilt(4, false, &|| true).unwrap().unwrap();
+    let mut fresh = frozen.rebuilt(4, &|| true).unwrap().unwrap();
     index.remove(7);
     index.catch_up(&frozen, &mut fresh).unwrap();
     index.replace(fresh);
@@ -491,8 +491,41 @@ fn a_background_rebuild_keeps_concurrent_changes_and_an_interrupted_one_loses_no
     index.batch(|index| add_pair(index, 4_500));
     drop((index, frozen));
     let (index, made, notes) = load(dir.path(), 4_501);
-    assert_eq!((made, notes, index.shape.parted, index.shape.exact), (0, vec![], true, false));
+    assert_eq!((made, notes, index.shape.parted, index.shape.precision), (0, vec![], true, Precision::Packed));
     assert_holds_nearly(&index, 4_501);
+}
+
+#[test]
+fn a_packed_index_is_claimed_in_one_pass_and_erases_by_its_shortened_ids() {
+    let (dir, n) = (tempfile::tempdir().unwrap(), 5_000);
+    let (mut index, ..) = load(dir.path(), n);
+    let frozen = index.freeze().unwrap();
+    let mut fresh = frozen.rebuilt(4, &|| true).unwrap().unwrap();
+    index.catch_up(&frozen, &mut fresh).unwrap();
+    index.replace(fresh);
+    // One more slot has only the first of its two vectors, and another has both twice.
+    index.add_keyed(n as u32, &Key { id: id(n), part: 0, of: 2 }, &pair(n)[0]).unwrap();
+    add_pair(&mut index, 7);
+    let is_on_disk = |slot: usize| {
+        let files = ["cold", "log"].map(|name| fs::read(generation_dir(dir.path()).join(name)).unwrap());
+        files.concat().windows(block::ID_PREFIX).any(|window| id(slot).starts_with(window))
+    };
+    drop(frozen);
+    assert!(is_on_disk(40) && is_on_disk(4_990));
+    index.erase(&HashSet::from([id(40), id(4_990)])).unwrap();
+    assert!(!is_on_disk(40) && !is_on_disk(4_990));
+    drop(index);
+
+    let (mut index, notes) = DenseIndex::open(dir.path(), &identity()).unwrap();
+    let slots: HashMap<_, _> = (0..=n).map(|slot| (id(slot)[..block::ID_PREFIX].to_vec(), slot as u32)).collect();
+    // The catalogue file predates the last ten slots.
+    let unclaimed = index.claim_all(n - 10, |ids| ids.iter().map(|id| slots.get(&id[..]).copied()).collect());
+    assert_eq!((unclaimed, notes), (vec![40], vec![]));
+    let later = (n - 10..=n).filter(|slot| !index.claim(*slot as u32, &id(*slot)));
+    assert_eq!((Vec::from_iter(later), index.slots.rows(7).count()), (vec![4_990, n], 2));
+    [40, 4_990].into_iter().for_each(|slot| add_pair(&mut index, slot));
+    index.settle().unwrap();
+    assert_holds_nearly(&index, n);
 }
 
 /// Every slot is there; a query that is a vector itself finds it in nearly all cases.
@@ -587,7 +620,7 @@ fn flipped_bits_lose_a_block_or_a_vector_and_are_made_good() {
     let n = 4_200;
     drop(load(master.path(), n));
     let own = generation_dir(master.path());
-    let shape = Shape { dim: DIM, exact: true, parted: false };
+    let shape = Shape { dim: DIM, precision: Precision::Exact, parted: false };
     for file in ["head", "hot", "warm", "cold", "log"] {
         let len = fs::metadata(own.join(file)).unwrap().len() as usize;
         for at in 0..12 {

@@ -12,6 +12,7 @@ use folklore_protocol::{lesson::Lesson, record::UnverifiedRecord};
 
 use super::{Paths, SEGMENT_BYTES, open_sled, snapshots};
 use crate::storage::{
+    compression,
     error::{OpenError, open_io},
     frame::{self, Frame, Key, Kind, MAX_FRAME_BYTES, Packer, Tree},
     runs::log::Entry,
@@ -118,6 +119,8 @@ struct Place {
     file: usize,
     offset: u64,
     len: usize,
+    /// If these bytes are a compressed pack, where the frame starts once it is expanded.
+    within: Option<u32>,
 }
 
 /// One generation of a value, its parts as far as they were found.
@@ -184,7 +187,11 @@ impl Salvage {
         let read = |place: &Place| {
             let mut bytes = vec![0; place.len];
             self.files[place.file].read_exact_at(&mut bytes, place.offset)?;
-            Ok(bytes)
+            let Some(at) = place.within else { return Ok(bytes) };
+            let pack = compression::expand(&bytes);
+            Frame::at_start(pack.get(at as usize..).unwrap_or_default())
+                .map(|it| it.to_bytes())
+                .map_err(io::Error::other)
         };
         value.parts.iter().map(read).collect()
     }
@@ -224,7 +231,8 @@ pub(super) fn rebuild(paths: &Paths, steps: &mut Vec<String>) -> Result<PathBuf,
 fn carve_into(paths: &Paths, steps: &mut Vec<String>) -> Result<(), OpenError> {
     let carved = Salvage::read(paths)?;
     let (mut kept, mut refused, mut fenced, torn) = (0u64, 0u64, 0u64, carved.torn);
-    let mut fresh = Fresh::new(&paths.rebuild)?;
+    let was_compressed = carved.values.iter().flat_map(|value| &value.parts).any(|place| place.within.is_some());
+    let mut fresh = Fresh::new(&paths.rebuild, Packer::new(was_compressed))?;
     for value in &carved.values {
         let mut frames = carved.frames(value).map_err(|e| open_io("read", &paths.bank, e))?;
         if value.kind == Kind::Value && authentic(value.tree, &joined(&frames)).is_err() {
@@ -307,24 +315,29 @@ fn scan_file(file: &File, number: usize, values: &mut Values) -> io::Result<()> 
         if window.len() == before {
             return Ok(());
         }
-        for (at, frame) in frame::carve(&window) {
-            let len = frame::HEADER_BYTES + frame.payload.len();
-            let place = Place { file: number, offset: base + at as u64, len };
-            let generations =
-                values.entry((frame.key.arrival, frame.key.tree)).or_insert_with(|| Vec::with_capacity(1));
-            let at = generations.binary_search_by_key(&frame.generation, |(known, _)| *known).unwrap_or_else(|at| {
-                let found = PartialValue { kind: frame.kind, parts: vec![None; usize::from(frame.parts)] };
-                generations.insert(at, (frame.generation, found));
-                at
-            });
-            if let Some(slot) = generations[at].1.parts.get_mut(usize::from(frame.key.part)) {
-                *slot = Some(place);
+        let place = |at: usize, len, within| Place { file: number, offset: base + at as u64, len, within };
+        frame::carve(&window).for_each(|(at, frame)| add_frame(values, &frame, place(at, frame.len(), None)));
+        for (at, len, pack) in compression::carve(&window) {
+            for (within, frame) in frame::carve(&pack) {
+                add_frame(values, &frame, place(at, len, Some(within as u32)));
             }
         }
         // The last frame may go on in the next window.
         let keep = window.len().min(MAX_FRAME_BYTES);
         base += (window.len() - keep) as u64;
         window.drain(..window.len() - keep);
+    }
+}
+
+fn add_frame(values: &mut Values, frame: &Frame<'_>, place: Place) {
+    let generations = values.entry((frame.key.arrival, frame.key.tree)).or_insert_with(|| Vec::with_capacity(1));
+    let at = generations.binary_search_by_key(&frame.generation, |(known, _)| *known).unwrap_or_else(|at| {
+        let found = PartialValue { kind: frame.kind, parts: vec![None; usize::from(frame.parts)] };
+        generations.insert(at, (frame.generation, found));
+        at
+    });
+    if let Some(slot) = generations[at].1.parts.get_mut(usize::from(frame.key.part)) {
+        *slot = Some(place);
     }
 }
 
@@ -338,9 +351,9 @@ struct Fresh<'a> {
 }
 
 impl<'a> Fresh<'a> {
-    fn new(path: &'a Path) -> Result<Self, OpenError> {
+    fn new(path: &'a Path, packer: Packer) -> Result<Self, OpenError> {
         let db = open_sled(path).map_err(|e| failed(path, e))?;
-        Ok(Self { path, db, packer: Packer::default(), batch: sled::Batch::default(), bytes: 0 })
+        Ok(Self { path, db, packer, batch: sled::Batch::default(), bytes: 0 })
     }
 
     /// Adds a frame; those that go into packs come in the order of their arrival.
