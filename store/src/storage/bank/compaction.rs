@@ -40,6 +40,8 @@ const BATCH_BYTES: usize = 1024 * 1024;
 const LAST_CHANGES: usize = 200;
 /// Catch-up rounds before giving up because writers outpace the copy.
 const MAX_ROUNDS: usize = 50;
+/// The step that fails if the source is damaged.
+const READING: &str = "read the database";
 /// Retries for the new database's lock, which sled releases shortly after closing.
 const LOCK_RETRIES: u32 = 100;
 const LOCK_RETRY: Duration = Duration::from_millis(20);
@@ -143,6 +145,9 @@ impl Store {
         let done = self.rewrite_into_fresh();
         drop(noting);
         let paths = &self.0.disk.paths;
+        if let Err(RewriteError::Differs { .. } | RewriteError::Failed { doing: READING, .. }) = &done {
+            self.0.disk.doubt(());
+        }
         if done.is_err() {
             // If the database was moved aside, keep the copy for recovery to install.
             if paths.bank.exists() {
@@ -233,12 +238,12 @@ impl Store {
         let db = self.0.disk.handle().ok_or(RewriteError::Closing)?;
         let mut packer = self.packer();
         for entry in db.iter() {
-            let (key, value) = entry.map_err(|e| failed("read the database", sled_text(&e)))?;
+            let (key, value) = entry.map_err(|e| failed(READING, sled_text(&e)))?;
             match frame::pack_first(&key) {
                 None => fresh.insert(&key, value[..].into())?,
                 Some(first) if first >= mark => {}
                 Some(_) => {
-                    release_scanned(&db, &key, &value).map_err(|e| failed("read the database", sled_text(&e)))?;
+                    release_scanned(&db, &key, &value).map_err(|e| failed(READING, sled_text(&e)))?;
                     for piece in frame::unpack(&expand(&value)) {
                         // The value count check detects a skipped frame.
                         let Ok(frame) = piece else { continue };
@@ -266,7 +271,7 @@ impl Store {
                 // The changed pack's frames have already been merged into other packs.
                 return Err(RewriteError::Overtaken);
             }
-            match db.get(&key).map_err(|e| failed("read the database", sled_text(&e)))? {
+            match db.get(&key).map_err(|e| failed(READING, sled_text(&e)))? {
                 Some(value) => fresh.insert(&key, value[..].into())?,
                 None => fresh.batch.remove(key),
             }

@@ -37,7 +37,7 @@ impl Store {
         drop(pause);
 
         let db = disk.handle().ok_or_else(|| io::Error::other(BETWEEN))?;
-        let unreadable = |error| io::Error::other(sled_text(&error));
+        let unreadable = |error| io::Error::other(sled_text(&disk.doubt(error)));
         for entry in db.iter() {
             let (key, value) = entry.map_err(unreadable)?;
             emit(&[&key[..], &value].concat())?;

@@ -209,7 +209,9 @@ impl Plan<'_> {
                 continue;
             };
             let key = Key::first(Tree::Lesson, arrival);
-            let damaged = |detail: &str| ReadError::Damaged { what: key.to_string(), detail: detail.to_owned() };
+            let damaged = |detail: &str| {
+                store.0.disk.doubt(ReadError::Damaged { what: key.to_string(), detail: detail.to_owned() })
+            };
             let read = |raw: &[u8]| store.0.disk.with(|db| db.get(raw));
             let first = self.index.pack_of(arrival);
             let held = match first.filter(|first| !packs.contains_key(first)) {

@@ -168,7 +168,13 @@ impl Disk {
     pub fn with<T>(&self, f: impl FnOnce(&sled::Db) -> Result<T, sled::Error>) -> Result<T, ReadError> {
         let guard = self.base.read();
         let base = guard.as_ref().ok_or_else(|| ReadError::Database(BETWEEN.into()))?;
-        base.with(f).map_err(ReadError::Database)
+        base.with(f).map_err(|error| ReadError::Database(self.doubt(error)))
+    }
+
+    /// Passes on a failed read's error. The next open then scans everything, and so repairs values that it would skip.
+    pub fn doubt<E>(&self, error: E) -> E {
+        self.doubtful.store(true, Ordering::Relaxed);
+        error
     }
 
     /// Updates the live byte count and records changes for a running compaction.

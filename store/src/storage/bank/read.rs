@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::{
     BankInfo, Counts, Store,
-    sled_support::{PACK_BYTES_PER_LOOKUP, SLED_PAGE_VALUES, SLED_QUEUE_PLACES},
+    sled_support::{CORRUPTION, PACK_BYTES_PER_LOOKUP, SLED_PAGE_VALUES, SLED_QUEUE_PLACES},
 };
 use crate::{
     parallel::in_order,
@@ -117,6 +117,7 @@ impl<'a> Reader<'a> {
     ) -> Result<Option<Vec<u8>>, ReadError> {
         let fetched = self.find(tree, arrival).map_err(|error| match error {
             ReadError::Damaged { detail, .. } => ReadError::Damaged { what: name(), detail },
+            ReadError::Database(detail) if detail == CORRUPTION => ReadError::Damaged { what: name(), detail },
             other @ ReadError::Database(_) => other,
         });
         // The run lost its later parts while it was being read.

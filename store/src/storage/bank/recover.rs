@@ -360,7 +360,9 @@ pub(crate) fn open_sled(path: &Path) -> Result<sled::Db, sled::Error> {
 /// Reopens sled at shutdown if its log is long, or `always`. sled snapshots only on open, and every open must back up
 /// and replay the log since the last snapshot. Returns whether it made one.
 pub(crate) fn keep_log_short(paths: &Paths, always: bool) -> bool {
-    if !always && !salvage::unsummed_segments(paths).is_ok_and(|segments| segments > MAX_UNSUMMED_SEGMENTS) {
+    let is_long = salvage::unsummed_segments(paths).is_ok_and(|segments| segments > MAX_UNSUMMED_SEGMENTS);
+    // The next open keeps the backup of a short log until it has checked the store.
+    if !(is_long || always && salvage::spare(paths, false).is_ok_and(|is_done| is_done)) {
         return false;
     }
     let is_done = matches!(catch_unwind(AssertUnwindSafe(|| open_sled(&paths.bank).map(drop))), Ok(Ok(())));

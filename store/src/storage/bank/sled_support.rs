@@ -30,12 +30,15 @@ pub(super) fn guarded<T>(f: impl FnOnce() -> Result<T, sled::Error>) -> Result<T
     }
 }
 
+/// The text of a failed checksum in sled.
+pub(super) const CORRUPTION: &str = "sled reports data corruption";
+
 /// Formats a sled error for users.
 pub(crate) fn sled_text(error: &sled::Error) -> String {
     match error {
         sled::Error::Io(e) => io_text(e),
         // sled's own message contains file offsets and backtraces.
-        sled::Error::Corruption { .. } => "sled reports data corruption".into(),
+        sled::Error::Corruption { .. } => CORRUPTION.into(),
         other => other.to_string(),
     }
 }
