@@ -93,9 +93,14 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         None if args.all_projects => None,
         None => Some(project(".")?).filter(|it| !is_outside_projects(it)),
     };
-    if args.bank.is_none() && args.supersedes.is_none() && context.remote()?.is_none() {
+    if args.bank.is_none() && named.as_ref().is_some_and(|project| project.opted_out) {
+        if context.remote()?.is_some() || args.supersedes.is_some() {
+            return Err(ApiError::refused("the project has a .folklore-ignore: name the rule's bank with --bank"));
+        }
+        args.bank = Some(local_bank::SELECTOR.into());
+    } else if args.bank.is_none() && args.supersedes.is_none() && context.remote()?.is_none() {
         let home = context.data()?;
-        let team = named.as_ref().filter(|it| !it.opted_out).and_then(|project| team_bank(&home, project));
+        let team = named.as_ref().and_then(|project| team_bank(&home, project));
         // The current directory's hooks may share with people who have no part in another project.
         let is_here = named.as_ref().map(|it| &it.name) == Some(&project(".")?.name);
         let hooks = installed::hooks_bank(&home).map(|bank| if is_here { bank } else { local_bank::SELECTOR.into() });

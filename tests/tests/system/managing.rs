@@ -5,6 +5,7 @@ use std::{fs, process::Command};
 use folklore_tests::{
     Node, PATIENCE, Ran,
     command::finish,
+    door::Door,
     folklore,
     node::{same_root, text},
     until,
@@ -169,6 +170,52 @@ fn a_teammates_lessons_are_named_filtered_and_removed_without_harm_to_the_rest()
     }
     assert!(run(&owner, &["remove", &listed_id(&owner, "versions")]).ok().stdout.contains("taught by ann; withdrawn"));
     await_rows(&ann, &["versions"], 0);
+}
+
+fn teach_in(node: &Node, bank: &str, project: &str, content: &str) -> String {
+    let tags = [format!("project:{project}")];
+    let lesson = json!({"kind": "strategy", "title": content, "content": content, "tags": tags, "bank": bank});
+    let (status, taught) = node.door().post("teach", &lesson);
+    assert_eq!(status, 200, "{taught}");
+    text(&taught["id"])
+}
+
+#[test]
+fn an_edit_and_an_excluded_projects_rule_reach_no_other_bank() {
+    let node = Node::started("data");
+    node.json(["bank", "create", "team"]);
+    teach_in(&node, "team", "app", "Squash commits.");
+    let private = teach_in(&node, "hooks-local", "app", "Squash commits");
+    run(&node, &["edit", &private, "Ask the auditor first."]).ok();
+    fs::write(node.scratch().join("app/.folklore-ignore"), "").unwrap();
+    assert!(run(&node, &["teach", "Never name the client."]).ok().stdout.contains("in bank hooks-local"));
+    let shared = rows(&node, &["--bank", "team"]);
+    assert!(shared.len() == 1 && shared[0].ends_with("Squash commits."), "{shared:?}");
+}
+
+#[test]
+fn removing_a_teammates_lesson_from_one_bank_spares_the_others() {
+    let (owner, member) = (Node::started("owner"), Node::started("member"));
+    let bank = folklore_tests::node::join(&owner, &member);
+    let id = teach_in(&owner, &bank, "app", "Lint first.");
+    same_root(&owner, &member, &bank);
+    assert_eq!(teach_in(&member, "hooks-local", "app", "Lint first."), id);
+    assert!(run(&member, &["remove", &id, "--bank", &bank]).code(5).stderr.contains("hooks-local"));
+    assert_eq!(rows(&member, &["--bank", "hooks-local"]).len(), 1);
+}
+
+#[test]
+fn a_token_for_one_bank_cannot_tell_which_projects_other_banks_have() {
+    let node = Node::started("data");
+    node.json(["bank", "create", "team"]);
+    teach_in(&node, "team", "example.com/acme/app-docs", "Wrap lines.");
+    let token = node.json(["token", "create", "reader", "--scope", "read", "--bank", "team"]);
+    let reader = Door::new(node.door().address, &text(&token["token"]));
+    let listed = || reader.post("lessons", &json!({"project": "example.com/acme/app"})).1;
+    let before = listed();
+    assert_eq!(before["total"], 1, "{before}");
+    teach_in(&node, "home", "example.com/acme/app", "Lint first.");
+    assert_eq!(listed(), before);
 }
 
 #[test]

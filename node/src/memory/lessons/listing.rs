@@ -50,7 +50,8 @@ impl Lessons {
         let (page, total): (Vec<_>, _) = match total {
             Some(total) => (rows.into_iter().map(|row| vec![row]).collect(), total),
             None => {
-                let project = query.project.as_deref().map(|name| self.project_tag(name).ok_or(name.to_lowercase()));
+                let project =
+                    query.project.as_deref().map(|name| self.project_tag(name, &banks).ok_or(name.to_lowercase()));
                 rows.retain(|row| is_of_project(&row.listed.lesson, project.as_ref()) && self.passes(row, query));
                 let groups = self.sorted(self.fold(rows), query.sort);
                 let total = groups.len();
@@ -82,7 +83,7 @@ impl Lessons {
             }
             return Ok((rows, Some(total), 0));
         }
-        let tag = query.project.as_deref().and_then(|name| self.project_tag(name));
+        let tag = query.project.as_deref().and_then(|name| self.project_tag(name, banks));
         for bank in banks {
             let (found, older) = self.window(&bank.id, tag.as_deref(), &options, query.window)?;
             unsearched += older;
@@ -93,9 +94,11 @@ impl Lessons {
         Ok((rows, None, unsearched))
     }
 
-    /// The tag of the project that has exactly this name, if it has lessons.
-    fn project_tag(&self, name: &str) -> Option<String> {
-        project::tags(name, &[]).into_iter().find(|tag| !self.banks.catalogue.tagged_ids(&[tag]).is_empty())
+    /// The tag of the project that has exactly this name, if it has lessons in `banks`.
+    fn project_tag(&self, name: &str, banks: &[BankInfo]) -> Option<String> {
+        let catalogue = &self.banks.catalogue;
+        let is_visible = |id: &LessonId| banks.iter().any(|bank| catalogue.teaches(&bank.id, id));
+        project::tags(name, &[]).into_iter().find(|tag| catalogue.tagged_ids(&[tag]).iter().any(is_visible))
     }
 
     /// One window of a bank's recallable lessons, or of those with `tag`, newest first, and the number of older ones.
@@ -109,7 +112,8 @@ impl Lessons {
         let (catalogue, start, mut found) = (&self.banks.catalogue, window.saturating_mul(LESSON_WINDOW), Vec::new());
         let (end, mut total) = (start.saturating_add(LESSON_WINDOW), usize::MAX);
         if let Some(tag) = tag {
-            let ids = catalogue.tagged_ids(&[tag]);
+            let mut ids = catalogue.tagged_ids(&[tag]);
+            ids.retain(|id| catalogue.teaches(bank, id));
             for id in ids.iter().rev().skip(start).take(LESSON_WINDOW) {
                 found.extend(self.recallable(bank, id)?);
             }

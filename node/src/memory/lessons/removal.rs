@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, RemovalEffect, supersede},
+    engine::local_bank,
     episodes,
     memory::views::to_author,
     recall::{Advice, supersedes_tag},
@@ -71,16 +72,23 @@ impl Lessons {
                 return Err(ApiError::bad_request(format!("lesson {} already has that wording", target.id)));
             }
             let taught = if is_same { None } else { Some(self.commit(&target.bank, lesson)?) };
-            let is_replaced = taught.iter().any(|it| supersede::successor(it, &target.id.to_string()).is_some());
+            let successor = taught.as_ref().and_then(|it| supersede::successor(it, &target.id.to_string()));
+            let reason = successor.map(|id| format!("superseded by {id}"));
             first = first.or(taught.map(|taught| (taught, target.bank.clone())));
-            replaced.extend(is_replaced.then_some((target, effect)));
+            replaced.extend(reason.map(|reason| (target, effect, reason)));
         }
         let (taught, bank) = first.ok_or_else(|| ApiError::not_found("no such lesson"))?;
-        let removed = self.carry_out(replaced, Some(format!("superseded by {}", taught.id)))?;
+        let mut removed = Vec::new();
+        // Pins follow the reason, so each copy names its own successor.
+        for (target, effect, reason) in replaced {
+            removed.extend(self.carry_out(vec![(target, effect)], Some(reason))?);
+        }
         Ok(api::EditedLesson { taught: self.conclude(api::SupersedeResponse::of(taught), bank)?, removed })
     }
 
-    /// The named lessons, and then their copies. Copies do not cross between private and public banks.
+    /// The named lessons, and then their copies in the same banks or the local one.
+    ///
+    /// An edit writes to the bank of each copy, so a copy in any other bank would publish the new wording there.
     fn targets(&self, ids: &[String], bank: Option<&str>, with_copies: bool) -> Answer<Vec<Target>> {
         let (catalogue, banks) = (&self.banks.catalogue, self.banks.preferred(bank)?);
         let (mut targets, mut known) = (Vec::new(), BTreeSet::new());
@@ -96,18 +104,21 @@ impl Lessons {
             let target = |(bank, standing)| Target { id, lesson: lesson.clone(), bank, standing, is_copy: false };
             targets.extend(held.into_iter().map(target));
         }
-        // By whether the bank is public, and by project.
+        let local = banks.iter().find(|bank| local_bank::is_local(bank));
+        // By bank and project.
         let mut wanted = BTreeMap::<_, BTreeMap<Advice, Lesson>>::new();
         for Target { lesson, bank, standing, .. } in targets.iter().filter(|_| with_copies) {
             let Some(lesson) = lesson.as_ref().filter(|_| !standing.withdrawn) else { continue };
             let mut tags: Vec<_> = projects(lesson).map(|name| Some(format!("{PROJECT_PREFIX}{name}"))).collect();
             tags.resize(tags.len().max(1), None);
-            for tag in tags {
-                wanted.entry((bank.is_public(), tag)).or_default().insert(Advice::of(lesson), lesson.clone());
+            for searched in [bank].into_iter().chain(local.filter(|_| !bank.is_public())) {
+                for tag in &tags {
+                    wanted.entry((searched.id, tag.clone())).or_default().insert(Advice::of(lesson), lesson.clone());
+                }
             }
         }
-        for ((is_public, tag), named) in &wanted {
-            for bank in banks.iter().filter(|bank| bank.is_public() == *is_public) {
+        for ((searched, tag), named) in &wanted {
+            for bank in banks.iter().filter(|bank| bank.id == *searched) {
                 for listed in self.window(&bank.id, tag.as_deref(), &Wish::default(), 0)?.0 {
                     let (id, lesson, standing) = (listed.lesson.id(), listed.lesson, listed.standing);
                     let is_copy = named.get(&Advice::of(&lesson)).is_some_and(|it| share_project(it, &lesson));
@@ -150,7 +161,23 @@ impl Lessons {
         if effects.contains(&RemovalEffect::Forgotten) {
             may_forget?;
         }
+        for (target, _) in targets.iter().zip(&effects).filter(|(_, effect)| **effect == RemovalEffect::Forgotten) {
+            self.check_forgettable(&target.id, &targets)?;
+        }
         Ok(targets.into_iter().zip(effects).collect())
+    }
+
+    /// Erasing a lesson from this node takes it from every bank, so all banks that teach it must be among `targets`.
+    fn check_forgettable(&self, id: &LessonId, targets: &[Target]) -> Answer<()> {
+        let is_target = |bank: &BankInfo| targets.iter().any(|it| it.id == *id && it.bank.id == bank.id);
+        let mut others = self.banks.all().into_iter().filter(|bank| !is_target(bank));
+        others.find(|bank| self.banks.catalogue.teaches(&bank.id, id)).map_or(Ok(()), |bank| {
+            Err(ApiError::refused(format!(
+                "another member taught lesson {id}, and erasing it here would also take it from bank '{}': run \
+                 'folklore forget' to do that, or 'folklore dispute' with --bank",
+                bank.name
+            )))
+        })
     }
 
     /// Writes one commit for each bank.
