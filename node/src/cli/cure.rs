@@ -24,7 +24,7 @@ use crate::{
 
 /// The start of every lesson id.
 const ID_START: &str = "bafk";
-const NONE_KNOWN: &str = "This node knows no repeated error. Name one, for example from 'folklore scan'.";
+const NONE_KNOWN: &str = "No repeated error is known here. Name one, for example from 'folklore scan'.";
 
 #[derive(Debug, Args)]
 pub(super) struct CureArgs {
@@ -60,7 +60,7 @@ pub(super) async fn run(args: CureArgs, context: &mut Context) -> Answer<u8> {
         }
         error => request.error = error,
     }
-    let cures = find(request, context).await?;
+    let cures = find(request, project.root.join(".git").exists(), context).await?;
     let mut outcome = Outcome { cures, written: None };
     let Some(cure) = outcome.cures.first() else {
         return context.show_own(&outcome, |_| NONE_KNOWN.into());
@@ -82,15 +82,19 @@ pub(super) async fn run(args: CureArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-async fn find(mut request: CureRequest, context: &Context) -> Answer<Vec<Cure>> {
+async fn find(mut request: CureRequest, in_checkout: bool, context: &Context) -> Answer<Vec<Cure>> {
     let ask = async |client: &Client, request: &CureRequest| {
         Answer::Ok(typed::<Cures>(&client.post("cure", request).await?)?.cures)
     };
     let found = async {
         let client = context.client()?;
         let cures = ask(&client, &request).await?;
-        // Outside a project, or for runs that name none.
-        if cures.is_empty() && request.project.take().is_some() { ask(&client, &request).await } else { Ok(cures) }
+        // In a checkout, another project's error would send the agent to change the wrong repository.
+        if cures.is_empty() && !in_checkout && request.project.take().is_some() {
+            ask(&client, &request).await
+        } else {
+            Ok(cures)
+        }
     };
     match (found.await, &request.error) {
         // An error from `scan` needs no daemon and no home.

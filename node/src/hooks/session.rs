@@ -46,6 +46,8 @@ pub(super) struct Session {
     pub requests: usize,
     /// The files that the project was last found to lack.
     pub missing: Vec<String>,
+    /// The tags of the notes that the client had loaded at the main agent's latest briefing.
+    pub loaded: Vec<String>,
     /// Standing rules in the prompts since the last extraction.
     pub new_rules: Vec<String>,
     /// The latest event whose reply announced new lessons, and those lessons.
@@ -141,6 +143,8 @@ pub(super) enum Entry {
     },
     Briefed {
         event: String,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        loaded: Vec<String>,
     },
     Offer {
         identity: String,
@@ -259,7 +263,12 @@ impl Session {
                 push_bounded(&mut self.window, OwnedStep { step, subagent: subagent.map(String::from) }, WINDOW_STEPS);
                 self.note(event, at_ms);
             }
-            Entry::Briefed { event } => self.context_mut(subagent).briefed_by = Some(event),
+            Entry::Briefed { event, loaded } => {
+                self.context_mut(subagent).briefed_by = Some(event);
+                if subagent.is_none() {
+                    self.loaded = loaded;
+                }
+            }
             Entry::Offer { identity, offer } => drop(self.context_mut(subagent).offers.insert(identity, offer)),
             Entry::Announced { event, lessons } => self.announced = (event, lessons),
             Entry::ReplyLost { event } => {

@@ -188,8 +188,10 @@ fn dashboard() -> Vec<Route> {
         }),
         post("/v1/ui/logout", ReadBank, "End the calling session", |s, _: Empty| s.logins.log_out(&s.grant))
             .watch_reads(false),
-        post("/v1/cure", ReadBank, "Draft a task that removes an error's cause", |s, q| s.cure(&q, &error_sources(s)))
-            .body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/cure", ReadBank, "Draft a task that removes an error's cause", |s, q| {
+            s.cure(&s.hooks, &q, &error_sources(s))
+        })
+        .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/stats", ReadBank, "Show usage statistics", stats),
         post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
             .body_limit(MAX_RECALL_BODY_BYTES),

@@ -171,9 +171,12 @@ impl ImportLog<'_> {
         Ok(if runs.is_empty() { Ok(()) } else { self.journal.append_runs(entry, &runs) }?)
     }
 
-    /// Declares that models may write lessons about this import's runs.
-    pub fn expect_jobs(&self) {
-        self.state.lock().entry.has_jobs = true;
+    /// Declares that models may write lessons about this import's runs. A dry run must not call this.
+    pub fn expect_jobs(&self) -> Result<()> {
+        let entry = &mut self.state.lock().entry;
+        let is_changed = !std::mem::replace(&mut entry.has_jobs, true);
+        // A new entry is saved before its first write, but a continued one is not saved again.
+        if is_changed && entry.id != 0 { self.journal.save(entry) } else { Ok(()) }
     }
 
     /// Declares that `new` replaces the run `old`.

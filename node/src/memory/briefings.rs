@@ -5,7 +5,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use folklore_fixes::tags::PROJECT_PREFIX;
-use folklore_protocol::{LessonId, State};
+use folklore_protocol::{BankId, LessonId, State};
 
 use super::{banks::Banks, lessons::Lessons};
 use crate::{
@@ -60,6 +60,14 @@ impl Briefings {
         })
     }
 
+    /// The bank whose members a project's hooks trust. Without a project, the default bank is assumed.
+    pub fn trusted_bank(&self, hooks: &Hooks, project: Option<&str>) -> Answer<Option<BankId>> {
+        let Some(name) = project.filter(|name| !name.trim().is_empty()) else {
+            return Ok(self.banks.default_bank().ok());
+        };
+        hooks.with_audience(self.next_conversation(hooks, name)?.origin, None, |audience| Ok(audience.bank))
+    }
+
     /// Idempotent.
     pub fn pin(&self, hooks: &Hooks, lessons: &Lessons, request: &api::PinRequest) -> Answer<api::Briefing> {
         let next = self.next_conversation(hooks, &request.project)?;
@@ -85,7 +93,9 @@ impl Briefings {
 
     /// Fails unless agents would get the lesson `id` with all `pins` in place.
     fn check_pin(&self, audience: &Audience<'_>, id: LessonId, pins: &[LessonId]) -> Answer<()> {
-        let given = self.episodes.selector(audience.clone()).among(pins.iter().copied()).injected;
+        // Another client may not load the same notes.
+        let audience = Audience { loaded: &[], ..audience.clone() };
+        let given = self.episodes.selector(audience).among(pins.iter().copied()).injected;
         if given.iter().all(|it| it.lesson.id() != id) {
             return Err(ApiError::refused(format!("the lesson cannot be pinned: {}", self.obstacle(&id)?)));
         }
@@ -137,8 +147,8 @@ impl Briefings {
             (_, Some(danger)) => format!("it {danger}, so it is held until you approve it"),
             (Some(State::Disputed), _) => "it is disputed or was rated harmful".into(),
             (Some(State::Quarantined), _) => "it is quarantined".into(),
-            _ => "it has expired, repeats another lesson, needs a file that the project lacks, or comes from a source \
-                  that this project's agents do not trust"
+            _ => "it has expired, repeats another lesson or a note that the client loads, needs a file that the \
+                  project lacks, or comes from a source that this project's agents do not trust"
                 .into(),
         })
     }

@@ -8,6 +8,7 @@ use folklore_protocol::{BankId, LessonId};
 use super::Services;
 use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, OtherBanks},
+    hooks::Hooks,
     project,
     recall::{Audience, Candidate, Errors, Selector},
     usage::Source,
@@ -34,11 +35,15 @@ struct Search<'a> {
 }
 
 impl Services {
-    pub fn cure(&self, request: &CureRequest, sources: &[Source]) -> Answer<Cures> {
+    pub fn cure(&self, hooks: &Hooks, request: &CureRequest, sources: &[Source]) -> Answer<Cures> {
         let only = self.banks.search_filter(request.bank.as_deref())?;
+        let (bank, other_banks) = match only {
+            Some(_) => (only, OtherBanks::None),
+            None => (self.briefings.trusted_bank(hooks, request.project.as_deref())?, OtherBanks::Own),
+        };
         let audience = Audience {
             projects: request.project.as_ref().map(|name| project::tags(name, &[])).unwrap_or_default(),
-            ..Audience::new(only, if only.is_some() { OtherBanks::None } else { OtherBanks::All })
+            ..Audience::new(bank, other_banks)
         };
         let search = Search { services: self, only, audience, sources };
         let cures = match (&request.error, &request.lesson) {
@@ -147,10 +152,10 @@ impl Search<'_> {
         let ranked = projects.iter().flat_map(|project| episodes.history().ranking(project)).take(RANKED_ERRORS);
         let (selector, tags) = (self.selector(), ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]));
         let mut known: Vec<_> = tags.flat_map(|tag| selector.in_project(&tag)).map(|it| self.answered(it)).collect();
-        // A lesson that has expired or was replaced must not stand for its error.
+        // These errors are quoted from their lessons, so one that is held, expired or replaced must not supply any.
         known.retain(|problem| {
             let selection = self.selector().among(problem.lesson.iter().map(|it| it.lesson.id()));
-            !selection.injected.is_empty() || !selection.held.is_empty()
+            !selection.injected.is_empty()
         });
 
         let open =

@@ -105,7 +105,9 @@ impl Importer {
 
         let _running = self.ingest.imports.running.read();
         let log = self.journal().begin(bank, input_names(request, options), options.private);
-        episodes.iter().for_each(|_| log.expect_jobs());
+        if episodes.is_some() && !request.dry_run {
+            log.expect_jobs()?;
+        }
         let mut bulk = self.ingest.bulk(bank, backend, request.dry_run, &log);
         let position = Cell::new(0);
         let mut reader = Reader {

@@ -33,7 +33,7 @@ pub(crate) struct NoteOrigin {
     pub project: Option<String>,
     /// The subfolder of the project that it is limited to.
     pub subfolder: Option<String>,
-    /// Whether it holds one user's own instructions.
+    /// Whether it holds one user's own instructions, or is about a project that may be excluded.
     pub personal: bool,
 }
 
@@ -51,7 +51,7 @@ impl NoteOrigin {
         };
         if let Some(folder) = memory_folder(given_dir) {
             let project = folder.map(|folder| Project::of(&folder));
-            origin.personal = project.as_ref().is_some_and(|project| project.opted_out);
+            origin.personal = project.as_ref().is_none_or(|project| project.opted_out);
             return Self { project: project.map(|project| project.tag()), ..origin };
         }
         let mut project = Project::of(&dir);
@@ -62,6 +62,7 @@ impl NoteOrigin {
                 ..origin
             };
         }
+        origin.personal |= project.opted_out;
         let inside = dir.ancestors().take_while(|above| !is_repository || *above != project.root);
         let owner = inside.filter(|dir| CLIENT_DIRS.iter().any(|name| dir.ends_with(name))).find_map(Path::parent);
         // A collection of skills or rules is meant for other projects than the one that it is kept in.
@@ -83,9 +84,9 @@ impl NoteOrigin {
     }
 }
 
-/// The tag of the project in `folder`, if this machine has that folder.
-pub(crate) fn project_of(folder: &Path) -> Option<String> {
-    (folder.is_absolute() && folder.is_dir()).then(|| Project::of(folder).tag())
+/// The project in `folder`, if this machine has that folder.
+pub(crate) fn project_of(folder: &Path) -> Option<Project> {
+    (folder.is_absolute() && folder.is_dir()).then(|| Project::of(folder))
 }
 
 /// Whether a folder holds a user's settings for all projects. A checkout at `root` may be inside such a folder.

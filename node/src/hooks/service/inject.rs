@@ -48,7 +48,8 @@ impl Hooks {
             audience.seen.extend(selection.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
         }
         if let Some(task) = task.filter(|_| context.briefed_by.is_none()) {
-            draft.entries.push(Entry::Briefed { event: event.id.clone() });
+            let loaded = if event.subagent.is_none() { event.loaded.clone() } else { Vec::new() };
+            draft.entries.push(Entry::Briefed { event: event.id.clone(), loaded });
             let refusal = self.chosen_bank(&session.origin).err().filter(|_| event.subagent.is_none());
             draft.reply.notices.extend(refusal.map(|error| format!("Folklore keeps lessons on this machine: {error}")));
             if !session.is_control() {

@@ -26,7 +26,7 @@ impl Hooks {
         self.list(only, |_| true)
     }
 
-    /// Runs `work` with the audience of a new conversation, whose project lacks what the `previous` one found missing.
+    /// Runs `work` with the audience of a new conversation, which has the missing files and loaded notes of `previous`.
     pub(crate) fn with_audience<T>(
         &self,
         mut origin: Origin,
@@ -36,9 +36,11 @@ impl Hooks {
         self.route_to_team(&mut origin);
         let mut session = Session::new(origin, self.ingest.now_ms(), None);
         if let Some(id) = previous {
-            session.missing = self.journals.with(id, |journal| Ok(journal.session().missing.clone()))?;
+            (session.missing, session.loaded) = self
+                .journals
+                .with(id, |journal| Ok((journal.session().missing.clone(), journal.session().loaded.clone())))?;
         }
-        work(self.audience(&session))
+        work(Audience { loaded: &session.loaded, ..self.audience(&session) })
     }
 
     /// A conversation with its recent steps. Only the id of a listed journal reaches the file system.

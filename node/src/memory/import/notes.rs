@@ -145,9 +145,13 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Also marks a note as personal if it names a folder that is excluded, or that cannot be checked for that.
+///
 /// `is_local` is false for an upload, whose folders are on another machine.
 fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool) {
     let project = note.folder.as_deref().filter(|_| is_local).and_then(notes::project_of);
+    note.is_personal |= note.folder.is_some() && project.as_ref().is_none_or(|project| project.opted_out);
+    let project = project.map(|project| project.tag());
     let is_standing = note.is_rule && origin.subfolder.is_none();
     let fields = &mut note.fields;
     fields.tags.extend(origin.file.iter().cloned().chain(origin.project.clone().or(project)));

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
 
-use folklore_protocol::{Claim, LessonId, Record};
+use folklore_protocol::{AuthorId, BankId, Claim, LessonId, Record};
 use parking_lot::Mutex;
 
 use crate::{
@@ -79,16 +79,26 @@ impl Selector<'_> {
             let catalogue = self.ingest.catalogue();
             let is_withdrawn = |bank: &_| catalogue.standing(id, Some(bank)).is_some_and(|(.., it)| it.withdrawn);
             let mut banks = self.banks.iter().filter(|bank| is_withdrawn(bank));
-            banks.find_map(|bank| named_successor(&catalogue.claims_page(bank, id, 0, MAX_CLAIMS).ok()?.0))
+            banks.find_map(|bank| {
+                let (records, _) = catalogue.claims_page(bank, id, 0, MAX_CLAIMS).ok()?;
+                named_successor(&records, |author| self.curates(bank, author))
+            })
         })
+    }
+
+    fn curates(&self, bank: &BankId, author: &AuthorId) -> bool {
+        match self.ingest.catalogue().roster(bank) {
+            Some(roster) => roster.role(author).curator,
+            None => self.ingest.store().banks().iter().any(|it| it.id == *bank && it.owner == *author),
+        }
     }
 }
 
-/// The lesson that an author's withdrawal names as the replacement.
-fn named_successor(records: &[Record]) -> Option<LessonId> {
+/// The lesson that an author's or a curator's withdrawal names as the replacement.
+fn named_successor(records: &[Record], curates: impl Fn(&AuthorId) -> bool) -> Option<LessonId> {
     let taught = |author| records.iter().any(|it| it.author() == author && matches!(it.claim(), Claim::Taught { .. }));
     records.iter().rev().find_map(|record| match record.claim() {
-        Claim::Withdrawn { reason, .. } if taught(record.author()) => {
+        Claim::Withdrawn { reason, .. } if taught(record.author()) || curates(&record.author()) => {
             reason.strip_prefix("superseded by ")?.parse().ok()
         }
         _ => None,

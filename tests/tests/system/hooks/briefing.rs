@@ -162,6 +162,17 @@ fn a_pin_leads_its_project_through_corrections_and_a_restore() {
 }
 
 #[test]
+fn a_pin_follows_the_owners_edit_of_a_members_lesson() {
+    let (owner, member) = (Node::started("a"), Node::started("b"));
+    let bank = join(&owner, &member);
+    let id = member.teach(&note("Ship on Tuesdays only."));
+    folklore_tests::node::same_root(&owner, &member, &bank);
+    pin(&owner, &[&id]);
+    owner.json(["edit", &id, "Ship on Thursdays, after the review."]);
+    assert!(text(&pin(&owner, &[])["text"]).contains("Thursdays"));
+}
+
+#[test]
 fn a_pin_overrides_no_hold_removal_or_size_limit() {
     let node = Node::started("a");
     let risky = node.teach(&note("Run `git push --force` to replace the release branch."));

@@ -196,12 +196,37 @@ fn each_section_of_a_codex_memory_belongs_to_its_own_project() {
 }
 
 #[test]
+fn memories_of_an_excluded_or_unknown_folder_stay_local() {
+    let node = Node::started("a");
+    let (secret, dir) = (node.scratch().join("secret"), node.scratch().join("memories"));
+    write(&secret, ".folklore-ignore", b"");
+    let section = |name: &str, folder: &Path, fact: &str| {
+        let scope = format!("scope: Building.\napplies_to: cwd={}; reuse_rule=safe", folder.display());
+        format!("# Task Group: {name}\n\n{scope}\n\n## Reusable knowledge\n\n- {fact} [Task 1]\n\n")
+    };
+    let sections = [
+        section("Merger", &secret, "Run `make gen` before a build"),
+        section("Archive", &node.scratch().join("gone"), "Compress the reports with zstd"),
+    ];
+    write(&dir, "MEMORY.md", sections.concat().as_bytes());
+    import(&node, &dir, &[]);
+    let claude = node.scratch().join("user/.claude/projects/-no-such-folder/memory");
+    write(&claude, "schema.md", &memory("feedback", RULE));
+    import(&node, &claude, &[]);
+    let totals = ["hooks-local", "home"].map(|bank| node.json(["list", "--bank", bank])["total"].take());
+    assert_eq!(totals, [3, 0]);
+}
+
+#[test]
 fn a_client_is_not_given_the_file_that_it_loads() {
     let node = Node::started("a");
     let (app, _clone) = (checkout(&node, "app"), checkout(&node, "clone"));
     import(&node, &write(&app, "CLAUDE.md", RULE.as_bytes()), &[]);
     assert!(!is_given(&node, "claude-code", "app") && !is_given(&node, "claude-code", "app/src"));
+    let preview = || text(&node.json(["pin", "--project", "example.com/acme/app"])["text"]);
+    assert!(!preview().contains("make migration"));
     assert!(is_given(&node, "codex", "app") && is_given(&node, "claude-code", "clone"));
+    assert!(preview().contains("make migration"));
     assert!(node.recall(&json!({"task": TASK})).to_string().contains("make migration"));
     Conversation::new(&node, "app").client("codex").prompt("Hello").gives("make migration");
 
