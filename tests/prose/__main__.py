@@ -51,7 +51,7 @@ class Node:
             done = subprocess.run([*self.command, "hook", failure.client], input=event, capture_output=True, text=True)
             if not done.stderr and not done.returncode:
                 context = json.loads(done.stdout or "{}").get("hookSpecificOutput", {}).get("additionalContext", "")
-                return frozenset(error for lesson, error in self.errors.items() if f"[{lesson[:8]}" in context)
+                return frozenset(error for lesson, error in self.errors.items() if f"[{lesson[:16]}" in context)
             print(f"retrying: {done.stderr.strip()}", file=sys.stderr)
             time.sleep(1)
         raise SystemExit(f"no reply to a hook in {ATTEMPTS} attempts")
