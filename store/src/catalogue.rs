@@ -21,6 +21,7 @@ mod keys;
 mod lifecycle;
 mod listing;
 mod maintenance;
+mod name_match;
 mod query;
 mod recall;
 mod refresh;
@@ -54,6 +55,7 @@ pub use self::{
     erasure::TracesLeft,
     keys::text_hash,
     lifecycle::{Opening, Preparation},
+    name_match::Failure,
     query::Query,
     remote::{
         merge::{RemoteHits, RemoteLesson},

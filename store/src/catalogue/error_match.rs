@@ -25,7 +25,7 @@ static GENERIC_TERMS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
 static QUOTED_NAME: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r#"\B['"`‘]([\w.@:-]+)['"`’]\B"#).expect("the pattern is valid"));
 /// An error code such as `EADDRINUSE`, `ERR_REQUIRE_ESM`, `E0432` or `ORA-00942`.
-static ERROR_CODE: LazyLock<Regex> =
+pub(super) static ERROR_CODE: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\b(?:E[A-Z_]{5,}|[A-Z]{1,4}-?[0-9]{3,5})\b").expect("the pattern is valid"));
 
 /// Matches lessons against one error.
@@ -72,7 +72,12 @@ impl<'a> ErrorMatcher<'a> {
         let vocabulary: BTreeSet<String> = sentences.into_iter().flatten().collect();
         self.names.is_subset(&vocabulary)
             && (has_keywords || !self.codes.is_disjoint(&vocabulary))
-            && !texts.iter().filter_map(|text| ErrorSignature::of(text)).any(|other| self.differs_from(&other))
+            && !self.has_other_error(lesson)
+    }
+
+    /// Whether a line of the lesson states a different error.
+    pub fn has_other_error(&self, lesson: &LessonDraft) -> bool {
+        texts(lesson).into_iter().filter_map(ErrorSignature::of).any(|other| self.differs_from(&other))
     }
 
     /// Whether each error has keywords that the other lacks. A shortened or annotated quotation is the same error.

@@ -1,13 +1,15 @@
 //! Query analysis: finds the errors in a query and distinguishes raw tool output from a task written in prose.
 
-use folklore_fixes::{Cause, ErrorSignature, causes_in, lookup_tags};
+use std::sync::OnceLock;
+
+use folklore_fixes::{Cause, CauseKind, ErrorSignature, causes_in, lookup_tags};
 use folklore_protocol::{
-    LessonDraft, LessonKind, Search,
+    LessonDraft, LessonId, LessonKind, Search,
     canonical::{Lines, normalise, shorten},
     message::MAX_QUERY_BYTES,
 };
 
-use super::{Wish, excluded_tasks};
+use super::{Failure, Wish, excluded_tasks};
 use crate::{
     redact::{Classes, redact},
     run::clean,
@@ -54,15 +56,26 @@ pub struct Query {
     /// How many of `tags` are those of `error`.
     main_tags: Option<usize>,
     is_output: bool,
+    /// The redacted output and its causes, if the query reports a failure.
+    output: Option<(String, Vec<Cause>)>,
+    command: String,
+    failure: OnceLock<Failure>,
+    /// The lessons that the caller knows to answer it.
+    pub(super) answers: Vec<LessonId>,
+    pub(super) is_strict: bool,
 }
 
 impl Query {
     /// Analyses a task, raw tool output, or a task that includes tool output.
     pub fn new(raw: &str) -> Self {
-        Self::analyse(raw, None, |errors| {
+        let mut query = Self::analyse(raw, None, |errors| {
             let text = raw.trim_start_matches(['\n', '\r']).trim_end();
             (!errors.is_empty() || text.contains('\n') || text.contains(": ")) && !is_prose(text, errors)
-        })
+        });
+        // A task may look like output too.
+        let reports_failure = query.reports_failure();
+        query.output.take_if(|(text, causes)| !reports_failure && !is_diagnostic(text, causes));
+        query
     }
 
     /// Treats `raw` as tool output, whatever it looks like.
@@ -91,10 +104,10 @@ impl Query {
         let mut tags = by_error.next().unwrap_or_else(|| lookup_tags(&redacted));
         let main_tags = (!errors.is_empty()).then_some(tags.len());
         tags.extend(by_error.flatten());
-        if is_output || !errors.is_empty() {
-            for tag in causes.map_or_else(|| causes_in(&redacted), <[_]>::to_vec).iter().flat_map(Cause::tags) {
-                tags.extend((!tags.iter().any(|known| known == tag)).then(|| tag.to_owned()));
-            }
+        let causes =
+            (is_output || !errors.is_empty()).then(|| causes.map_or_else(|| causes_in(&redacted), <[_]>::to_vec));
+        for tag in causes.iter().flatten().flat_map(Cause::tags) {
+            tags.extend((!tags.iter().any(|known| known == tag)).then(|| tag.to_owned()));
         }
         let error = errors.into_iter().next();
         let bounded = |text: &str| shorten(&normalise(text, Lines::Many), MAX_SIMILARITY_BYTES);
@@ -103,7 +116,42 @@ impl Query {
             Some(error) if is_output => Passages::whole(&bounded(error.line())),
             _ => Passages::split_redacted(&bounded(&visible), &bounded(&redacted)),
         };
-        Self { passages, error, tags, main_tags, is_output }
+        let output = causes.map(|causes| (redacted.into_owned(), causes));
+        let (command, failure, answers) = Default::default();
+        Self { passages, error, tags, main_tags, is_output, output, command, failure, answers, is_strict: false }
+    }
+
+    /// Adds the command that failed. It helps to find lessons in prose, and is never sent to other nodes.
+    #[must_use]
+    pub fn with_command(self, command: &str) -> Self {
+        Self { command: command.to_owned(), failure: OnceLock::new(), ..self }
+    }
+
+    /// Adds stored lessons that are known to answer an error of the query, although they lack its tag.
+    #[must_use]
+    pub fn with_answers(self, answers: Vec<LessonId>) -> Self {
+        Self { answers, ..self }
+    }
+
+    /// Raises the thresholds for lessons that are merely similar, for a caller that injects them unasked.
+    #[must_use]
+    pub fn strict(self, is_strict: bool) -> Self {
+        Self { is_strict, ..self }
+    }
+
+    /// The failure that the query reports, if any.
+    pub fn failure(&self) -> Option<&Failure> {
+        let (output, causes) = self.output.as_ref().filter(|(_, causes)| !causes.is_empty())?;
+        Some(self.failure.get_or_init(|| Failure::new(&self.command, output, causes)))
+    }
+
+    /// The `error:` tags of the query's errors.
+    pub fn error_tags(&self) -> &[String] {
+        &self.tags
+    }
+
+    pub(super) fn is_output(&self) -> bool {
+        self.is_output
     }
 
     /// The redacted form in which the query and its filters go to other nodes.
@@ -146,6 +194,15 @@ impl Query {
             error,
             tags: search.error_tags.clone(),
             is_output,
+            output: search
+                .error
+                .as_ref()
+                .or(is_output.then_some(&search.text))
+                .map(|text| (text.clone(), causes_in(text))),
+            command: String::new(),
+            failure: OnceLock::new(),
+            answers: Vec::new(),
+            is_strict: false,
         }
     }
 
@@ -184,6 +241,12 @@ impl Query {
     pub(super) fn tags(&self) -> (&[String], &[String]) {
         self.main_tags.and_then(|count| self.tags.split_at_checked(count)).unwrap_or((&self.tags, &[]))
     }
+}
+
+/// Whether output has an exit status, a lint rule or a message with a source location.
+fn is_diagnostic(output: &str, causes: &[Cause]) -> bool {
+    let has_location = |line: &str| line.split(": ").next().is_some_and(|at| at.contains(':') && !at.contains(' '));
+    output.starts_with("Exit code ") || causes.iter().any(|it| it.kind == CauseKind::LintRule || has_location(&it.line))
 }
 
 /// Whether a person wrote text around the errors. Tools print sentences too (hints, progress), so a sentence counts

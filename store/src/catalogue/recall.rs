@@ -1,9 +1,10 @@
 //! Recall over the local banks and the lessons that peers returned.
 //!
 //! Error signature matches come first, then similar lessons. If the query is tool output, a similar lesson must also
-//! [quote or describe](super::error_match) the error. Finally, [later versions](super::versions) move ahead.
+//! [quote or describe](super::error_match) the error, or [share rare names](super::name_match) with it.
+//! Finally, [later versions](super::versions) move ahead.
 
-use std::collections::BTreeSet;
+use std::{cell::LazyCell, collections::BTreeSet};
 
 use folklore_fixes::ErrorSignature;
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, State};
@@ -14,8 +15,9 @@ use super::{
     error_match::ErrorMatcher,
     excluded_tasks,
     index::Index,
-    keys::Key,
-    rescan::{apply_scan_results, find_secrets},
+    keys::{Key, is_recovery},
+    name_match::{STRICT_THRESHOLD, THRESHOLD},
+    rescan::{apply_scan_results, find_secrets, matching_rule},
     search::{MAX_HITS_PER_AUTHOR_SET, RemoteLessons, Search},
     secret_in,
     versions::{is_taught_directly, latest_first},
@@ -23,13 +25,24 @@ use super::{
 use crate::{
     search::{
         embed::Embedder,
-        recall::{EmptyReason, ExternalVectors, Keys, QueryReading, Ranked, Scored, TASK_KINDS, is_gated},
+        recall::{EmptyReason, ExternalVectors, Keys, QueryReading, Ranked, Scored, Source, TASK_KINDS, is_gated},
     },
     storage::error::ReadError,
 };
 
 /// The minimum number of similar lessons that are checked against an error line.
 const ERROR_CANDIDATES: usize = 16;
+/// The lessons with its rarest terms that are checked against each cause of a failure.
+const NAME_CANDIDATES: usize = 8;
+/// A strict query needs this multiple of the relevance threshold, which rejects other topics but not near misses.
+const STRICT_FACTOR: f32 = 1.35;
+
+/// Whether a query without a recognised error is also taken as a task.
+#[derive(Clone, Copy, PartialEq)]
+enum Scope {
+    Errors,
+    All,
+}
 
 pub(super) fn recall_each(index: &Index, query: &str, options: &[Wish], offered: &[Offered]) -> Vec<Recalled> {
     let mut offers: Vec<&Offered> = offered.iter().collect();
@@ -38,9 +51,7 @@ pub(super) fn recall_each(index: &Index, query: &str, options: &[Wish], offered:
 }
 
 pub(super) fn recall_output(index: &Index, query: &Query, options: &Wish, remote: &RemoteHits) -> Vec<Hit> {
-    let mut hits = answer(index, query, options, &judged_lessons(index, query, remote), None).hits;
-    hits.retain(|hit| query.output_error().is_some() || query.matches_signature(&hit.lesson));
-    hits
+    answer(index, query, options, &judged_lessons(index, query, remote), None, Scope::Errors).hits
 }
 
 pub(super) fn recall_query(index: &Index, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
@@ -59,9 +70,9 @@ fn recall_among(index: &Index, query: &Query, options: &[Wish], remote: &RemoteL
         Err(error) => (None, Some(error)),
     };
     let answer_one = |options: &Wish| {
-        let mut recalled = answer(index, query, options, remote, prepared.as_ref());
+        let mut recalled = answer(index, query, options, remote, prepared.as_ref(), Scope::All);
         if remote.statistics.iter().any(|group| group.documents > 0) {
-            let local = answer(index, query, options, &RemoteLessons::default(), prepared.as_ref());
+            let local = answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
             restore_local(&mut recalled, local.hits, options.k.max(1));
         }
         recalled.fallback.clone_from(&fallback);
@@ -100,7 +111,7 @@ pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> V
     let mut ranked = Vec::new();
     for kinds in groups {
         let options = Wish { kinds: kinds.to_vec(), ..options.clone() };
-        let recalled = answer(index, query, &options, &RemoteLessons::default(), prepared.as_ref());
+        let recalled = answer(index, query, &options, &RemoteLessons::default(), prepared.as_ref(), Scope::All);
         ranked.extend(recalled.hits.into_iter().enumerate());
     }
     ranked.sort_by_key(|(rank, _)| *rank);
@@ -141,6 +152,7 @@ fn answer(
     options: &Wish,
     remote: &RemoteLessons<'_>,
     prepared: Option<&ExternalVectors>,
+    scope: Scope,
 ) -> Recalled {
     let required_error = query.output_error().filter(|_| is_gated(options.min_score));
     // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
@@ -165,7 +177,7 @@ fn answer(
         let chosen = ranked.hits.iter().chain(&ranked.nearest).filter_map(Scored::slot);
         let mut to_hide = find_secrets(index, &inner.pending_rescan(chosen));
         if to_hide.is_empty() {
-            return assemble(&search, ranked, required_error);
+            return assemble(&search, ranked, required_error, scope);
         }
         // Rescan the whole candidate pool now, instead of one replacement per iteration.
         let pool = inner.pending_rescan(ranked.pool.into_iter());
@@ -231,13 +243,21 @@ fn by_signature_alone(search: &Search<'_>) -> Option<Recalled> {
 }
 
 /// Combines signature matches with the similarity ranking.
-fn assemble(search: &Search<'_>, ranked: Ranked, required_error: Option<&ErrorSignature>) -> Recalled {
+fn assemble(search: &Search<'_>, ranked: Ranked, required_error: Option<&ErrorSignature>, scope: Scope) -> Recalled {
     let (main, others) = search.query.tags();
     let [main, others] = [main, others].map(|tags| tags.iter().flat_map(|tag| search.signature_hits(tag)));
     // Lazy, so that no similar lesson is read if signature matches fill the result.
-    let similar = std::iter::once_with(|| match required_error {
-        Some(error) => hits_about(search, &ranked, error),
-        None => hits_for_task(search, &ranked),
+    let similar = std::iter::once_with(|| {
+        let (known, named) = (known_hits(search, &ranked), hits_by_names(search, &ranked));
+        match required_error {
+            Some(error) => {
+                let [quoting, describing] = hits_about(search, &ranked, error);
+                [known, quoting, named, describing].concat()
+            }
+            None if scope == Scope::Errors && search.query.output_error().is_none() => [known, named].concat(),
+            None if search.query.is_output() => [known, named, hits_for_task(search, &ranked)].concat(),
+            None => [known, hits_for_task(search, &ranked), named].concat(),
+        }
     });
     let mut seen = BTreeSet::new();
     let all = main.chain(similar.flatten()).chain(others);
@@ -256,7 +276,13 @@ fn assemble(search: &Search<'_>, ranked: Ranked, required_error: Option<&ErrorSi
 
 /// The relevant lessons, merged by score with the fixes for commands that the task names.
 fn hits_for_task(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
-    let mut hits = search.take_best(search.read_hits(ranked).map(|(hit, _)| hit));
+    let Search { query, options, .. } = search;
+    // Any log shares some words with a lesson of its project.
+    let is_log = query.is_output() && query.text().contains('\n') && query.failure().is_some();
+    let is_strict = is_gated(options.min_score) && (query.is_strict || is_log);
+    let has_margin = |scored: &Scored| scored.gate.reached >= STRICT_FACTOR * scored.gate.bar;
+    let relevant = search.read_hits(ranked).filter(|(_, scored)| !is_strict || has_margin(scored));
+    let mut hits = search.take_best(relevant.map(|(hit, _)| hit));
     for fix in search.command_hits(ranked.query.best_bm25) {
         let id = fix.lesson.id();
         if !hits.iter().any(|hit| hit.lesson.id() == id || hit.also.contains(&id)) {
@@ -266,21 +292,66 @@ fn hits_for_task(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     hits
 }
 
-/// The ranked lessons that quote `error`, then those that describe it.
-fn hits_about(search: &Search<'_>, ranked: &Ranked, error: &ErrorSignature) -> Vec<Hit> {
+/// The undisputed lessons that the caller knows to answer the query. They score like signature matches.
+fn known_hits(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
+    let eligible = LazyCell::new(|| search.inner.eligible(search.options, &search.excluded_tasks));
+    let slots = search.query.answers.iter().filter_map(|id| search.inner.slot(id)).filter(|it| eligible.contains(*it));
+    let hits = slots.filter_map(|slot| rescored(search, ranked, Source::Slot(slot), 1.0));
+    hits.filter(|hit| hit.state != State::Disputed).collect()
+}
+
+/// The lessons that share enough rare names with the query's failure, best first.
+fn hits_by_names(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
+    let Search { inner, options, remote, query, .. } = search;
+    let Some(failure) = query.failure().filter(|_| is_gated(options.min_score)) else { return Vec::new() };
+    let mut eligible = inner.eligible(options, &search.excluded_tasks);
+    for slot in inner.keys.slots(Key::recovery()) {
+        eligible.to_mut().remove(slot);
+    }
+    let nearest = |text| inner.ranker.nearest_by_rare_words(text, NAME_CANDIDATES, Some(&eligible));
+    let mut sources: BTreeSet<Source> = failure.probes().flat_map(nearest).map(Source::Slot).collect();
+    let is_admitted = |lesson: &Lesson| !is_recovery(lesson) && search.admits_remote(lesson, options);
+    let offers = remote.offers.iter().enumerate().filter(|(_, offer)| is_admitted(&offer.lesson));
+    sources.extend(offers.map(|(at, _)| Source::External(at)));
+    let bank = failure.frequencies(inner.ranker.words(), remote.statistics.iter().map(|it| it.documents).sum());
+    let threshold = if query.is_strict { STRICT_THRESHOLD } else { THRESHOLD };
+    let hit = |source: Source| {
+        // One half at the threshold, like a fair similarity.
+        let score = |evidence: f32| (evidence >= threshold).then(|| evidence / (evidence + THRESHOLD));
+        let lesson = search.lesson(source)?;
+        let hit = rescored(search, ranked, source, score(failure.evidence(&lesson, false, &bank))?)?;
+        (!is_extracted(&hit) || score(failure.evidence(&lesson, true, &bank)).is_some()).then_some(hit)
+    };
+    let mut hits: Vec<Hit> = sources.into_iter().filter_map(hit).collect();
+    hits.sort_by(|a, b| b.score.total_cmp(&a.score).then(a.lesson.id().cmp(&b.lesson.id())));
+    hits
+}
+
+/// The hit for a lesson that was not found by similarity, with `score` in its place.
+fn rescored(search: &Search<'_>, ranked: &Ranked, source: Source, score: f32) -> Option<Hit> {
+    let is_clean = source.slot().is_none_or(|slot| matching_rule(search.index, search.inner, slot).is_none());
+    let scored = search.score(source, ranked.query.best_bm25).filter(|_| is_clean)?;
+    let hit = search.hit(&Scored { fused: score, score: score * scored.weight, ..scored })?;
+    search.options.min_score.is_none_or(|min| hit.score >= min).then_some(hit)
+}
+
+fn is_extracted(hit: &Hit) -> bool {
+    hit.standing.evidence.iter().any(|evidence| evidence.attempts > 0 && !is_taught_directly(evidence))
+}
+
+/// The ranked lessons that quote `error`, and those that describe it.
+fn hits_about(search: &Search<'_>, ranked: &Ranked, error: &ErrorSignature) -> [Vec<Hit>; 2] {
     let matcher = ErrorMatcher::new(error);
     let (mut quoting, mut describing) = (Vec::new(), Vec::new());
     let reaches_minimum = |hit: &Hit| search.options.min_score.is_none_or(|min| hit.score >= min);
     for (hit, scored) in search.read_hits(ranked).filter(|(hit, _)| reaches_minimum(hit)) {
-        let extracted = hit.standing.evidence.iter().any(|e| e.attempts > 0 && !is_taught_directly(e));
         if matcher.is_quoted_in(&hit.lesson) {
             quoting.push(hit);
-        } else if scored.relevant && matcher.is_described_by(&hit.lesson, extracted) {
+        } else if scored.relevant && matcher.is_described_by(&hit.lesson, is_extracted(&hit)) {
             describing.push(hit);
         }
     }
-    quoting.append(&mut describing);
-    quoting
+    [quoting, describing]
 }
 
 fn empty_reason(search: &Search<'_>, from_ranking: Option<EmptyReason>) -> EmptyReason {
