@@ -40,6 +40,9 @@ pub struct ContextRequest {
     /// Whether to leave out the project's briefing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub matches_only: bool,
+    /// Whether the agent itself asked. It then gets what `recall` would give; otherwise the threshold is stricter.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub explicit: bool,
     /// What the project lacks of an earlier response's `needs`. Lessons that depend on it are set aside.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,

@@ -99,7 +99,7 @@ impl Episodes {
     }
 
     pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
-        Selector::new(&self.0.ingest, &self.0.approvals, audience)
+        Selector::new(&self.0.ingest, &self.0.approvals, audience).with_history(&self.0.history)
     }
 
     pub fn history(&self) -> &ErrorHistory {

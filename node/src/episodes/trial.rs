@@ -1,13 +1,19 @@
 //! Follows an injected lesson through later steps to see whether its fix was applied, and with what result.
 
+use std::sync::OnceLock;
+
 use folklore_fixes::{Analysis, ToolKind, applies_fix, same_goal, tags::FIX_PREFIX};
-use folklore_protocol::{LessonDraft, Verdict};
+use folklore_protocol::{Lesson, LessonDraft, Verdict};
+use folklore_store::catalogue::Failure;
 use serde::{Deserialize, Serialize};
 
-use crate::recall::Errors;
+use super::Episodes;
+use crate::recall::{Errors, error_tags};
 
 /// A result this many steps after the error is no longer attributed to the lesson.
 const MAX_TRIAL_STEPS: u32 = 50;
+/// The words of a lesson and of a command that are compared.
+const MAX_ECHO_WORDS: usize = 200;
 
 /// A finished tool call, parsed once for recording, rating and recall.
 pub(crate) struct ToolCall<'a> {
@@ -15,12 +21,27 @@ pub(crate) struct ToolCall<'a> {
     pub observation: &'a str,
     pub analysis: Analysis,
     pub errors: Option<Errors>,
+    failure: OnceLock<Failure>,
 }
 
 impl<'a> ToolCall<'a> {
     pub fn new(action: &'a str, observation: &'a str) -> Self {
         let analysis = Analysis::of(action, observation);
-        Self { action, observation, errors: Errors::of(&analysis), analysis }
+        let errors = Errors::of(&analysis).map(|errors| errors.of_command(action));
+        Self { action, observation, errors, analysis, failure: OnceLock::new() }
+    }
+
+    fn failure(&self) -> &Failure {
+        self.failure.get_or_init(|| Failure::new(self.action, self.observation, &self.analysis.causes))
+    }
+
+    /// The tag of the error that a lesson describes without quoting it. It covers the same error about other files and
+    /// symbols, unless the lesson names one.
+    fn described_error(&self, lesson: &LessonDraft) -> Option<String> {
+        let cause = self.failure().closest_cause(lesson)?;
+        let is_named = |name: &String| words(&lesson.content).any(|word| word == name);
+        let general = cause.general.as_ref().filter(|general| !general.names.iter().any(is_named));
+        Some(general.map_or(&cause.exact_tag, |general| &general.tag).clone())
     }
 
     fn succeeded(&self) -> bool {
@@ -44,6 +65,9 @@ pub(crate) enum Trial {
         /// The fix is a command of its own, and that command failed.
         #[serde(default)]
         fix_failed: bool,
+        /// A step used words of a lesson in prose. That is too vague to count against the lesson.
+        #[serde(default)]
+        echoed: bool,
     },
     Rated(Verdict),
 }
@@ -51,41 +75,107 @@ pub(crate) enum Trial {
 impl Trial {
     /// The trial of a lesson that was given for the failure `call`. Only the lesson's own error counts in it.
     pub fn start(lesson: &LessonDraft, step: u32, call: &ToolCall<'_>) -> Self {
-        // A lesson that only describes an error is about the main one.
-        let error = call.errors.as_ref().and_then(|it| it.covered_by(lesson).or_else(|| Some(it.main.as_ref()?.tag())));
-        let action = call.action.to_owned();
-        error.map_or(Self::Waiting, |error| Self::Failed { step, action, error, applied: false, fix_failed: false })
+        let own = |errors: &Errors| {
+            errors
+                .covered_by(lesson)
+                .or_else(|| call.described_error(lesson))
+                .or_else(|| Some(errors.main.as_ref()?.tag()))
+        };
+        let Some(error) = call.errors.as_ref().and_then(own) else { return Self::Waiting };
+        Self::Failed { step, action: call.action.to_owned(), error, applied: false, fix_failed: false, echoed: false }
     }
 
     /// The state after `call`, which is step `n`, if it changes.
     pub fn advance(&self, lesson: &LessonDraft, n: u32, call: &ToolCall<'_>) -> Option<Self> {
         match self {
             Self::Rated(_) => None,
-            Self::Failed { step, action, error, applied, fix_failed } if n.saturating_sub(*step) <= MAX_TRIAL_STEPS => {
+            Self::Failed { step, action, error, applied, fix_failed, echoed }
+                if n.saturating_sub(*step) <= MAX_TRIAL_STEPS =>
+            {
                 // A bare retry applies nothing.
                 let (is_retry, follows) = (same_goal(action, call.action), follows(lesson, action, call.action));
                 let error_stays = call.errors.as_ref().is_some_and(|errors| errors.tags.contains(error));
-                let next = |applied, fix_failed| Self::Failed {
+                let echoes = is_prose(lesson) && echoes(lesson, action, call.action);
+                let next = |applied, fix_failed, echoed| Self::Failed {
                     step: *step,
                     action: action.clone(),
                     error: error.clone(),
                     applied,
                     fix_failed,
+                    echoed,
                 };
                 // Another error may only hide the first, so it leaves the trial open.
                 if is_retry && (*applied || follows) && (error_stays || call.succeeded()) {
                     Some(Self::Rated(if error_stays { Verdict::Hurt } else { Verdict::Helped }))
+                } else if is_retry && call.succeeded() && !fix_failed && (*echoed || echoes) {
+                    Some(Self::Rated(Verdict::Helped))
                 } else if is_retry && call.succeeded() {
                     // Something else cured the error, which counts against a fix that could not even be run.
                     Some(if *fix_failed { Self::Rated(Verdict::Hurt) } else { Self::Waiting })
                 } else if follows && !applied && !is_retry {
-                    Some(next(call.succeeded(), call.errors.is_some()))
+                    Some(next(call.succeeded(), call.errors.is_some(), *echoed))
+                } else if echoes && !echoed && !is_retry && call.succeeded() {
+                    Some(next(*applied, *fix_failed, true))
                 } else {
                     None
                 }
             }
-            _ => call.errors.as_ref()?.covered_by(lesson).map(|_| Self::start(lesson, n, call)),
+            _ => {
+                let is_covered = call.errors.as_ref()?.covered_by(lesson).is_some();
+                (is_covered || is_prose(lesson) && call.failure().is_described_by(lesson))
+                    .then(|| Self::start(lesson, n, call))
+            }
         }
+    }
+}
+
+impl Episodes {
+    /// Like [`Trial::advance`]. A lesson that helps at an error whose tag it lacks is bound to that error in the main
+    /// one of `projects`, until it hurts there.
+    pub fn advance(
+        &self,
+        projects: &[String],
+        trial: &Trial,
+        lesson: &Lesson,
+        n: u32,
+        call: &ToolCall<'_>,
+    ) -> Option<Trial> {
+        let next = trial.advance(lesson, n, call)?;
+        if let (Trial::Failed { error, .. }, Trial::Rated(verdict)) = (trial, &next)
+            && is_prose(lesson)
+        {
+            self.history().update(projects.first().map_or("", String::as_str), error, |seen| match verdict {
+                Verdict::Helped => seen.bound = Some(lesson.id()),
+                Verdict::Hurt => seen.bound = seen.bound.filter(|bound| *bound != lesson.id()),
+            });
+        }
+        Some(next)
+    }
+}
+
+fn is_prose(lesson: &LessonDraft) -> bool {
+    error_tags(lesson).next().is_none()
+}
+
+/// The words of a sentence or a command, without quotes and the punctuation around them.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c: char| c.is_whitespace() || "`'\"()=,;\\".contains(c));
+    words.map(|word| word.trim_end_matches(['.', ':'])).filter(|word| !word.is_empty())
+}
+
+/// Whether `action` runs or writes something that the lesson names and `failed` lacks. People seldom mark code, so that
+/// is a word that looks like code or, in a command, any two adjacent words.
+fn echoes(lesson: &LessonDraft, failed: &str, action: &str) -> bool {
+    let [advice, before, now] =
+        [&lesson.content, failed, action].map(|text| Vec::from_iter(words(text).take(MAX_ECHO_WORDS)));
+    let is_code = |word: &&&str| word.len() > 3 && (word.starts_with('-') || word.contains(['_', '.', '/', ':']));
+    let mut code = advice.iter().filter(is_code).filter(|word| !before.contains(word));
+    let is_new = |pair: &[&str]| now.windows(2).any(|it| it == pair) && before.windows(2).all(|it| it != pair);
+    match ToolKind::of_action(action) {
+        ToolKind::Execute => code.any(|word| now.contains(word)) || advice.windows(2).any(is_new),
+        // The file that an edit names is no remedy, but what it writes may be.
+        ToolKind::Edit => code.any(|word| action.contains(word) && applies_fix(&format!("`{word}`"), action)),
+        _ => false,
     }
 }
 

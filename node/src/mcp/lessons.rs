@@ -78,7 +78,12 @@ impl Tool for Recall {
 
     async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
         let Self { query, k, run } = self;
-        let found = select(target, ContextRequest { query, k, run, ..ContextRequest::default() }).await?;
+        let request = ContextRequest { query, k, run, ..ContextRequest::default() };
+        let found = match select(target, ContextRequest { explicit: true, ..request.clone() }).await {
+            // A daemon of an earlier release has only one threshold.
+            Err(error) if error.message.contains("`explicit`") => select(target, request).await?,
+            found => found?,
+        };
         let mut text = if found.text.is_empty() { "No lesson applies.".to_owned() } else { found.text };
         if found.omitted > 0 {
             text += &format!("\nLeft out for lack of room: {} more. Narrow the query to see them.", found.omitted);

@@ -54,6 +54,7 @@ impl Contexts {
             seen: self.seen(&request.exclude)?,
             matches: request.k.unwrap_or(api::DEFAULT_K),
             is_hook: false,
+            is_explicit: request.explicit,
         };
         let selector = self.episodes.selector(audience);
         let mut selection = match &request.candidates {

@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
+    episodes::Episodes,
     metrics::Metrics,
     recall::{
         Approvals,
@@ -57,6 +58,7 @@ pub(crate) struct Recall {
     pub(super) approvals: Approvals,
     pub(super) embedders: Arc<Embedders>,
     pub(super) deliveries: Arc<Deliveries>,
+    pub(super) episodes: Episodes,
     pub(super) metrics: Arc<Metrics>,
     pub(super) pool: BlockingPool,
 }
@@ -118,6 +120,8 @@ impl Recall {
         }
         validate(&request)?;
         let query = Query::new(&request.task);
+        let bound = self.episodes.history().bound_to(&[], query.error_tags());
+        let query = query.with_answers(bound);
         if query.text().is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }

@@ -155,7 +155,7 @@ impl Services {
         let peers = Arc::new(wire!(Peers: engine, network, catalogue));
         let review = Arc::new(wire!(Review: banks, approvals));
         let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
-        let recall = Arc::new(wire!(Recall: banks, approvals, embedders, deliveries, metrics, pool));
+        let recall = Arc::new(wire!(Recall: banks, approvals, embedders, deliveries, episodes, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));
         let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
         let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, banks, remote, pool));

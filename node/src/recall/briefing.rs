@@ -66,6 +66,7 @@ impl Selector<'_> {
         let (mut known, mut sightings, mut conversations) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         for project in &self.audience.projects {
             let (errors, seen) = (history.ranking(project), self.ingest.most_seen(project));
+            let seen = [history.bound_in(project), seen].concat();
             known.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));
             known.extend(self.tagged(&[project, CORRECTION], &[]));
             known.extend(self.tagged(&[project], &[LessonKind::Pitfall]));

@@ -1,6 +1,7 @@
 //! Counts, per project, the conversations in which each error occurred, and the requests for a lesson about it.
 //!
-//! It holds tags and numbers but no text. It only orders and delays, so it is saved in the background.
+//! It also binds an error to the lesson without its tag that has helped there. It holds tags, ids and numbers but no
+//! text, and later conversations restore what it loses, so it is saved in the background.
 
 use std::{
     cmp::Reverse,
@@ -10,6 +11,7 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use folklore_protocol::LessonId;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +32,9 @@ pub(crate) struct Occurrences {
     pub conversations: u32,
     /// The latest episode about it.
     pub episode: Option<String>,
+    /// The lesson that last helped at this error, if that lacks the error's tag.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bound: Option<LessonId>,
     last_ms: u64,
     recent: Vec<String>,
     unanswered: u32,
@@ -126,6 +131,26 @@ impl ErrorHistory {
         errors.into_iter().map(|(tag, seen)| (tag.clone(), seen.conversations)).collect()
     }
 
+    /// The lessons that are bound to the errors `tags` in one of `projects`, or in any project if there is none.
+    pub fn bound_to(&self, projects: &[String], tags: &[String]) -> Vec<LessonId> {
+        let all = self.projects.lock();
+        let chosen = all.iter().filter(|(project, _)| projects.is_empty() || projects.contains(project));
+        chosen.flat_map(|(_, errors)| tags.iter().filter_map(|tag| errors.get(tag)?.bound)).collect()
+    }
+
+    /// A project's bound lessons, each with the conversations of its errors, most frequent first.
+    pub fn bound_in(&self, project: &str) -> Vec<(LessonId, u32)> {
+        let mut costs: BTreeMap<LessonId, u32> = BTreeMap::new();
+        for seen in self.projects.lock().get(project).into_iter().flat_map(BTreeMap::values) {
+            if let Some(cost) = seen.bound.map(|id| costs.entry(id).or_default()) {
+                *cost = cost.saturating_add(seen.conversations);
+            }
+        }
+        let mut costs = Vec::from_iter(costs);
+        costs.sort_by_key(|(_, cost)| Reverse(*cost));
+        costs
+    }
+
     /// Writes the counts if they have changed.
     pub fn save(&self) -> Result<(), FileError> {
         let _saving = self.saving.lock();
@@ -138,9 +163,9 @@ impl ErrorHistory {
     }
 }
 
-/// Drops an eighth of the errors: those that never recurred first, and the oldest first.
+/// Drops an eighth of the errors: those that never recurred and have no bound lesson first, and the oldest first.
 fn evict(projects: &mut Projects) {
-    let worth = |seen: &Occurrences| (seen.conversations > 1, seen.last_ms);
+    let worth = |seen: &Occurrences| (seen.conversations > 1 || seen.bound.is_some(), seen.last_ms);
     let mut all: Vec<_> = projects.values().flat_map(BTreeMap::values).map(worth).collect();
     let (_, limit, _) = all.select_nth_unstable(MAX_ERRORS / 8);
     projects.values_mut().for_each(|errors| errors.retain(|_, seen| worth(seen) > *limit));

@@ -12,6 +12,8 @@ pub(crate) struct Errors {
     pub causes: Vec<Cause>,
     /// The tags under which a lesson about one of them may be stored.
     pub tags: Vec<String>,
+    /// The command that failed. Empty if it is not known.
+    command: String,
     /// [`ErrorSignature::all`] of the text.
     stated: Vec<ErrorSignature>,
 }
@@ -40,12 +42,16 @@ impl Errors {
 
     fn new(main: Option<ErrorSignature>, causes: Vec<Cause>, lookup: &[String], stated: Vec<ErrorSignature>) -> Self {
         let tags = causes.iter().flat_map(Cause::tags).map(str::to_owned).chain(lookup.iter().cloned()).collect();
-        Self { main, causes, tags, stated }
+        Self { main, causes, tags, command: String::new(), stated }
+    }
+
+    pub fn of_command(self, command: &str) -> Self {
+        Self { command: command.to_owned(), ..self }
     }
 
     /// The catalogue's query for the `output` that has these errors.
     pub fn query(&self, output: &str) -> Query {
-        Query::from_parsed(output, &self.stated, &self.causes)
+        Query::from_parsed(output, &self.stated, &self.causes).with_command(&self.command)
     }
 
     /// Only `cause`. A lesson for another of several causes does not answer it.

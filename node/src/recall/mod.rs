@@ -20,13 +20,12 @@ use folklore_store::catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish};
 pub(crate) use self::{
     advice::Advice,
     approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
-    errors::Errors,
+    errors::{Errors, error_tags},
     validity::{expiry_tag, needs, supersedes_tag},
 };
 use self::{
     danger::Danger,
     error_history::ErrorHistory,
-    errors::error_tags,
     network_recall::{Plan, Policy},
 };
 use crate::{api::OtherBanks, ingest::Ingest};
@@ -45,10 +44,18 @@ const CANDIDATES: usize = 24;
 const CROWDED_CANDIDATES: usize = 512;
 
 /// A lesson from a trusted source.
+#[derive(Clone)]
 pub(crate) struct Candidate {
     pub lesson: Lesson,
     pub bank: BankId,
     pub standing: Standing,
+}
+
+/// The trusted hits of a query, best first.
+struct Matches {
+    /// Those with the tag or the line of one of its errors.
+    exact: Vec<Candidate>,
+    similar: Vec<Candidate>,
 }
 
 #[derive(Default)]
@@ -124,6 +131,8 @@ pub(crate) struct Audience<'a> {
     pub matches: usize,
     /// A hook has little time, and queries a public bank only if the user opted in.
     pub is_hook: bool,
+    /// The agent asked for lessons, and so gets the weaker matches that are not injected unasked.
+    pub is_explicit: bool,
 }
 
 impl Audience<'_> {
@@ -139,6 +148,7 @@ impl Audience<'_> {
             seen: BTreeMap::new(),
             matches: 1,
             is_hook: false,
+            is_explicit: false,
         }
     }
 }
@@ -155,6 +165,8 @@ pub(crate) struct Selector<'a> {
     public: Vec<BankId>,
     /// Candidates from query-only banks.
     remote: RemoteHits,
+    /// Knows the lessons that are bound to errors.
+    history: Option<&'a ErrorHistory>,
     selection: Selection,
     /// The advice that the conversation was given earlier.
     given: OnceCell<Vec<Advice>>,
@@ -173,7 +185,21 @@ impl<'a> Selector<'a> {
             trusted.extend(others);
         }
         let (remote, selection, given) = Default::default();
-        Self { ingest, approvals, audience, banks, trusted, public, remote, selection, given }
+        Self { ingest, approvals, audience, banks, trusted, public, remote, history: None, selection, given }
+    }
+
+    pub fn with_history(self, history: &'a ErrorHistory) -> Self {
+        Self { history: Some(history), ..self }
+    }
+
+    /// Applies the audience's threshold to a query, and adds the lessons that are bound to its errors.
+    fn refine(&self, query: Query) -> Query {
+        let bound = self.bound_to(query.error_tags());
+        query.with_answers(bound).strict(!self.audience.is_explicit)
+    }
+
+    fn bound_to(&self, tags: &[String]) -> Vec<LessonId> {
+        self.history.map(|history| history.bound_to(&self.audience.projects, tags)).unwrap_or_default()
     }
 
     /// The project's briefing, and the best matches for the task, which may be empty.
@@ -204,39 +230,53 @@ impl<'a> Selector<'a> {
     }
 
     fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
-        let (query, catalogue) = (Query::new(task), self.ingest.catalogue());
+        let (query, catalogue) = (self.refine(Query::new(task)), self.ingest.catalogue());
         self.ask_holders(&query, with_project);
         if task.trim().is_empty() {
             return Vec::new();
         }
-        self.matches(Errors::in_prompt(task).as_ref(), |options, remote| {
+        let matches = self.matches(Errors::in_prompt(task).as_ref(), |options, remote| {
             catalogue.recall_query(&query, &[options], remote).pop().unwrap_or_default().hits
-        })
+        });
+        self.best(&matches)
     }
 
-    /// The best lessons for the output of a failed tool call: at least one for each of its first causes that has any.
+    /// The best lessons for the output of a failed tool call: one for each of the first causes that have any.
     pub fn for_failure(mut self, output: &str, errors: &Errors) -> Selection {
-        let query = errors.query(output);
+        let query = self.refine(errors.query(output));
         self.ask_holders(&query, false);
-        self.take(self.output_matches(&query, errors), self.audience.matches);
-        for cause in errors.causes.iter().take(MAX_CAUSES) {
+        let matches = self.output_matches(&query, errors);
+        self.take(self.best(&matches), self.audience.matches);
+        // With one cause, the best match was the one for it.
+        let others = self.applicable(if errors.causes.len() > 1 { &matches.similar } else { &[] });
+        let in_prose: Vec<_> =
+            others.filter_map(|it| Some((query.failure()?.closest_cause(&it.lesson)?, it))).collect();
+        let mut answered = 0;
+        for cause in &errors.causes {
             let mut known: Vec<_> = cause.tags().flat_map(|tag| self.in_project(tag)).collect();
-            known.retain(|it| !self.selection.covers(&it.lesson));
+            let alone = errors.clone().about(cause);
+            if known.is_empty() && matches.exact.iter().all(|it| alone.covered_by(&it.lesson).is_none()) {
+                let described = in_prose.iter().find(|(about, _)| about.exact_tag == cause.exact_tag);
+                known.extend(described.map(|(_, it)| Candidate::clone(it)));
+            }
+            answered += usize::from(!known.is_empty());
+            known.retain(|it| answered <= MAX_CAUSES && !self.selection.covers(&it.lesson));
             known.truncate(1);
             self.take(known, 1);
         }
         self.finish()
     }
 
-    fn output_matches(&self, query: &Query, errors: &Errors) -> Vec<Candidate> {
+    fn output_matches(&self, query: &Query, errors: &Errors) -> Matches {
         self.matches(Some(errors), |options, remote| self.ingest.catalogue().recall_output(query, &options, remote))
     }
 
     /// The lesson that agents are given for `errors` in this project, or that would be once it is approved.
     pub fn working(&self, output: &str, errors: &Errors) -> Option<Candidate> {
         let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag], &[]));
-        let quoting = std::iter::once_with(|| self.output_matches(&errors.query(output), errors)).flatten();
-        let mut known = tagged.chain(quoting).filter(|it| errors.covered_by(it.lesson.fields()).is_some());
+        let quoting = std::iter::once_with(|| self.output_matches(&errors.query(output), errors).exact).flatten();
+        let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
+        let mut known = tagged.chain(quoting).chain(bound);
         known.find(|it| !self.is_foreign(&it.lesson) && self.holds_true(&it.lesson))
     }
 
@@ -298,7 +338,19 @@ impl<'a> Selector<'a> {
     }
 
     /// Lessons for the very same error, from any project. Failing that, the best hits that are not another project's.
-    fn matches(&self, errors: Option<&Errors>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Vec<Candidate> {
+    fn best(&self, Matches { exact, similar }: &Matches) -> Vec<Candidate> {
+        if exact.is_empty() {
+            self.applicable(similar).take(self.audience.matches).cloned().collect()
+        } else {
+            exact.clone()
+        }
+    }
+
+    fn applicable<'c>(&self, found: &'c [Candidate]) -> impl Iterator<Item = &'c Candidate> {
+        found.iter().filter(|it| !self.is_foreign(&it.lesson) && self.holds_true(&it.lesson))
+    }
+
+    fn matches(&self, errors: Option<&Errors>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
         let (mut hits, k) = (Vec::new(), CANDIDATES.max(self.audience.matches));
         for &bank in &self.banks {
             let search = |k| recall(Wish { k, bank: Some(bank), ..Wish::default() }, &RemoteHits::default());
@@ -321,14 +373,7 @@ impl<'a> Selector<'a> {
             |found: &Candidate| errors.is_some_and(|errors| errors.covered_by(found.lesson.fields()).is_some());
         let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
         exact.sort_by_key(|found| self.is_foreign(&found.lesson));
-        if exact.is_empty() {
-            return similar
-                .into_iter()
-                .filter(|found| !self.is_foreign(&found.lesson) && self.holds_true(&found.lesson))
-                .take(self.audience.matches)
-                .collect();
-        }
-        exact
+        Matches { exact, similar }
     }
 
     fn tagged(&self, tags: &[&str], kinds: &[LessonKind]) -> Vec<Candidate> {

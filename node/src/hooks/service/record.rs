@@ -19,7 +19,7 @@ use crate::{
     hooks::{
         event::{Event, Kind, Origin},
         journal::Journal,
-        session::{Context, Entry, Offer, PROMPT_ACTION, Session},
+        session::{Entry, Offer, PROMPT_ACTION, Session},
     },
     usage::{Row, Source},
 };
@@ -130,7 +130,7 @@ impl Hooks {
         let (id, at_ms, n) = (event.id.clone(), self.ingest.now_ms(), session.steps.saturating_add(1));
         let Step { action, observation, .. } = step;
         if let Some(call) = call {
-            let trials = self.rate(session.context(event.subagent.as_deref()), n, call, writes);
+            let trials = self.rate(session, event, n, call, writes);
             return [Entry::Step { event: id, at_ms, n, action, observation }].into_iter().chain(trials).collect();
         }
         let is_task = session.task.is_empty() && session.steps == 0 && event.subagent.is_none();
@@ -205,9 +205,11 @@ impl Hooks {
     }
 
     /// Advances the trials of an agent's lessons, and adds their verdicts to `writes`.
-    fn rate(&self, context: &Context, n: u32, call: &ToolCall<'_>, writes: &Deferred) -> Vec<Entry> {
+    fn rate(&self, session: &Session, event: &Event, n: u32, call: &ToolCall<'_>, writes: &Deferred) -> Vec<Entry> {
+        let (context, projects) = (session.context(event.subagent.as_deref()), session.projects());
         let advance = |(identity, offer): (&String, &Offer)| {
-            let trial = offer.trial.as_ref()?.advance(self.lesson(&offer.lesson)?.fields(), n, call)?;
+            let trial =
+                self.episodes.advance(&projects, offer.trial.as_ref()?, &self.lesson(&offer.lesson)?, n, call)?;
             let offer @ Offer { bank, lesson, .. } = Offer { trial: Some(trial), ..offer.clone() };
             if let Some(verdict) = offer.verdict() {
                 writes.push(move |episodes| episodes.rate(&bank, lesson, verdict));

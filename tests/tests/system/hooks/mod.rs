@@ -10,6 +10,7 @@ mod episodes;
 mod injection;
 mod locking;
 mod privacy;
+mod prose;
 mod recordings;
 mod reliability;
 mod retention;
