@@ -19,9 +19,11 @@ use crate::search::index::dense::{DenseError, DenseIndex, Key, SpaceOnDisk, Vect
 use crate::search::index::lexical::{Bag, LexicalIndex, Statistics, Strangers, TermCounts};
 
 /// The minimum number of candidates from each index. Generous, because fusion and weights reorder them.
-const POOL_MIN: usize = 128;
+const POOL_MIN: usize = 64;
 /// Candidates from each index per requested hit.
-const POOL_PER_HIT: usize = 8;
+const POOL_PER_HIT: usize = 4;
+/// Lessons from which the two indexes are searched at once. Each search then takes far longer than starting a thread.
+const CONCURRENT_SEARCH: usize = 200_000;
 /// The number of a query's sentences that get a vector search of their own, and the candidates from each.
 const SEARCHED_SENTENCES: usize = 6;
 const POOL_PER_SENTENCE: usize = 8;
@@ -512,16 +514,21 @@ impl Ranker {
     /// The union of the candidates from both indexes, ordered by slot.
     fn gather(&self, probe: &Probe<'_>, options: &RankOptions<'_>) -> Vec<Candidate> {
         let pool = options.k.saturating_mul(POOL_PER_HIT).max(POOL_MIN);
-        let by_words = self.lexical.search_bounded(&probe.scorer.words, pool, options.filter);
-        let mut slots: BTreeSet<u32> = by_words.iter().map(|(slot, _)| *slot).collect();
-        for (at, vector) in probe.scorer.vectors.iter().flatten().take(1 + SEARCHED_SENTENCES).enumerate() {
-            let pool = if at == 0 { pool } else { POOL_PER_SENTENCE };
-            let by_meaning = match options.filter {
-                Some(open) => probe.space.dense.search_in(vector, pool, open),
-                None => probe.space.dense.search(vector, pool, None),
-            };
-            slots.extend(by_meaning.iter().map(|(slot, _)| *slot));
-        }
+        let (words, filter, mut by_words) = (&probe.scorer.words, options.filter, Vec::new());
+        let search_vectors = || {
+            let vectors = probe.scorer.vectors.iter().flatten().take(1 + SEARCHED_SENTENCES).enumerate();
+            let nearest = vectors.flat_map(|(at, vector)| {
+                let pool = if at == 0 { pool } else { POOL_PER_SENTENCE };
+                match filter {
+                    Some(open) => probe.space.dense.search_in(vector, pool, open),
+                    None => probe.space.dense.search(vector, pool, None),
+                }
+            });
+            BTreeSet::from_iter(nearest.map(|(slot, _)| slot))
+        };
+        let search_words = || by_words = self.lexical.search_bounded(words, pool, filter);
+        let mut slots = parallel::both(self.len() >= CONCURRENT_SEARCH, search_words, search_vectors);
+        slots.extend(by_words.iter().map(|(slot, _)| *slot));
         let slots: Vec<u32> = slots.into_iter().collect();
         let mut pair = Pair::default();
         let english = (!probe.scorer.query.is_english()).then(|| self.lexical.weigh(&ENGLISH_WORDS, &[]));

@@ -238,10 +238,11 @@ impl DenseIndex {
         }
     }
 
-    /// The vector that `slot` was given last.
+    /// The vector that `slot` was given last. Partitioning reorders rows, so a keyed vector is chosen by its part.
     #[must_use]
     pub fn last_vector(&self, slot: u32) -> Option<Vec<f32>> {
-        let row = self.slots.rows(slot).next()? as usize;
+        let part = |row: &usize| Some(self.block(row / BLOCK_ROWS)?.key(row % BLOCK_ROWS)?.0.part);
+        let row = self.slots.rows(slot).map(|row| row as usize).min_by_key(|row| std::cmp::Reverse(part(row)))?;
         self.block(row / BLOCK_ROWS)?.vector(row % BLOCK_ROWS).map(Cow::into_owned)
     }
 

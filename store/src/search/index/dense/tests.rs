@@ -523,6 +523,10 @@ fn a_packed_index_is_claimed_in_one_pass_and_erases_by_its_shortened_ids() {
     assert_eq!((unclaimed, notes), (vec![40], vec![]));
     let later = (n - 10..=n).filter(|slot| !index.claim(*slot as u32, &id(*slot)));
     assert_eq!((Vec::from_iter(later), index.slots.rows(7).count()), (vec![4_990, n], 2));
+    let is_second = |slot: usize| {
+        ArrayView1::from(&index.last_vector(slot as u32).unwrap()).dot(&ArrayView1::from(&pair(slot)[1])) > 0.99
+    };
+    assert!((100..200).all(is_second));
     [40, 4_990].into_iter().for_each(|slot| add_pair(&mut index, slot));
     index.settle().unwrap();
     assert_holds_nearly(&index, n);
