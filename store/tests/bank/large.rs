@@ -123,37 +123,42 @@ fn a_flipped_bit_loses_at_most_one_compressed_pack_and_names_its_lessons() {
 
 #[test]
 fn damage_to_a_large_store_is_found_at_opening_if_recent_and_else_when_it_is_read() {
-    const LESSONS: u32 = 70_000;
-    let brief =
-        |n| Lesson::new(LessonDraft { content: format!("Service <{n}>"), ..lesson(0).fields().clone() }).unwrap();
-    let master = tempfile::tempdir().unwrap();
-    let store = open_clean(master.path());
-    store.compress_packs();
-    for first in (0..LESSONS).step_by(5_000) {
-        store.put_bodies(&Vec::from_iter((first..first + 5_000).map(brief))).unwrap();
+    const LESSONS: u32 = 80_000;
+    const SEGMENT_BYTES: usize = 8 << 20;
+    let dir = tempfile::tempdir().unwrap();
+    let (store, path) = (open_clean(dir.path()), dir.path().join("bank/db"));
+    for first in (0..LESSONS).step_by(2_000) {
+        store.put_bodies(&Vec::from_iter((first..first + 2_000).map(prose))).unwrap();
     }
     let live_bytes = store.upkeep().live_bytes;
     drop(store);
+    let copies = |raw: &[u8], n: u32| -> Vec<usize> {
+        regex::bytes::Regex::new(&format!("Service <{n}>")).unwrap().find_iter(raw).map(|it| it.start()).collect()
+    };
     // Bit rot changes neither a file's identity nor its time.
     let rot = |n| {
-        let path = master.path().join("bank/db");
         let modified = fs::metadata(&path).unwrap().modified().unwrap();
-        compressed_packs(master.path())
-            .iter()
-            .filter(|(_, pack)| mentions(pack, n))
-            .for_each(|(at, _)| flip(&path, at + 100));
-        fs::File::options().write(true).open(path).unwrap().set_modified(modified).unwrap();
+        copies(&fs::read(&path).unwrap(), n).into_iter().for_each(|at| flip(&path, at as u64));
+        fs::File::options().write(true).open(&path).unwrap().set_modified(modified).unwrap();
     };
-    let (old, recent) = (3_500, LESSONS - 1_000);
+    // sled itself reads its newest segments at opening. A header has the segment's log position, inverted.
+    let raw = fs::read(&path).unwrap();
+    let position =
+        |at: usize| i64::from_le_bytes(raw[at - at % SEGMENT_BYTES + 4..][..8].try_into().unwrap()) ^ i64::MAX;
+    let newest = (0..raw.len()).step_by(SEGMENT_BYTES).map(position).filter(|it| *it < i64::MAX).max().unwrap();
+    let is_old = |n: &u32| copies(&raw, *n).into_iter().all(|at| position(at) < newest - SEGMENT_BYTES as i64);
+    let (old, recent) = ((1_000..13_000).step_by(500).find(is_old).unwrap(), LESSONS - 1_000);
+
     rot(old);
-    let (store, report) = open(master.path());
-    assert!(report.is_clean() && report.from_summary, "{report:#?}");
+    let (store, report) = open(dir.path());
+    assert!(report.is_clean() && report.from_summary, "{:#?}", report.lines());
     assert_eq!((store.counts().lessons, store.upkeep().live_bytes), (LESSONS as usize, live_bytes));
-    assert!(store.lesson(&brief(old).id()).is_err() && !store.unreadable().is_empty());
+    assert!(store.lesson(&prose(old).id()).is_err() && !store.unreadable().is_empty());
     drop(store);
-    let (store, report) = open(master.path());
-    assert!(report.lost_values.lessons.contains(&brief(old).id()) && report.lost < 100, "{:#?}", report.lines());
+    let (store, report) = open(dir.path());
+    assert_eq!(report.lost_values.lessons, [prose(old).id()], "{:#?}", report.lines());
     drop(store);
     rot(recent);
-    assert!(open(master.path()).1.lost_values.lessons.contains(&brief(recent).id()));
+    let report = open(dir.path()).1;
+    assert!(report.steps.iter().any(|step| step.contains("salvaged")), "{:#?}", report.lines());
 }
