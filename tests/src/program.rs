@@ -34,8 +34,15 @@ pub fn program() -> &'static Path {
 }
 
 /// The root of the workspace.
+///
+/// The package that cargo runs decides, because a copied target directory keeps the path that was compiled in.
 pub fn workspace() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the tests are a member of the workspace")
+    static ROOT: OnceLock<PathBuf> = OnceLock::new();
+    ROOT.get_or_init(|| {
+        let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or(env!("CARGO_MANIFEST_DIR").into()));
+        let root = package.ancestors().find(|dir| dir.join("Cargo.lock").is_file());
+        root.expect("the tests are a member of the workspace").to_owned()
+    })
 }
 
 /// Whether the program is newer than everything that cargo's dependency file says it was made of. A file that was added
