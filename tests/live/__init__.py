@@ -1,0 +1,1 @@
+"""A trial of Folklore with live agents in real repositories. README.md gives the method."""
