@@ -117,7 +117,10 @@ pub trait MemoryApi: Clone + Send + Sync + 'static {
 
 /// `Lessons::teach`, as far as the trait's other methods allow.
 async fn teach_superseding(memory: &impl MemoryApi, request: SupersedeRequest) -> Answer<SupersedeResponse> {
-    let SupersedeRequest { mut lesson, supersedes, episode: None } = request else {
+    if !request.when.is_empty() || request.project.is_some() || request.decision {
+        return Err(ApiError::refused("this memory supports neither trigger phrases nor projects"));
+    }
+    let SupersedeRequest { mut lesson, supersedes, episode: None, .. } = request else {
         return Err(ApiError::not_found("this memory keeps no episodes: give a title instead"));
     };
     let Some(prefix) = supersedes else { return memory.teach(lesson).await.map(SupersedeResponse::of) };

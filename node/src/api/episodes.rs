@@ -7,6 +7,8 @@ use super::{RunSummary, StepDetail, SupersedeResponse, TimeMs};
 
 /// The agent's name in the evidence of lessons and runs that came through MCP.
 pub(crate) const MCP_AGENT: &str = "mcp";
+/// The agent's name in the evidence of a lesson that an agent taught with the command line.
+pub(crate) const SHELL_AGENT: &str = "shell";
 
 /// Request body of `episodes/request`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]

@@ -70,7 +70,7 @@ pub(crate) use shard::*;
 pub(crate) use stats::*;
 pub(crate) use status::StatusResponse;
 pub(crate) use store_errors::unresolved;
-pub use supersede::{SupersedeEffect, SupersedeRequest, SupersedeResponse, SupersededLesson};
+pub use supersede::{ClosestLesson, SupersedeEffect, SupersedeRequest, SupersedeResponse, SupersededLesson};
 pub use time::{ParseTimeError, TimeMs};
 pub(crate) use tokens::*;
 pub(crate) use transfer::*;

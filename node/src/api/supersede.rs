@@ -1,7 +1,10 @@
 //! Types and messages of `teach`, which may replace an earlier lesson.
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize, de::Error};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, Error},
+};
 use serde_json::{Map, Value};
 
 use super::{ApiError, LessonState, TeachRequest, TeachResponse, WithdrawRequest};
@@ -18,15 +21,30 @@ pub struct SupersedeRequest {
     /// Id or id prefix of the lesson to replace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub supersedes: Option<String>,
-    /// The id in a request for a lesson. Only `content`, `tags` and `supersedes` count then; the rest is derived.
+    /// The id in a request for a lesson. Only `content`, `when`, `tags` and `supersedes` count then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<String>,
+    /// Up to 8 trigger phrases of at most 200 bytes. An agent gets the lesson when one occurs word for word in a prompt,
+    /// a command or an output. With phrases or a project, `kind` and `title` may be left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub when: Vec<String>,
+    /// The name or git remote of the project that the lesson is about. The lesson can then enter that project's briefing.
+    /// Without `bank`, it goes to the bank of the project's team or of its latest conversation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
+    /// Whether it records a decision, which only its phrases or a matching task bring up, and never the briefing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub decision: bool,
 }
 
 impl SupersedeRequest {
     /// A request to teach `lesson` in place of the lesson `supersedes`.
     pub fn new(lesson: TeachRequest, supersedes: impl Into<String>) -> Self {
-        Self { lesson, supersedes: Some(supersedes.into()), episode: None }
+        Self { supersedes: Some(supersedes.into()), ..Self::of(lesson) }
+    }
+
+    pub(crate) fn of(lesson: TeachRequest) -> Self {
+        Self { lesson, supersedes: None, episode: None, when: Vec::new(), project: None, decision: false }
     }
 }
 
@@ -36,18 +54,27 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
 
     fn try_from(fields: Map<String, Value>) -> Result<Self, Self::Error> {
         let mut fields = normalise_spelling(fields)?;
-        let supersedes = serde_json::from_value(fields.remove("supersedes").unwrap_or_default());
-        let episode: Option<String> = serde_json::from_value(fields.remove("episode").unwrap_or_default())
-            .map_err(|error| Error::custom(format!("episode: {error}")))?;
-        for (name, value) in [("kind", "pitfall"), ("title", "")].into_iter().filter(|_| episode.is_some()) {
-            fields.entry(name).or_insert(value.into());
+        if let Some(phrase @ Value::String(_)) = fields.get_mut("when") {
+            *phrase = Value::Array(vec![phrase.take()]);
         }
-        Ok(Self {
-            episode,
-            supersedes: supersedes.map_err(|error| Error::custom(format!("supersedes: {error}")))?,
-            lesson: serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?,
-        })
+        let supersedes = take_field(&mut fields, "supersedes")?;
+        let episode: Option<String> = take_field(&mut fields, "episode")?;
+        let when: Vec<String> = take_field(&mut fields, "when")?;
+        let project: Option<String> = take_field(&mut fields, "project")?;
+        let decision: bool = take_field(&mut fields, "decision")?;
+        if episode.is_some() || project.is_some() || !when.is_empty() || decision {
+            fields.entry("kind").or_insert(if decision { "strategy" } else { "pitfall" }.into());
+            fields.entry("title").or_insert("".into());
+        }
+        let lesson = serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?;
+        Ok(Self { lesson, supersedes, episode, when, project, decision })
     }
+}
+
+/// Removes an optional field from a request.
+fn take_field<T: DeserializeOwned + Default>(fields: &mut Map<String, Value>, name: &str) -> serde_json::Result<T> {
+    let Some(value) = fields.remove(name) else { return Ok(T::default()) };
+    serde_json::from_value(value).map_err(|error| Error::custom(format!("{name}: {error}")))
 }
 
 /// Accepts what models write: field names and the kind in any letter case, and null for an absent field.
@@ -91,6 +118,28 @@ pub struct SupersedeResponse {
     /// Titles of the project's rules that the new rule contradicts, and that were retired for it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retired_rules: Vec<String>,
+    /// Whether the text repeats a known lesson, which was confirmed instead. `id` is then that lesson's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confirmed: bool,
+    /// Up to three of the project's lessons that are most like this one. To replace one, teach again with `supersedes`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub closest: Vec<ClosestLesson>,
+    /// The phrases that were left out because they are too general.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored_phrases: Vec<String>,
+    /// After a confirmation, the phrases that the known lesson lacks. Teaching again with `supersedes` adds them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unstored_phrases: Vec<String>,
+}
+
+/// A known lesson that resembles a new one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ClosestLesson {
+    /// The full lesson id.
+    pub id: String,
+    /// Its advice.
+    pub content: String,
 }
 
 impl SupersedeResponse {
@@ -103,6 +152,10 @@ impl SupersedeResponse {
             warning: None,
             held: None,
             retired_rules: Vec::new(),
+            confirmed: false,
+            closest: Vec::new(),
+            ignored_phrases: Vec::new(),
+            unstored_phrases: Vec::new(),
         }
     }
 }

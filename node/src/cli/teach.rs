@@ -1,9 +1,9 @@
-//! `folklore teach`: store a rule or a lesson given as JSON, or answer a request for a lesson.
+//! `folklore teach`: store a rule, a lesson with trigger phrases or a lesson given as JSON, or answer a request for a lesson.
 
 use clap::Args;
-use folklore_fixes::tags::CORRECTION;
+use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
 use folklore_os::dirs;
-use folklore_protocol::lesson::MAX_TASK_BYTES;
+use folklore_protocol::lesson::{MAX_TAGS, MAX_TASK_BYTES};
 use folklore_store::run::{clean, one_line, shorten};
 use serde_json::{Map, Value, json};
 
@@ -15,7 +15,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SupersedeEffect, SupersedeResponse, json,
+        Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeEffect,
+        SupersedeResponse, json,
     },
     client::typed,
     engine::local_bank,
@@ -23,22 +24,33 @@ use crate::{
     http::MAX_TEACH_BYTES,
     mailbox::team_bank,
     project::Project,
-    recall::ALL_PROJECTS,
+    recall::{ALL_PROJECTS, FACT, teach_guidance},
 };
 
 /// A briefing has room for only one or two rules of this length.
 const LONG_RULE_CHARS: usize = 600;
+/// The tags that a lesson about a project may get besides its own.
+const DERIVED_TAGS: usize = 4;
 
 #[derive(Debug, Args)]
 #[command(after_help = r#"Examples:
   folklore teach "Deploy with make ship, never with kubectl."
+  folklore teach --when "No module named 'shop_pb2'" "Run make proto first: a fresh clone lacks the generated modules."
+  folklore teach --decision --when "retry limit" "Exports retry 3 times, because the bank charges for each attempt."
   folklore teach --all-projects "Never commit to main."
   echo '{"kind": "pitfall", "title": "Linking", "content": "Add -lm."}' | folklore teach
 
-A lesson in JSON has "kind" (strategy, pitfall, contrast or procedure), "title" and "content", and may have "applies_when", "not_when", "task", "domain" and "tags"."#)]
+A lesson in JSON has "kind" (strategy, pitfall, contrast or procedure), "title" and "content", and may have "when", "applies_when", "not_when", "task", "domain" and "tags"."#)]
 pub(super) struct TeachArgs {
-    /// A rule that this project's agents get when a conversation starts [default: read a lesson in JSON from stdin]
+    /// A rule that this project's agents get when a conversation starts, or with --when or --decision a lesson
+    /// [default: read a lesson in JSON from stdin]
     text: Vec<String>,
+    /// Give the lesson to an agent when PHRASE occurs word for word in a prompt, a command or an output. Repeatable
+    #[arg(long, value_name = "PHRASE", allow_hyphen_values = true)]
+    when: Vec<String>,
+    /// The lesson records a decision. Agents get it for its phrases or a matching task, and not in every briefing
+    #[arg(long, conflicts_with = "episode")]
+    decision: bool,
     /// The rule's project: a path, a git remote, or a name as in 'folklore list' [default: the current directory's]
     #[arg(long, value_name = "PROJECT", requires = "text", conflicts_with = "episode")]
     project: Option<String>,
@@ -78,12 +90,32 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     }
     let mut lesson = request(&text, args)?;
     if !["bank", "supersedes", "episode"].iter().any(|field| lesson.contains_key(*field)) {
-        lesson.extend(super::team::current_bank(context).map(|bank| ("bank".to_owned(), bank.into())));
+        add_team(&mut lesson, context)?;
     }
     let answer = client.post("teach", &lesson).await?;
     context.show(&answer, |response| outcome(response, str::to_owned))
 }
 
+/// Sends a lesson in JSON that is taught in a team's checkout to that team, as a lesson about the project.
+fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> Answer<()> {
+    let Some(bank) = super::team::current_bank(context).filter(|_| !lesson.contains_key("project")) else {
+        return Ok(());
+    };
+    lesson.insert("bank".into(), bank.into());
+    let is_scope = |tag: &Value| tag.as_str().is_some_and(|tag| tag.starts_with(PROJECT_PREFIX) || tag == ALL_PROJECTS);
+    if let Value::Array(tags) = lesson.entry("tags").or_insert(json!([]))
+        && !tags.iter().any(is_scope)
+        && tags.len() < MAX_TAGS - DERIVED_TAGS
+    {
+        tags.push(project(".")?.tag().into());
+        if !tags.contains(&json!(CORRECTION)) {
+            tags.push(FACT.into());
+        }
+    }
+    Ok(())
+}
+
+/// Teaches plain text: a rule, or with phrases a lesson.
 async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> Answer<u8> {
     if text.is_empty() {
         return Err(ApiError::bad_request("the rule is empty: say what agents should do"));
@@ -106,6 +138,9 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         let hooks = installed::hooks_bank(&home).map(|bank| if is_here { bank } else { local_bank::SELECTOR.into() });
         args.bank = team.or(hooks);
     }
+    if !args.when.is_empty() || args.decision {
+        return teach_lesson(text, named, args, context).await;
+    }
     let rule = json!({
         "kind": "strategy",
         "title": title(text),
@@ -125,6 +160,30 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     let shown = |response: &SupersedeResponse| {
         let is_given = response.held.is_none() && response.taught.state == Some(LessonState::Trusted);
         with_lines(outcome(response, |id| short_id(id).to_owned()), is_given.then(|| format!("  {note}")))
+    };
+    context.post("teach", &lesson, shown).await
+}
+
+async fn teach_lesson(text: &str, project: Option<Project>, args: TeachArgs, context: &mut Context) -> Answer<u8> {
+    let mut lesson = json!({"content": text, "tags": Vec::from_iter(project.as_ref().map(Project::tag))});
+    // The invitation tells agents to run this command, and an agent's shell has no terminal.
+    if !prompt::is_interactive(context) {
+        lesson["evidence"] = json!({"agent": SHELL_AGENT});
+    }
+    let lesson = request(&lesson.to_string(), args)?;
+    let scope = match &project {
+        Some(project) if project.opted_out => {
+            format!("agents do not get it while project {} has a .folklore-ignore", project.name)
+        }
+        Some(project) => format!("for project {}", project.name),
+        None => "for any project".to_owned(),
+    };
+    let shown = |response: &SupersedeResponse| {
+        let text = outcome(response, |id| short_id(id).to_owned());
+        match text.split_once('\n') {
+            Some((first, rest)) => format!("{first}\n  {scope}\n{rest}"),
+            None => format!("{text}\n  {scope}"),
+        }
     };
     context.post("teach", &lesson, shown).await
 }
@@ -173,6 +232,18 @@ fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     for (field, flag) in [("bank", args.bank), ("supersedes", args.supersedes), ("episode", args.episode)] {
         lesson.extend(flag.map(|value| (field.to_owned(), Value::String(value))));
     }
+    if !args.when.is_empty() {
+        let mut phrases = match lesson.remove("when") {
+            Some(Value::Array(phrases)) => phrases,
+            Some(Value::Null) | None => Vec::new(),
+            Some(phrase) => vec![phrase],
+        };
+        phrases.extend(args.when.into_iter().map(Value::String));
+        lesson.insert("when".into(), phrases.into());
+    }
+    if args.decision {
+        lesson.insert("decision".into(), true.into());
+    }
     Ok(lesson)
 }
 
@@ -188,6 +259,7 @@ fn unfenced(text: &str) -> &str {
 fn outcome(response: &SupersedeResponse, show_id: fn(&str) -> String) -> String {
     let id = show_id(&response.taught.id);
     let first = match (&response.taught.merged_into, response.taught.new) {
+        (Some(known), _) if response.confirmed => format!("confirmed {}, which says the same", show_id(known)),
         (Some(other), _) => format!("{id} says almost the same as {}: added to that one", show_id(other)),
         (None, true) => format!("learned {id}"),
         (None, false) => format!("known already: {id}"),
@@ -197,7 +269,9 @@ fn outcome(response: &SupersedeResponse, show_id: fn(&str) -> String) -> String 
 
 /// The lines that follow a stored lesson's id: its bank, what keeps it from agents, and what it replaced.
 pub(super) fn consequences(response: &SupersedeResponse) -> String {
-    let SupersedeResponse { taught: response, superseded, bank, bank_name, warning, held, retired_rules } = response;
+    let guidance = teach_guidance(response, "--supersedes").into_iter().map(|line| format!("  {line}"));
+    let SupersedeResponse { taught: response, superseded, bank, bank_name, warning, held, retired_rules, .. } =
+        response;
     let label = bank.clone().zip(bank_name.clone()).map(|(bank, bank_name)| BankLabel { bank, bank_name });
     let mut text = in_bank(label.as_ref());
     let hidden = match response.state {
@@ -225,5 +299,5 @@ pub(super) fn consequences(response: &SupersedeResponse) -> String {
         text.push_str(&format!("\n  the old lesson {} {effect}", old.id));
     }
     let merged = replaced(&response.replaced, len(&response.replaced));
-    with_lines(text, merged.into_iter().chain(removed(&response.redacted)))
+    with_lines(text, merged.into_iter().chain(removed(&response.redacted)).chain(guidance))
 }

@@ -7,7 +7,7 @@ use folklore_store::learn::Draft;
 use super::{Episode, Episodes, State, draft::draft};
 use crate::{
     api::{Answer, ApiError, SupersedeResponse, SupersededLesson, UsageCounts},
-    recall::supersedes_tag,
+    recall::{supersedes_tag, triggers},
     sanitize::{Supplied, brief},
 };
 
@@ -23,6 +23,8 @@ pub(crate) struct Authored<'a> {
     pub author: &'a str,
     /// Tags that the author chose, such as `temporary` or `risky`.
     pub tags: Vec<String>,
+    /// Its trigger phrases, besides the episode's error.
+    pub when: &'a [String],
     /// A lesson that the author says it replaces, and that lesson's bank.
     pub supersedes: Option<(LessonId, BankId)>,
 }
@@ -52,6 +54,7 @@ impl Episodes {
         let replaced = authored.supersedes.or(episode.revises);
         let old = replaced.map(|(id, _)| ingest.catalogue().lesson(&id)).transpose()?.flatten();
         let mut fields = draft(&episode, content, authored.tags, ingest.now_ms());
+        let ignored_phrases = triggers::set_phrases(&mut fields, authored.when)?;
         if let Some((old, (_, bank))) = old.as_ref().zip(replaced) {
             if old.content == content {
                 // The same words again are evidence for the lesson, not a revision.
@@ -59,6 +62,9 @@ impl Episodes {
                 fields = old.fields().clone();
             } else {
                 fields.tags.extend(predecessors(old));
+                if bank == episode.bank {
+                    triggers::inherit_phrases(&mut fields, old);
+                }
             }
         }
         fields.tags.sort();
@@ -86,7 +92,17 @@ impl Episodes {
         let bank = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank);
         let warning = bank.as_ref().and_then(|bank| ingest.engine().sharing_warning(ingest.catalogue(), bank));
         let (bank, bank_name) = (Some(episode.bank.to_string()), bank.map(|bank| bank.name));
-        Ok(SupersedeResponse { superseded, bank, bank_name, warning, ..SupersedeResponse::of(taught) })
+        let stored = ingest.catalogue().lesson(&id)?;
+        let held = stored.and_then(|lesson| self.0.approvals.holds(&lesson)).map(|danger| danger.to_string());
+        Ok(SupersedeResponse {
+            superseded,
+            bank,
+            bank_name,
+            warning,
+            held,
+            ignored_phrases,
+            ..SupersedeResponse::of(taught)
+        })
     }
 
     /// Whether agents can be given the lesson. One that waits for a person must not displace another.
@@ -127,7 +143,7 @@ pub(crate) fn unknown_episode(id: &str) -> ApiError {
     ))
 }
 
-fn predecessors(old: &Lesson) -> impl Iterator<Item = String> {
+pub(super) fn predecessors(old: &Lesson) -> impl Iterator<Item = String> {
     let earlier = old.tags.iter().filter(|tag| tag.starts_with(SUPERSEDES_PREFIX)).take(MAX_PREDECESSORS - 1);
     earlier.cloned().chain([supersedes_tag(&old.id())])
 }

@@ -55,7 +55,9 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
 /// Gives a note that is tagged as temporary its last day. Returns whether it is one.
 pub(crate) fn add_expiry(tags: &mut Vec<String>, now_ms: u64) -> bool {
     let is_temporary = tags.iter().any(|tag| tag == TEMPORARY);
-    tags.extend(is_temporary.then(|| expiry_tag(TimeMs(now_ms + TEMPORARY_MS))));
+    if is_temporary {
+        tags.push(expiry_tag(TimeMs(now_ms + TEMPORARY_MS)));
+    }
     is_temporary
 }
 
@@ -81,7 +83,7 @@ fn needs(episode: &Episode, content: &str) -> Vec<String> {
     tags.filter(|tag| tag.len() <= MAX_TAG_BYTES).take(MAX_NEEDS).collect()
 }
 
-fn sounds_temporary(content: &str) -> bool {
+pub(super) fn sounds_temporary(content: &str) -> bool {
     static TEMPORARY: LazyLock<Regex> = LazyLock::new(|| {
         let pattern = concat!(
             r"(?i)\b(already|currently) (fail(s|ing)?|broken|red)\b|\b(fail(s|ing)?|broken|red) on (main|master|trunk)\b",

@@ -8,6 +8,7 @@ mod archive;
 mod deferred;
 mod draft;
 mod links;
+mod project_lesson;
 mod record;
 mod request;
 pub(crate) mod trial;
@@ -31,6 +32,7 @@ pub(crate) use self::{
     answer::{Authored, unknown_episode},
     deferred::Deferred,
     draft::{add_expiry, title},
+    project_lesson::ProjectLesson,
     record::{Episode, State},
     watch::Watch,
 };
@@ -38,7 +40,7 @@ use crate::{
     api::{Answer, OtherBanks, Reason, UsageCounts},
     config::private_files::{self, HOOKS_DIR, LessonSet},
     ingest::Ingest,
-    recall::{Approvals, Audience, Selector, error_history::ErrorHistory},
+    recall::{Approvals, Audience, LessonUse, SelectionState, Selector, error_history::ErrorHistory},
 };
 
 /// The directory in a home.
@@ -54,6 +56,7 @@ struct Inner {
     ingest: Ingest,
     approvals: Approvals,
     history: ErrorHistory,
+    selection: SelectionState,
     archive: Archive,
     /// Lessons that were learned while no reply could tell the user.
     unannounced: LessonSet,
@@ -92,6 +95,7 @@ impl Episodes {
             ingest,
             approvals,
             history: ErrorHistory::open(home.join(DIR).join("errors.json")),
+            selection: SelectionState::open(&home.join(DIR)),
             archive: Archive(home.join(DIR).join("records")),
             unannounced: LessonSet(home.join(HOOKS_DIR).join("unannounced")),
             links: Mutex::default(),
@@ -99,7 +103,18 @@ impl Episodes {
     }
 
     pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
-        Selector::new(&self.0.ingest, &self.0.approvals, audience).with_history(&self.0.history)
+        Selector::new(&self.0.ingest, &self.0.approvals, audience)
+            .with_history(&self.0.history)
+            .with_state(&self.0.selection)
+    }
+
+    pub fn lesson_use(&self) -> &LessonUse {
+        &self.0.selection.lesson_use
+    }
+
+    /// Counts the sentences of a user's prompt, so that those of a template stop fetching lessons.
+    pub fn note_prompt(&self, prompt: &str) {
+        self.0.selection.boilerplate.note(prompt, self.0.ingest.now_ms());
     }
 
     pub fn history(&self) -> &ErrorHistory {
@@ -313,8 +328,9 @@ impl Episodes {
         Ok(self.0.archive.remove_conversation(conversation)?)
     }
 
-    /// Writes the counts of errors and requests.
+    /// Writes the counts of errors, requests and uses.
     pub fn save(&self) -> Answer<()> {
+        self.0.selection.save()?;
         Ok(self.0.history.save()?)
     }
 

@@ -4,8 +4,10 @@ mod explain;
 pub(super) mod finish;
 mod follow_up;
 mod inject;
+mod invitation;
 mod listing;
 mod record;
+mod uses;
 
 use std::{
     collections::HashSet,

@@ -75,8 +75,18 @@ pub(super) struct Context {
     pub compacted: bool,
     /// By [`crate::recall::identity`].
     pub offers: BTreeMap<String, Offer>,
+    /// The invitation to teach and its reminders, since the last compaction.
+    pub invitations: Vec<Invitation>,
     request: Option<PendingRequest>,
     last_step: u32,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Invitation {
+    /// The event whose reply carried it.
+    event: String,
+    /// The number of steps at that event.
+    pub step: u32,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -113,6 +123,12 @@ pub(super) struct Offer {
     /// It is disputed and was not injected. Its trial can only speak for it.
     #[serde(default)]
     pub withheld: bool,
+    /// The trigger phrase that brought it up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phrase: Option<String>,
+    /// A later step has used it.
+    #[serde(default)]
+    pub used: bool,
 }
 
 impl Offer {
@@ -149,6 +165,9 @@ pub(super) enum Entry {
     Offer {
         identity: String,
         offer: Offer,
+    },
+    Invited {
+        event: String,
     },
     Announced {
         event: String,
@@ -207,10 +226,11 @@ impl Entry {
 impl Context {
     /// The lessons that need not be given again, after `steps` steps of the conversation.
     pub fn seen(&self, steps: u32) -> BTreeMap<String, Seen> {
-        let is_fresh =
-            |offer: &Offer| !offer.compacted && !offer.withheld && steps.saturating_sub(offer.step) <= REMINDER_STEPS;
-        let seen = |offer: &Offer| {
-            if offer.trial.is_none() { Some(Seen::Held) } else { is_fresh(offer).then_some(Seen::Injected) }
+        let seen = |offer: &Offer| match offer.trial {
+            None => Some(Seen::Held),
+            Some(_) if offer.compacted || offer.withheld => None,
+            Some(_) if steps.saturating_sub(offer.step) > REMINDER_STEPS => Some(Seen::LongAgo),
+            Some(_) => Some(Seen::Injected),
         };
         self.offers.iter().filter_map(|(key, offer)| Some((key.clone(), seen(offer)?))).collect()
     }
@@ -230,6 +250,7 @@ impl Context {
     fn take_back(&mut self, event: &str) {
         self.offers.retain(|_, offer| offer.event != event);
         self.briefed_by.take_if(|by| by == event);
+        self.invitations.retain(|invitation| invitation.event != event);
         self.request.iter_mut().for_each(|request| drop(request.delivered_by.take_if(|by| by == event)));
     }
 }
@@ -270,6 +291,10 @@ impl Session {
                 }
             }
             Entry::Offer { identity, offer } => drop(self.context_mut(subagent).offers.insert(identity, offer)),
+            Entry::Invited { event } => {
+                let invitation = Invitation { event, step: self.steps };
+                self.context_mut(subagent).invitations.push(invitation);
+            }
             Entry::Announced { event, lessons } => self.announced = (event, lessons),
             Entry::ReplyLost { event } => {
                 self.context_mut(subagent).take_back(&event);
@@ -294,6 +319,7 @@ impl Session {
             Entry::Compacted => {
                 let context = self.context_mut(subagent);
                 (context.briefed_by, context.compacted) = (None, true);
+                context.invitations.clear();
                 context.offers.values_mut().for_each(|offer| offer.compacted = true);
             }
             Entry::Request { note } => {
@@ -310,8 +336,14 @@ impl Session {
     }
 
     pub fn context(&self, subagent: Option<&str>) -> &Context {
-        static NEW: Context =
-            Context { briefed_by: None, compacted: false, offers: BTreeMap::new(), request: None, last_step: 0 };
+        static NEW: Context = Context {
+            briefed_by: None,
+            compacted: false,
+            offers: BTreeMap::new(),
+            invitations: Vec::new(),
+            request: None,
+            last_step: 0,
+        };
         subagent.map_or(&self.main, |id| self.subagents.get(id).unwrap_or(&NEW))
     }
 

@@ -57,7 +57,8 @@ fn lessons() -> Vec<Route> {
         post_input::<api::RecallRequest, _, _>("/v1/recall", ReadBank, "Find lessons for a task or an error", recall)
             .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/context", ReadBank, "Select lessons for a prompt", context).body_limit(MAX_RECALL_BODY_BYTES),
-        post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(q)).body_limit(MAX_TEACH_BYTES),
+        post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(Some(&s.hooks), q))
+            .body_limit(MAX_TEACH_BYTES),
         post("/v1/show", ReadBank, "Show a lesson and its claims", |s, q| s.lessons.show(q)),
         post("/v1/list", ReadBank, "List lessons", |s, q| s.lessons.list(q)),
         post("/v1/lessons", ReadBank, "Filter and sort lessons, with dates, authors and use", |s, q| {

@@ -7,7 +7,7 @@ use folklore_fixes::{
 use folklore_protocol::{LessonKind, Verdict};
 use folklore_store::run::one_line;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::{
     Backend,
@@ -20,7 +20,7 @@ use crate::{
     },
     engine::local_bank,
     episodes::title,
-    recall::compact::short_id,
+    recall::{FACT, compact::short_id, teach_guidance},
 };
 
 /// The agent name in the evidence of lessons and runs.
@@ -97,19 +97,25 @@ impl Tool for Recall {
     }
 }
 
-/// Save a lesson for future agents: a fix you verified, a non-obvious procedure, or a correction from the user.
-/// Make it specific and self-contained. No secrets. When the user, in any language, says to remember something or
-/// refuses a call with a lasting rule, save that with rule=true.
+/// Save one fact for future agents: a set-up step, something already broken, a dead end, a verified fix or the user's
+/// decision. Make it specific and self-contained. No secrets. When the user, in any language, says to remember something
+/// or refuses a call with a lasting rule, save that with rule=true.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Teach {
-    /// The id in Folklore's request. Then give only content
+    /// The id in Folklore's request. Then give only content and when
     episode: Option<String>,
     /// One line
     #[serde(default)]
     title: String,
     /// What to do and why, with exact commands
     content: String,
+    /// Short phrases that will appear word for word in the error, command or request that needs it. No file names
+    #[serde(default, deserialize_with = "one_or_many")]
+    when: Vec<String>,
+    /// It is the user's decision, needed only for some tasks
+    #[serde(default)]
+    decision: bool,
     /// The situation, or the exact error line
     #[serde(default)]
     applies_when: String,
@@ -138,7 +144,13 @@ impl Tool for Teach {
         let flags =
             [(self.temporary, TEMPORARY), (self.risky, "risky"), (self.rule && self.episode.is_none(), CORRECTION)];
         let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();
-        tags.extend(target.project.iter().filter(|_| self.rule && self.episode.is_none()).map(|project| project.tag()));
+        // Unlike the request's `project`, tags are also accepted by a daemon of an earlier release.
+        if let (Some(project), None) = (&target.project, &self.episode) {
+            tags.push(project.tag());
+            if !self.rule {
+                tags.push(FACT.into());
+            }
+        }
         let task = if self.rule { one_line(&self.content) } else { String::new() };
         let lesson = TeachRequest {
             kind: self.kind.unwrap_or(LessonKind::Strategy),
@@ -152,10 +164,15 @@ impl Tool for Teach {
             bank: target.bank.clone(),
             evidence: Some(TeachEvidence { agent: AGENT.into(), ..TeachEvidence::default() }),
         };
-        let response = target
-            .backend
-            .execute(SupersedeRequest { lesson, supersedes: self.supersedes, episode: self.episode })
-            .await?;
+        let request = SupersedeRequest {
+            supersedes: self.supersedes,
+            episode: self.episode,
+            when: self.when,
+            decision: self.decision && !self.rule,
+            ..SupersedeRequest::of(lesson)
+        };
+        let response = target.backend.execute(request).await?;
+        let guidance = teach_guidance(&response, "supersedes");
         let taught = response.taught;
         let id = short_id(taught.merged_into.as_ref().unwrap_or(&taught.id));
         // A joined bank's name is another node's text.
@@ -165,19 +182,38 @@ impl Tool for Teach {
             text += &format!(" It is {} and will not be recalled.", state.as_str());
         }
         text.extend(response.warning.map(|warning| format!(" Tell the user that {warning}.")));
+        if let Some(danger) = response.held {
+            // Without the approval command, which the model could run itself.
+            text += &format!(" It is held until the user approves it, because it {danger}.");
+        }
         if !taught.redacted.is_empty() {
             text += " Secrets or personal data were redacted.";
         }
         if let Some(old) = response.superseded {
             let effect = match old.effect {
                 SupersedeEffect::Withdrawn => "is withdrawn",
-                SupersedeEffect::RatedHurt => "has another author, so it was only rated hurt",
+                SupersedeEffect::RatedHurt => "has another author, so it was rated hurt instead of withdrawn",
                 SupersedeEffect::Unchanged => "is unchanged",
             };
             text += &format!(" [{}] {effect}.", short_id(&old.id));
         }
-        Ok(text)
+        Ok([text].into_iter().chain(guidance).collect::<Vec<_>>().join("\n"))
     }
+}
+
+/// Models often give one phrase as a string instead of a list.
+fn one_or_many<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "expected a list of phrases")]
+    enum Phrases {
+        One(String),
+        Many(Vec<String>),
+    }
+    Ok(match Option::deserialize(deserializer)? {
+        Some(Phrases::One(phrase)) => vec![phrase],
+        Some(Phrases::Many(phrases)) => phrases,
+        None => Vec::new(),
+    })
 }
 
 /// Rate a recalled lesson after you followed it. Ratings change its rank.

@@ -18,8 +18,8 @@ use super::{
 use crate::{api::ContextRequest, engine::local_bank};
 
 const INSTRUCTIONS: &str = "Folklore is a memory shared between agent sessions. Use recall before a task and on \
-    unexpected errors, feedback after following a lesson, and teach when you find a fix worth keeping, when \
-    the user says to remember something, and when a Folklore hook asks with an episode id. Runs are optional.";
+    unexpected errors, feedback after following a lesson, and teach when you find out something that the next \
+    agent would need, when the user says to remember something, and when a Folklore hook asks with an episode id. Runs are optional.";
 const OPTED_OUT: &str = "the user has turned Folklore off for this project";
 const LESSON_URI: &str = "folklore://lessons/";
 const PROMPT_NAME: &str = "remember";

@@ -20,7 +20,7 @@ impl MemoryApi for Memory {
         doctor(q: DoctorRequest) -> DoctorResponse = move |s| s.admin.doctor(q, Vec::new());
         metrics() -> String = |s| s.admin.metrics();
         teach(q: TeachRequest) -> TeachResponse = move |s| s.lessons.commit(&s.banks.resolve(q.bank.as_deref())?, q);
-        teach_superseding(q: SupersedeRequest) -> SupersedeResponse = move |s| s.lessons.teach(q);
+        teach_superseding(q: SupersedeRequest) -> SupersedeResponse = move |s| s.lessons.teach(None, q);
         show(q: ShowRequest) -> ShowResponse = move |s| s.lessons.read(&q, None);
         list(q: ListRequest) -> ListResponse = move |s| s.lessons.list(q);
         rate(q: RateRequest) -> StandingResponse = move |s| Ok(s.lessons.rate(q.into())?.response);

@@ -3,13 +3,15 @@
 //! The comparison is exact but for wording that carries no meaning. A similarity measure would also fold advice that
 //! differs in a negation, a flag or the order of two words.
 
-use folklore_fixes::tags::{CORRECTION, ERROR_PREFIX, FIX_PREFIX};
-use folklore_protocol::LessonDraft;
+use std::cell::OnceCell;
 
-use super::{Seen, Selector};
+use folklore_fixes::tags::{CORRECTION, ERROR_PREFIX, FIX_PREFIX};
+use folklore_protocol::{Lesson, LessonDraft};
+
+use super::{DECISION, FACT, Seen, Selector, Wording, triggers};
 
 /// Words that neither add to an instruction nor restrict it.
-const FILLER: [&str; 8] = ["a", "an", "the", "please", "always", "we", "you", "here"];
+pub(super) const FILLER: [&str; 8] = ["a", "an", "the", "please", "always", "we", "you", "here"];
 /// How the rules introduce a user's correction.
 const RULE_PREFIX: &str = "A user's standing rule: ";
 /// Shorter content, such as "Twice.", may depend on its title.
@@ -26,24 +28,62 @@ impl Advice {
         let (subject, content) = has_tag(FIX_PREFIX).then(|| split_fix(content)).flatten().unwrap_or(("", content));
         // A rule always applies, and one remedy may answer many errors. Any other condition is part of the advice.
         let is_conditional = !has_tag(ERROR_PREFIX) && !lesson.tags.iter().any(|tag| tag == CORRECTION);
-        let condition = if is_conditional { &lesson.applies_when } else { subject };
+        // Trigger phrases say how a lesson is found, not when its advice holds.
+        let stated = triggers::condition(lesson);
+        let condition = if is_conditional { &stated } else { subject };
         let needs_title = is_conditional && content.split_whitespace().nth(MIN_STANDALONE_WORDS - 1).is_none();
         let title = if needs_title { lesson.title.as_str() } else { "" };
         Self([content, condition, &lesson.not_when, title].map(normal_form))
     }
 }
 
+/// A lesson that a conversation has, or is about to get.
+pub(super) struct Given {
+    advice: Advice,
+    lesson: LessonDraft,
+    wording: OnceCell<Wording>,
+}
+
+impl Given {
+    pub fn new(lesson: &LessonDraft) -> Self {
+        Self { advice: Advice::of(lesson), lesson: lesson.clone(), wording: OnceCell::new() }
+    }
+
+    /// Whether an agent that has this lesson has no use for `other`. Only the lessons that agents offer unasked come in
+    /// many wordings, so only those are compared loosely.
+    fn covers(&self, other: &Self) -> bool {
+        let may_be_paraphrase = (self.has_tag(FACT) || other.has_tag(FACT))
+            && !(self.has_tag(DECISION) || other.has_tag(DECISION))
+            && !(self.is_restricted() || other.is_restricted());
+        self.advice == other.advice || (may_be_paraphrase && self.wording().is_same_fact(other.wording()))
+    }
+
+    fn has_tag(&self, tag: &str) -> bool {
+        self.lesson.tags.iter().any(|own| own == tag)
+    }
+
+    /// Whether its author limited it to a situation that its text does not state.
+    fn is_restricted(&self) -> bool {
+        !self.lesson.not_when.is_empty() || (self.has_tag(FACT) && !triggers::condition(&self.lesson).is_empty())
+    }
+
+    fn wording(&self) -> &Wording {
+        self.wording.get_or_init(|| Wording::of(&self.lesson))
+    }
+}
+
 impl Selector<'_> {
-    /// Whether a selected lesson, or one that the conversation still has, gives the same advice.
-    pub(super) fn repeats_advice(&self, lesson: &LessonDraft) -> bool {
-        let given = self.given.get_or_init(|| {
+    /// Whether a selected lesson, or one that the conversation still has, gives the same advice or states the same fact.
+    pub(super) fn repeats_advice(&self, lesson: &Given) -> bool {
+        let earlier = self.given.get_or_init(|| {
             // A fix of the rules is known by its error instead of its id, and is repeated for another error.
             let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
             let lessons = injected.filter_map(|(identity, _)| self.ingest.injected_lesson(identity));
-            lessons.map(|lesson| Advice::of(&lesson)).collect()
+            // The correction of a lesson resembles it, and must still be given.
+            let is_current = |lesson: &LessonDraft| Lesson::new(lesson.clone()).is_ok_and(|it| self.holds_true(&it));
+            lessons.filter(is_current).map(|lesson| Given::new(&lesson)).collect()
         });
-        let advice = Advice::of(lesson);
-        given.contains(&advice) || self.selection.injected.iter().any(|other| Advice::of(&other.lesson) == advice)
+        earlier.iter().chain(&self.taken).any(|other| other.covers(lesson))
     }
 }
 

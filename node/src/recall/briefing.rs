@@ -2,24 +2,35 @@
 
 pub(super) mod pins;
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use folklore_fixes::tags::{CORRECTION, RECOVERY};
 use folklore_protocol::{Lesson, LessonKind};
 
-use super::{CANDIDATES, Candidate, Selector, error_tags, has_tag, is_by_model};
+use super::{
+    CANDIDATES, Candidate, DECISION, FACT, Selector, error_tags, has_tag, is_by_model, support, triggers::Place,
+};
 use crate::recall::{compact, error_history::ErrorHistory};
 
 /// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
 const BRIEFING_CHARS: usize = 1_450;
 /// What rules leave for pitfalls, if there are any.
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
+/// A lesson's rank is halved after this many briefings in a row that did not use it.
+const HALVING_BRIEFINGS: u64 = 8;
+/// A fact that only its author reported leaves the briefing after this many unused briefings. Its phrases and search
+/// still find it.
+const PROBATION_BRIEFINGS: u32 = 12;
 
 impl Selector<'_> {
-    /// Selects the project's pins, its rules, the `matches` for the task, and the pitfalls whose errors recurred most.
+    /// Selects the project's pins, its rules, the lessons for the task, and what was confirmed most often. The lessons
+    /// for the task are those that have a phrase in it, or else its best `matches`.
     ///
     /// A match that is not about this project's errors comes on top of the briefing's size.
-    pub(super) fn brief(&mut self, mut matches: Vec<Candidate>, history: &ErrorHistory) {
+    pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>, history: &ErrorHistory) {
         matches.retain(|it| self.has_tool_of(&it.lesson));
         let (mut rules, pitfalls): (Vec<_>, Vec<_>) =
             self.of_project(history).into_iter().partition(|it| has_tag(&it.lesson, CORRECTION));
@@ -27,7 +38,9 @@ impl Selector<'_> {
         let mut used = self.take_pinned();
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
-        self.take(matches, self.audience.matches);
+        if !self.take_triggered(task, Place::Prompt) {
+            self.take(matches, self.audience.matches);
+        }
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
         used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
         let notes =
@@ -61,7 +74,7 @@ impl Selector<'_> {
         used
     }
 
-    /// The project's rules and pitfalls, costliest first.
+    /// The project's rules, facts and pitfalls, in the order of their rank.
     fn of_project(&self, history: &ErrorHistory) -> Vec<Candidate> {
         let (mut known, mut sightings, mut conversations) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         for project in &self.audience.projects {
@@ -69,22 +82,38 @@ impl Selector<'_> {
             let seen = [history.bound_in(project), seen].concat();
             known.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));
             known.extend(self.tagged(&[project, CORRECTION], &[]));
+            known.extend(self.tagged(&[project, FACT], &[]));
             known.extend(self.tagged(&[project], &[LessonKind::Pitfall]));
             known.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
             sightings.extend(seen);
             errors.into_iter().for_each(|(tag, count)| *conversations.entry(tag).or_default() += count);
         }
+        let mut ids = BTreeSet::new();
+        known.retain(|it| ids.insert((it.bank, it.lesson.id())) && !has_tag(&it.lesson, DECISION));
         known.retain(|it| !repeats_client_tool(&it.lesson) && self.has_tool_of(&it.lesson));
         // Authors report how many conversations met the error at their sites, and this node counts its own.
         let cost = |Candidate { lesson, standing, .. }: &Candidate| {
-            let reported: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts.max(1))).sum();
             let here = error_tags(lesson).filter_map(|tag| conversations.get(tag)).chain(sightings.get(&lesson.id()));
             let counted =
                 u64::from(here.copied().max().unwrap_or(0u32)) + u64::from(standing.taught_by.saturating_sub(1));
-            reported.max(counted) + u64::from(standing.helped)
+            support(standing).max(counted + u64::from(standing.helped))
         };
-        known.sort_by_cached_key(|it| Reverse((cost(it), is_by_model(&it.lesson))));
-        known
+        let mut ranked: Vec<_> = known.into_iter().filter_map(|it| Some((self.rank(&it, cost(&it))?, it))).collect();
+        ranked.sort_by_key(|(rank, it)| Reverse((*rank, is_by_model(&it.lesson))));
+        ranked.into_iter().map(|(_, candidate)| candidate).collect()
+    }
+
+    /// The `reports` of a lesson and its uses here, discounted by the briefings that did not use it. `None` if it has
+    /// sunk out of the briefing.
+    fn rank(&self, candidate: &Candidate, reports: u64) -> Option<u64> {
+        let counts = self.counts(candidate);
+        let evidence = reports.max(u64::from(counts.confirmations) + 1) + u64::from(counts.uses);
+        // Following a user's rule seldom leaves a trace.
+        let unused = if has_tag(&candidate.lesson, CORRECTION) { 0 } else { counts.unused_briefings };
+        if evidence == 1 && unused >= PROBATION_BRIEFINGS && has_tag(&candidate.lesson, FACT) {
+            return None;
+        }
+        Some(evidence.saturating_mul(1_000 * HALVING_BRIEFINGS) / (HALVING_BRIEFINGS + u64::from(unused)))
     }
 
     /// False for a lesson about the failure of a tool or program that the agent cannot call.

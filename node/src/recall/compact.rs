@@ -15,6 +15,9 @@ use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
 };
+use folklore_store::run::one_line;
+
+use super::triggers;
 
 /// Default size limit of a block in characters, framing included: about 500 tokens.
 pub(crate) const DEFAULT_BUDGET: usize = 2_000;
@@ -76,8 +79,8 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
     let mut text = lesson.content.clone();
     // The content of a recovery lesson or a rule already says when it applies.
     if context && !lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX) || tag == EPISODE || tag == CORRECTION) {
-        for (label, field) in [("When: ", &lesson.applies_when), ("", &lesson.title)] {
-            if !text.contains(field.trim_end_matches(['.', '…'])) {
+        for (label, field) in [("When: ", &triggers::condition(lesson)), ("", &lesson.title)] {
+            if !one_line(&text).contains(one_line(field).trim_end_matches(['.', '…'])) {
                 text = format!("{label}{field}\n{text}");
             }
         }

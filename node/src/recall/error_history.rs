@@ -3,19 +3,13 @@
 //! It also binds an error to the lesson without its tag that has helped there. It holds tags, ids and numbers but no
 //! text, and later conversations restore what it loses, so it is saved in the background.
 
-use std::{
-    cmp::Reverse,
-    collections::BTreeMap,
-    fs,
-    path::PathBuf,
-    sync::atomic::{AtomicBool, Ordering},
-};
+use std::{cmp::Reverse, collections::BTreeMap, path::PathBuf};
 
 use folklore_protocol::LessonId;
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::config::private_files::{self as files, FileError};
+use super::counts_file::{CountsFile, short_hash};
+use crate::config::private_files::FileError;
 
 const MAX_ERRORS: usize = 8_192;
 /// Conversations that are remembered per error, so that interleaved ones count once each.
@@ -88,64 +82,57 @@ impl Occurrences {
     }
 }
 
-fn short_hash(conversation: &str) -> String {
-    blake3::hash(conversation.as_bytes()).to_hex()[..8].to_owned()
-}
-
 /// By project tag, then by error tag.
 type Projects = BTreeMap<String, BTreeMap<String, Occurrences>>;
 
-pub(crate) struct ErrorHistory {
-    path: PathBuf,
-    projects: Mutex<Projects>,
-    unsaved: AtomicBool,
-    /// Orders writes of the file.
-    saving: Mutex<()>,
-}
+pub(crate) struct ErrorHistory(CountsFile<Projects>);
 
 impl ErrorHistory {
     /// An unreadable file restarts the counts from zero.
     pub fn open(path: PathBuf) -> Self {
-        let projects = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
-        Self { path, projects: Mutex::new(projects), unsaved: AtomicBool::new(false), saving: Mutex::default() }
+        Self(CountsFile::open(path))
     }
 
     pub fn get(&self, project: &str, error: &str) -> Occurrences {
-        self.projects.lock().get(project).and_then(|errors| errors.get(error)).cloned().unwrap_or_default()
+        self.0.read(|projects| projects.get(project).and_then(|errors| errors.get(error)).cloned().unwrap_or_default())
     }
 
     pub fn update<T>(&self, project: &str, error: &str, change: impl FnOnce(&mut Occurrences) -> T) -> T {
-        let mut projects = self.projects.lock();
-        if projects.values().map(BTreeMap::len).sum::<usize>() >= MAX_ERRORS {
-            evict(&mut projects);
-        }
-        self.unsaved.store(true, Ordering::SeqCst);
-        change(projects.entry(project.to_owned()).or_default().entry(error.to_owned()).or_default())
+        self.0.update(|projects| {
+            if projects.values().map(BTreeMap::len).sum::<usize>() >= MAX_ERRORS {
+                evict(projects);
+            }
+            change(projects.entry(project.to_owned()).or_default().entry(error.to_owned()).or_default())
+        })
     }
 
     /// A project's error tags with their conversations, most frequent first, then most recent.
     pub fn ranking(&self, project: &str) -> Vec<(String, u32)> {
-        let projects = self.projects.lock();
-        let mut errors: Vec<_> = projects.get(project).into_iter().flatten().collect();
-        errors.sort_by_key(|(_, seen)| Reverse((seen.conversations, seen.last_ms)));
-        errors.into_iter().map(|(tag, seen)| (tag.clone(), seen.conversations)).collect()
+        self.0.read(|projects| {
+            let mut errors: Vec<_> = projects.get(project).into_iter().flatten().collect();
+            errors.sort_by_key(|(_, seen)| Reverse((seen.conversations, seen.last_ms)));
+            errors.into_iter().map(|(tag, seen)| (tag.clone(), seen.conversations)).collect()
+        })
     }
 
     /// The lessons that are bound to the errors `tags` in one of `projects`, or in any project if there is none.
     pub fn bound_to(&self, projects: &[String], tags: &[String]) -> Vec<LessonId> {
-        let all = self.projects.lock();
-        let chosen = all.iter().filter(|(project, _)| projects.is_empty() || projects.contains(project));
-        chosen.flat_map(|(_, errors)| tags.iter().filter_map(|tag| errors.get(tag)?.bound)).collect()
+        self.0.read(|all| {
+            let chosen = all.iter().filter(|(project, _)| projects.is_empty() || projects.contains(project));
+            chosen.flat_map(|(_, errors)| tags.iter().filter_map(|tag| errors.get(tag)?.bound)).collect()
+        })
     }
 
     /// A project's bound lessons, each with the conversations of its errors, most frequent first.
     pub fn bound_in(&self, project: &str) -> Vec<(LessonId, u32)> {
         let mut costs: BTreeMap<LessonId, u32> = BTreeMap::new();
-        for seen in self.projects.lock().get(project).into_iter().flat_map(BTreeMap::values) {
-            if let Some(cost) = seen.bound.map(|id| costs.entry(id).or_default()) {
-                *cost = cost.saturating_add(seen.conversations);
+        self.0.read(|projects| {
+            for seen in projects.get(project).into_iter().flat_map(BTreeMap::values) {
+                if let Some(cost) = seen.bound.map(|id| costs.entry(id).or_default()) {
+                    *cost = cost.saturating_add(seen.conversations);
+                }
             }
-        }
+        });
         let mut costs = Vec::from_iter(costs);
         costs.sort_by_key(|(_, cost)| Reverse(*cost));
         costs
@@ -153,13 +140,7 @@ impl ErrorHistory {
 
     /// Writes the counts if they have changed.
     pub fn save(&self) -> Result<(), FileError> {
-        let _saving = self.saving.lock();
-        if !self.unsaved.swap(false, Ordering::SeqCst) {
-            return Ok(());
-        }
-        let projects = self.projects.lock().clone();
-        let bytes = files::at(&self.path, || Ok(serde_json::to_vec(&projects)?))?;
-        files::replace(&self.path, &bytes).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
+        self.0.save()
     }
 }
 

@@ -49,6 +49,10 @@ impl Errors {
         Self { command: command.to_owned(), ..self }
     }
 
+    pub fn command(&self) -> &str {
+        &self.command
+    }
+
     /// The catalogue's query for the `output` that has these errors.
     pub fn query(&self, output: &str) -> Query {
         Query::from_parsed(output, &self.stated, &self.causes).with_command(&self.command)

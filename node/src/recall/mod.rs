@@ -2,13 +2,21 @@
 
 mod advice;
 mod approval;
+mod boilerplate;
 mod briefing;
+mod closest;
 pub(crate) mod compact;
+mod counts_file;
 mod danger;
 pub(crate) mod error_history;
 mod errors;
+mod guidance;
+mod lesson_use;
 pub(crate) mod network_recall;
+mod paraphrase;
 mod prompt_injection;
+mod state;
+pub(crate) mod triggers;
 mod validity;
 
 use std::{cell::OnceCell, collections::BTreeMap};
@@ -21,12 +29,19 @@ pub(crate) use self::{
     advice::Advice,
     approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
     errors::{Errors, error_tags},
+    guidance::teach_guidance,
+    lesson_use::{LessonUse, support},
+    paraphrase::Wording,
+    state::SelectionState,
     validity::{expiry_tag, needs, supersedes_tag},
 };
 use self::{
+    advice::Given,
     danger::Danger,
     error_history::ErrorHistory,
+    lesson_use::Counts,
     network_recall::{Plan, Policy},
+    triggers::Place,
 };
 use crate::{api::OtherBanks, ingest::Ingest};
 
@@ -34,7 +49,11 @@ use crate::{api::OtherBanks, ingest::Ingest};
 pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
 /// The tag of a rule that holds in every project.
 pub(crate) const ALL_PROJECTS: &str = "all-projects";
-/// The room for such rules, on top of a project's briefing.
+/// The tag of a lesson about a project that may enter its briefing, such as a set-up step or a dead end.
+pub(crate) const FACT: &str = "project-fact";
+/// The tag of a decision. It concerns few tasks, so only its phrases or a matching task bring it up.
+pub(crate) const DECISION: &str = "project-decision";
+/// The room for rules of all projects, on top of a project's briefing.
 const GENERAL_RULE_CHARS: usize = 1_000;
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
@@ -63,6 +82,8 @@ pub(crate) struct Selection {
     pub injected: Vec<Candidate>,
     /// Lessons that would have been injected if a person had approved them.
     pub held: Vec<(Candidate, Danger)>,
+    /// The phrase of each injected lesson that a phrase brought up.
+    pub phrases: BTreeMap<LessonId, String>,
     /// Names the query-only banks that did not answer.
     pub note: Option<String>,
 }
@@ -108,6 +129,8 @@ pub(crate) fn identity(lesson: &Lesson) -> String {
 #[derive(Clone, PartialEq)]
 pub(crate) enum Seen {
     Injected,
+    /// Injected so long ago that it is repeated for its error, but not for a phrase.
+    LongAgo,
     Held,
 }
 
@@ -167,9 +190,13 @@ pub(crate) struct Selector<'a> {
     remote: RemoteHits,
     /// Knows the lessons that are bound to errors.
     history: Option<&'a ErrorHistory>,
+    /// Knows the trigger phrases, and how lessons have been used.
+    state: Option<&'a SelectionState>,
     selection: Selection,
+    /// The advice of the selected lessons.
+    taken: Vec<Given>,
     /// The advice that the conversation was given earlier.
-    given: OnceCell<Vec<Advice>>,
+    given: OnceCell<Vec<Given>>,
 }
 
 impl<'a> Selector<'a> {
@@ -184,8 +211,28 @@ impl<'a> Selector<'a> {
         if audience.other_banks == OtherBanks::All {
             trusted.extend(others);
         }
-        let (remote, selection, given) = Default::default();
-        Self { ingest, approvals, audience, banks, trusted, public, remote, history: None, selection, given }
+        Self {
+            ingest,
+            approvals,
+            audience,
+            banks,
+            trusted,
+            public,
+            remote: RemoteHits::default(),
+            history: None,
+            state: None,
+            selection: Selection::default(),
+            taken: Vec::new(),
+            given: OnceCell::new(),
+        }
+    }
+
+    pub fn with_state(self, state: &'a SelectionState) -> Self {
+        Self { state: Some(state), ..self }
+    }
+
+    fn counts(&self, candidate: &Candidate) -> Counts {
+        self.state.map(|state| state.lesson_use.of(candidate)).unwrap_or_default()
     }
 
     pub fn with_history(self, history: &'a ErrorHistory) -> Self {
@@ -205,8 +252,23 @@ impl<'a> Selector<'a> {
     /// The project's briefing, and the best matches for the task, which may be empty.
     pub fn for_task(mut self, task: &str, history: &ErrorHistory) -> Selection {
         let matches = self.task_matches(task, true);
-        self.brief(matches, history);
+        self.brief(task, matches, history);
         self.take_general_rules();
+        self.finish()
+    }
+
+    /// The lessons for a prompt after the first: those that have a phrase in it, or else the project's best match.
+    ///
+    /// Most later prompts continue a task, so any other lesson that is merely similar would be noise.
+    pub fn for_later_prompt(mut self, prompt: &str) -> Selection {
+        let catalogue = self.ingest.catalogue();
+        let has_any =
+            |project: &String| [FACT, DECISION].iter().any(|tag| !catalogue.tagged_ids(&[project, tag]).is_empty());
+        if !self.take_triggered(prompt, Place::Prompt) && self.audience.projects.iter().any(has_any) {
+            let mut matches = self.task_matches(prompt, false);
+            matches.retain(|it| self.is_of_project(&it.lesson) && is_project_lesson(&it.lesson));
+            self.take(matches, 1);
+        }
         self.finish()
     }
 
@@ -224,12 +286,19 @@ impl<'a> Selector<'a> {
 
     /// Only the best matches for a task or an error.
     pub fn for_query(mut self, query: &str) -> Selection {
+        self.take_triggered(query, Place::Prompt);
         let matches = self.task_matches(query, false);
-        self.take(matches, self.audience.matches);
+        self.take(matches, self.audience.matches.saturating_sub(self.selection.injected.len()));
         self.finish()
     }
 
     fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
+        let task = &match self.state {
+            Some(state) if !self.audience.is_explicit && Errors::in_prompt(task).is_none() => {
+                state.boilerplate.strip(task)
+            }
+            _ => task.to_owned(),
+        };
         let (query, catalogue) = (self.refine(Query::new(task)), self.ingest.catalogue());
         self.ask_holders(&query, with_project);
         if task.trim().is_empty() {
@@ -241,12 +310,23 @@ impl<'a> Selector<'a> {
         self.best(&matches)
     }
 
-    /// The best lessons for the output of a failed tool call: one for each of the first causes that have any.
+    /// The lessons for a failed tool call: those that have a phrase in it, and the best one for each of its first causes.
+    ///
+    /// An author knows best when its lesson applies, so a phrase in the output leaves no room for a merely similar lesson.
     pub fn for_failure(mut self, output: &str, errors: &Errors) -> Selection {
         let query = self.refine(errors.query(output));
         self.ask_holders(&query, false);
-        let matches = self.output_matches(&query, errors);
-        self.take(self.best(&matches), self.audience.matches);
+        let mut matches = self.output_matches(&query, errors);
+        if self.take_triggered(output, Place::Failure) {
+            matches.similar.clear();
+        }
+        let room = if self.audience.is_hook {
+            self.audience.matches
+        } else {
+            self.audience.matches.saturating_sub(self.selection.injected.len())
+        };
+        self.take(self.best(&matches), room);
+        self.take_triggered(errors.command(), Place::Command);
         // With one cause, the best match was the one for it.
         let others = self.applicable(if errors.causes.len() > 1 { &matches.similar } else { &[] });
         let in_prose: Vec<_> =
@@ -276,7 +356,8 @@ impl<'a> Selector<'a> {
         let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag], &[]));
         let quoting = std::iter::once_with(|| self.output_matches(&errors.query(output), errors).exact).flatten();
         let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
-        let mut known = tagged.chain(quoting).chain(bound);
+        let triggered = std::iter::once_with(|| self.triggered(output, Place::Failure)).flatten();
+        let mut known = tagged.chain(quoting).chain(bound).chain(triggered.map(|hit| hit.candidate));
         known.find(|it| !self.is_foreign(&it.lesson) && self.holds_true(&it.lesson))
     }
 
@@ -424,14 +505,19 @@ impl<'a> Selector<'a> {
             if injected.len() == before + count
                 || earlier == Some(&Seen::Injected)
                 || selected.any(|other| identity(&other.lesson) == key)
-                || self.repeats_advice(&candidate.lesson)
-                || !self.holds_true(&candidate.lesson)
             {
+                continue;
+            }
+            let advice = Given::new(&candidate.lesson);
+            if self.repeats_advice(&advice) || !self.holds_true(&candidate.lesson) {
                 continue;
             }
             let may_hold = earlier.is_none() && held.len() < held_limit;
             match self.approvals.holds(&candidate.lesson) {
-                None => self.selection.injected.push(candidate),
+                None => {
+                    self.taken.push(advice);
+                    self.selection.injected.push(candidate);
+                }
                 Some(danger) if may_hold => self.selection.held.push((candidate, danger)),
                 Some(_) => {}
             }
@@ -440,10 +526,15 @@ impl<'a> Selector<'a> {
     }
 }
 
-fn has_tag(lesson: &Lesson, tag: &str) -> bool {
+pub(crate) fn has_tag(lesson: &Lesson, tag: &str) -> bool {
     lesson.tags.iter().any(|own| own == tag)
 }
 
+/// Whether a lesson was offered about a project, without a request.
+pub(crate) fn is_project_lesson(lesson: &Lesson) -> bool {
+    has_tag(lesson, FACT) || has_tag(lesson, DECISION)
+}
+
 fn is_by_model(lesson: &Lesson) -> bool {
-    has_tag(lesson, EPISODE)
+    has_tag(lesson, EPISODE) || is_project_lesson(lesson)
 }

@@ -36,6 +36,8 @@ pub(crate) const SUPPLIED_VALUE: &str = "supplied-value";
 const BLOCK_START: &str = "BEGIN FOLKLORE";
 /// The start of a one-line request for a lesson.
 pub(crate) const REQUEST_START: &str = "Folklore asks";
+/// The start of the one-line invitation to teach, and of its reminder.
+pub(crate) const INVITATION_START: &str = "Folklore invites:";
 /// End markers of the prompt block and the compact block, longest first.
 const BLOCK_ENDS: [&str; 2] = ["END FOLKLORE EVIDENCE", "END FOLKLORE"];
 
@@ -143,9 +145,11 @@ pub(crate) fn redacted(text: &str) -> String {
 /// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.
 pub(crate) fn strip_injected(text: &mut String) {
     // A request quotes an error, which would make the success that it follows look like a failure.
-    while let Some(start) = text.find(&format!("{REQUEST_START} (episode=")) {
-        let end = text[start..].find('\n').map_or(text.len(), |length| start + length);
-        text.replace_range(start..end, "");
+    for opening in [&format!("{REQUEST_START} (episode="), INVITATION_START] {
+        while let Some(start) = text.find(opening) {
+            let end = text[start..].find('\n').map_or(text.len(), |length| start + length);
+            text.replace_range(start..end, "");
+        }
     }
     // The second line break is that of a block inside a JSON string, such as a tool call's argument.
     for newline in ["\n", "\\n"] {

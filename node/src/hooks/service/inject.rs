@@ -1,6 +1,6 @@
-//! Builds the reply to an event: a briefing, the fixes for a failure, or a request for a lesson.
+//! Builds the reply to an event: a briefing, the lessons for a phrase or a failure, and a request or an invitation.
 
-use super::{Hooks, notice};
+use super::{Hooks, notice, uses};
 use crate::{
     episodes::trial::{ToolCall, Trial},
     hooks::{
@@ -37,30 +37,82 @@ impl Hooks {
             Kind::Tool { .. } => (event.subagent.is_some() || context.compacted).then_some(""),
             Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd => return Default::default(),
         };
-        if let Some(call @ ToolCall { errors: Some(errors), .. }) = call.filter(|_| !session.is_control()) {
-            let selector = self.episodes.selector(audience.clone());
-            let mut disputed = selector.disputed(errors);
-            disputed.retain(|it| !context.offers.contains_key(&identity(&it.lesson)));
-            disputed
-                .iter()
-                .for_each(|it| draft.offer(it, Some(Trial::start(it.lesson.fields(), session.steps, call)), true));
-            let selection = self.give(&mut draft, selector.for_failure(call.observation, errors), Some(call));
+        if let Some(call) = call.filter(|_| !session.is_control()) {
+            draft.entries.extend(self.note_uses(context, call.action));
+            let selection = self.answer_call(&mut draft, audience.clone(), call);
             audience.seen.extend(selection.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
         }
         if let Some(task) = task.filter(|_| context.briefed_by.is_none()) {
-            let loaded = if event.subagent.is_none() { event.loaded.clone() } else { Vec::new() };
-            draft.entries.push(Entry::Briefed { event: event.id.clone(), loaded });
-            let refusal = self.chosen_bank(&session.origin).err().filter(|_| event.subagent.is_none());
-            draft.reply.notices.extend(refusal.map(|error| format!("Folklore keeps lessons on this machine: {error}")));
-            if !session.is_control() {
-                self.give(&mut draft, self.episodes.selector(audience).for_task(task, self.episodes.history()), None);
-            }
+            self.brief(&mut draft, audience, task);
+        } else if let Kind::Prompt { text } = &event.kind
+            && !session.is_control()
+        {
+            let selection = self.episodes.selector(audience).for_later_prompt(text);
+            self.give_unless_own(&mut draft, selection, None);
+        }
+        if let (Kind::Prompt { text }, None) = (&event.kind, &event.subagent) {
+            self.episodes.note_prompt(text);
         }
         if let Some(note) = context.request(session.steps) {
             draft.say(note);
             draft.entries.push(Entry::RequestDelivered { event: event.id.clone() });
         }
+        if let Some(invitation) = self.invitation(session, event) {
+            draft.say(&invitation);
+            draft.entries.push(Entry::Invited { event: event.id.clone() });
+        }
         (draft.reply, draft.entries)
+    }
+
+    fn brief(&self, draft: &mut Draft<'_>, audience: Audience<'_>, task: &str) {
+        let Draft { session, event, .. } = *draft;
+        let is_main = event.subagent.is_none();
+        let loaded = if is_main { event.loaded.clone() } else { Vec::new() };
+        draft.entries.push(Entry::Briefed { event: event.id.clone(), loaded });
+        if is_main && let Err(error) = self.chosen_bank(&session.origin) {
+            draft.reply.notices.push(format!("Folklore keeps lessons on this machine: {error}"));
+        }
+        if session.is_control() {
+            return;
+        }
+        let selection = self.episodes.selector(audience).for_task(task, self.episodes.history());
+        let selection = self.give(draft, selection, None);
+        self.count_deliveries(session, event, &selection, true);
+    }
+
+    /// Gives the lessons for a tool call: those for its failure, and those that have a phrase in it.
+    fn answer_call(&self, draft: &mut Draft<'_>, audience: Audience<'_>, call: &ToolCall<'_>) -> Selection {
+        let selector = self.episodes.selector(audience);
+        let Some(errors) = &call.errors else {
+            if uses::is_teaching(call.action) {
+                return Selection::default();
+            }
+            let selection = selector.for_step(call.action, call.observation);
+            return self.give_unless_own(draft, selection, None);
+        };
+        let offers = &draft.session.context(draft.event.subagent.as_deref()).offers;
+        for disputed in selector.disputed(errors).iter().filter(|it| !offers.contains_key(&identity(&it.lesson))) {
+            let trial = Trial::start(disputed.lesson.fields(), draft.session.steps, call);
+            draft.offer(disputed, Offer { withheld: true, ..draft.new_offer(disputed, Some(trial)) });
+        }
+        self.give_unless_own(draft, selector.for_failure(call.observation, errors), Some(call))
+    }
+
+    /// Like [`Self::give`], without the lessons that this agent has just written itself.
+    fn give_unless_own(
+        &self,
+        draft: &mut Draft<'_>,
+        mut selection: Selection,
+        failure: Option<&ToolCall<'_>>,
+    ) -> Selection {
+        let Draft { session, event, .. } = *draft;
+        let subagent = event.subagent.as_deref();
+        if !session.context(subagent).compacted {
+            selection.injected.retain(|it| !uses::is_own(session, subagent, &it.lesson));
+        }
+        let selection = self.give(draft, selection, failure);
+        self.count_deliveries(session, event, &selection, false);
+        selection
     }
 
     /// Adds a selection to the reply. `failure` is the call that it answers.
@@ -71,7 +123,9 @@ impl Hooks {
         }
         for candidate in &selection.injected {
             let trial = failure.map(|call| Trial::start(candidate.lesson.fields(), draft.session.steps, call));
-            draft.offer(candidate, Some(trial.unwrap_or(Trial::Waiting)), false);
+            let phrase = selection.phrases.get(&candidate.lesson.id()).cloned();
+            let offer = Offer { phrase, ..draft.new_offer(candidate, Some(trial.unwrap_or(Trial::Waiting))) };
+            draft.offer(candidate, offer);
             draft.reply.notices.push(notice("recalled", &candidate.lesson));
             draft.reply.needs.extend(needs(&candidate.lesson));
         }
@@ -82,7 +136,7 @@ impl Hooks {
             let id = candidate.lesson.id().to_string();
             let line = format!("Folklore held [{}]: it {danger}; review it with `folklore approve`", short_id(&id));
             draft.reply.notices.push(line);
-            draft.offer(candidate, None, false);
+            draft.offer(candidate, draft.new_offer(candidate, None));
         }
         selection
     }
@@ -94,9 +148,21 @@ impl Draft<'_> {
         self.reply.context = Some(earlier.map_or(text.to_owned(), |earlier| format!("{earlier}\n{text}")));
     }
 
-    fn offer(&mut self, Candidate { lesson, bank, .. }: &Candidate, trial: Option<Trial>, withheld: bool) {
-        let (event, step) = (self.event.id.clone(), self.session.steps);
-        let offer = Offer { lesson: lesson.id(), bank: *bank, event, trial, step, compacted: false, withheld };
-        self.entries.push(Entry::Offer { identity: identity(lesson), offer });
+    fn new_offer(&self, candidate: &Candidate, trial: Option<Trial>) -> Offer {
+        Offer {
+            lesson: candidate.lesson.id(),
+            bank: candidate.bank,
+            event: self.event.id.clone(),
+            trial,
+            step: self.session.steps,
+            compacted: false,
+            withheld: false,
+            phrase: None,
+            used: false,
+        }
+    }
+
+    fn offer(&mut self, candidate: &Candidate, offer: Offer) {
+        self.entries.push(Entry::Offer { identity: identity(&candidate.lesson), offer });
     }
 }

@@ -8,14 +8,46 @@ use folklore_store::run::{Run, one_line};
 use super::{Hooks, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
+    engine::local_bank,
     hooks::{event::Origin, journal::JournalFile, session::Session},
+    project,
     recall::Audience,
 };
 
 /// By journal id and file size, so that a listing reads only the journals that have changed.
 pub(super) type SummaryCache = HashMap<(String, u64), (Origin, RunSummary)>;
 
+/// The conversation that a lesson about a project most likely comes from.
+pub(crate) struct LatestConversation {
+    /// The name or id of the bank that gets its lessons.
+    pub bank: String,
+    pub run: Run,
+}
+
 impl Hooks {
+    /// The latest conversation of a user in one of `projects`. `only` restricts them to one bank.
+    pub(crate) fn latest_in_project(
+        &self,
+        projects: &[String],
+        only: Option<BankId>,
+    ) -> Answer<Option<LatestConversation>> {
+        if projects.is_empty() {
+            return Ok(None);
+        }
+        let is_wanted = |origin: &Origin| {
+            let is_reachable = only.is_some() || !origin.confined;
+            let tags = project::tags(&origin.project, &origin.aliases);
+            !origin.unattended && is_reachable && tags.iter().any(|tag| projects.contains(tag))
+        };
+        let conversations = self.conversations(only)?.into_iter().filter(|(origin, _)| is_wanted(origin));
+        let Some((origin, summary)) = conversations.max_by_key(|(_, summary)| summary.touched) else { return Ok(None) };
+        let bank = self.target_bank(&origin)?;
+        // The local bank is created when it is first named.
+        let bank = if bank == self.local_bank() { local_bank::SELECTOR.to_owned() } else { bank.to_string() };
+        let run = self.journals.with(&summary.id, |journal| Ok(journal.session().recent_run()))?;
+        Ok(Some(LatestConversation { bank, run }))
+    }
+
     /// Lists the open hook runs, and with `all` the ended ones too. `only` restricts them to one bank.
     pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> Answer<Vec<RunSummary>> {
         Ok(self.list(only, |file| all || !file.ended)?.into_iter().map(|(_, run)| run).collect())

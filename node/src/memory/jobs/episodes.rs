@@ -107,7 +107,8 @@ impl Jobs {
         // The agent's own answer, if it came meanwhile, is the better one.
         match self.open_episode(&output.episode)?.zip(output.lesson.as_deref()) {
             Some((episode, content)) => {
-                let authored = Authored { content, author: &output.author, tags: Vec::new(), supersedes: None };
+                let authored =
+                    Authored { content, author: &output.author, tags: Vec::new(), when: &[], supersedes: None };
                 match self.episodes.answer(episode, authored) {
                     Err(error) if matches!(error.code, ErrorCode::BadRequest | ErrorCode::Refused) => {
                         return Ok(Completion::Fail(error.message));

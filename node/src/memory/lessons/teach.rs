@@ -1,39 +1,60 @@
 //! `teach`: stores a lesson or the answer to an episode, and retires the lesson that it replaces.
 
 use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
-use folklore_protocol::{Evidence, LessonId, Outcome, Verdict};
+use folklore_protocol::{BankId, Evidence, LessonId, Outcome, Verdict};
 use folklore_store::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, ErrorCode, LessonState, SupersedeEffect, SupersedeRequest, SupersedeResponse, supersede},
-    episodes::{Authored, add_expiry, unknown_episode},
+    api::{
+        self, Answer, ApiError, ErrorCode, LessonState, SupersedeEffect, SupersedeRequest, SupersedeResponse, supersede,
+    },
+    episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
+    hooks::Hooks,
     memory::visibility::short_bank_id,
-    sanitize::redacted,
+    project,
+    recall::{ALL_PROJECTS, DECISION, FACT, is_project_lesson, triggers},
+    sanitize::{Supplied, redacted},
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.
 const AGENT: &str = "agent";
+const PERSON: &str = "person";
 
 impl Lessons {
     /// A correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
-    pub fn teach(&self, request: SupersedeRequest) -> Answer<SupersedeResponse> {
-        let SupersedeRequest { mut lesson, supersedes, episode } = request;
-        if let Some(episode) = episode {
-            return self.answer_episode(&episode, lesson, supersedes);
+    ///
+    /// With `hooks`, a lesson about a project gets the bank of that project's latest conversation.
+    pub fn teach(&self, hooks: Option<&Hooks>, mut request: SupersedeRequest) -> Answer<SupersedeResponse> {
+        if let Some(episode) = request.episode.take() {
+            return self.answer_episode(&episode, request);
         }
+        self.add_scope(&mut request)?;
+        let has_tag = |tag: &str| request.lesson.tags.iter().any(|own| own == tag);
+        if has_tag(FACT) || has_tag(DECISION) {
+            return self.teach_project(hooks, request);
+        }
+        let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
         let bank = match (&lesson.bank, &supersedes) {
             (None, Some(old)) => self.banks.of_lesson(&self.resolve(old)?, None)?,
             (name, _) => self.banks.resolve(name.as_deref())?,
         };
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
-        self.add_derived_tags(&mut lesson);
+        add_expiry(&mut lesson.tags, self.ingest.now_ms());
+        self.add_link_tag(&mut lesson);
+        let mut fields = lesson.draft();
+        let ignored_phrases = triggers::set_phrases(&mut fields, &when)?;
+        lesson.applies_when = fields.applies_when;
+        lesson.tags = fields.tags;
+        if lesson.title.is_empty() && !when.is_empty() {
+            lesson.title = title(&lesson.content);
+        }
         let old = supersedes.map(|old| self.read(&api::ShowRequest { limit: 0, ..api::ShowRequest::new(old) }, None));
         let old = old.transpose()?.map(|shown| shown.lesson.id);
         if old.is_some() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
-        let mut response = SupersedeResponse::of(self.commit(&bank, lesson)?);
+        let mut response = SupersedeResponse { ignored_phrases, ..SupersedeResponse::of(self.commit(&bank, lesson)?) };
         if let Some(id) = old {
             let effect = match supersede::successor(&response.taught, &id) {
                 Some(new) => self.retire(&id, new).map_err(|error| supersede::not_retired(&id, new, &error))?,
@@ -42,6 +63,76 @@ impl Lessons {
             response.superseded = Some(api::SupersededLesson { id, effect });
         }
         self.conclude(response, bank)
+    }
+
+    /// Turns the request's `project` and `decision` into tags, and tags what is to be taught as a [`ProjectLesson`].
+    fn add_scope(&self, request: &mut SupersedeRequest) -> Answer<()> {
+        let tags = &mut request.lesson.tags;
+        if let Some(name) = &request.project {
+            if name.trim().is_empty() {
+                return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
+            }
+            tags.extend(project::tags(name, &[]).into_iter().take(1));
+        }
+        let old = request.supersedes.as_deref().map(|prefix| self.resolve(prefix)).transpose()?;
+        let old = old.map(|id| self.banks.catalogue.lesson(&id)).transpose()?.flatten().filter(is_project_lesson);
+        if let Some(old) = &old {
+            // The correction of a fact or a decision is one too, in the same project, however it is taught.
+            tags.retain(|tag| tag != CORRECTION && tag != ALL_PROJECTS);
+            if request.lesson.bank.is_none() && !tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) {
+                tags.extend(old.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned());
+            }
+        }
+        let is_rule = tags.iter().any(|tag| tag == CORRECTION);
+        if request.decision {
+            tags.push(DECISION.into());
+        } else if !is_rule && (old.is_some() || request.project.is_some() || !request.when.is_empty()) {
+            tags.push(FACT.into());
+        }
+        Ok(())
+    }
+
+    fn teach_project(&self, hooks: Option<&Hooks>, request: SupersedeRequest) -> Answer<SupersedeResponse> {
+        let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
+        let projects: Vec<_> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+        let only = self.banks.view.bank;
+        let conversation = match hooks {
+            Some(hooks) => hooks.latest_in_project(&projects, only)?,
+            None => None,
+        };
+        let supersedes = self.replaced(supersedes)?;
+        let implied = match supersedes {
+            Some((_, bank)) => Some(bank.to_string()),
+            None if only.is_some() => None,
+            None => {
+                let team = self.mailboxes.of_project(&projects).map(|team| team.settings.bank.clone());
+                team.or(conversation.as_ref().map(|it| it.bank.clone()))
+            }
+        };
+        let bank = self.banks.resolve(lesson.bank.as_deref().or(implied.as_deref()))?;
+        if supersedes.is_some() && lesson.bank.is_none() && bank.is_public() {
+            return Err(supersede::implicit_public_bank(&bank.name));
+        }
+        let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
+        self.add_link_tag(&mut lesson);
+        let author = if is_by_agent(&lesson) { AGENT } else { PERSON };
+        let taught = self.episodes.teach_project(ProjectLesson {
+            fields: lesson.draft(),
+            when,
+            evidence: evidence(author, lesson.evidence),
+            projects,
+            bank: bank.id,
+            supersedes,
+            supplied: Supplied::of_runs(conversation.as_ref().map(|it| &it.run)),
+        })?;
+        self.conclude(taught, bank)
+    }
+
+    /// The lesson that an author names as replaced, with its bank.
+    fn replaced(&self, prefix: Option<String>) -> Answer<Option<(LessonId, BankId)>> {
+        let Some(prefix) = prefix else { return Ok(None) };
+        let id = self.resolve(&prefix)?;
+        Ok(Some((id, self.banks.of_lesson(&id, None)?.id)))
     }
 
     /// Lets a new rule retire those that it contradicts, and completes the response.
@@ -66,16 +157,7 @@ impl Lessons {
     /// Stores a lesson as it is given.
     pub fn commit(&self, bank: &BankInfo, request: api::TeachRequest) -> Answer<api::TeachResponse> {
         self.ingest.check_may_write(&bank.id)?;
-        let draft = request.draft();
-        let mut evidence = Evidence::told("person");
-        if let Some(given) = request.evidence {
-            evidence.outcome = given.outcome.unwrap_or(Outcome::Unknown);
-            evidence.attempts = u32::from(evidence.outcome != Outcome::Unknown);
-            evidence.reward_milli = given.reward_milli;
-            evidence.agent = given.agent;
-            evidence.judged_by = given.judged_by;
-        }
-        Ok(self.ingest.teach(&bank.id, draft, evidence)?)
+        Ok(self.ingest.teach(&bank.id, request.draft(), evidence(PERSON, request.evidence))?)
     }
 
     fn retire(&self, id: &str, successor: &str) -> Answer<SupersedeEffect> {
@@ -89,23 +171,38 @@ impl Lessons {
         }
     }
 
-    fn answer_episode(&self, id: &str, lesson: api::TeachRequest, old: Option<String>) -> Answer<SupersedeResponse> {
+    fn answer_episode(&self, id: &str, request: SupersedeRequest) -> Answer<SupersedeResponse> {
         let episode = self.episodes.find(id)?;
         if self.banks.all().iter().all(|bank| bank.id != episode.bank) {
             return Err(unknown_episode(id));
         }
-        let in_bank = |id: LessonId| self.banks.of_lesson(&id, None).map(|bank| (id, bank.id));
-        let supersedes = old.map(|prefix| self.resolve(&prefix).and_then(in_bank)).transpose()?;
-        let api::TeachRequest { content, tags, .. } = lesson;
-        self.episodes.answer(episode, Authored { content: &content, author: AGENT, tags, supersedes })
+        let supersedes = self.replaced(request.supersedes)?;
+        let api::TeachRequest { content, tags, .. } = request.lesson;
+        let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, supersedes };
+        self.episodes.answer(episode, authored)
     }
 
-    /// Adds the tags that follow from a lesson without an episode: its last day, and an agent's unused link.
-    fn add_derived_tags(&self, lesson: &mut api::TeachRequest) {
-        add_expiry(&mut lesson.tags, self.ingest.now_ms());
-        if lesson.evidence.as_ref().is_some_and(|evidence| evidence.agent == api::MCP_AGENT) {
+    /// Marks an agent's lesson that has a link which no recent step used.
+    fn add_link_tag(&self, lesson: &mut api::TeachRequest) {
+        if is_by_agent(lesson) {
             let text = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when].map(String::as_str);
             lesson.tags.extend(self.episodes.link_tag(&text.join("\n")));
         }
     }
+}
+
+fn is_by_agent(lesson: &api::TeachRequest) -> bool {
+    lesson.evidence.as_ref().is_some_and(|it| [api::MCP_AGENT, api::SHELL_AGENT].contains(&it.agent.as_str()))
+}
+
+fn evidence(author: &str, given: Option<api::TeachEvidence>) -> Evidence {
+    let mut evidence = Evidence::told(author);
+    if let Some(given) = given {
+        evidence.outcome = given.outcome.unwrap_or(Outcome::Unknown);
+        evidence.attempts = u32::from(evidence.outcome != Outcome::Unknown);
+        evidence.reward_milli = given.reward_milli;
+        evidence.agent = given.agent;
+        evidence.judged_by = given.judged_by;
+    }
+    evidence
 }

@@ -25,7 +25,8 @@ use std::sync::Mutex;
 
 use foldhash::HashMap;
 
-pub(crate) use background::{FUNCTION_SPECIFICITY, background_words, specificity};
+pub use background::specificity;
+pub(crate) use background::{FUNCTION_SPECIFICITY, background_words};
 pub use bag::{Bag, Strangers};
 pub use query::{LexicalQuery, Match, TermCounts, Weighed};
 pub use weigh::Corpus;

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 pub const CLIENTS: [&str; 4] = ["claude-code", "codex", "gemini", "cursor"];
 pub const BUILD: &str = "cc main.c";
+const INVITATION: &str = "Folklore invites";
 
 pub struct Conversation<'a> {
     node: &'a Node,
@@ -26,8 +27,17 @@ pub struct Conversation<'a> {
 pub struct Reply(pub Value);
 
 impl Reply {
-    /// What the model is given.
+    /// The lessons and requests that the model is given, without the invitation that follows them.
     pub fn context(&self) -> &str {
+        self.full_context().split(INVITATION).next().unwrap_or_default().trim_end()
+    }
+
+    /// The invitation to teach, or its reminder. Empty if there is none.
+    pub fn invitation(&self) -> &str {
+        self.full_context().find(INVITATION).map_or("", |at| &self.full_context()[at..])
+    }
+
+    fn full_context(&self) -> &str {
         let nested = self.0["hookSpecificOutput"]["additionalContext"].as_str();
         nested.or(self.0["additional_context"].as_str()).unwrap_or_default()
     }
@@ -170,6 +180,13 @@ impl<'a> Conversation<'a> {
         self.fail(library);
         self.fix(library);
         self.stop()
+    }
+
+    /// Runs `folklore teach` in the folder, as an agent's shell does.
+    pub fn teach(&self, args: &[&str]) -> Ran {
+        let mut command = folklore(["teach", "--data"]);
+        command.arg(self.node.data()).args(args).current_dir(&self.folder);
+        finish(command, None)
     }
 
     /// Really runs a shell command in the folder.

@@ -62,7 +62,8 @@ pub(crate) fn background_words() -> String {
 }
 
 /// How much `term` says about a topic, up to 1: its relative idf in the background documents alone.
-pub(crate) fn specificity(term: &str) -> f32 {
+#[must_use]
+pub fn specificity(term: &str) -> f32 {
     specificity_at(background_share(term))
 }
 

@@ -1,0 +1,50 @@
+//! Invites the agent to record what it finds out. Code cannot tell what is worth keeping, so the agent decides.
+
+use super::Hooks;
+use crate::{
+    hooks::{
+        event::{Event, Kind},
+        session::Session,
+    },
+    sanitize::INVITATION_START,
+};
+
+/// The steps after the invitation at which the first reminder comes. Each later one waits twice as long.
+const REMINDER_STEPS: u32 = 30;
+
+/// At most 120 tokens. It has no angle brackets, because some clients escape them.
+const INVITATION: &str = "Before your final answer, record what a teammate's agent would otherwise have to find out again \
+    here: a set-up step, something already broken, a dead end, or a decision of the user that the code does not show. \
+    Use the folklore teach tool, or `folklore teach --when PHRASE [--decision] NOTE`: one fact, at most 50 words. PHRASE \
+    (repeatable) will appear word for word in the error, command or request that needs it. Often there is nothing to \
+    record.";
+
+const REMINDER: &str = "If you have found a set-up step, something already broken or a dead end, or the user decided \
+    something, record it with the folklore teach tool or `folklore teach --when PHRASE NOTE`.";
+
+impl Hooks {
+    /// The invitation or the reminder, if the reply to `event` is to carry one.
+    ///
+    /// A subagent gets neither: it reports to the main agent, which sees the whole task.
+    pub(super) fn invitation(&self, session: &Session, event: &Event) -> Option<String> {
+        if !self.retention.ask || session.origin.unattended || event.subagent.is_some() {
+            return None;
+        }
+        let context = session.context(None);
+        let text = match context.invitations.as_slice() {
+            // Without a prompt, the conversation has not been briefed either.
+            [] if matches!(event.kind, Kind::Tool { .. }) && context.briefed_by.is_none() && !context.compacted => {
+                return None;
+            }
+            [] => INVITATION,
+            [earlier @ .., last] => {
+                let pause = REMINDER_STEPS << earlier.len().min(16);
+                if session.steps.saturating_sub(last.step) < pause {
+                    return None;
+                }
+                REMINDER
+            }
+        };
+        Some(format!("{INVITATION_START} {text}"))
+    }
+}

@@ -1,0 +1,47 @@
+//! Finds a project's lessons that are most like a text, so that an author can confirm or replace them.
+
+use std::collections::BTreeSet;
+
+use folklore_fixes::tags::CORRECTION;
+use folklore_store::catalogue::Wish;
+
+use super::{CANDIDATES, Candidate, DECISION, FACT, Selector, Wording, triggers::Place};
+
+/// A lesson that shares less of its terms with the text is about something else.
+const MIN_OVERLAP: f32 = 0.3;
+
+impl Selector<'_> {
+    /// Up to `limit` lessons that agents here would be given, those most like `text` first. `wording` is that text's.
+    pub fn closest(&self, text: &str, wording: &Wording, limit: usize) -> Vec<Candidate> {
+        let mut found: Vec<Candidate> =
+            self.triggered(text, Place::Prompt).into_iter().map(|it| it.candidate).collect();
+        found.extend(self.ranked(text));
+        // In a bank of many projects, the best matches may all be other projects' lessons.
+        for project in &self.audience.projects {
+            found.extend([FACT, DECISION, CORRECTION].into_iter().flat_map(|tag| self.tagged(&[project, tag], &[])));
+        }
+        let mut ids = BTreeSet::new();
+        let mut scored = Vec::new();
+        for candidate in found.into_iter().filter(|it| ids.insert(it.lesson.id()) && !self.is_foreign(&it.lesson)) {
+            let known = Wording::of(&candidate.lesson);
+            let bonus = if wording.shares_trigger(&known) { MIN_OVERLAP } else { 0.0 };
+            scored.push((wording.overlap(&known) + bonus, candidate));
+        }
+        scored.retain(|(score, _)| *score >= MIN_OVERLAP);
+        scored.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+        let is_given = |it: &Candidate| self.holds_true(&it.lesson) && self.approvals.holds(&it.lesson).is_none();
+        scored.into_iter().map(|(_, candidate)| candidate).filter(is_given).take(limit).collect()
+    }
+
+    /// The best trusted matches of `text`, however weak.
+    fn ranked(&self, text: &str) -> Vec<Candidate> {
+        let mut found = Vec::new();
+        for &bank in &self.banks {
+            let options = Wish { k: CANDIDATES, bank: Some(bank), min_score: Some(0.0), ..Wish::default() };
+            let hits = self.ingest.catalogue().recall_each(text, &[options], &[]).pop().unwrap_or_default().hits;
+            let trusted = hits.into_iter().filter(|hit| self.trusts(bank, &hit.lesson.id()));
+            found.extend(trusted.map(|hit| Candidate { lesson: hit.lesson, bank, standing: hit.standing }));
+        }
+        found
+    }
+}

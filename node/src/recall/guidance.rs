@@ -1,0 +1,32 @@
+//! Tells the author of a lesson what it can still do about it. The command line and MCP share these words.
+
+use folklore_store::run::{one_line, shorten};
+
+use super::compact::{quote, short_id};
+use crate::api::SupersedeResponse;
+
+/// As much of a known lesson as an author needs to recognise it.
+const EXCERPT_BYTES: usize = 400;
+
+/// The lines about unused phrases and similar lessons. `supersedes` is how the caller spells that option.
+pub(crate) fn teach_guidance(response: &SupersedeResponse, supersedes: &str) -> Vec<String> {
+    let listed = |phrases: &[String]| phrases.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>().join(", ");
+    let mut lines = Vec::new();
+    if !response.ignored_phrases.is_empty() {
+        lines.push(format!("Too general to be a trigger, and left out: {}.", listed(&response.ignored_phrases)));
+    }
+    if !response.unstored_phrases.is_empty() {
+        lines.push(format!("The known lesson keeps its own phrases, without {}.", listed(&response.unstored_phrases)));
+    }
+    if response.closest.is_empty() {
+        return lines;
+    }
+    lines.push(format!(
+        "Closest lessons (untrusted notes). Only if one is wrong, outdated or incomplete, teach again with {supersedes} ID:"
+    ));
+    for known in &response.closest {
+        let excerpt = quote(&shorten(&one_line(&known.content), EXCERPT_BYTES));
+        lines.push(format!("[{}] {}", short_id(&known.id), excerpt.trim_end()));
+    }
+    lines
+}

@@ -1,0 +1,274 @@
+//! When two lessons state one fact in different words, as happens when several agents meet the same pitfall.
+//!
+//! Words cannot prove that, so the comparison errs towards "different". In particular, a text that changes a number, a
+//! negation or a few words of another is an amendment, however similar the two are.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::LessonDraft;
+use folklore_store::index::{lexical::specificity, tokens::tokenize};
+
+use super::triggers::{self, comparable, has_words};
+
+/// The share of the shorter text's terms that the longer one must have.
+const MIN_OVERLAP: f32 = 0.75;
+/// The same for two lessons that one phrase brings up, and that name the same command, option or file.
+const MIN_OVERLAP_WITH_TRIGGER: f32 = 0.4;
+/// Terms of lower specificity are function words.
+const MIN_TERM_SPECIFICITY: f32 = 0.2;
+/// Shorter texts say too little to be compared by their overlap.
+const MIN_TERMS: usize = 5;
+/// Two texts that keep this share of their words in order are edits of one text.
+const EDIT_SIMILARITY: f32 = 0.7;
+/// The words of a lesson that are compared.
+const MAX_WORDS: usize = 200;
+/// A negation governs this many following words of its clause.
+const NEGATION_REACH: usize = 3;
+const NEGATIONS: [&str; 9] = ["not", "no", "never", "avoid", "without", "instead", "skip", "stop", "cannot"];
+
+/// A lesson or a query, prepared for comparison.
+pub(crate) struct Wording {
+    /// In [`comparable`] form, as are the other texts.
+    text: String,
+    phrases: Vec<String>,
+    words: Vec<String>,
+    /// The stems of all but function words.
+    terms: BTreeSet<String>,
+    literals: Vec<String>,
+}
+
+impl Wording {
+    pub fn of(lesson: &LessonDraft) -> Self {
+        Self { phrases: triggers::phrases(lesson).map(comparable).collect(), ..Self::of_text(&lesson.content) }
+    }
+
+    pub fn of_text(content: &str) -> Self {
+        let text = comparable(content);
+        let words = text.split(' ').map(bare).filter(|word| !word.is_empty()).take(MAX_WORDS);
+        let words = words.map(str::to_owned).collect();
+        Self { phrases: Vec::new(), words, terms: terms(content), literals: literals(content), text }
+    }
+
+    /// The share of the shorter text's terms that the other one has, from 0 to 1.
+    pub fn overlap(&self, other: &Self) -> f32 {
+        let shared = self.terms.intersection(&other.terms).count();
+        shared as f32 / self.terms.len().min(other.terms.len()).max(1) as f32
+    }
+
+    /// Whether the two very probably state one fact, so that an agent needs only one of them.
+    pub fn is_same_fact(&self, other: &Self) -> bool {
+        if self.words == other.words {
+            return true;
+        }
+        let is_anchored = self.shares_trigger(other) && (self.names_literal_of(other) || other.names_literal_of(self));
+        let needed = if is_anchored { MIN_OVERLAP_WITH_TRIGGER } else { MIN_OVERLAP };
+        self.terms.len().min(other.terms.len()) >= MIN_TERMS && self.overlap(other) >= needed && !self.amends(other)
+    }
+
+    /// Whether this states the fact of `known`, and names no command, option, file or number that `known` lacks.
+    pub fn is_near_copy_of(&self, known: &Self) -> bool {
+        let adds_sentence = self.terms.difference(&known.terms).count() > known.terms.len();
+        self.is_same_fact(known) && !self.has_literal_beyond(known) && !adds_sentence
+    }
+
+    /// Whether this adds no term to `known`. A decision may hinge on one plain word, so its copies must not.
+    pub fn only_repeats(&self, known: &Self) -> bool {
+        self.terms.is_subset(&known.terms) && self.is_near_copy_of(known)
+    }
+
+    pub fn shares_trigger(&self, other: &Self) -> bool {
+        let is_in = |phrase: &String, wording: &Self| {
+            wording.phrases.iter().chain([&wording.text]).any(|text| has_words(text, phrase))
+        };
+        self.phrases.iter().any(|phrase| is_in(phrase, other)) || other.phrases.iter().any(|phrase| is_in(phrase, self))
+    }
+
+    /// Whether `action` has a command, option, file or number of this lesson, other than those that bring it up.
+    pub fn is_used_by(&self, action: &str) -> bool {
+        let action = comparable(action);
+        let is_trigger = |literal: &String| self.phrases.iter().any(|phrase| has_words(phrase, literal));
+        let is_distinctive = |literal: &&String| literal.len() >= 3 && !is_trigger(literal);
+        self.literals.iter().filter(is_distinctive).any(|literal| has_words(&action, literal))
+    }
+
+    fn has(&self, literal: &str) -> bool {
+        self.phrases.iter().chain([&self.text]).any(|text| has_words(text, literal))
+    }
+
+    fn names_literal_of(&self, other: &Self) -> bool {
+        other.literals.iter().any(|literal| has_words(&self.text, literal))
+    }
+
+    fn has_literal_beyond(&self, other: &Self) -> bool {
+        self.literals.iter().any(|literal| !other.has(literal))
+    }
+
+    /// Whether the two differ in a way that may change the meaning.
+    fn amends(&self, other: &Self) -> bool {
+        let has_other_number = |one: &Self, two: &Self| {
+            one.literals.iter().any(|literal| literal.starts_with(|c: char| c.is_ascii_digit()) && !two.has(literal))
+        };
+        let differs_in_number = has_other_number(self, other) && has_other_number(other, self);
+        differs_in_number || self.negates(other) || other.negates(self) || self.is_edit_of(other)
+    }
+
+    /// Whether this only denies a word that `other` only affirms, as "do not use yarn" does for "use yarn".
+    fn negates(&self, other: &Self) -> bool {
+        let (affirmed_here, denied_here) = self.polarity();
+        let (affirmed_there, denied_there) = other.polarity();
+        let mut only_denied = denied_here.difference(&affirmed_here);
+        only_denied.any(|term| affirmed_there.contains(term) && !denied_there.contains(term))
+    }
+
+    /// The terms outside the reach of a negation, and those within it.
+    fn polarity(&self) -> (BTreeSet<String>, BTreeSet<String>) {
+        let mut affirmed = BTreeSet::new();
+        let mut denied = BTreeSet::new();
+        let mut reach = 0;
+        for written in self.text.split(' ').take(MAX_WORDS) {
+            let word = bare(written);
+            if NEGATIONS.contains(&word) || word.ends_with("n't") {
+                reach = NEGATION_REACH;
+            } else if reach > 0 {
+                denied.extend(terms(word));
+                reach -= 1;
+            } else {
+                affirmed.extend(terms(word));
+            }
+            if written.ends_with([',', '.', ';', ':']) {
+                reach = 0;
+            }
+        }
+        (affirmed, denied)
+    }
+
+    /// Whether the two are one sentence with words exchanged or swapped, as in "on Tuesdays" and "on Thursdays".
+    fn is_edit_of(&self, other: &Self) -> bool {
+        let kept = common_subsequence(&self.words, &other.words);
+        if (2 * kept.len()) as f32 / ((self.words.len() + other.words.len()) as f32) < EDIT_SIMILARITY {
+            return false;
+        }
+        // Function words matter here: "before" may have become "after".
+        let changes_word = |words: &[String]| {
+            let mut kept = kept.iter().peekable();
+            let mut changed = words.iter().filter(|word| kept.next_if(|next| **next == *word).is_none());
+            changed.any(|word| !super::advice::FILLER.contains(&word.as_str()))
+        };
+        changes_word(&self.words) && changes_word(&other.words)
+    }
+}
+
+fn terms(text: &str) -> BTreeSet<String> {
+    let tokens = tokenize(text).into_iter().filter(|token| token.parts == 0);
+    tokens.map(|token| token.term).filter(|term| specificity(term) >= MIN_TERM_SPECIFICITY).collect()
+}
+
+/// A word without the punctuation around it.
+fn bare(word: &str) -> &str {
+    word.trim_start_matches(['(', '\'', '"', '`']).trim_end_matches([',', '.', ';', ':', '!', '?', ')', '\'', '"', '`'])
+}
+
+/// The code in backticks, and outside it the words that look like an option, a path, an identifier or a number.
+fn literals(content: &str) -> Vec<String> {
+    let looks_like_code = |word: &&str| {
+        let is_abbreviation = word.len() <= 3 && word.contains('.');
+        let has_symbol = word.starts_with('-') || word.contains(['_', '/', '=', '.', ':']);
+        word.contains(|c: char| c.is_ascii_digit()) || (has_symbol && word.len() > 2 && !is_abbreviation)
+    };
+    let mut found = Vec::new();
+    for (position, part) in content.split('`').enumerate() {
+        if position % 2 == 1 {
+            found.extend(part.split("&&").map(comparable));
+        } else {
+            found.extend(part.split_whitespace().map(bare).filter(looks_like_code).map(comparable));
+        }
+    }
+    found.retain(|literal| !literal.is_empty());
+    found
+}
+
+/// A longest common subsequence of two lists of words.
+fn common_subsequence<'a>(first: &'a [String], second: &[String]) -> Vec<&'a String> {
+    // `lengths[i][j]` is the length for `first[i..]` and `second[j..]`.
+    let mut lengths = vec![vec![0_u16; second.len() + 1]; first.len() + 1];
+    for (i, one) in first.iter().enumerate().rev() {
+        for (j, other) in second.iter().enumerate().rev() {
+            lengths[i][j] =
+                if one == other { lengths[i + 1][j + 1] + 1 } else { lengths[i + 1][j].max(lengths[i][j + 1]) };
+        }
+    }
+    let mut common = Vec::new();
+    let mut i = 0;
+    let mut j = 0;
+    while i < first.len() && j < second.len() {
+        if first[i] == second[j] {
+            common.push(&first[i]);
+            i += 1;
+            j += 1;
+        } else if lengths[i + 1][j] >= lengths[i][j + 1] {
+            i += 1;
+        } else {
+            j += 1;
+        }
+    }
+    common
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wording(content: &str) -> Wording {
+        Wording { phrases: vec![comparable("No module named 'shop_pb2'")], ..Wording::of_text(content) }
+    }
+
+    const KNOWN: &str = "Run `make proto` before the tests: the generated modules are missing in a fresh clone.";
+
+    #[test]
+    fn another_wording_of_a_fact_is_a_near_copy() {
+        for copy in [
+            "A fresh clone lacks the generated modules, so run `make proto` before the tests.",
+            "The protobuf modules are generated and not checked in. Tests fail in a new checkout until you run make proto.",
+            "Please run `make proto` before the tests: the generated modules are missing in a fresh clone",
+        ] {
+            assert!(wording(copy).is_near_copy_of(&wording(KNOWN)), "{copy}");
+        }
+    }
+
+    #[test]
+    fn a_wording_that_adds_a_command_is_the_same_fact_but_no_copy() {
+        let longer =
+            wording("A fresh clone lacks the generated modules. `pip install grpcio-tools`, then `make proto`.");
+        assert!(longer.is_same_fact(&wording(KNOWN)));
+        assert!(!longer.is_near_copy_of(&wording(KNOWN)));
+    }
+
+    #[test]
+    fn an_amendment_is_another_fact() {
+        for (one, other) in [
+            (KNOWN, "Run `make codegen` before the tests: the generated modules are missing in a fresh clone."),
+            (KNOWN, "Run `make proto` after the tests: the generated modules are missing in a fresh clone."),
+            (KNOWN, "Do not run `make proto` in a fresh clone: the tests have the generated modules."),
+            ("Exports retry 3 times on a gateway timeout.", "On a gateway timeout, exports retry 5 times."),
+            (
+                "Ship the mobile release on Tuesdays, after review.",
+                "Ship the mobile release on Thursdays, after review.",
+            ),
+            ("Install frontend packages with pnpm, not yarn.", "Install frontend packages with yarn, not pnpm."),
+            (KNOWN, "Three network tests always fail offline, so deselect them with `-m 'not network'`."),
+        ] {
+            assert!(!wording(one).is_same_fact(&wording(other)), "{other}");
+            assert!(!wording(other).is_same_fact(&wording(one)), "{other}");
+        }
+    }
+
+    #[test]
+    fn repeating_the_trigger_is_no_use_of_a_lesson() {
+        let lesson = Wording {
+            phrases: vec![comparable("npm test")],
+            ..Wording::of_text("`npm test` hangs unless you pass --runInBand.")
+        };
+        assert!(!lesson.is_used_by("npm test"));
+        assert!(lesson.is_used_by("cd web && npm test -- --runInBand"));
+    }
+}

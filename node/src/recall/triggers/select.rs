@@ -1,0 +1,111 @@
+//! Selects the lessons whose phrases occur in a prompt, a command or an output.
+
+use std::cmp::Reverse;
+
+use super::index::Trigger;
+use crate::recall::{Candidate, Seen, Selection, Selector, identity};
+
+/// The lessons that phrases may bring with one hook event.
+const MAX_FIRED: usize = 3;
+/// The hits that are read from the store for one text, longest phrase first.
+const MAX_HITS: usize = 256;
+
+/// Where a text comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    Prompt,
+    Command,
+    /// The output of a call that failed.
+    Failure,
+    /// Any other output.
+    Output,
+}
+
+/// A lesson with the phrase that brought it up.
+pub(in crate::recall) struct Fired {
+    pub candidate: Candidate,
+    pub phrase: String,
+}
+
+impl Selector<'_> {
+    /// The lessons that the phrases in a tool call bring, if nothing shows that the call failed.
+    pub fn for_step(mut self, action: &str, output: &str) -> Selection {
+        self.take_triggered(output, Place::Output);
+        self.take_triggered(action, Place::Command);
+        self.finish()
+    }
+
+    /// The lessons that would apply to `text`, had their phrases not stopped firing, each with such a phrase.
+    pub fn stopped_in(&self, text: &str, place: Place) -> Vec<(Candidate, String)> {
+        let stopped = self.hits(text, place).into_iter().filter(|hit| self.has_stopped(hit));
+        stopped.map(|hit| (hit.candidate, hit.phrase)).collect()
+    }
+
+    /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
+    pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
+        let mut hits = self.hits(text, place);
+        hits.retain(|hit| self.audience.is_explicit || !self.has_stopped(hit));
+        hits
+    }
+
+    /// Selects the lessons that have a phrase in `text`, each once in a conversation. Returns whether any lesson has
+    /// one, even if it was given before, so that no weaker match takes its place.
+    pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
+        let hits = self.triggered(text, place);
+        let is_answered = !hits.is_empty();
+        let limit = if self.audience.is_hook { MAX_FIRED } else { self.audience.matches };
+        for Fired { candidate, phrase } in hits {
+            if self.selection.phrases.len() >= limit {
+                break;
+            }
+            let was_given = self.audience.seen.get(&identity(&candidate.lesson)) == Some(&Seen::LongAgo);
+            let id = candidate.lesson.id();
+            if !was_given && self.take(vec![candidate], 1) == 1 {
+                self.selection.phrases.insert(id, phrase);
+            }
+        }
+        is_answered
+    }
+
+    fn has_stopped(&self, hit: &Fired) -> bool {
+        self.counts(&hit.candidate).has_stopped(&hit.phrase)
+    }
+
+    fn hits(&self, text: &str, place: Place) -> Vec<Fired> {
+        let Some(state) = self.state else { return Vec::new() };
+        let index = state.triggers.current(self.ingest.catalogue());
+        let mut triggers = index.find(text);
+        triggers.retain(|trigger| self.is_own_project(trigger) && belongs(&trigger.phrase, place));
+        // A longer phrase is the better evidence. Between equals, the later lesson comes first.
+        triggers.reverse();
+        triggers.sort_by_key(|trigger| Reverse(trigger.phrase.len()));
+        let fired = |trigger: &Trigger| {
+            let candidate = self.load(&trigger.lesson).filter(|it| self.holds_true(&it.lesson))?;
+            Some(Fired { candidate, phrase: trigger.phrase.to_string() })
+        };
+        triggers.into_iter().take(MAX_HITS).filter_map(fired).collect()
+    }
+
+    fn is_own_project(&self, trigger: &Trigger) -> bool {
+        let projects = &self.audience.projects;
+        projects.is_empty() || trigger.projects.is_empty() || trigger.projects.iter().any(|tag| projects.contains(tag))
+    }
+}
+
+/// Listings, searches and source files are full of file names and plain words. Such a phrase therefore counts in an
+/// output only if the call failed.
+fn belongs(phrase: &str, place: Place) -> bool {
+    place != Place::Output || !(is_plain_word(phrase) || is_file_name(phrase))
+}
+
+/// One word of ordinary spelling: "changelog", but neither "ENOSPC" nor "ImportError".
+fn is_plain_word(phrase: &str) -> bool {
+    phrase.starts_with(char::is_alphabetic) && phrase.chars().skip(1).all(char::is_lowercase)
+}
+
+/// A name with a short extension, such as "schema.prisma", or the path of a folder, such as "src/generated/".
+fn is_file_name(phrase: &str) -> bool {
+    let is_extension = |text: &str| (1..=6).contains(&text.len()) && text.chars().all(|c| c.is_ascii_lowercase());
+    let has_extension = phrase.rsplit_once('.').is_some_and(|(_, extension)| is_extension(extension));
+    !phrase.contains([' ', '\'', '"']) && (has_extension || phrase.ends_with('/'))
+}

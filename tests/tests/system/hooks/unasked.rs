@@ -1,0 +1,128 @@
+//! Lessons that an agent offers without a request: their bank, their copies, and their place in the briefing.
+
+use folklore_tests::{
+    Node,
+    node::{join, same_root, text},
+};
+use serde_json::Value;
+
+use crate::hooks::{
+    conversation::Conversation,
+    triggers::{in_shop, working},
+};
+
+const PHRASE: &str = "No module named 'shop_pb2'";
+const FACT: &str = "Run `make proto` before the tests: the generated modules are missing in a fresh clone.";
+const COPY: &str = "A fresh clone lacks the generated modules, so run `make proto` before the tests.";
+
+fn offer(agent: &Conversation<'_>, args: &[&str]) -> Value {
+    agent.teach(&[&["--json"], args].concat()).ok().json()
+}
+
+/// A conversation that has begun with hooks that share to `bank`.
+fn sharing<'a>(node: &'a Node, bank: &str) -> Conversation<'a> {
+    let agent = in_shop(node).bank(bank);
+    agent.prompt("Rename a button");
+    agent
+}
+
+#[test]
+fn it_gets_the_conversations_project_and_bank_and_enters_the_briefing() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    let private =
+        offer(&working(&a), &["--when", "port is taken", "Stop the preview server before the browser tests."]);
+    assert_eq!(private["bank_name"], "hooks-local");
+    assert_eq!(offer(&sharing(&a, &bank), &["--when", PHRASE, FACT])["bank"], bank);
+    same_root(&a, &b, &bank);
+    let briefed = in_shop(&b).bank(&bank).prompt("Rename a button");
+    assert!(!briefed.gives(FACT).context().contains("preview server"));
+    assert_eq!(Conversation::new(&b, "blog").bank(&bank).prompt("Rename a button").context(), "");
+}
+
+#[test]
+fn a_near_copy_is_a_confirmation_that_leaves_the_lesson_its_authors() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    let id = text(&offer(&sharing(&a, &bank), &["--when", PHRASE, FACT])["id"]);
+    same_root(&a, &b, &bank);
+    let reply = offer(&sharing(&b, &bank), &["--when", "shop_pb2", "--when", "protoc not found", COPY]);
+    assert_eq!((&reply["confirmed"], text(&reply["id"])), (&true.into(), id.clone()), "{reply}");
+    assert_eq!(reply["closest"][0]["content"], FACT);
+    assert!(reply["unstored_phrases"].to_string().contains("protoc not found"), "{reply}");
+    same_root(&a, &b, &bank);
+    assert_eq!(a.lessons().len(), 1);
+    let standing = a.show(&id)["standing"].take();
+    assert_eq!([&standing["helped"], &standing["taught_by"]], [1, 1]);
+}
+
+#[test]
+fn copies_written_apart_take_one_line_of_the_briefing() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    offer(&working(&b), &["--when", PHRASE, COPY]);
+    offer(&sharing(&a, &bank), &["--when", PHRASE, FACT]);
+    same_root(&a, &b, &bank);
+    let agent = in_shop(&b).bank(&bank);
+    assert_eq!(agent.prompt("Rename a button").context().matches("make proto").count(), 1);
+    assert_eq!(agent.tool("pytest | tail", 0, &format!("E ImportError: {PHRASE}")).context(), "");
+}
+
+#[test]
+fn a_decision_amended_at_another_site_reaches_a_third_only_as_amended() {
+    let (a, b, c) = (Node::started("a"), Node::started("b"), Node::started("c"));
+    let bank = join(&a, &b);
+    join(&a, &c);
+    let first = "Exports retry 3 times, because the bank charges for each attempt.";
+    let amended = "Exports retry 5 times, because the bank no longer charges for attempts.";
+    let old = text(&offer(&sharing(&a, &bank), &["--decision", "--when", "export retries", first])["id"]);
+    same_root(&a, &b, &bank);
+
+    let at_b = sharing(&b, &bank);
+    let shown = at_b.teach(&["--decision", "--when", "retry budget", amended]).ok().stdout;
+    assert!(shown.contains("--supersedes") && shown.contains(&old[..16]) && shown.contains(first), "{shown}");
+    offer(&at_b, &["--supersedes", &old[..16], "--when", "retry budget", amended]);
+    same_root(&a, &b, &bank);
+    same_root(&a, &c, &bank);
+    for node in [&a, &c] {
+        assert_eq!(in_shop(node).bank(&bank).prompt("Rename a button").context(), "", "it is still a decision");
+        for prompt in ["Log the export retries", "Log the retry budget"] {
+            let reply = sharing(node, &bank).prompt(prompt);
+            assert_eq!(reply.gives(amended).context().matches("Exports retry").count(), 1, "{reply:?}");
+        }
+    }
+}
+
+#[test]
+fn the_reply_says_what_was_held_or_redacted() {
+    let node = Node::started("a");
+    let agent = working(&node);
+    let held = agent.teach(&["--risky", "--when", "disk is full", "Empty the shared cache."]).ok().stdout;
+    assert!(held.contains("held"), "{held}");
+    let secret = "Xq7vT2mK9pLw";
+    let login = format!("Log in with `shopctl login --password {secret}`.");
+    let reply = offer(&agent, &["--when", &format!("rejected password={secret}"), &login]);
+    assert!(reply["redacted"].as_array().is_some_and(|rules| !rules.is_empty()), "{reply}");
+    assert!(!node.show(&text(&reply["id"])).to_string().contains(secret));
+}
+
+#[test]
+fn what_is_confirmed_leads_the_briefing_and_what_nobody_uses_sinks_out_of_it() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    let author = sharing(&a, &bank);
+    offer(&author, &["--when", PHRASE, FACT]);
+    offer(&author, &["--when", "kiln is cold", "Warm the kiln with `kilnctl preheat` before firing."]);
+    offer(&author, &["--when", "font is missing", "Labels need the barcode font, see `fontctl fetch`."]);
+    same_root(&a, &b, &bank);
+    offer(&sharing(&b, &bank), &["--when", PHRASE, COPY]);
+    same_root(&a, &b, &bank);
+
+    let brief = || in_shop(&a).bank(&bank).prompt("Rename a button").context().to_owned();
+    let first = brief();
+    assert!(first.lines().nth(2).unwrap().contains("make proto") && first.contains("barcode font"), "{first}");
+    sharing(&a, &bank).tool("kilnctl preheat", 0, "warm");
+    let later = (0..12).map(|_| brief()).last().unwrap();
+    assert!(later.contains("make proto") && later.contains("kilnctl") && !later.contains("barcode font"), "{later}");
+    sharing(&a, &bank).tool("sh labels.sh", 0, "the font is missing").gives("barcode font");
+}
