@@ -8,14 +8,12 @@ use std::collections::BTreeSet;
 use folklore_protocol::LessonDraft;
 use folklore_store::index::{lexical::specificity, tokens::tokenize};
 
-use super::triggers::{self, comparable, has_words};
+use super::triggers::{self, MIN_CONTENT_SPECIFICITY, comparable, has_words};
 
 /// The share of the shorter text's terms that the longer one must have.
 const MIN_OVERLAP: f32 = 0.75;
 /// The same for two lessons that one phrase brings up, and that name the same command, option or file.
 const MIN_OVERLAP_WITH_TRIGGER: f32 = 0.4;
-/// Terms of lower specificity are function words.
-const MIN_TERM_SPECIFICITY: f32 = 0.2;
 /// Shorter texts say too little to be compared by their overlap.
 const MIN_TERMS: usize = 5;
 /// Two texts that keep this share of their words in order are edits of one text.
@@ -160,7 +158,7 @@ impl Wording {
 
 fn terms(text: &str) -> BTreeSet<String> {
     let tokens = tokenize(text).into_iter().filter(|token| token.parts == 0);
-    tokens.map(|token| token.term).filter(|term| specificity(term) >= MIN_TERM_SPECIFICITY).collect()
+    tokens.map(|token| token.term).filter(|term| specificity(term) >= MIN_CONTENT_SPECIFICITY).collect()
 }
 
 /// A word without the punctuation around it.

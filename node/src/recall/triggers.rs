@@ -22,6 +22,8 @@ pub(crate) const MAX_PHRASES: usize = 8;
 pub(crate) const MAX_PHRASE_BYTES: usize = 200;
 /// A shorter phrase occurs by chance. Two Chinese or Japanese characters have six bytes.
 const MIN_PHRASE_BYTES: usize = 3;
+/// A term of lower [`specificity`] is a function word.
+pub(super) const MIN_CONTENT_SPECIFICITY: f32 = 0.2;
 
 /// The phrases of a lesson, as its author wrote them.
 pub(crate) fn phrases(lesson: &LessonDraft) -> impl Iterator<Item = &str> {
@@ -102,11 +104,12 @@ fn add_phrase(lesson: &mut LessonDraft, phrase: &str) -> bool {
 pub(crate) fn is_too_general(phrase: &str) -> bool {
     let phrase = literal_part(phrase);
     let weights: Vec<f32> = tokenize(phrase).iter().map(|token| specificity(&token.term)).collect();
-    let has_topic_word = weights.iter().any(|weight| *weight >= 1.0);
     let is_long_enough = phrase.len() >= MIN_PHRASE_BYTES && phrase.contains(char::is_alphanumeric);
-    // Two common words make a name, such as "release notes", and so does an option, such as "--update".
-    let is_name = weights.iter().sum::<f32>() >= 0.7 || phrase.starts_with("--");
-    !is_long_enough || !(has_topic_word || is_name)
+    let has_topic_word = weights.iter().any(|weight| *weight >= 1.0);
+    let content_words = weights.iter().filter(|weight| **weight >= MIN_CONTENT_SPECIFICITY).count();
+    // Common words can make a name, as in "release notes", or a message, as in "does not implement".
+    let is_expression = content_words >= 2 || (content_words == 1 && weights.len() >= 3);
+    !is_long_enough || !(has_topic_word || is_expression || phrase.starts_with("--"))
 }
 
 /// The longest part of a phrase between the placeholders that redaction left in it.
@@ -159,7 +162,7 @@ mod tests {
         for phrase in ["error", "Error:", "the tests", "failed", "ls", "...", "", "it is not", "[REDACTED:token]"] {
             assert!(is_too_general(phrase), "{phrase}");
         }
-        for phrase in ["tsc", "E0463", "changelog", "release notes", "No module named", "--update", "部署"] {
+        for phrase in ["tsc", "E0463", "changelog", "release notes", "does not implement", "--update", "部署"] {
             assert!(!is_too_general(phrase), "{phrase}");
         }
     }
