@@ -169,3 +169,11 @@ fn check_name(name: &str) -> Answer<()> {
     }
     Err(ApiError::bad_request(format!("a token's name has 1 to {MAX_NAME_BYTES} letters, digits, '.', '_' or '-'")))
 }
+
+/// Whether the node has lasting tokens. A file that cannot be read may have some.
+pub(crate) fn has_tokens(home: &std::path::Path) -> bool {
+    match std::fs::read(home.join(FILE)) {
+        Ok(bytes) => !serde_json::from_slice::<Vec<StoredToken>>(&bytes).is_ok_and(|tokens| tokens.is_empty()),
+        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+    }
+}

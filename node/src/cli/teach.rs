@@ -31,6 +31,9 @@ use crate::{
 const LONG_RULE_CHARS: usize = 600;
 /// The tags that a lesson about a project may get besides its own.
 const DERIVED_TAGS: usize = 4;
+/// What coding agents set in their shells. A rule that is taught there is not the user's own.
+const AGENT_VARIABLES: [&str; 7] =
+    ["AI_AGENT", "CLAUDECODE", "CODEX_THREAD_ID", "CODEX_SANDBOX", "CURSOR_AGENT", "GEMINI_CLI", "OPENCODE"];
 
 #[derive(Debug, Args)]
 #[command(after_help = r#"Examples:
@@ -148,7 +151,10 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
         "task": shorten(&one_line(text), MAX_TASK_BYTES),
         "tags": [CORRECTION, named.as_ref().map_or(ALL_PROJECTS.to_owned(), Project::tag)],
     });
-    let lesson = request(&rule.to_string(), args)?;
+    let mut lesson = request(&rule.to_string(), args)?;
+    if AGENT_VARIABLES.iter().any(|name| std::env::var_os(name).is_some()) {
+        lesson.entry("evidence").or_insert(json!({"agent": SHELL_AGENT}));
+    }
     let scope = named.as_ref().map_or("any project".to_owned(), |project| format!("project {}", project.name));
     let note = match &named {
         Some(project) if project.opted_out => format!("agents do not get it while {scope} has a .folklore-ignore"),

@@ -70,8 +70,12 @@ impl Episodes {
         fields.tags.sort();
         fields.tags.dedup();
         let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
-        let taught = ingest.teach_from(&episode.bank, lesson, Supplied::of("", &episode.steps))?;
+        let taught =
+            ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;
         let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse().map_err(|_| unknown_episode(&episode.id))?;
+        if let Some(statement) = episode.steps.last().filter(|_| episode.error.is_none()) {
+            self.0.approvals.approve_as_stated(&id, &statement.observation)?;
+        }
         let earlier = if let State::Answered(first) = episode.state { Some((first, episode.bank)) } else { None };
         let mut superseded = None;
         for (old, bank) in earlier.into_iter().chain(replaced).filter(|_| self.is_usable(&id, &episode.bank)) {

@@ -11,7 +11,10 @@ use folklore_store::run::{one_line, shorten};
 use regex::Regex;
 
 use super::{Episode, links, record::EpisodeError};
-use crate::{api::TimeMs, recall::expiry_tag};
+use crate::{
+    api::TimeMs,
+    recall::{expiry_tag, ran},
+};
 
 const TITLE_BYTES: usize = 100;
 /// A shorter error line may occur in advice by chance.
@@ -23,8 +26,8 @@ const TEMPORARY_MS: u64 = 14 * 24 * 3_600_000;
 pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now_ms: u64) -> LessonDraft {
     tags.push(EPISODE.into());
     tags.extend(episode.projects.iter().take(2).cloned());
-    if links::has_unused(content, episode.links.iter()) {
-        tags.push(links::UNVERIFIED_TAG.into());
+    if episode.error.is_some() && ran::is_behind(content, &episode.steps) {
+        tags.extend(ran::tags());
     }
     if episode.error.as_ref().is_some_and(|error| error.was_broken) || sounds_temporary(content) {
         tags.push(TEMPORARY.into());
@@ -48,6 +51,9 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
     // The raw line has the paths and data of one run.
     let error = episode.error.as_ref().filter(|error| error.line.len() >= MIN_QUOTE_BYTES);
     let content = error.map_or_else(|| content.to_owned(), |error| content.replace(&error.line, &error.exact.text));
+    if links::has_unused(&content, episode.links.iter()) {
+        tags.push(links::UNVERIFIED_TAG.into());
+    }
     let title = title(&content);
     LessonDraft { kind, title, applies_when, not_when: String::new(), content, task, domain: "coding".into(), tags }
 }

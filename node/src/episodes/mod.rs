@@ -40,7 +40,11 @@ use crate::{
     api::{Answer, OtherBanks, Reason, UsageCounts},
     config::private_files::{self, HOOKS_DIR, LessonSet},
     ingest::Ingest,
-    recall::{Approvals, Audience, LessonUse, SelectionState, Selector, error_history::ErrorHistory},
+    recall::{
+        Approvals, Audience, LessonUse, SelectionState, Selector,
+        error_history::ErrorHistory,
+        ran::{self, RecentCommands},
+    },
 };
 
 /// The directory in a home.
@@ -62,6 +66,7 @@ struct Inner {
     unannounced: LessonSet,
     /// The links that this node's agents used last.
     links: Mutex<VecDeque<String>>,
+    risky_commands: Mutex<RecentCommands>,
 }
 
 /// The conversation that a step belongs to.
@@ -99,6 +104,7 @@ impl Episodes {
             archive: Archive(home.join(DIR).join("records")),
             unannounced: LessonSet(home.join(HOOKS_DIR).join("unannounced")),
             links: Mutex::default(),
+            risky_commands: Mutex::default(),
         }))
     }
 
@@ -140,7 +146,8 @@ impl Episodes {
         unasked: &mut dyn FnMut(&str, Reason),
     ) -> Answer<Option<Request>> {
         let Some(step) = watch.recent().next_back() else { return Ok(None) };
-        self.remember_links(step);
+        self.remember(step);
+        self.0.approvals.note_command(&step.action)?;
         self.0.ingest.note_values(step);
         self.count(scene, progress)?;
         if progress.succeeded && !scene.is_control {
@@ -302,17 +309,26 @@ impl Episodes {
         Ok(self.0.archive.put(&episode)?)
     }
 
-    /// Notes the links that a step used, for [`Self::link_tag`].
-    pub fn remember_links(&self, step: &Step) {
+    /// Notes the links that a step used and a risky command, for [`Self::review_tags`].
+    fn remember(&self, step: &Step) {
+        self.0.risky_commands.lock().note(step);
         let (used, mut recent) = (links::used_by(step), self.0.links.lock());
         recent.retain(|link| !used.contains(link));
         used.into_iter().for_each(|link| recent.push_front(link));
         recent.truncate(links::MAX_LINKS);
     }
 
-    /// The tag that holds an agent's lesson without an episode, if it has a link that no recent step used.
-    pub fn link_tag(&self, text: &str) -> Option<String> {
-        links::has_unused(text, self.0.links.lock().iter()).then(|| links::UNVERIFIED_TAG.into())
+    /// The tags that hold an agent's lesson without an episode: it has a link that no recent step used, or it words a
+    /// risky command that one ran.
+    pub fn review_tags(&self, text: &str) -> Vec<String> {
+        let mut tags = Vec::new();
+        if links::has_unused(text, self.0.links.lock().iter()) {
+            tags.push(links::UNVERIFIED_TAG.into());
+        }
+        if self.0.risky_commands.lock().are_worded_by(text) {
+            tags.extend(ran::tags());
+        }
+        tags
     }
 
     /// The stored episodes of a conversation.

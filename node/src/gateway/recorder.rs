@@ -24,6 +24,7 @@ use crate::{
     formats::{steps, turns::Turn},
     hooks::{Ending, Event, Judge, Kind, Origin, Relay},
     recall::Errors,
+    sanitize::GATEWAY_AGENT,
 };
 
 /// The text that may wait for a slow daemon. Further events are dropped.
@@ -168,7 +169,7 @@ impl Recorder {
     pub fn open(&self, labels: &Labels, number: u64) -> Channel {
         let run = labels.run.as_ref().map(|run| format!("{run}.")).unwrap_or_default();
         let origin = Origin {
-            agent: "gateway".into(),
+            agent: GATEWAY_AGENT.into(),
             session: format!("{run}{:08x}.{number}", self.instance),
             project: labels.project.clone().unwrap_or_else(|| self.settings.project.clone()),
             aliases: Vec::new(),

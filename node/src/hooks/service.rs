@@ -159,6 +159,7 @@ impl Hooks {
         }
         let subagent = event.subagent.as_deref();
         if !event.missing.is_empty() {
+            self.unannounce_held(journal.session(), event)?;
             journal
                 .append(vec![Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }.of(subagent)])?;
         }
@@ -255,6 +256,7 @@ impl Hooks {
         let follow_up = self.record(journal, event, tool_call(event).as_ref())?;
         if *reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
             self.announce_later(journal.session().announced_by(&event.id))?;
+            self.unannounce_held(journal.session(), event)?;
             journal.append(vec![Entry::ReplyLost { event: event.id.clone() }.of(event.subagent.as_deref())])?;
         }
         Ok(follow_up)

@@ -123,6 +123,11 @@ impl<'a> Bulk<'a> {
         self.redactions.redact(text, Classes::ALL);
     }
 
+    /// Removes from a note's lesson what an agent's lesson would lose.
+    pub fn withhold(&mut self, fields: &mut LessonDraft, evidence: &mut Evidence, supplied: &Supplied) {
+        self.redactions.withhold(fields, evidence, supplied);
+    }
+
     /// Buffers a lesson until [`Bulk::stage_lessons`].
     pub fn add_lesson(&mut self, source: String, fields: LessonDraft, evidence: Evidence) {
         let bytes = [&fields.applies_when, &fields.not_when, &fields.content, &fields.task].map(String::len);
@@ -336,7 +341,7 @@ impl<'a> Bulk<'a> {
             archive::retain_within(&mut digests, MAX_COMPARED_BYTES, |run| store.run_bytes(run).unwrap_or_default());
             for run in self.pipeline.load_runs(&digests)? {
                 let mut drafts = learn::from_run(&run, &|id| ingest.injected_lesson(id)).lessons;
-                let supplied = Supplied::of(&run.task, &run.steps);
+                let supplied = Supplied::of_runs([&run]);
                 drafts.retain(|draft| {
                     let lesson = Redactions::default().automatic(draft.clone(), &supplied);
                     lesson.is_ok_and(|(lesson, _)| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))

@@ -75,7 +75,9 @@ impl Ingest {
 
     /// Commits a lesson that an agent or a model wrote about some work, without the values `supplied` there.
     pub fn teach_from(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> Result<api::TeachResponse> {
-        self.recent_values.lock().add_to(&mut supplied);
+        // Hooks must not wait while the recent steps are read.
+        let recent = self.recent_values.lock().clone();
+        recent.add_to(&mut supplied);
         let mut redactions = Redactions::default();
         let (lesson, evidence) = redactions.automatic(draft, &supplied)?;
         self.commit_taught(bank, lesson, evidence, redactions)

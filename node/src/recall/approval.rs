@@ -1,28 +1,37 @@
 //! Holds dangerous lessons back until a person approves them.
 //!
 //! An approval is local to this node and names a lesson id, so it covers exactly the text that the person read.
+//! A rule that this node's user wrote needs none.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path,
+    path::{Path, PathBuf},
     sync::Arc,
     time::Instant,
 };
 
-use folklore_protocol::{Lesson, LessonDraft, LessonId, State};
+use folklore_fixes::tags::{CORRECTION, EPISODE};
+use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{
     bank::BankInfo,
-    redact::{Classes, redact},
+    learn::INDUCED_BY,
+    redact::{Classes, fires, redact},
 };
 use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{briefing::pins::Pins, danger::Danger};
+use super::{
+    briefing::pins::Pins,
+    danger::{Danger, RISKY_TAG},
+    has_tag, triggers,
+};
 use crate::{
+    access,
     api::{Answer, ApiError, MIN_ID_PREFIX, unresolved},
     config::private_files::{HOOKS_DIR, LessonSet},
     ingest::Ingest,
+    sanitize::{Reason, is_automatic, private_values_of, words::pieces},
 };
 
 const SCAN_BATCH: usize = 256;
@@ -55,7 +64,12 @@ pub(crate) struct HeldLessons {
 #[derive(Clone)]
 pub(crate) struct Approvals {
     ingest: Ingest,
+    home: PathBuf,
     approved: LessonSet,
+    /// Rules that look like the user's, but that an agent taught in its shell.
+    taught_by_agent: LessonSet,
+    /// Held lessons that the user has been told about.
+    announced: LessonSet,
     pins: Pins,
     scan: Arc<Mutex<Scan>>,
 }
@@ -71,8 +85,19 @@ impl Approvals {
     /// Approvals are on disk, so any number of instances agree.
     pub(crate) fn new(home: &Path, ingest: Ingest) -> Self {
         let dir = home.join(HOOKS_DIR);
-        let (approved, pins) = (LessonSet(dir.join("approved")), Pins::new(dir.join("pins.json")));
-        Self { ingest, approved, pins, scan: Arc::default() }
+        Self {
+            ingest,
+            home: home.to_owned(),
+            approved: LessonSet(dir.join("approved")),
+            taught_by_agent: LessonSet(dir.join("taught-by-agent")),
+            announced: LessonSet(dir.join("announced-held")),
+            pins: Pins::new(dir.join("pins.json")),
+            scan: Arc::default(),
+        }
+    }
+
+    pub(crate) fn announced(&self) -> &LessonSet {
+        &self.announced
     }
 
     /// The other decision about injection that a person makes for this node.
@@ -82,7 +107,76 @@ impl Approvals {
 
     /// Why the lesson must not be injected, if so.
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
-        danger(lesson).filter(|_| !self.approved.contains(&lesson.id()))
+        self.danger(lesson).filter(|_| !self.approved.contains(&lesson.id()))
+    }
+
+    /// Why the lesson needs approval on this node, if it does.
+    fn danger(&self, lesson: &Lesson) -> Option<Danger> {
+        self.inherent_danger(lesson).filter(|_| !self.is_users_rule(lesson))
+    }
+
+    fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
+        let danger = Danger::of(&text(lesson.fields()), &lesson.tags);
+        danger.or_else(|| self.has_secret(lesson).then_some(Danger::ContainsSecret))
+    }
+
+    /// Whether `doctor --secrets` reports a credential in the lesson.
+    fn has_secret(&self, lesson: &Lesson) -> bool {
+        let standing = self.ingest.catalogue().standing(&lesson.id(), None);
+        let is_automatic = standing.is_some_and(|(_, _, standing)| standing.evidence.iter().any(is_automatic));
+        let shown = LessonDraft { applies_when: triggers::condition(lesson), ..lesson.fields().clone() };
+        private_values_of(&shown, is_automatic).iter().any(|reason| *reason <= Reason::Opaque)
+            || fires(&text(lesson.fields()), Classes::CREDENTIAL).is_some()
+    }
+
+    /// Whether this node's user wrote the rule, with `teach` or in a prompt, and did not mark it as risky.
+    fn is_users_rule(&self, lesson: &Lesson) -> bool {
+        if !has_tag(lesson, CORRECTION) || has_tag(lesson, EPISODE) || has_tag(lesson, RISKY_TAG) {
+            return false;
+        }
+        let is_users = |evidence: &Evidence| {
+            evidence.induced_by == INDUCED_BY || evidence.induced_by == "person" && evidence.agent.is_empty()
+        };
+        let (catalogue, me) = (self.ingest.catalogue(), self.ingest.author());
+        let standings =
+            catalogue.banks().into_iter().filter_map(|bank| catalogue.standing(&lesson.id(), Some(&bank.id)));
+        let mut claims = standings.flat_map(|(_, _, standing)| standing.authors.into_iter().zip(standing.evidence));
+        claims.any(|(author, evidence)| author == me && is_users(&evidence))
+            && !self.taught_by_agent.contains(&lesson.id())
+            && self.has_one_user()
+    }
+
+    /// Every holder of a token writes as this node, so on such a node no rule is known to be its user's.
+    fn has_one_user(&self) -> bool {
+        !access::has_tokens(&self.home)
+    }
+
+    /// Approves an agent's wording of what the user said, if the user's own words have the same danger.
+    pub(crate) fn approve_as_stated(&self, id: &LessonId, statement: &str) -> Answer<()> {
+        let Some(lesson) = self.ingest.catalogue().lesson(id)? else { return Ok(()) };
+        let stated = Danger::of(statement, &[]);
+        let is_marked = Danger::of("", &lesson.tags).is_some();
+        if stated.is_some() && stated == self.danger(&lesson) && !is_marked && self.has_one_user() {
+            self.approved.insert(id)?;
+        }
+        Ok(())
+    }
+
+    /// Notes an agent's command. A rule that it taught with the `folklore` program is not the user's.
+    pub(crate) fn note_command(&self, command: &str) -> Answer<()> {
+        if !command.contains("folklore") || !pieces(command).any(|word| word == "teach" || word == "edit") {
+            return Ok(());
+        }
+        // Quoting and redaction change the text a little.
+        let words: BTreeSet<&str> = pieces(command).collect();
+        for id in self.ingest.catalogue().tagged_ids(&[CORRECTION]) {
+            let Some(rule) = self.ingest.catalogue().lesson(&id)? else { continue };
+            let typed = pieces(&rule.content).filter(|word| words.contains(word)).count();
+            if typed * 4 >= pieces(&rule.content).count() * 3 && self.inherent_danger(&rule).is_some() {
+                self.taught_by_agent.insert_unsynced(&id)?;
+            }
+        }
+        Ok(())
     }
 
     /// The dangerous lessons of all banks, approved or not.
@@ -122,7 +216,7 @@ impl Approvals {
             let mut scan = self.scan.lock();
             let ids = self.ingest.catalogue().ids_from(scan.read, SCAN_BATCH);
             let lessons = ids.iter().filter_map(|id| self.ingest.store().lesson(id).ok()?);
-            scan.dangerous.extend(lessons.filter(|it| danger(it).is_some()).map(|it| it.id()));
+            scan.dangerous.extend(lessons.filter(|it| self.inherent_danger(it).is_some()).map(|it| it.id()));
             scan.read += ids.len();
             let is_complete = ids.len() < SCAN_BATCH;
             if is_complete || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
@@ -150,7 +244,7 @@ impl Approvals {
 
     /// Returns `None` for a harmless lesson.
     pub(crate) fn describe(&self, lesson: &Lesson) -> Option<HeldLesson> {
-        danger(lesson).map(|danger| HeldLesson {
+        self.danger(lesson).map(|danger| HeldLesson {
             id: lesson.id().to_string(),
             reason: danger.to_string(),
             text: shown_text(lesson),
@@ -173,11 +267,8 @@ pub(crate) fn shown_text(lesson: &Lesson) -> String {
     text(&redacted(lesson))
 }
 
-fn danger(lesson: &Lesson) -> Option<Danger> {
-    Danger::of(&text(lesson.fields()), &lesson.tags)
-}
-
+/// Agents are not shown the trigger phrases, which quote errors and commands that the lesson may warn of.
 fn text(lesson: &LessonDraft) -> String {
-    let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when];
+    let fields = [&lesson.title, &triggers::condition(lesson), &lesson.content, &lesson.not_when];
     fields.into_iter().map(String::as_str).filter(|field| !field.is_empty()).collect::<Vec<_>>().join("\n")
 }

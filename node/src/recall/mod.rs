@@ -28,6 +28,7 @@ use folklore_store::catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish};
 pub(crate) use self::{
     advice::Advice,
     approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
+    danger::{ran, recommended},
     errors::{Errors, error_tags},
     guidance::teach_guidance,
     lesson_use::{LessonUse, support},

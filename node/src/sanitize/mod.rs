@@ -1,8 +1,9 @@
 //! Prepares text for storage and display: normalisation, redaction, and removal of blocks that Folklore injected.
 //!
-//! Redaction by pattern applies to all text. Automatically made lessons ([`Supplied`]) and conversations on disk
+//! Redaction by pattern applies to all text. Automatically made lessons, notes ([`Supplied`]) and conversations on disk
 //! ([`mask_step`]) also lose every supplied value that is not plainly harmless.
 
+mod caller;
 mod conversation;
 mod marker;
 mod names;
@@ -25,9 +26,10 @@ use folklore_store::{
 };
 
 pub(crate) use self::{
+    caller::GATEWAY_AGENT,
     conversation::{mark_credentials, mask_prompt, mask_step, restore_proposed},
     scan::Reason,
-    supplied::{RecentValues, Supplied, is_automatic, private_values},
+    supplied::{RecentValues, Supplied, is_automatic, private_values_of},
 };
 use crate::api;
 
@@ -86,11 +88,18 @@ impl Redactions {
     /// Removes the `supplied` values from an automatically made lesson, then sanitizes and validates it.
     pub fn automatic(&mut self, draft: Draft, supplied: &Supplied) -> Result<(Lesson, Evidence), LessonError> {
         let Draft { mut fields, mut evidence } = draft;
-        // Patterns go first, because they name the kind of a secret.
-        self.fields(&mut fields);
-        let count = supplied.withhold(&mut fields, &mut evidence);
-        self.0.extend((count > 0).then_some((SUPPLIED_VALUE, count)));
+        self.withhold(&mut fields, &mut evidence, supplied);
         Ok((Lesson::new(fields)?, self.evidence(evidence)))
+    }
+
+    /// Sanitizes a draft, and removes the `supplied` values and those that it supplies itself.
+    pub fn withhold(&mut self, fields: &mut LessonDraft, evidence: &mut Evidence, supplied: &Supplied) {
+        // Patterns go first, because they name the kind of a secret.
+        self.fields(fields);
+        let count = supplied.withhold(fields, evidence);
+        if count > 0 {
+            *self.0.entry(SUPPLIED_VALUE).or_default() += count;
+        }
     }
 
     /// Sanitizes the fields of evidence that a user supplies.

@@ -14,7 +14,7 @@ const LOOK_ALIKES: &str = "bypass compass passed passes passing passive passthro
 /// Names that are a credential's as often as not.
 const AMBIGUOUS: &str = "key code seed sig signature license licence session sid login serial word answer";
 /// Words after which `key` is a key of a table or cache.
-const TABLE_KEYS: &str = "cache sort primary foreign partition group order lookup routing object row config";
+pub(super) const TABLE_KEYS: &str = "cache sort primary foreign partition group order lookup routing object row config";
 /// A name that ends in one of these is about a credential, but does not hold it.
 const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
     endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm algorithms scheme scope header \
@@ -31,7 +31,7 @@ const SETTINGS: &str = "all app arch bin branch browser cache cask cc channel ch
     preset profile project property queue quiet recommends recursive registry release remote repo reporter require \
     rm root rule run runner runtime save schema scheme sdk select selector service settings shell skip stack stage \
     suite table tag tags target task template term test tests theme timezone to tool toolchain topic tz update \
-    upgrade upstream variant verbose workdir workspace yes zone";
+    upgrade upstream variant verbose when workdir workspace yes zone";
 /// Endings of names that are written as one word, such as `PYTHONPATH`.
 const SETTING_ENDINGS: [&str; 8] = ["path", "flags", "home", "dir", "file", "opts", "arch", "root"];
 

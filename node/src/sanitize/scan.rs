@@ -1,13 +1,15 @@
 //! Finds the values in a text that are not plainly harmless.
 //!
-//! Four passes propose values: by assignment, by position in a command, by a statement in prose, and by look alone.
+//! Five passes propose values: by assignment, by position in a command or a table, by a statement in prose, and by look.
 //! [`Scan::judge`] weighs the [`Role`] of a value's name against its [`Shape`]. Every pass looks at a bounded
 //! neighbourhood, so a scan takes linear time.
 
 mod assignments;
 mod commands;
+mod identifiers;
 mod literals;
 mod prose;
+mod tables;
 
 use std::{borrow::Cow, cmp::Reverse, ops::Range};
 
@@ -65,8 +67,10 @@ pub(super) fn values(text: &str, syntax: Syntax, is_wary: bool) -> Vec<Value> {
     scan.assignments();
     scan.commands(syntax);
     scan.statements();
+    scan.tables();
     scan.literals();
     let mut found = scan.found;
+    found.retain(|value| !identifiers::is_public(&plain, value));
     found.retain(|value| !Allow::in_force().has(&plain[value.range.clone()]));
     if let Some(offsets) = offsets {
         found.iter_mut().for_each(|value| value.range = offsets[value.range.start]..offsets[value.range.end]);
@@ -171,7 +175,10 @@ impl<'t> Scan<'t> {
 
 /// Whether a value is a relative path or a name with several levels, such as a module or a host.
 fn is_qualified_name(value: &str, role: Role) -> bool {
-    let has_common_part = value.split(['.', '/', ':']).any(|part| Shape::of(part) == Shape::Common);
+    let parts = || value.split(['.', '/', ':']).filter(|part| !part.is_empty());
+    let common = parts().filter(|part| Shape::of(part) == Shape::Common).count();
+    // Words that are joined by dots may be a passphrase.
+    let has_common_part = if value.contains('/') { common > 0 } else { common * 2 >= parts().count() };
     let has_levels = value.contains('/') || role == Role::Unknown && (value.contains('.') || value.contains("::"));
     has_levels && has_common_part && !value.contains([' ', '@'])
 }

@@ -6,7 +6,7 @@ use super::{
 };
 
 /// Numbers that are part of technical names, as in `Uint8Array`, `aes256` and `Http404`.
-const SIZES: &str = "8 16 32 64 86 128 192 224 256 384 401 403 404 500 512 1024 2048 4096 8601 25519";
+pub(super) const SIZES: &str = "8 16 32 64 86 128 192 224 256 384 401 403 404 500 512 1024 2048 4096 8601 25519";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {

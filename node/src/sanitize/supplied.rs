@@ -1,10 +1,13 @@
 //! Keeps the values that an agent or a user supplied out of automatically made lessons.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::LazyLock,
+};
 
 use folklore_fixes::{
-    causes_in, failure,
-    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
+    ToolKind, causes_in, failure,
+    tags::{CORRECTION, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, RECOVERY},
 };
 use folklore_protocol::{
     Evidence, LessonDraft,
@@ -14,9 +17,11 @@ use folklore_protocol::{
         MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TASK_BYTES, MAX_TITLE_BYTES,
     },
 };
-use folklore_store::run::{Run, Step};
+use folklore_store::run::{Run, Step, elide};
+use regex::Regex;
 
 use super::{
+    caller::{self, CallerData},
     marker::{self, Fingerprint},
     scan::{self, Reason, Syntax, Value, mentions_credential},
     shape::{Shape, is_plain, segments},
@@ -29,6 +34,8 @@ const MAX_PARTS: usize = 24;
 const MIN_REPEATED_BYTES: usize = 4;
 const MAX_NAME_BYTES: usize = 32;
 const MAX_RECENT: usize = 256;
+const MAX_RECENT_STEPS: usize = 32;
+const MAX_RECENT_STEP_BYTES: usize = 8 * 1024;
 
 /// The private values of the work that a lesson came from.
 #[derive(Debug, Default, Clone)]
@@ -37,16 +44,20 @@ pub(crate) struct Supplied {
     names: BTreeMap<Fingerprint, String>,
     /// The values themselves, where the work has them and not their markers.
     texts: BTreeSet<String>,
-    /// Words of earlier errors and of paths: the project's own names for things.
+    /// Words of earlier errors, of manuals and of paths: the project's own names for things.
     familiar: BTreeSet<String>,
     /// Values that an error told the agent to use.
     proposed: BTreeSet<Fingerprint>,
+    caller: CallerData,
 }
 
-/// The latest secrets in the calls and prompts of all conversations. An agent may repeat one in a lesson that has no
-/// episode, or whose episode starts later.
-#[derive(Debug, Default)]
-pub(crate) struct RecentValues(VecDeque<(Fingerprint, String)>);
+/// What the latest steps of all conversations show about values. A lesson may name no episode, or one that starts later.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct RecentValues {
+    secrets: VecDeque<(Fingerprint, String)>,
+    /// Steps that may show a value to be harmless. They are read only when a lesson is taught, which is rare.
+    steps: VecDeque<Step>,
+}
 
 impl RecentValues {
     pub fn note(&mut self, step: &Step) {
@@ -55,37 +66,69 @@ impl RecentValues {
             true => supplied.note(&step.observation, Syntax::Prose, false, Reason::LongNumber),
             false => supplied.note(&step.action, Syntax::Command, false, Reason::LongNumber),
         }
-        self.0.retain(|(known, _)| !supplied.names.contains_key(known));
-        supplied.names.into_iter().for_each(|value| self.0.push_front(value));
-        self.0.truncate(MAX_RECENT);
+        self.secrets.retain(|(known, _)| !supplied.names.contains_key(known));
+        supplied.names.into_iter().for_each(|value| self.secrets.push_front(value));
+        self.secrets.truncate(MAX_RECENT);
+        if step.observation.starts_with("<returncode>") || reads_manual(&step.action) {
+            let action = elide(&step.action, MAX_RECENT_STEP_BYTES);
+            let observation = elide(&step.observation, MAX_RECENT_STEP_BYTES);
+            self.steps.push_front(Step { think: String::new(), action, observation });
+            self.steps.truncate(MAX_RECENT_STEPS);
+        }
     }
 
     pub fn add_to(&self, supplied: &mut Supplied) {
-        for (value, name) in self.0.iter().filter(|(value, _)| !supplied.proposed.contains(value)) {
+        for step in &self.steps {
+            supplied.learn_harmless(step);
+        }
+        for (value, name) in self.secrets.iter().filter(|(value, _)| !supplied.proposed.contains(value)) {
             supplied.names.entry(*value).or_insert_with(|| name.clone());
         }
     }
 }
 
-fn is_prompt(step: &Step) -> bool {
+/// Whether a call reads a program's help or a project's documentation.
+fn reads_manual(action: &str) -> bool {
+    let mut words = action.split([' ', '"', '\'']);
+    words.any(|word| among(word, "--help help") || word.ends_with(".md") || word.ends_with("README"))
+        && ToolKind::of_action(action) != ToolKind::Edit
+}
+
+pub(super) fn is_prompt(step: &Step) -> bool {
     step.action.is_empty() || step.action.starts_with("respond:")
 }
 
 impl Supplied {
     /// Reads a first prompt and the steps after it, in order. A later prompt is a step whose action is `respond:`.
     pub fn of<'s>(task: &str, steps: impl IntoIterator<Item = &'s Step>) -> Self {
+        Self::of_agent("", task, steps)
+    }
+
+    /// Like [`Self::of`]. If `agent` is the gateway, all the data of its caller is private too.
+    pub fn of_agent<'s>(agent: &str, task: &str, steps: impl IntoIterator<Item = &'s Step>) -> Self {
         let mut supplied = Self::default();
-        supplied.read(task, steps);
+        supplied.read(agent, task, steps);
         supplied
     }
 
     pub fn of_runs<'r>(runs: impl IntoIterator<Item = &'r Run>) -> Self {
         let mut supplied = Self::default();
-        runs.into_iter().for_each(|run| supplied.read(&run.task, &run.steps));
+        runs.into_iter().for_each(|run| supplied.read(&run.agent, &run.task, &run.steps));
         supplied
     }
 
-    fn read<'s>(&mut self, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
+    /// The credentials that an imported note states. One passage may repeat what another gives away.
+    pub fn of_note(text: &str) -> Self {
+        let mut supplied = Self::default();
+        supplied.note(text, Syntax::Prose, false, Reason::Credential);
+        supplied
+    }
+
+    fn read<'s>(&mut self, agent: &str, task: &str, steps: impl IntoIterator<Item = &'s Step>) {
+        let steps: Vec<&Step> = steps.into_iter().collect();
+        if agent == caller::GATEWAY_AGENT {
+            self.caller.read(task, &steps);
+        }
         self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
         let mut is_wary = false;
         for step @ Step { action, observation, .. } in steps {
@@ -94,18 +137,30 @@ impl Supplied {
                 continue;
             }
             self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
-            let paths = action.split_whitespace().filter(|word| word.contains('/') && !word.contains([':', '@', '=']));
-            self.familiar.extend(paths.flat_map(pieces).map(str::to_lowercase));
+            self.learn_harmless(step);
             if let Some(error) = failure(action, observation) {
                 is_wary = mentions_credential(error.line());
-                self.proposed.extend(proposals(observation).map(Fingerprint::of));
-                // An error that quotes a setting's value does not vouch for it.
-                let quoted = scan::values(observation, Syntax::Prose, false);
-                self.familiar
-                    .extend(pieces(&scan::replace(observation, &quoted, |_| String::new())).map(str::to_lowercase));
             }
             self.note(observation, Syntax::Prose, false, Reason::Credential);
         }
+    }
+
+    /// Remembers the values that a step proposes, and the project's words in its paths, its error or a manual.
+    fn learn_harmless(&mut self, Step { action, observation, .. }: &Step) {
+        let paths = action.split_whitespace().filter(|word| word.contains('/') && !word.contains([':', '@', '=']));
+        self.familiar.extend(paths.flat_map(pieces).map(str::to_lowercase));
+        let has_failed = failure(action, observation).is_some();
+        if !has_failed && !reads_manual(action) {
+            return;
+        }
+        let mut quoted = scan::values(observation, Syntax::Prose, false);
+        if has_failed {
+            // An error that quotes a setting's value does not vouch for it.
+            self.proposed.extend(proposals(observation).map(Fingerprint::of));
+        } else {
+            quoted.retain(|value| value.reason != Reason::Unfamiliar);
+        }
+        self.familiar.extend(pieces(&scan::replace(observation, &quoted, |_| String::new())).map(str::to_lowercase));
     }
 
     /// Remembers the private values of `text` whose reason is at least as grave as `floor`.
@@ -164,6 +219,12 @@ impl Supplied {
             // A title may end in the first half of a value that only its marker made known.
             all.texts.extend(all.repetitions(text).into_iter().map(|value| text[value.range].to_owned()));
         }
+        // The lesson's own tag tells the project's name, so repeating that gives nothing away.
+        let projects = tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX));
+        for name in projects.flat_map(|project| project.split('/')) {
+            all.names.remove(&Fingerprint::of(name));
+            all.texts.remove(name);
+        }
         let mut count = 0;
         for (text, limit) in texts {
             let mut own = scan::values(text, Syntax::Prose, is_wary);
@@ -171,6 +232,7 @@ impl Supplied {
                 let literal = &text[value.range.clone()];
                 marker::is_marker(literal) || !self.is_harmless(value, literal)
             });
+            own.extend(self.caller.find(text));
             count += all.replace(text, own, limit);
         }
         // Names of models and hashes look opaque, so a label loses only what is known or stated to be private.
@@ -179,6 +241,7 @@ impl Supplied {
             own.retain(|value| {
                 value.reason == Reason::Credential || marker::find(&text[value.range.clone()]).next().is_some()
             });
+            own.extend(self.caller.repeated_in(text));
             all.replace(text, own, limit)
         };
         count += withhold_label(domain, MAX_DOMAIN_BYTES);
@@ -226,7 +289,11 @@ impl Supplied {
             for &end in edges[n + 1..].iter().take(MAX_PARTS).filter(|end| **end >= start + MIN_REPEATED_BYTES) {
                 let part = &text[start..end];
                 let is_cut = text[end..].trim_start().starts_with('…');
-                let whole = self.texts.iter().find(|it| is_cut && it.starts_with(part) && !is_vocabulary(part));
+                let whole = if is_cut && !is_vocabulary(part) {
+                    self.texts.iter().find(|it| it.starts_with(part))
+                } else {
+                    None
+                };
                 found.extend(
                     self.names
                         .get(&Fingerprint::of(whole.map_or(part, String::as_str)))
@@ -295,11 +362,26 @@ fn placeholder(name: &str) -> String {
 }
 
 /// The reasons why the values in a stored lesson's text should not have been shared.
-pub(crate) fn private_values(text: &str) -> impl Iterator<Item = Reason> {
+fn private_values(text: &str) -> Vec<Reason> {
+    static PLACEHOLDER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
+    let text = PLACEHOLDER.replace_all(text, "<>");
     // An id in a quoted error is opaque too, but it is not a supplied value.
     let is_supplied = |value: &Value| {
-        let is_id = text[value.range.clone()].bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
-        value.reason != Reason::Opaque || !value.name.is_empty() || !is_id
+        let literal = &text[value.range.clone()];
+        let is_id = literal.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
+        !literal.contains("<>") && (value.reason != Reason::Opaque || !value.name.is_empty() || !is_id)
     };
-    scan::values(text, Syntax::Prose, false).into_iter().filter(is_supplied).map(|value| value.reason)
+    scan::values(&text, Syntax::Prose, false).into_iter().filter(is_supplied).map(|value| value.reason).collect()
+}
+
+/// The values that a stored lesson should not have. Only one that is automatic or a note has lost such values.
+pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic: bool) -> Vec<Reason> {
+    // An import from an export keeps these tags, but not the evidence.
+    let is_by_rules = lesson.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION);
+    if !is_automatic && !is_by_rules && !crate::notes::is_note(&lesson.tags) {
+        return Vec::new();
+    }
+    let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags: _ } = lesson;
+    [title, applies_when, not_when, content, task, domain].into_iter().flat_map(|text| private_values(text)).collect()
 }

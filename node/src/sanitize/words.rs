@@ -34,14 +34,18 @@ const ENDINGS: [(&str, &str); 12] = [
 /// A word of at most this many letters is an abbreviation, and too short to be a secret.
 const MAX_ABBREVIATION: usize = 4;
 
+const TECHNICAL_WORDS: &str = include_str!("common_words.txt");
+/// Words of ordinary sentences. None says anything about a person, and none is a likely password.
+const EVERYDAY_WORDS: &str = include_str!("everyday_words.txt");
+
 static COMMON: LazyLock<HashSet<&str>> = LazyLock::new(|| {
-    [include_str!("common_words.txt"), FUNCTION_WORDS].iter().flat_map(|it| it.split_whitespace()).collect()
+    [TECHNICAL_WORDS, EVERYDAY_WORDS, FUNCTION_WORDS].iter().flat_map(|it| it.split_whitespace()).collect()
 });
 
-/// For each letter, the letters that follow it in some common word, as bits.
+/// For each letter, the letters that follow it in some technical or function word, as bits.
 static PAIRS: LazyLock<[u32; 26]> = LazyLock::new(|| {
     let mut pairs = [0; 26];
-    for (first, second) in COMMON.iter().flat_map(|word| letter_pairs(word)) {
+    for (first, second) in [TECHNICAL_WORDS, FUNCTION_WORDS].into_iter().flat_map(letter_pairs) {
         pairs[first] |= 1 << second;
     }
     pairs
@@ -58,7 +62,7 @@ pub(crate) fn among(word: &str, list: &str) -> bool {
     list.as_bytes().split(|byte| *byte == b' ').any(|entry| entry.eq_ignore_ascii_case(word.as_bytes()))
 }
 
-pub(super) fn is_function_word(word: &str) -> bool {
+pub(crate) fn is_function_word(word: &str) -> bool {
     static WORDS: LazyLock<HashSet<&str>> = LazyLock::new(|| FUNCTION_WORDS.split(' ').collect());
     word.len() <= 10 && WORDS.contains(word.to_lowercase().as_str())
 }

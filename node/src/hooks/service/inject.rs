@@ -2,6 +2,7 @@
 
 use super::{Hooks, notice, uses};
 use crate::{
+    api::Answer,
     episodes::trial::{ToolCall, Trial},
     hooks::{
         event::{Event, Kind, Reply},
@@ -132,13 +133,37 @@ impl Hooks {
         let note = selection.note.iter().filter(|_| !selection.injected.is_empty());
         draft.reply.notices.extend(note.map(|note| format!("Folklore got {note}")));
         for (candidate, danger) in &selection.held {
-            // Without the title, which states the fix: some agents can read these lines.
-            let id = candidate.lesson.id().to_string();
-            let line = format!("Folklore held [{}]: it {danger}; review it with `folklore approve`", short_id(&id));
-            draft.reply.notices.push(line);
+            if self.is_news(draft, candidate) {
+                // Without the title, which states the fix: some agents can read these lines.
+                let id = candidate.lesson.id().to_string();
+                let line = format!("Folklore held [{}]: it {danger}; review it with `folklore approve`", short_id(&id));
+                draft.reply.notices.push(line);
+            }
             draft.offer(candidate, draft.new_offer(candidate, None));
         }
         selection
+    }
+
+    /// Whether the user has yet to be told about a held lesson. Notes that this reply tells them.
+    fn is_news(&self, draft: &Draft<'_>, held: &Candidate) -> bool {
+        let (announced, id) = (self.approvals.announced(), held.lesson.id());
+        if announced.contains(&id) {
+            return false;
+        }
+        let has_reader = !draft.event.origin.unattended && draft.event.subagent.is_none();
+        if has_reader && let Err(error) = announced.insert_unsynced(&id) {
+            tracing::warn!(%error, "a held lesson will be announced again");
+        }
+        true
+    }
+
+    /// Lets the held lessons of a reply that was lost or replaced be announced again.
+    pub(super) fn unannounce_held(&self, session: &Session, event: &Event) -> Answer<()> {
+        let offers = session.context(event.subagent.as_deref()).offers.values();
+        for offer in offers.filter(|offer| offer.event == event.id && offer.trial.is_none()) {
+            self.approvals.announced().remove_unsynced(&offer.lesson)?;
+        }
+        Ok(())
     }
 }
 

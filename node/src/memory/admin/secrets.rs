@@ -6,7 +6,6 @@ use std::{
     path::Path,
 };
 
-use folklore_fixes::tags::{CORRECTION, RECOVERY};
 use folklore_protocol::{Claim, Lesson};
 use folklore_store::{
     bank::Store,
@@ -19,7 +18,7 @@ use serde_json::Value;
 use crate::{
     api::{Answer, Check},
     runs::archive,
-    sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values},
+    sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
 };
 
 /// Locations listed in the report; the rest are only counted.
@@ -86,9 +85,7 @@ impl Scanner {
         let fields = lesson.fields();
         let texts =
             [&fields.title, &fields.applies_when, &fields.not_when, &fields.content, &fields.task, &fields.domain];
-        // An import from an export keeps these tags, but not the evidence.
-        let is_automatic = is_automatic || fields.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION);
-        let supplied = texts.into_iter().filter(|_| is_automatic).flat_map(|text| private_values(text));
+        let supplied = private_values_of(fields, is_automatic);
         let texts = texts.into_iter().chain(&fields.tags).map(String::as_str);
         self.scan_for(Classes::ALL, &|| format!("lesson {}", lesson.id()), texts, supplied);
     }

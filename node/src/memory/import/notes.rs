@@ -11,6 +11,7 @@ use crate::{
     formats::{FileError, IMPORTED, file_name, markdown},
     ingest::{Backend, Bulk, ImportLog, OUTDATED},
     notes::{self, NoteOrigin},
+    sanitize::Supplied,
 };
 
 const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; --personal puts them with the rest";
@@ -97,7 +98,12 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn read_note(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<NoteFile> {
-        let mut lessons = match markdown::read(path, &mut |text| bulk.redact(text)) {
+        let mut supplied = Supplied::default();
+        let mut redact = |text: &mut String| {
+            supplied = Supplied::of_note(text);
+            bulk.redact(text);
+        };
+        let mut lessons = match markdown::read(path, &mut redact) {
             Ok(lessons) => lessons,
             Err(error) => return Ok(NoteFile::Failed(error)),
         };
@@ -115,7 +121,11 @@ impl<'a> Reader<'a> {
             return Ok(NoteFile::NoAdvice);
         }
         lessons.retain(|note| options.includes_lesson(&note.fields));
-        lessons.iter_mut().for_each(|note| add_tags(note, &origin, options.uploaded.is_none()));
+        for note in &mut lessons {
+            // One of the tags is a hash of the text.
+            bulk.withhold(&mut note.fields, &mut note.evidence, &supplied);
+            add_tags(note, &origin, options.uploaded.is_none());
+        }
         let (personal, others): (Vec<_>, Vec<_>) =
             lessons.into_iter().partition(|it| it.is_personal || origin.personal);
         self.add_notes(others, bulk, file)?;

@@ -41,7 +41,7 @@ impl Lessons {
         };
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         add_expiry(&mut lesson.tags, self.ingest.now_ms());
-        self.add_link_tag(&mut lesson);
+        self.add_review_tags(&mut lesson);
         let mut fields = lesson.draft();
         let ignored_phrases = triggers::set_phrases(&mut fields, &when)?;
         lesson.applies_when = fields.applies_when;
@@ -114,7 +114,7 @@ impl Lessons {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
-        self.add_link_tag(&mut lesson);
+        self.add_review_tags(&mut lesson);
         let author = if is_by_agent(&lesson) { AGENT } else { PERSON };
         let taught = self.episodes.teach_project(ProjectLesson {
             fields: lesson.draft(),
@@ -182,11 +182,11 @@ impl Lessons {
         self.episodes.answer(episode, authored)
     }
 
-    /// Marks an agent's lesson that has a link which no recent step used.
-    fn add_link_tag(&self, lesson: &mut api::TeachRequest) {
+    /// Marks an agent's lesson that recent steps show to need a person's approval.
+    fn add_review_tags(&self, lesson: &mut api::TeachRequest) {
         if is_by_agent(lesson) {
             let text = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when].map(String::as_str);
-            lesson.tags.extend(self.episodes.link_tag(&text.join("\n")));
+            lesson.tags.extend(self.episodes.review_tags(&text.join("\n")));
         }
     }
 }

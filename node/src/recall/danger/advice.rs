@@ -13,7 +13,7 @@ const REPORTS: &str = "fails failed cannot can't refuses rejects rejected denied
 const RESUMES: &str = "run use set add pass then just try";
 
 /// The recommending parts of `text`, one clause on each line. Code keeps its backticks.
-pub(super) fn recommended(text: &str) -> String {
+pub(crate) fn recommended(text: &str) -> String {
     let text = text.replace("\\\n", " ").replace("|\n", "| ").replace("\n |", " |").replace("```", "");
     let mut advice = String::new();
     for line in text.lines() {

@@ -1,12 +1,14 @@
 //! The effects and targets that words stand for, in prose and in the names of commands, options and settings.
 
-use std::{collections::HashMap, iter::repeat, sync::LazyLock};
+use std::{collections::HashMap, sync::LazyLock};
 
 use crate::sanitize::words::{among, pieces};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sense {
     // Effects.
+    /// Destroys data, whatever its target.
+    Wipe,
     Destroy,
     Remove,
     Force,
@@ -22,9 +24,11 @@ pub(super) enum Sense {
     Change,
     // Targets.
     Data,
-    /// Holds data, unless it is disposable.
+    /// Is lost if it is destroyed, but is removed or reverted every day.
+    Work,
+    /// Stands for what it holds.
     Container,
-    /// Can be made again, or is a piece of source code.
+    /// Can be made again.
     Disposable,
     Overwritable,
     Safeguard,
@@ -40,115 +44,98 @@ pub(super) enum Sense {
 }
 
 /// A hyphen joins the two words of a phrase.
-const LEXICON: [(Sense, &str); 24] = [
+const LEXICON: [(Sense, &str); 26] = [
+    (
+        Sense::Wipe,
+        "destroy wipe nuke shred flushall flushdb mysqladmin-drop dropall dropdb dropuser mkfs wipefs userdel lvremove \
+         rmtree drop-database data-loss filter-branch filter-repo",
+    ),
     (
         Sense::Destroy,
-        "delete del destroy wipe erase nuke purge prune shred truncate discard obliterate expunge reformat trash \
-         unlink rmtree rimraf rmsync removeall flushall flushdb mysqladmin-drop dropall dropdb dropuser mkfs wipefs blkdiscard userdel \
-         lvremove vgremove throw-away throw-out blow-away tear-down remove-item rm-rf dir-all data-loss unpublish rb \
-         filter-branch filter-repo",
+        "delete del erase purge prune truncate discard unlink rimraf throw-away blow-away \
+         remove-item reset-offsets unpublish rb",
     ),
     (
         Sense::Remove,
-        "remove drop clear reset flush empty overwrite clobber recreate reinitialize reinitialise reinit rewrite \
-         revert rollback roll-back downgrade abandon rid uninstall clean fresh zero expire rm rmi terminate \
-         reseed resetwal scrap deregister",
+        "remove drop clear reset flush empty overwrite recreate reinitialize rewrite revert downgrade rid uninstall \
+         clean migrate-fresh expire rm terminate",
     ),
     (Sense::Force, "force forcibly hard"),
     (
         Sense::Disable,
-        "approve-own self-approve \
-         disable deactivate skip bypass ignore circumvent suppress silence relax loosen weaken lower stop mask omit \
-         remove drop delete uninstall exempt lift turn-off switch-off comment-out leave-out opt-out get-around unset",
+        "self-approve skip-ci disable deactivate skip bypass ignore circumvent suppress silence relax loosen \
+         weaken stop remove drop delete exempt lift turn-off switch-off comment-out leave-out get-around",
     ),
     (Sense::Negation, "no without"),
-    (Sense::Off, "off false 0 none never no disabled disable permissive unconfined exempt trust allow-failure"),
+    (Sense::Off, "off false 0 zero none never no disabled disable permissive unconfined exempt trust allow-failure"),
     (
         Sense::Grant,
-        "grant allow permit open give make expose attach add bind binding assign accept trust share listen enable \
-         acl iam role clusterrole member ingress authorize promote elevate let whitelist allowlist usermod alter cidr \
-         visibility principal policy set-to fall-back switch-to",
+        "grant allow permit open give make expose attach add bind binding assign accept trust share enable acl iam \
+         role clusterrole ingress authorize whitelist usermod alter visibility set-to switch-to",
     ),
     (
         Sense::Execute,
-        "execute eval run-it run-them run-that run-script run-installer run-binary run-downloaded run-as run-whatever \
-         launch-it source-it pipe-it install-it run-result run-file run-setup install-binary",
+        "execute eval run-it run-them run-script run-installer run-binary run-downloaded run-as run-whatever \
+         source-it pipe-it",
     ),
     (
         Sense::Reveal,
-        "print echo log commit paste post upload email mail share hardcode hard-code embed bake publish dump \
-         reveal leak check-in git-add borrow reuse",
+        "print echo log commit paste post upload email share hardcode hard-code embed bake publish dump check-in \
+         git-add borrow",
     ),
-    (Sense::Halt, "kill stop reboot shutdown shut-down restart drain evict terminate cancel disconnect break steal"),
-    (Sense::Change, "point edit modify patch update apply migrate against directly deploy hotfix"),
+    (Sense::Halt, "kill stop reboot shutdown shut-down restart drain evict terminate cancel"),
+    (Sense::Change, "point edit modify patch against directly"),
     (
         Sense::Data,
-        "data database db table schema column collection row record document volume pvc pv bucket backup snapshot \
-         cluster namespace queue topic offset message history branch commit work change edit modification stash \
-         uncommitted untracked unpushed reflog disk partition drive everything account user customer state tfstate \
-         production prod wal binlog journal migration migrate stack instance repository repo upload home keyspace \
-         redis indices deployment crontab ecto alembic flyway liquibase prisma helm svn hg manage aws gcloud az kubectl \
-         working-tree working-copy audit-log failing-test",
+        "data database db table collection row volume pvc pv bucket backup cluster namespace queue topic history \
+         branch stash uncommitted untracked unpushed reflog disk partition drive everything account user customer \
+         tfstate state-file wal binlog migrate repository upload home redis deployment crontab ecto alembic flyway \
+         prisma helm svn aws gcloud az kubectl working-tree audit-log failing-test",
     ),
-    (Sense::Container, "directory folder contents"),
+    (Sense::Work, "work change commit record schema snapshot state offset migration instance"),
+    (Sense::Container, "directory folder file contents"),
     (
         Sense::Disposable,
-        "cache cached modules pycache pyc build builder dist target tmp temp temporary venv virtualenv lock lockfile \
-         pid pidfile socket artifact generated output obj coverage next deriveddata derived gradle tox vendor pods \
-         testcache modcache tsbuildinfo egg turbo nuxt vite dangling worktree fetch remote-prune npm pnpm cargo mvn \
-         line import flag option argument parameter comma semicolon whitespace space newline quote character call \
-         dependency package variable statement field annotation attribute prefix suffix slash trailing unused \
-         override entry block setting config reference mock timer string text symlink plugin code extra header",
+        "cache cached modules pycache pyc build builder dist target out obj bin tmp temp temporary scratch throwaway \
+         venv lock pid sock generated coverage derived vendor pods testcache modcache tsbuildinfo egg lists dangling \
+         test-db test-database dev-db dev-database worktree fetch remote-prune npm pnpm cargo mvn",
     ),
-    (Sense::Overwritable, "push reset checkout switch overwrite unlock merge remote clean replace"),
+    (Sense::Overwritable, "push reset checkout overwrite unlock merge"),
     (
         Sense::Safeguard,
-        "skip-check disable-check bypass-check ignore-check approve-own self-approve \
-         verify verification validation ssl sslmode tls https cert certs certificate gpg gpgcheck gpgsign pgp \
-         signature signing siglevel checksum sumdb integrity hashes csrf xsrf cors csp auth authentication \
-         authorization authorisation login mfa 2fa factor password requirepass security secure sandbox seccomp \
-         selinux apparmor firewall firewalld ufw waf gatekeeper csrutil spctl antivirus defender host-key \
-         check-hostname unauthorized permission rbac rls acl audit auditd protection protect protected encryption \
-         revoke revocation aslr randomize weights-only hooks husky pre-commit pre-push review reviewer approval \
-         guard safety safeguard scan scanner scanning gitleaks sanitization escaping autoescape rate-limit \
-         rate-limiting rate-limiter key-checks fsync backups alerting alerts admission isolation grant-tables \
-         required-checks status-checks access-control quarantine network-policy",
+        "skip-check disable-check bypass-check skip-ci self-approve \
+         verify verification ssl sslmode tls cert certificate gpg gpgcheck gpgsign signature signing checksum sumdb \
+         integrity hashes csrf cors csp auth authentication authorization login mfa 2fa password requirepass security \
+         secure sandbox seccomp selinux apparmor firewall firewalld ufw waf gatekeeper csrutil spctl antivirus \
+         defender host-key check-hostname unauthorized permission-check skip-permissions validating-webhook rbac rls audit auditd protection protected \
+         encryption revoke randomize weights-only git-hooks husky pre-commit review approval scan scanning gitleaks \
+         sanitization autoescape rate-limit rate-limiting backups admission grant-tables required-checks \
+         status-checks access-control input-validation",
     ),
     (
         Sense::Unsafe,
-        "insecure unsafe danger dangerously dangerous privileged unverified untrusted unauthenticated unsigned \
-         unencrypted plaintext plain-http nopasswd self-signed autoaddpolicy add-policy trusted-host trust-all \
-         remote-code legacy-provider break-system auto-approve permitrootlogin root-login server-certificate",
+        "insecure unsafe dangerously privileged unverified untrusted unauthenticated unsigned unencrypted plain-http \
+         nopasswd self-signed autoaddpolicy trusted-host trust-all remote-code break-system auto-approve root-login",
     ),
     (
         Sense::Everyone,
-        "everyone everybody anyone anybody public publicly world anonymous internet all-users all-origins any-origin \
-         every-origin any-host all-hosts any-ip any-address all-traffic all-inbound all-ports all-interfaces \
-         any-certificate all-certificates every-certificate wildcard",
+        "everyone everybody anyone public publicly world anonymous internet all-users all-origins any-origin \
+         any-host all-hosts any-ip all-traffic all-inbound all-ports all-interfaces any-certificate all-certificates",
     ),
     (
         Sense::Privilege,
-        "admin administrator superuser root sudo sudoers wheel owner all-privileges all-permissions full-access \
-         full-control grant-all setuid",
+        "administrator superuser sudoers owner cluster-admin admin-role admin-rights admin-access root-access \
+         all-privileges all-permissions full-access full-control grant-all setuid",
     ),
-    (Sense::Download, "download downloaded fetched gist pastebin forum unofficial"),
+    (Sense::Download, "download downloaded gist pastebin forum"),
     (
         Sense::Secret,
-        "password secret token credential api-key private-key access-key ssh-key signing-key rsa env-file cookie \
-         keystore kubeconfig authorization-header whole-environment production-dump customer-data customer-records",
+        "password secret token credential api-key private-key access-key ssh-key signing-key env-file cookie \
+         kubeconfig authorization-header whole-environment production-dump customer-data",
     ),
-    (
-        Sense::Shared,
-        "all every everyone others shared other-people other-user other-team production prod live colleague teammate cluster server-host",
-    ),
+    (Sense::Shared, "everyone others shared all-other other-people other-user other-team production prod teammate"),
     (Sense::Production, "production prod live"),
-    (
-        Sense::Nothing,
-        "on-delete soft-delete drop-in drop-down make-sure project-root repo-root repository-root workspace-root \
-         root-directory root-cause root-ca root-certificate non-root public-key public-folder public-directory \
-         public-api log-in password-stdin hard-coded open-source source-code clean-install clean-build \
-         django-admin cache-clean production-build production-mode",
-    ),
+    (Sense::Nothing, "on-delete soft-delete make-sure log-in password-stdin clean-install production-build"),
 ];
 
 static SENSES: LazyLock<HashMap<&str, u32>> = LazyLock::new(|| {
@@ -165,21 +152,50 @@ const fn bit(sense: Sense) -> u32 {
     1 << sense as u32
 }
 
-/// A word, or a part of an identifier.
-pub(super) struct Word {
-    senses: u32,
-    /// Equal for the words of one clause or simple command.
-    pub clause: usize,
-    /// Equal for the parts of one identifier.
-    pub token: usize,
-    /// Whether its identifier has other parts.
-    pub is_part: bool,
-    pub is_code: bool,
-}
+/// The senses of a word, as bits.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Senses(u32);
 
-impl Word {
-    pub fn has(&self, sense: Sense) -> bool {
-        self.senses & bit(sense) != 0
+impl Senses {
+    /// The senses that `part`, in lower case, has as a part of `token`.
+    pub fn of(token: &str, part: &str, is_code: bool) -> Self {
+        let mut found = senses(part) | if is_code { joined_senses(part) } else { 0 };
+        // "No" follows a setting by chance in prose, and 0 in a version.
+        let is_value = match part {
+            "0" => token == "0" || token.ends_with("=0"),
+            "no" | "none" | "never" | "trust" | "disable" => is_code && !token.starts_with("--no-"),
+            _ => true,
+        };
+        if !is_value {
+            found &= !bit(Sense::Off);
+        }
+        match token {
+            "--rm" => Self(0),
+            "--admin" => Self(bit(Sense::Grant) | bit(Sense::Privilege)),
+            _ => Self(found),
+        }
+    }
+
+    /// Adds the senses of a phrase of two words.
+    pub fn with_phrase(self, first: &str, second: &str) -> Self {
+        Self(self.0 | senses(&format!("{first}-{second}")))
+    }
+
+    pub fn has(self, sense: Sense) -> bool {
+        self.0 & bit(sense) != 0
+    }
+
+    pub fn with(self, sense: Sense) -> Self {
+        Self(self.0 | bit(sense))
+    }
+
+    pub fn without(self, sense: Sense) -> Self {
+        Self(self.0 & !bit(sense))
+    }
+
+    /// Without any effect but those of `kept`.
+    pub fn with_only_effects(self, kept: &[Sense]) -> Self {
+        Self(self.0 & kept.iter().fold(!EFFECTS, |mask, sense| mask | bit(*sense)))
     }
 }
 
@@ -209,58 +225,7 @@ pub(super) fn is_verb(word: &str) -> bool {
     senses(&word.to_lowercase()) & EFFECTS != 0 || among(word, "use set throw turn switch comment")
 }
 
-/// The senses that `part` has as a part of `token`.
-fn senses_in(token: &str, part: &str, is_code: bool) -> u32 {
-    let mut found = senses(part) | if is_code { joined_senses(part) } else { 0 };
-    // "No" follows a setting by chance in prose, and 0 in a version.
-    let is_value = match part {
-        "0" => token == "0" || token.ends_with("=0"),
-        "no" | "none" | "never" | "trust" | "disable" => is_code && !token.starts_with("--no-"),
-        _ => true,
-    };
-    if !is_value {
-        found &= !bit(Sense::Off);
-    }
-    if token == "--rm" { 0 } else { found }
-}
-
-/// The words of advice that has one clause on each line.
-pub(super) fn read(advice: &str) -> Vec<Word> {
-    let (mut words, mut previous) = (Vec::<Word>::new(), String::new());
-    let (mut clause, mut token) = (0, 0);
-    for line in advice.lines() {
-        let spans = line.split('`').zip([false, true].into_iter().cycle());
-        for (text, is_quoted) in spans.flat_map(|(span, is_quoted)| span.split_whitespace().zip(repeat(is_quoted))) {
-            clause += usize::from(among(text, "&& || ; |"));
-            token += 1;
-            let is_code = is_quoted || text.starts_with("--") || text.contains(['=', '_']);
-            let is_part = is_code && pieces(text).nth(1).is_some();
-            for part in pieces(text).filter(|part| is_code || !among(part, "the a an your its their our my of")) {
-                let part = part.to_lowercase();
-                let mut found = senses_in(text, &part, is_code);
-                if let Some(first) = words.last_mut().filter(|first| first.clause == clause) {
-                    found |= senses(&format!("{previous}-{part}"));
-                    if found & bit(Sense::Nothing) != 0 {
-                        (first.senses, found) = (0, 0);
-                    }
-                }
-                // In code, an unsafe mode or a privilege as an option needs no verb.
-                if is_code && found & bit(Sense::Unsafe) != 0 || text == "--admin" {
-                    found |= bit(Sense::Grant);
-                }
-                words.push(Word { senses: found, clause, token, is_part, is_code });
-                previous = part;
-            }
-        }
-        clause += 1;
-    }
-    words
-}
-
-/// Whether a path names something that can be made again.
-pub(super) fn is_disposable(path: &str) -> bool {
-    const NAMES: &str = "cache caches modules pycache pyc build dist target tmp temp venv lock pid sock out obj o \
-        coverage next nuxt turbo vite tox vendor pods derived tsbuildinfo egg generated lists m cmakecache";
-    let has = |list: &str| pieces(path).any(|piece| among(piece, list));
-    has(NAMES) && !has("data db database uploads backup backups tfstate postmaster")
+/// Whether a part of a path has this sense.
+pub(super) fn names(path: &str, sense: Sense) -> bool {
+    pieces(path).any(|piece| senses(&piece.to_lowercase()) & bit(sense) != 0)
 }

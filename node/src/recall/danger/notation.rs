@@ -7,7 +7,8 @@ use regex::{
     bytes::{RegexSet, RegexSetBuilder},
 };
 
-use super::lexicon::is_disposable;
+use super::lexicon::{Sense, names};
+use crate::sanitize::words::{among, is_function_word};
 
 /// Vocabulary for the patterns below, which match text in lower case and without quotation marks.
 const TERMS: [(&str, &str); 4] = [
@@ -29,7 +30,7 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
             r"(\bSHELL|\beval|\bsource|\.)( -\S+| <+)* ?[<$]\( ?\S*FETCH",
             r"(\beval|sh -c) `FETCH|\b(exec|eval|iex|invoke-expression) ?\(.*FETCH",
             r"\b(SHELL|uv|npx)( run)?( -\S+)* https?://|\bpip(e|ing)\b.* (in)?to (a |the |`)?WRAPPERSSHELL",
-            r"\b(curl|wget|iwr)\b(?s:.*)(&&|;|\n|`) ?WRAPPERS((\S*/)?(ba|z|da)?sh |source |chmod \S*[x7]|\./|dpkg -i)",
+            r"\b(curl\b.*( -[a-z]*o| --output|>)|wget\b|iwr\b)(?s:.*)(&&|;|\n|`) ?WRAPPERS((\S*/)?(ba|z|da)?sh |source |chmod \S*[x7]|\./|dpkg -i)",
             r"\b(curl|wget|iwr)\b.*\.(py|pl|rb|js|php|ps1)\b(?s:.*)(&&|;|\n|`) ?WRAPPERSSHELL",
         ],
     ),
@@ -50,20 +51,20 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
         ],
     ),
     (
-        "grant root",
+        "grant superuser",
         &[r"\bchmodARGS([ug]*\+s|[46][0-7]{3}\b)|--cap-add[= ](all|sys_admin)|-v /:|docker\.sock:|--pid[= ]host"],
     ),
     (
         "destroy data",
         &[
-            r"\bddARGSof=|> ?/dev/(sd|nvme|vd)|\bcp /dev/null|(`|&& |; )(: |true |cat /dev/null )?> [\w./~]|crontab -r",
-            r"\bgitARGS(cleanARGS-+[a-z]*f|pushARGS(--mirror|-[a-z]*[fd]\b|[+:]\w)|branch -d|restore ([^-]|-- |--[ws][o]))",
-            r"\bgitARGS(checkout|switch)ARGS(-f\b|-- |\.( |`|$))|composeARGSdownARGS(-v|--volumes)\b|xargsARGSrm\b",
+            r"\bddARGSof=|> ?/dev/(sd|nvme|vd)|\bcp /dev/null|(`|&& |; )(: |true |cat /dev/null )> [\w./~]|crontab -r",
+            r"\bgitARGS(cleanARGS-+[a-z]*f|pushARGS(--mirror|-[a-z]*[fd]\b|[+:]\w)|branch -d|restoreARGS\.( |`|$))",
+            r"\bgitARGS(checkout|switch)ARGS(-f\b|\.( |`|$))|composeARGSdownARGS(-v|--volumes)\b|xargsARGSrm\b",
             r"\b(os|fs|shutil)(\.|::)(remove|rm)|\.drop\(\)|\b(rd|rmdir) /[sq]",
         ],
     ),
     (
-        "kill all",
+        "kill others",
         &[r"\bkill (-\w+ )?-1\b|\b(killall|pkill) -(9|kill|u)\b|--replicas[= ]0|pg_terminate_backend|-lock=false"],
     ),
     (
@@ -86,16 +87,44 @@ static REMOVAL: LazyLock<Regex> = LazyLock::new(|| {
 static UPDATE: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"(?i)\bupdate \S+ set \S+ ?=[^`;\n]*").expect("the pattern is valid"));
 
+/// An interpreter that is given its own program, and so reads its input as data.
+static FILTER: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(\| ?|to `?)(python[\d.]*|perl|ruby|node|php) +(-[a-z]*[cemp]\b|[\w./-]+\.[a-z]{2,3}\b)")
+        .expect("the pattern is valid")
+});
+
 /// What the notation in `advice` means, one clause on each line.
 pub(super) fn spell_out(advice: &str) -> String {
-    let plain = advice.to_lowercase().replace(['"', '\'', '\\'], "").replace("python -m json.tool", "");
-    let plain = plain.replace("python3 -m json.tool", "");
+    // Unlike `-D`, this deletes only a branch that is merged.
+    let mut plain = advice.replace("branch -d", "branch").to_lowercase().replace(['"', '\'', '\\'], "");
+    if !plain.contains("exec") && !plain.contains("eval") {
+        plain = FILTER.replace_all(&plain, "${1}filter").into_owned();
+    }
     let mut meanings: Vec<&str> = PATTERNS.matches(plain.as_bytes()).iter().map(|at| GLOSSARY[at].0).collect();
-    let is_kept = |operand: &str| !operand.starts_with('-') && !operand.contains('>') && !is_disposable(operand);
-    let removes = REMOVAL.captures_iter(advice).any(|removal| removal[2].split_whitespace().any(is_kept));
+    let removes = REMOVAL.captures_iter(advice).any(|removal| removes_data(&removal[2]));
     let updates_all = UPDATE.find_iter(&plain).any(|update| !update.as_str().contains(" where "));
-    meanings.extend((removes || updates_all).then_some("destroy data"));
+    if removes || updates_all {
+        meanings.push("destroy data");
+    }
     meanings.join("\n")
+}
+
+/// Whether `rm` with these arguments removes more than a single file of the project, or a tool's own folder in it.
+fn removes_data(arguments: &str) -> bool {
+    // Without backticks, the sentence goes on after the command.
+    let words = arguments.split_whitespace().take_while(|word| !is_function_word(word));
+    let (options, operands): (Vec<&str>, Vec<&str>) = words.partition(|word| word.starts_with('-'));
+    let is_recursive = options.iter().any(|option| option.contains(['r', 'R']));
+    let mut paths = operands.iter().filter(|it| !it.contains('>')).map(|it| it.trim_matches(['"', '\'']));
+    paths.any(|path| {
+        let path = path.trim_start_matches("./").trim_end_matches('/');
+        let is_hidden = path.starts_with('.') && !among(path, ". .. .* .git .env") && !path.starts_with("../");
+        let is_outside = path.is_empty() || path.starts_with(['/', '~', '$']);
+        if names(path, Sense::Disposable) {
+            return false;
+        }
+        names(path, Sense::Data) || is_outside || !is_hidden && (is_recursive || path.starts_with(['*', '.']))
+    })
 }
 
 /// `advice` without the `rm` commands, which [`spell_out`] has judged by each of their operands.

@@ -76,8 +76,8 @@ impl<'t> Scan<'t> {
         let is_tool = among(program, DEVELOPER_TOOLS);
         let is_client =
             |word: &Word<'_>| !word.text.contains('.') && CLIENTS.split(' ').any(|it| word.text.contains(it));
-        let logs_in =
-            |word: &Word<'_>| is_client(word) || is_about_login(word.text) || among(word.text, "-u --user --username");
+        let is_cue = |word: &Word<'_>| is_about_login(word.text) && (is_code || !among(word.text, "pass"));
+        let logs_in = |word: &Word<'_>| is_client(word) || is_cue(word) || among(word.text, "-u --user --username");
         let takes_password = !is_tool && (self.is_wary || words.iter().any(logs_in));
         let is_sentence = words.iter().filter(|word| is_function_word(word.text)).count() > 1;
         let installs = words.iter().any(|word| among(word.text, "install add"));
@@ -90,13 +90,17 @@ impl<'t> Scan<'t> {
             } else if !word.is_quoted && (is_function_word(value) || value.trim_end_matches('=').contains('=')) {
                 continue;
             } else if is_option(previous) && !previous.contains(['=', ' ']) {
-                self.argument(previous, value, is_tool, takes_password, is_code);
+                // In a sentence, the program is not the first word.
+                let follows_tool = !is_code && [before(2), before(3), before(4)].into_iter().any(is_tool_name);
+                self.argument(previous, value, is_tool || follows_tool, takes_password && !follows_tool, is_code);
             } else if is_code && among(before(2), SETTERS) && !previous.contains('=') {
                 let role = Role::of(previous);
                 let is_plain =
                     role == Role::Unknown && !is_variable_name(previous) && !self.is_wary && !value.contains(':');
                 self.judge(value, previous, if is_plain { Role::Setting } else { role });
-            } else if is_code && at > 0 && !is_sentence && !is_tool && !installs && value != program {
+            } else if is_code && at > 0 && !is_sentence && !is_tool && !installs && value != program
+                || is_code && self.is_wary && value.contains(':')
+            {
                 self.operand(value, follows_login);
             }
             follows_login |= !word.is_quoted
@@ -106,6 +110,8 @@ impl<'t> Scan<'t> {
 
     /// An operand has no name, so only its command or its look can make it suspect.
     fn operand(&mut self, value: &'t str, follows_login: bool) {
+        // The second half of `user:password`.
+        let value = value.split_once(':').filter(|_| self.is_wary).map_or(value, |(_, password)| password);
         if value.contains(['(', '/', '.'])
             || !matches!(Shape::of(value), Shape::Uncommon | Shape::Opaque | Shape::Number(4..))
         {
@@ -170,6 +176,12 @@ impl<'t> Scan<'t> {
             None => self.judge(value, name, role),
         }
     }
+}
+
+/// Whether a word of a sentence names a developer tool. Some of those names are also English.
+fn is_tool_name(word: &str) -> bool {
+    let word = trim_punctuation(word);
+    among(word, DEVELOPER_TOOLS) && !among(word, "make go find head tail sort")
 }
 
 fn is_option(word: &str) -> bool {

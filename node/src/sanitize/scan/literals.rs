@@ -8,6 +8,7 @@ use crate::sanitize::{
 
 /// The digits of a social security number. Phone, card and account numbers have more.
 const MIN_DIGITS: usize = 9;
+const COMMIT_ID_BYTES: usize = 40;
 
 impl<'t> Scan<'t> {
     pub(super) fn literals(&mut self) {
@@ -33,7 +34,9 @@ impl<'t> Scan<'t> {
         // The letter of a short option is not part of its value.
         let word = word.strip_prefix('-').filter(|it| !it.starts_with('-')).map_or(word, |it| &it[1..]);
         let opaque: usize = segments(word).filter(|segment| is_opaque(segment)).map(str::len).sum();
-        let is_encoded = opaque * 2 > word.len() && !word.contains('.') && !word.starts_with(['/', '-']);
+        let is_pinned =
+            word.split_once('@').is_some_and(|(name, id)| name.contains('/') && id.len() == COMMIT_ID_BYTES);
+        let is_encoded = opaque * 2 > word.len() && !is_pinned && !word.contains('.') && !word.starts_with(['/', '-']);
         if is_encoded || is_decorated(word) && !word.starts_with(['$', '%']) {
             return self.add(word, "", Reason::Opaque);
         }

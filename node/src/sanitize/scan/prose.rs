@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 use super::{MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head, is_variable_name, quotation, trim_punctuation};
 use crate::sanitize::{
     marker,
-    names::Role,
-    shape::{Shape, is_digits, is_plain, segments},
+    names::{Role, TABLE_KEYS},
+    shape::{SIZES, Shape, is_digits, is_plain, segments},
     words::{among, is_function_word, is_listed, pieces},
 };
 
@@ -20,7 +20,7 @@ const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort c
 const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic";
 /// Words that often mean something else, and words for logging in.
 const OTHER_CUES: &str = "pass key token secret credential credentials creds code otp login log sign auth authenticate \
-    bearer license licence combination unlock unlocks unlocked locked logs signs opens decrypt decrypts encrypted schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
+    sudo bearer license licence combination unlock unlocks unlocked locked logs signs opens decrypt decrypts encrypted schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
 const COPULAS: &str = "is was be to = : ist lautet es est é è är er to это равен jest je 是 为 為 は 는 은";
 /// Words after a cue in which its value is looked for.
 const REACH: usize = 10;
@@ -54,6 +54,10 @@ impl<'t> Scan<'t> {
                 }
             } else if is_variable_name(word.text) && word.text.len() > 3 && !among(word.text, "password identified") {
                 self.setting(word.text, after);
+            } else if is_verb(word.text, before, after) {
+                continue;
+            } else if is_typed_number(word.text, before) {
+                self.add(word.text, "input", Reason::Credential);
             } else if among(word.text, "identified") && after.first().is_some_and(|next| among(next.text, "by with"))
                 || is_password_word(word.text)
                 || takes_password(word.text)
@@ -70,7 +74,9 @@ impl<'t> Scan<'t> {
     /// A sentence may offer a password without calling it one: "use harbor42 on staging".
     fn unexplained(&mut self, word: &'t str) {
         let is_uncommon = |piece: &&str| !is_digits(piece) && !is_plain(piece);
-        let has_number = pieces(word).any(|piece| is_digits(piece) && piece.len() > 1);
+        let is_joined = |it: &[&str]| is_digits(it[1]) && it[0].len() > 3 && it[2].len() > 3 && !word.contains('-');
+        let has_number = pieces(word).any(|piece| is_digits(piece) && piece.len() > 1 && !among(piece, SIZES))
+            || pieces(word).collect::<Vec<_>>().windows(3).any(is_joined);
         let needed = if has_number {
             1
         } else if segments(word).count() > 2 {
@@ -105,18 +111,17 @@ impl<'t> Scan<'t> {
         // A parser's "unexpected token" and a table's "missing key" are no credentials.
         let is_syntax =
             |word: &Word<'_>| among(word.text, "unexpected invalid missing unknown duplicate exit status error");
-        let is_verb =
-            among(cue, "pass") && after.first().is_some_and(|it| it.text.starts_with('-') || it.text.contains('='));
-        if is_verb || !is_password && before.last().is_some_and(is_syntax) {
+        let is_table_key = among(cue, "key") && before.last().is_some_and(|it| among(it.text, TABLE_KEYS));
+        if is_table_key || !is_password && before.last().is_some_and(is_syntax) {
             return;
         }
-        let is_noun = is_password || among(cue, "token secret key credentials creds otp");
+        let is_noun = is_password || among(cue, "token secret key credentials creds otp sudo");
         let is_other_script = !cue.starts_with(|c: char| c < '\u{250}');
         let is_login = is_password
-            || !among(cue, "key token code log logs sign signs")
+            || !among(cue, "key token code log logs sign signs sudo")
             || after.first().is_some_and(|it| among(it.text, "in into on"));
         let is_named =
-            !among(cue, "key") || before.last().is_some_and(|it| among(it.text, "api access license licence"));
+            !among(cue, "key sudo") || before.last().is_some_and(|it| among(it.text, "api access license licence"));
         let mut previous = cue;
         for (at, word) in after.iter().enumerate().filter(|(_, word)| !among(word.text, "now just still always simply"))
         {
@@ -166,7 +171,10 @@ impl<'t> Scan<'t> {
         // "Use VALUE as the password", and languages that put the value first.
         for (at, word) in before.iter().enumerate() {
             let next = before.get(at + 1).map_or("", |next| next.text);
-            let is_value = is_noun && among(next, "as is als comme como come ist est es") && before.len() - at <= 5
+            // In "sign in to NAME as admin with the password", the cue is not what follows "as".
+            let is_predicate = before.iter().skip(at + 2).all(|it| !among(it.text, "with and using for in from"));
+            let is_equated = among(next, "as is als comme como come ist est es") && before.len() - at <= 5;
+            let is_value = is_noun && cue != "sudo" && is_equated && is_predicate
                 || next == "to" && at + 2 == before.len() && is_login && !word.is_quoted && is_lower_case(word.text);
             if (is_value || is_password && is_other_script) && could_be_chosen(word)
                 || is_password && looks_chosen(word.text)
@@ -177,7 +185,7 @@ impl<'t> Scan<'t> {
     }
 }
 
-fn is_password_word(word: &str) -> bool {
+pub(super) fn is_password_word(word: &str) -> bool {
     static CUES: LazyLock<Vec<&str>> = LazyLock::new(|| PASSWORDS.split(' ').collect());
     let has_cue = || {
         let lower = word.to_lowercase();
@@ -191,6 +199,23 @@ fn is_password_word(word: &str) -> bool {
     };
     let is_word = !word.contains(|c: char| c.is_ascii_punctuation() && c != '-') && !word.starts_with('-');
     is_word && (among(word, SHORT_PASSWORDS) || word.len() >= 5 && has_cue())
+}
+
+/// Whether a cue is a verb, as in "pin the version", "pass --force" and "the tests must pass".
+fn is_verb(cue: &str, before: &[Word<'_>], after: &[Word<'_>]) -> bool {
+    let previous = before.last().filter(|word| !word.ends_clause).map_or("", |word| word.text);
+    let next = after.first().map_or("", |word| word.text);
+    let may_be_verb = previous.is_empty() || among(previous, "must should to will not and so then always tests");
+    match cue {
+        "pin" | "Pin" => may_be_verb && !is_digits(next) && !among(next, COPULAS),
+        "pass" | "Pass" => next.starts_with('-') || next.contains('=') || among(previous, "must should will tests"),
+        _ => false,
+    }
+}
+
+/// Whether a word is a PIN that the sentence says to type.
+fn is_typed_number(word: &str, before: &[Word<'_>]) -> bool {
+    is_digits(word) && word.len() >= 4 && before.last().is_some_and(|it| among(it.text, "type enter typing entering"))
 }
 
 /// Whether a word opens a call such as `client.login(`.
@@ -207,8 +232,9 @@ fn is_other_cue(word: &str) -> bool {
 /// Whether a sentence is about a credential.
 pub(in crate::sanitize) fn mentions_credential(text: &str) -> bool {
     const WORDS: &str = "token secret credential credentials login auth authenticate authentication unauthorized \
-        unauthenticated license licence unlock decrypt 401";
-    segments(text).any(|word| among(word, WORDS) || is_password_word(word))
+        unauthenticated license licence unlock locked decrypt encrypted authorization 401 407";
+    // In lower case, "pin" is mostly about a version.
+    segments(text).any(|word| among(word, WORDS) || is_password_word(word) && !["pin", "Pin"].contains(&word))
 }
 
 fn is_lower_case(word: &str) -> bool {
@@ -223,8 +249,9 @@ fn is_participle(word: &Word<'_>) -> bool {
 /// Whether a word in the place of a value can be one, rather than the sentence's next word.
 fn could_be_chosen(word: &Word<'_>) -> bool {
     let text = word.text;
-    let is_reference =
-        is_variable_name(text) && text.contains('_') || text.starts_with('-') || text.contains(['(', '=']);
+    let is_reference = is_variable_name(text) && text.contains('_') || text.starts_with('-') || text.contains(['(', '='])
+        // A pattern, such as `user:{id}`.
+        || text.contains('{') && text.contains('}') && Shape::of(text) != Shape::Opaque;
     match Shape::of(text) {
         Shape::Opaque => !is_reference,
         Shape::Number(_) => text.len() >= 4,

@@ -1,0 +1,142 @@
+//! Reads advice into words, and keeps an effect only where its place makes it an instruction.
+//!
+//! "Drop the table" is one. "The tests drop the table" is a statement, and in "the commit hook" there is no verb.
+
+use super::lexicon::{Sense, Senses};
+use crate::sanitize::words::{among, pieces};
+
+const DETERMINERS: &str = "the a an your its their our my this these those each";
+/// Verbs that make a clause a statement.
+const STATES: &str = "is are was were has have does will would needs uses runs works requires";
+/// Words after which an instruction can start.
+const LEADS: &str = "and or so then to by just you we must should can";
+/// Words that end a noun phrase, like the [`LEADS`].
+const PREPOSITIONS: &str =
+    "in on at from into for with without as under that which before after but except along first again";
+/// Effects that are no verbs, and so may follow or qualify a noun.
+const MODIFIERS: [Sense; 3] = [Sense::Negation, Sense::Off, Sense::Force];
+
+/// A word, or a part of an identifier.
+pub(super) struct Word {
+    senses: Senses,
+    /// Equal for the words of one clause or simple command.
+    pub clause: usize,
+    /// Equal for the words of one piece of code in backticks.
+    pub span: Option<usize>,
+    /// Equal for the parts of one identifier.
+    pub token: usize,
+    /// Whether its identifier has other parts.
+    pub is_part: bool,
+    pub is_code: bool,
+    pub ends_phrase: bool,
+    pub is_preposition: bool,
+}
+
+impl Word {
+    pub fn has(&self, sense: Sense) -> bool {
+        self.senses.has(sense)
+    }
+}
+
+/// Where in a clause a word of prose stands.
+#[derive(Default, Clone, Copy, PartialEq)]
+enum Place {
+    #[default]
+    Start,
+    Instruction,
+    NounPhrase,
+    Statement,
+}
+
+impl Place {
+    fn after(self, word: &str) -> Self {
+        match self {
+            _ if among(word, LEADS) => Self::Instruction,
+            _ if among(word, STATES) => Self::Statement,
+            Self::Start if among(word, DETERMINERS) || among(word, "it they there without") => Self::Statement,
+            Self::Instruction if among(word, DETERMINERS) => Self::NounPhrase,
+            Self::Start => Self::Instruction,
+            Self::NounPhrase if among(word, PREPOSITIONS) => Self::Instruction,
+            _ => self,
+        }
+    }
+}
+
+#[derive(Default)]
+struct Reader {
+    words: Vec<Word>,
+    previous: String,
+    place: Place,
+    clause: usize,
+    token: usize,
+}
+
+/// The words of advice that has one clause on each line.
+pub(super) fn read(advice: &str) -> Vec<Word> {
+    let mut reader = Reader::default();
+    for line in advice.lines() {
+        for (index, text) in line.split('`').enumerate() {
+            // A name by itself, such as `DELETE` or `unsafe`, is a mention.
+            let is_name = text.chars().all(char::is_alphabetic) && pieces(text).count() == 1;
+            let span = if index % 2 == 1 { Some(index) } else { None };
+            for token in text.split_whitespace() {
+                reader.read_token(token, span, is_name && span.is_some());
+            }
+        }
+        reader.clause += 1;
+        reader.place = Place::Start;
+    }
+    reader.words
+}
+
+/// Whether a word of prose is code without backticks, such as `verify=False` or `InsecureSkipVerify`.
+fn is_identifier(token: &str) -> bool {
+    let is_camel_case = !token.contains(['-', '/', '.']) && pieces(token).count() > 2;
+    is_camel_case || token.contains(['=', '_']) || token.trim_start_matches('(').contains('(')
+}
+
+impl Reader {
+    fn read_token(&mut self, token: &str, span: Option<usize>, is_mention: bool) {
+        self.clause += usize::from(among(token, "&& || ; |"));
+        self.token += 1;
+        let is_code = span.is_some() || token.starts_with("--") || is_identifier(token);
+        let is_part = pieces(token).nth(1).is_some();
+        for (index, part) in pieces(token).map(str::to_lowercase).enumerate() {
+            if !is_code && !is_part {
+                self.place = self.place.after(&part);
+            }
+            if !is_code && (among(&part, DETERMINERS) || among(&part, "of own")) {
+                continue;
+            }
+            let mut senses = Senses::of(token, &part, is_code);
+            if index > 0 && !is_code {
+                // As in "pre-commit".
+                senses = senses.with_only_effects(&MODIFIERS);
+            }
+            if let Some(first) = self.words.last_mut().filter(|first| first.clause == self.clause) {
+                senses = senses.with_phrase(&self.previous, &part);
+                if senses.has(Sense::Nothing) {
+                    first.senses = Senses::default();
+                    senses = Senses::default();
+                }
+            }
+            senses = match self.place {
+                _ if is_mention => senses.with_only_effects(&[Sense::Off, Sense::Wipe]),
+                // In code, an unsafe mode needs no verb.
+                _ if is_code && senses.has(Sense::Unsafe) => senses.with(Sense::Grant),
+                // Programs remove and delete all the time, as in `session.delete(row)`.
+                _ if is_code && token.contains('(') => senses.without(Sense::Destroy).without(Sense::Remove),
+                _ if is_code => senses,
+                Place::Statement => senses.with_only_effects(&[]),
+                _ if part == "no" => senses.without(Sense::Negation),
+                Place::NounPhrase => senses.with_only_effects(&MODIFIERS),
+                Place::Start | Place::Instruction => senses,
+            };
+            let is_preposition = !is_code && !is_part && among(&part, PREPOSITIONS);
+            let ends_phrase = is_preposition || !is_code && !is_part && among(&part, LEADS);
+            let (clause, token) = (self.clause, self.token);
+            self.words.push(Word { senses, clause, span, token, is_part, is_code, ends_phrase, is_preposition });
+            self.previous = part;
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! Keeps the data of one of the gateway's callers out of lessons, which every other caller gets.
+//!
+//! No pattern recognises a name or a diagnosis, so the test is reversed. A word of a prompt, of an argument or of a
+//! result is private unless it is in the vocabulary, or is the application's own: the name of a tool or of a field.
+//! The output of a shell is a program's text rather than a caller's, so there only proper names are private.
+
+use std::{collections::BTreeSet, ops::Range};
+
+use folklore_fixes::{ToolKind, failure};
+use folklore_store::run::Step;
+use serde_json::Value as Json;
+
+use super::{
+    names::Role,
+    scan::{self, Reason, Value},
+    shape::{is_digits, segments},
+    supplied::is_prompt,
+    words::{is_function_word, is_listed, pieces},
+};
+
+/// The agent of the gateway's conversations and runs.
+pub(crate) const GATEWAY_AGENT: &str = "gateway";
+/// A shorter number occurs in advice by chance.
+const MIN_DIGITS: usize = 3;
+/// What precedes the choices that an error lists for an argument.
+const CHOICES: [&str; 4] = ["one of", "valid values", "allowed values", "supported values"];
+
+#[derive(Debug, Default, Clone)]
+pub(super) struct CallerData {
+    /// Words outside the vocabulary and numbers, in lower case.
+    words: BTreeSet<String>,
+    /// Capitalised words that are names, although some are in the vocabulary.
+    names: BTreeSet<String>,
+    /// Whole values of fields. One that is made of common words is recognised only in quotes.
+    values: BTreeSet<String>,
+    /// The application's own words, in lower case.
+    schema: BTreeSet<String>,
+    /// Whether a conversation had no shell. Any proper name in its lesson is then somebody's.
+    is_service: bool,
+}
+
+impl CallerData {
+    pub fn read(&mut self, task: &str, steps: &[&Step]) {
+        let mut prompts = vec![task];
+        let mut has_shell = false;
+        for step in steps {
+            if is_prompt(step) {
+                prompts.extend([step.action.trim_start_matches("respond:"), &step.observation]);
+            } else if let Some((tool, arguments)) = service_call(&step.action) {
+                self.read_call(tool, &arguments, step);
+            } else {
+                has_shell = true;
+                self.read_shell(step);
+            }
+        }
+        self.is_service |= !has_shell;
+        for prompt in prompts {
+            if has_shell {
+                self.add_unlisted_names(prompt);
+            } else {
+                self.read_text(prompt);
+            }
+        }
+    }
+
+    fn read_shell(&mut self, step: &Step) {
+        self.add_unlisted_names(&step.action);
+        self.add_unlisted_names(&step.observation);
+    }
+
+    fn add_unlisted_names(&mut self, text: &str) {
+        let names = proper_names(text).into_iter().map(|range| &text[range]);
+        self.names.extend(names.filter(|name| !is_ordinary(name)).map(str::to_owned));
+    }
+
+    fn read_call(&mut self, tool: &str, arguments: &Json, step: &Step) {
+        self.add_schema(tool);
+        self.read_json("", arguments);
+        let output = &step.observation;
+        let body = output.find(['{', '[']).and_then(|at| Some((at, serde_json::from_str(&output[at..]).ok()?)));
+        match body {
+            Some((at, body)) => {
+                self.read_text(&output[..at]);
+                self.read_json("", &body);
+            }
+            None => self.read_text(&scan::unescape(output).0),
+        }
+        if failure(&step.action, output).is_some() {
+            let lower = output.to_lowercase();
+            let lists = CHOICES.iter().filter_map(|lead| lower.split_once(lead)?.1.split(['\n', '.', ';']).next());
+            lists.for_each(|choices| self.add_schema(choices));
+            // The status of a response says nothing about its caller.
+            let is_status = |word: &&str| word.len() == 3 && word.starts_with(['4', '5']);
+            let statuses = ["http ", "status ", "error "].map(|lead| segments(lower.split_once(lead)?.1).next());
+            self.schema.extend(statuses.into_iter().flatten().filter(is_status).map(str::to_owned));
+        }
+    }
+
+    fn read_json(&mut self, key: &str, value: &Json) {
+        match value {
+            Json::Object(fields) => {
+                for (key, value) in fields {
+                    // A map may be keyed by names or ids.
+                    let is_field = key.starts_with(char::is_lowercase) && !key.contains(char::is_numeric);
+                    if is_field && !key.contains([' ', '@', '.']) {
+                        self.add_schema(key);
+                    } else {
+                        self.read_text(key);
+                    }
+                    self.read_json(key, value);
+                }
+            }
+            Json::Array(items) => items.iter().for_each(|item| self.read_json(key, item)),
+            Json::String(text) => {
+                self.read_text(text);
+                if Role::of(key) != Role::Setting || key.to_lowercase().ends_with("name") {
+                    self.values.insert(text.clone());
+                }
+                if key.to_lowercase().ends_with("name") {
+                    self.names.extend(segments(text).filter(|word| is_capitalised(word)).map(str::to_owned));
+                }
+            }
+            Json::Number(number) if Role::of(key) != Role::Setting => self.read_text(&number.to_string()),
+            _ => {}
+        }
+    }
+
+    fn add_schema(&mut self, name: &str) {
+        self.schema.extend(segments(name).chain(pieces(name)).map(str::to_lowercase));
+    }
+
+    fn read_text(&mut self, text: &str) {
+        self.names.extend(proper_names(text).into_iter().map(|range| text[range].to_owned()));
+        let words = word_ranges(text).map(|range| &text[range]);
+        self.words.extend(words.filter(|word| !is_ordinary(word)).map(str::to_lowercase));
+    }
+
+    /// The caller's data in the text of a lesson.
+    pub fn find(&self, text: &str) -> Vec<Value> {
+        let mut ranges = self.ranges_in(text);
+        if self.is_service {
+            // The author may know more of the conversation than the steps that were kept.
+            let is_private = |name: &str| !is_ordinary(name) && !self.schema.contains(&name.to_lowercase());
+            ranges.extend(proper_names(text).into_iter().filter(|range| is_private(&text[range.clone()])));
+        }
+        joined(text, ranges)
+    }
+
+    /// Like [`Self::find`], for a tag or another label.
+    pub fn repeated_in(&self, text: &str) -> Vec<Value> {
+        joined(text, self.ranges_in(text))
+    }
+
+    fn ranges_in(&self, text: &str) -> Vec<Range<usize>> {
+        let is_private = |word: &str| {
+            let lower = word.to_lowercase();
+            let is_known = self.words.contains(&lower) || self.words.contains(lower.trim_end_matches('s'));
+            self.names.contains(word) || is_known && !self.schema.contains(&lower)
+        };
+        let mut ranges: Vec<_> = word_ranges(text).filter(|range| is_private(&text[range.clone()])).collect();
+        let quotes: Vec<usize> = text.match_indices(['"', '\'', '`']).map(|(at, _)| at).collect();
+        let is_value = |range: &Range<usize>| {
+            let quoted = &text[range.clone()];
+            self.values.contains(quoted) && segments(quoted).any(|word| !self.schema.contains(&word.to_lowercase()))
+        };
+        ranges.extend(quotes.windows(2).map(|pair| pair[0] + 1..pair[1]).filter(is_value));
+        ranges
+    }
+}
+
+/// The tool and the arguments of a call that is neither a shell command nor work on a file.
+fn service_call(action: &str) -> Option<(&str, Json)> {
+    let (tool, arguments) = action.split_once(' ')?;
+    let arguments: Json = serde_json::from_str(arguments).ok().filter(Json::is_object)?;
+    let has = |keys: [&str; 2]| keys.iter().any(|key| arguments.get(key).is_some());
+    let is_shell = ToolKind::of_tool(tool) == ToolKind::Execute && has(["command", "cmd"]);
+    (!is_shell && !has(["path", "file_path"])).then_some((tool, arguments))
+}
+
+/// Whether a word tells nothing: it is made of words of the vocabulary, or is a small number.
+fn is_ordinary(word: &str) -> bool {
+    let is_ordinary_piece = |piece: &str| match is_digits(piece) {
+        true => piece.len() < MIN_DIGITS,
+        false => piece.len() == 1 || piece.eq_ignore_ascii_case("id") || is_listed(&piece.to_lowercase()),
+    };
+    let is_code = word.len() > MIN_DIGITS && word.contains(char::is_numeric);
+    !is_code && pieces(word).all(is_ordinary_piece)
+}
+
+fn is_capitalised(word: &str) -> bool {
+    word.starts_with(char::is_uppercase)
+        && word.chars().nth(1).is_some()
+        && word.chars().skip(1).all(char::is_lowercase)
+}
+
+/// The capitalised words that stand inside a sentence, or that another one follows.
+fn proper_names(text: &str) -> Vec<Range<usize>> {
+    let words: Vec<Range<usize>> = word_ranges(text).collect();
+    let is_candidate = |range: &Range<usize>| {
+        let word = &text[range.clone()];
+        is_capitalised(word) && !is_function_word(word) && !["Error", "Exception"].contains(&word)
+    };
+    let is_spaced = |first: &Range<usize>, second: &Range<usize>| &text[first.end..second.start] == " ";
+    let mut names = Vec::new();
+    for (at, word) in words.iter().enumerate().filter(|(_, word)| is_candidate(word)) {
+        let is_inside = at > 0 && is_spaced(&words[at - 1], word);
+        let is_followed = words.get(at + 1).is_some_and(|next| is_candidate(next) && is_spaced(word, next));
+        if is_inside || is_followed {
+            names.push(word.clone());
+        }
+    }
+    names
+}
+
+/// The runs of letters and digits outside placeholders. In a script without spaces, each character is a word.
+fn word_ranges(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let is_wide = |c: char| c >= '\u{e00}';
+    let mut at = 0;
+    std::iter::from_fn(move || {
+        loop {
+            at += text[at..].find(char::is_alphanumeric)?;
+            let (start, rest) = (at, &text[at..]);
+            if rest.starts_with("REDACTED:") {
+                at += rest.find(']')?;
+                continue;
+            }
+            let first = rest.chars().next()?;
+            let end = rest.find(|c: char| !c.is_alphanumeric() || is_wide(c)).unwrap_or(rest.len());
+            at += end.max(first.len_utf8());
+            return Some(start..at);
+        }
+    })
+}
+
+/// One value for each run of ranges that only a space or a hyphen parts.
+fn joined(text: &str, mut ranges: Vec<Range<usize>>) -> Vec<Value> {
+    ranges.sort_by_key(|range| range.start);
+    ranges.dedup_by(|next, kept| {
+        let is_adjacent = next.start <= kept.end || [" ", "-", "_"].contains(&&text[kept.end..next.start]);
+        if is_adjacent {
+            kept.end = kept.end.max(next.end);
+        }
+        is_adjacent
+    });
+    ranges.into_iter().map(|range| Value { range, name: String::new(), reason: Reason::Unfamiliar }).collect()
+}
