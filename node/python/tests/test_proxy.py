@@ -1,6 +1,7 @@
 """The proxy variables of the environment."""
 
 import os
+import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -33,6 +34,26 @@ def test_a_proxy_is_asked_for_a_tunnel_and_named_without_its_password(monkeypatc
     assert request.startswith("memory.test:8443")
     assert "Basic YW5uOmh1bnRlcjI=" in request
     assert "the-token" not in request
+
+
+@pytest.mark.parametrize("variable", ["HTTP_PROXY", "http_proxy", "ALL_PROXY"])
+def test_a_daemon_with_a_route_is_reached_without_the_proxy(monkeypatch: pytest.MonkeyPatch, variable: str) -> None:
+    resolve = socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _, *args, **options: resolve("127.0.0.1", *args, **options))
+    monkeypatch.setenv(variable, "127.0.0.1:3128")
+    assert proxy_for("http://memory.test:8080") is None
+    monkeypatch.setenv("FOLKLORE_PROXY", "127.0.0.1:3129")
+    assert getattr(proxy_for("http://memory.test:8080"), "url", None) == "http://127.0.0.1:3129"
+
+
+def test_a_daemon_without_a_route_is_reached_through_the_proxy_with_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object, **__: object) -> None:
+        raise socket.gaierror
+
+    monkeypatch.setattr(socket, "getaddrinfo", fail)
+    monkeypatch.setenv("HTTP_PROXY", "ann:hunter2@127.0.0.1:3128")
+    with pytest.warns(UserWarning, match="unencrypted through the proxy http://127.0.0.1:3128:"):
+        assert proxy_for("http://memory.test") is not None
 
 
 @pytest.mark.parametrize(

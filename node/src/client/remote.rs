@@ -6,11 +6,12 @@ use std::{
     ffi::OsString,
     fmt, fs, iter,
     path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
 };
 
 use reqwest::{Certificate, Url};
 
-use super::proxy::Route;
+use super::proxy::{Route, is_unreachable};
 use crate::api::{ApiError, version::Build};
 
 /// The token has no flag, because other users of a machine can read command lines.
@@ -43,6 +44,8 @@ pub(crate) struct Remote {
     url: Url,
     /// An absolute path. Its certificates replace those of the system.
     ca_file: Option<PathBuf>,
+    /// Chosen at the first use, which may take a name lookup.
+    route: Arc<OnceLock<Route>>,
 }
 
 impl Remote {
@@ -53,12 +56,12 @@ impl Remote {
             return Err(RemoteError::UrlExtras);
         }
         let ca_file = ca_file.map(|path| std::path::absolute(path).map_err(|error| bad_ca_file(path, error)));
-        Ok(Self { url, ca_file: ca_file.transpose()? })
+        Ok(Self { url, ca_file: ca_file.transpose()?, route: Arc::default() })
     }
 
     /// How this process reaches the daemon.
-    pub(super) fn route(&self) -> Route {
-        Route::to(&self.url, |name| env::var(name).ok())
+    pub(super) fn route(&self) -> &Route {
+        self.route.get_or_init(|| Route::to(&self.url, |name| env::var(name).ok(), is_unreachable))
     }
 
     pub(crate) fn is_proxied(&self) -> bool {

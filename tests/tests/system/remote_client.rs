@@ -348,7 +348,11 @@ fn commands_hooks_and_mcp_tunnel_through_a_proxy_except_to_loopback() {
     assert!(heads.try_iter().all(|head| !head.contains(&setup.token)));
 
     for (args, code) in [(&["status"][..], 3), (&hook, 0), (&["status", "--url", "http://memory.test"], 1)] {
-        let said = finish(behind(&setup, "bob", args), Some(&event)).code(code).stderr;
+        let mut command = behind(&setup, "bob", args);
+        if args.contains(&"--url") {
+            command.env("FOLKLORE_PROXY", format!("http://bob:hunter2@127.0.0.1:{port}"));
+        }
+        let said = finish(command, Some(&event)).code(code).stderr;
         assert!(
             said.contains(&format!("the proxy http://127.0.0.1:{port} in $")) && !said.contains("hunter2"),
             "{said}"
