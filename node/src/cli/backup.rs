@@ -6,17 +6,21 @@ use std::{
 };
 
 use clap::Args;
+use serde::Serialize;
 use serde_json::json;
 
 use super::{
     Context,
     files::{is_stdio, open_seekable, replacement},
-    words::{bytes, count},
+    words::{bytes, count, fields, indent},
 };
 use crate::{
     api::{Answer, ErrorCode},
     client::Client,
-    config::home::Home,
+    config::home::{
+        Home,
+        files::{self, Backup, HomeFile},
+    },
     transfer::{
         backup::{self, Restored},
         cannot,
@@ -27,7 +31,11 @@ use crate::{
 #[derive(Debug, Args)]
 pub(super) struct BackupArgs {
     /// The file to write, or - for stdout. It contains the node's private key
-    file: PathBuf,
+    #[arg(required_unless_present = "list")]
+    file: Option<PathBuf>,
+    /// List the kinds of file in a home, with what a backup holds and what erases or expires them
+    #[arg(long, conflicts_with = "file")]
+    list: bool,
 }
 
 #[derive(Debug, Args)]
@@ -39,7 +47,8 @@ pub(super) struct RestoreArgs {
     force: bool,
 }
 
-pub(super) async fn backup(BackupArgs { file }: BackupArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn backup(args: BackupArgs, context: &mut Context) -> Answer<u8> {
+    let Some(file) = args.file else { return list(context) };
     let (dir, failed) = (context.data()?, cannot(format!("write {}", file.display())));
     if is_stdio(&file) {
         write(&dir, &mut io::stdout()).await?;
@@ -56,6 +65,47 @@ pub(super) async fn backup(BackupArgs { file }: BackupArgs, context: &mut Contex
     context.show_own(&json!({"file": file.to_string_lossy(), "bytes": size}), |_| {
         format!("wrote {} ({}); keep it secret: it contains this node's private key", file.display(), bytes(size))
     })
+}
+
+#[derive(Serialize)]
+struct Listing {
+    files: &'static [HomeFile],
+    /// The files of this home that are of no listed kind.
+    unlisted: Vec<Unlisted>,
+}
+
+#[derive(Serialize)]
+struct Unlisted {
+    path: String,
+    backup: Backup,
+}
+
+fn list(context: &mut Context) -> Answer<u8> {
+    let describe = |path: String| {
+        let backup = if files::is_copied(&path) { Backup::Copied } else { Backup::LeftOut };
+        Unlisted { path, backup }
+    };
+    let unlisted = files::unlisted(&context.data()?).into_iter().map(describe).collect();
+    context.show_own(&Listing { files: files::FILES, unlisted }, listing_text)
+}
+
+fn listing_text(listing: &Listing) -> String {
+    let is_held = |backup| if backup == Backup::LeftOut { "no" } else { "yes" };
+    let mut sections = Vec::new();
+    for file in listing.files {
+        let details = fields(&[
+            ("holds", file.contents),
+            ("backed up", is_held(file.backup)),
+            ("erased by", file.erased_by),
+            ("expires", file.expires),
+        ]);
+        sections.push(format!("{}\n{}", file.paths.join(", "), indent(&details, "  ")));
+    }
+    for file in &listing.unlisted {
+        let details = fields(&[("holds", "unknown"), ("backed up", is_held(file.backup))]);
+        sections.push(format!("{}\n{}", file.path, indent(&details, "  ")));
+    }
+    sections.join("\n")
 }
 
 async fn write(dir: &Path, out: &mut dyn Write) -> Answer<()> {

@@ -438,7 +438,7 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Scan(args) => wait(scan::run(args, context)),
         Command::Cure(args) => wait(cure::run(args, context)),
         Command::Uninstall(target) => install::uninstall(&target, context),
-        Command::Status => wait(context.get("status", status::text)),
+        Command::Status => wait(status::run(context)),
         Command::Ui(args) => wait(ui::run(args, context)),
         Command::Stats(args) => wait(stats::run(args, context)),
         Command::Begin(args) => wait(begin::run(args, context)),

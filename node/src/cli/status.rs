@@ -1,10 +1,29 @@
 //! `folklore status`: print the node's identity, banks, peers and health.
 
 use super::{
-    bank, peers,
+    Context, bank, peers,
     words::{bytes, count, fields, indent, short_node, table, with_lines},
 };
-use crate::api::{EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo};
+use crate::{
+    api::{Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo},
+    config::home::Home,
+};
+
+pub(super) async fn run(context: &mut Context) -> Answer<u8> {
+    let code = context.get("status", text).await?;
+    warn_of_listening(context)?;
+    Ok(code)
+}
+
+/// Shows the local daemon's warning that it has begun to listen beyond loopback, if it has one.
+pub(super) fn warn_of_listening(context: &mut Context) -> Answer<()> {
+    if context.remote()?.is_none()
+        && let Some(warning) = Home::at(&context.data()?).listening_warning()
+    {
+        context.out.note(&format!("folklore: warning: {warning}"));
+    }
+    Ok(())
+}
 
 pub(super) fn text(StatusResponse { status: s, commit }: &StatusResponse) -> String {
     let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();

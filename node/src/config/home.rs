@@ -1,28 +1,11 @@
 //! A node's home: the directory with its key, settings, store and daemon state.
 //!
-//! ```text
-//! identity.key   the secret seed, 64 hex digits, mode 0600; a directory with this file is a home
-//! identity.next  the key that replaces it, while a rotation is in progress
-//! home.json      the bank that the home owns, the tickets of those it joined, and the pinned default
-//! lock           the write lock, held by the daemon or briefly by `init`
-//! folklore.toml  the configuration, which overrides the JSON settings below (optional, user-edited)
-//! network.json   network settings (optional, user-edited)
-//! embedder.json  embedding service settings (optional, user-edited)
-//! answering.json the active embedding service, without its key; used while migrating to another
-//! induction.json induction model settings (optional, user-edited)
-//! swarm.key      the pre-shared key of a private network, mode 0600 (optional, user-edited)
-//! daemon.json    the running daemon's address, API token and build, mode 0600
-//! daemon.log     the output of a daemon started in the background
-//! restart.lock   held while an outdated daemon is replaced
-//! door.token     the token alone, for programs that read it from a file (Prometheus), mode 0600
-//! hooks.json     retention of hook runs (optional, user-edited)
-//! hooks/         hook runs, queued events and approvals
-//! store/         the database and indexes
-//! ```
+//! `home/files.rs` lists its files.
 
 mod configured;
 mod directory;
 mod error;
+pub(crate) mod files;
 mod identity;
 mod manifest;
 mod notice;
@@ -37,7 +20,7 @@ pub use self::{
 pub(crate) use self::{
     directory::{IDENTITY, STORE},
     identity::refuse_secret,
-    serving::{DAEMON, LOCK},
+    serving::LOCK,
 };
 
 /// Name of the bank that a fresh home owns.
@@ -51,7 +34,7 @@ mod tests {
 
     use folklore_protocol::Keypair;
 
-    use super::{manifest::MANIFEST, *};
+    use super::{manifest::MANIFEST, serving::DAEMON, *};
     use crate::api::ticket::Ticket;
 
     fn fresh() -> (tempfile::TempDir, Home) {

@@ -18,6 +18,10 @@ use crate::{
 
 /// The store setting with the default listen port, which peers remember.
 const PORT: &str = "listen-port";
+/// The store setting that is present once the default address has been every interface.
+const OPENED: &str = "listen-opened";
+const OPENING_WARNING: &str = "this node listens for peers on every interface, because of mdns or a relay in via. \
+    Up to release e15f5ba these left it on loopback: to go back, set network.listen = [\"127.0.0.1:0\"]";
 /// The pre-shared key of a private network, if the home has one.
 const KEY_FILE: &str = "swarm.key";
 const LISTEN_WAIT: Duration = Duration::from_secs(5);
@@ -50,14 +54,33 @@ pub(super) async fn start(
     if needs_open_port(options) && config.listen.iter().all(|address| is_loopback(address)) && !options.no_listen {
         tracing::warn!("mDNS and hole punching cannot use a loopback address: omit --listen, or give 0.0.0.0:PORT");
     }
+    let is_opened = by_default && needs_open_port(options) && store.setting(OPENED).is_none();
+    // Only a home that has listened by default before has a port.
+    warn_of_opening(home, is_opened && store.setting(PORT).is_some());
     let addresses = config.listen.len();
     let network = await_listeners(Network::start(config)?, addresses).await?;
     if by_default {
         let (store, handle) = (store.clone(), network.handle.clone());
         // A thread keeps sled's write buffers, megabytes of them, until it ends, and the runtime's own never do.
-        blocking("save the listen port", move || remember_port(&store, &handle)).await?;
+        blocking("save the listen port", move || {
+            remember_port(&store, &handle);
+            if is_opened && let Err(error) = store.set_setting(OPENED, &[1]) {
+                tracing::warn!(%error, "cannot save that the node listens on every interface");
+            }
+        })
+        .await?;
     }
     Ok(network)
+}
+
+/// A background daemon's log is rarely read, so `up`, `status` and `doctor` repeat the warning until the next start.
+fn warn_of_opening(home: &Home, is_due: bool) {
+    if is_due {
+        tracing::warn!("{OPENING_WARNING}");
+    }
+    if let Err(error) = home.set_listening_warning(is_due.then_some(OPENING_WARNING)) {
+        tracing::warn!(%error, "cannot update the warning about the listen address");
+    }
 }
 
 /// mDNS advertises only an interface's own addresses, and libp2p does not dial other machines from a loopback port.

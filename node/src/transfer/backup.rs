@@ -2,7 +2,7 @@
 //!
 //! The [container](super::container) holds two sections, each ended by an empty entry: the home's files, and the
 //! store's dump. A file is its path, its modification time, and a section with its content. Search indexes are left
-//! out, and rebuilt at the next start.
+//! out, and rebuilt at the next start. The [table of a home's files](crate::config::home::files) says what is copied.
 
 use std::{
     fs::{self, File},
@@ -22,20 +22,12 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    config::home::{DAEMON, Home, IDENTITY, STORE},
+    config::home::{Home, IDENTITY, STORE, files::is_copied},
     ingest::is_continued,
 };
 
-const HOOKS: &str = "hooks";
 /// Where a restore is assembled. It is inside the home, which may be a mount point.
 const STAGING: &str = "restore.tmp";
-
-/// Whether a top-level name in a home holds keys, settings or hook state. Logs and the user's other files do not.
-fn is_state(name: &str) -> bool {
-    let extension = name.rsplit_once('.').map(|(_, extension)| extension);
-    let is_setting = matches!(extension, Some("json" | "toml" | "key" | "allow" | "pem" | "crt"));
-    name == HOOKS || name.starts_with("identity.") || is_setting && name != DAEMON
-}
 
 fn names_in(dir: &Path, keep: impl Fn(&str) -> bool) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
@@ -49,7 +41,7 @@ pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> Answer<(
     let mut write = || {
         let mut writer = Writer::new(Kind::Backup, out)?;
         // Files come first: a conversation that is marked as learned must find its lessons in the store.
-        for name in names_in(home.dir(), is_state)? {
+        for name in names_in(home.dir(), is_copied)? {
             write_tree(home.dir(), &name, &mut writer)?;
         }
         writer.push(&[])?;
@@ -85,6 +77,9 @@ fn write_tree(home: &Path, name: &str, writer: &mut Writer<'_>) -> io::Result<()
             _ => continue,
         };
         let name = path.strip_prefix(home).unwrap_or(&path).to_string_lossy().replace(MAIN_SEPARATOR, "/");
+        if !is_copied(&name) {
+            continue;
+        }
         // A journal is renamed when its conversation ends or resumes. Other files vanish only when deleted.
         for name in [name.clone(), name.replace(".open.", ".ended."), name.replace(".ended.", ".open.")] {
             match File::open(home.join(&name)) {
@@ -135,7 +130,7 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> 
     private::create_dir(dir).map_err(&failed)?;
     let home = Home::at(dir);
     let _lock = home.lock()?;
-    let existing = names_in(dir, |name| name == STORE || is_state(name)).map_err(&failed)?;
+    let existing = names_in(dir, |name| name == STORE || is_copied(name)).map_err(&failed)?;
     if !existing.is_empty() && !force {
         return Err(ApiError::refused(format!(
             "{} is not empty: restore into a new directory with --data, or move its contents aside with --force",
@@ -184,7 +179,7 @@ fn unpack_files(entries: &mut Entries<'_>, dir: &Path) -> io::Result<()> {
     while let Some(name) = entries.next_in_section()? {
         let name = String::from_utf8_lossy(&name).into_owned();
         let is_inside = Path::new(&name).components().all(|part| matches!(part, Component::Normal(_)));
-        if !is_inside || !name.split('/').next().is_some_and(is_state) {
+        if !is_inside || !is_copied(&name) {
             return Err(invalid("it contains a file that does not belong in a home"));
         }
         let seconds = entries.require()?.try_into().ok().map(u64::from_le_bytes);

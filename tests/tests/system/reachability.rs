@@ -96,6 +96,17 @@ fn mdns_and_via_work_without_a_listen_address() {
     until("the discovery", PATIENCE, || one.peer(&two.id()).or(two.peer(&one.id())));
     assert!(start(&["--mdns", "--listen", "127.0.0.1:0"]).logged().contains("cannot use a loopback address"));
 
+    let warns = |node: &Node| node.run(["status"]).ok().stderr.contains("on every interface");
+    assert!(!warns(&one), "a new home never listened elsewhere");
+    let mut older = start(&[]);
+    older.up_args.push("--mdns".into());
+    for is_first_time in [true, false] {
+        older.stop();
+        older.up();
+        assert_eq!(warns(&older), is_first_time);
+        assert_eq!(older.run(["doctor"]).stdout.contains("on every interface"), is_first_time);
+    }
+
     // A dial-back succeeds only if the node listens on the address from which it reached the relay.
     let _relay = start(&["--relay", "--listen", "10.9.0.1:4001"]);
     let laptop = start(&["--via", "10.9.0.1:4001"]);

@@ -15,6 +15,7 @@ use crate::{api::version::Build, config::environment};
 pub(crate) const LOCK: &str = "lock";
 pub(crate) const DAEMON: &str = "daemon.json";
 const TOKEN: &str = "door.token";
+const LISTENING_NOTICE: &str = "listening.notice";
 /// `init` holds the lock for a few milliseconds; a daemon holds it until it ends.
 const LOCK_TRIES: u32 = 10;
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
@@ -89,6 +90,18 @@ impl Home {
     /// Removes the notice, at a clean stop.
     pub fn remove_daemon(&self, _lock: &HomeLock) -> Result<(), HomeError> {
         [DAEMON, TOKEN].into_iter().try_for_each(|name| self.remove(name))
+    }
+
+    /// Leaves a warning about where the daemon listens for its clients to show, or removes an earlier daemon's.
+    pub(crate) fn set_listening_warning(&self, warning: Option<&str>) -> Result<(), HomeError> {
+        match warning {
+            Some(warning) => self.write(LISTENING_NOTICE, warning.as_bytes()),
+            None => self.remove(LISTENING_NOTICE),
+        }
+    }
+
+    pub(crate) fn listening_warning(&self) -> Option<String> {
+        String::from_utf8(self.read(LISTENING_NOTICE).ok()??).ok()
     }
 
     /// Differs for a copy of the directory, but not for another path to it.

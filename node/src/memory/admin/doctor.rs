@@ -109,8 +109,11 @@ impl Admin {
 
     fn check_listening(&self) -> Check {
         let listening = self.network.listening();
-        let detail =
+        let mut detail =
             if listening.is_empty() { "nowhere: peers cannot reach this node".into() } else { listening.join(", ") };
+        if let Some(warning) = self.banks.home.listening_warning() {
+            detail += &format!("; warning: {warning}");
+        }
         Check::new("listening", !listening.is_empty(), detail)
     }
 
