@@ -27,6 +27,7 @@ mod recall;
 mod runs;
 mod sanitize;
 mod scan;
+mod sharing;
 mod transfer;
 mod usage;
 

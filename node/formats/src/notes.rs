@@ -22,6 +22,8 @@ pub enum NoteKind {
     Personal,
     /// Lessons from an earlier version of a note file that the file no longer has.
     Outdated,
+    /// Lessons and runs that were kept from the readers of the import's bank, such as another project's.
+    Withheld,
 }
 
 /// Occurrences with the same kind and reason.

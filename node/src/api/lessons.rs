@@ -365,6 +365,20 @@ pub(crate) struct DetailedForget {
     /// With `everywhere`, one entry for each bank that has the lesson.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub banks: Vec<BankErasure>,
+    /// With `everywhere`, the lessons that were forgotten with it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<ForgottenCopy>,
+}
+
+/// A lesson that gives the same advice as a forgotten one in the same project, or that such a lesson has replaced.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ForgottenCopy {
+    /// The full lesson id.
+    pub id: String,
+    /// Whether it was replaced, rather than a copy.
+    pub earlier_wording: bool,
+    /// One entry for each bank that has it.
+    pub banks: Vec<BankErasure>,
 }
 
 /// The effect of `forget` with `everywhere` in one bank.

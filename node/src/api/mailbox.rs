@@ -57,8 +57,19 @@ pub(crate) struct TeamJoined {
     pub mailbox: MailboxStatus,
     /// The earlier lessons that this request copied into the bank.
     pub shared: u64,
-    /// The titles of the project's earlier lessons that are not in the bank.
+    /// The titles of the project's earlier lessons that `share_existing` would copy into the bank.
     pub unshared: Vec<String>,
+    /// The earlier lessons under the project's name that stay private even with `share_existing`.
+    #[serde(default)]
+    pub withheld: Vec<WithheldLesson>,
+}
+
+/// A lesson that is kept from a bank's readers.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct WithheldLesson {
+    pub title: String,
+    /// The kind of place that it came from, in words.
+    pub source: String,
 }
 
 /// Request body of `team status` and `team sync`.

@@ -66,7 +66,8 @@ pub(crate) struct ShardedImportRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub shard: Option<Shard>,
-    /// Put personal notes into the bank too. Otherwise they go to the node's local bank.
+    /// Also put personal notes into the bank, and what comes from excluded folders or, for a team, from other projects.
+    /// Otherwise they go to the node's local bank.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
 }

@@ -32,7 +32,8 @@ pub(super) struct ExportArgs {
     /// Only this bank, by name or id [default: all banks]
     #[arg(long)]
     bank: Option<String>,
-    /// What to write. All formats but jsonl leave out the lessons that hooks would not inject
+    /// What to write. All formats but jsonl leave out the lessons that hooks would not inject, and without --bank the
+    /// private ones
     #[arg(long, value_enum, default_value = "jsonl")]
     format: Format,
     /// The file to write [default: stdout], or the directory for skills [default: .agents/skills]
@@ -105,7 +106,9 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
     if report.held > 0 {
         let reason = match format {
             Format::Jsonl => "that redaction makes too long; 'folklore bundle write' includes all",
-            _ => "that hooks would not inject (untrusted, disputed or dangerous); see 'folklore review'",
+            _ => {
+                "that must stay private or that hooks would not inject (untrusted, disputed or dangerous); see 'folklore review'"
+            }
         };
         context.out.note(&format!("left out {} {reason}", count(report.held, "lesson")));
     }

@@ -12,7 +12,7 @@ use crate::{
 pub(super) struct ForgetArgs {
     /// Lesson id or prefix
     id: String,
-    /// Also withdraw it, and have every member erase it. Only for its author, the bank's owner or a curator
+    /// Also withdraw it, and have every member erase it with its copies and earlier wordings. Only for its author, the bank's owner or a curator
     #[arg(long)]
     everywhere: bool,
 }
@@ -22,7 +22,7 @@ pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> Answer<u8> {
     context.post("forget", &request, text).await
 }
 
-fn text(DetailedForget { forgotten: response, banks }: &DetailedForget) -> String {
+fn text(DetailedForget { forgotten: response, banks, copies }: &DetailedForget) -> String {
     let what = match (response.erased, response.again) {
         (true, _) => "its text was erased from this node",
         (false, true) if response.left.is_empty() => "it was already forgotten and no text remains",
@@ -32,6 +32,11 @@ fn text(DetailedForget { forgotten: response, banks }: &DetailedForget) -> Strin
     let mut lines = vec![format!("{} is forgotten: {what}; it will not be fetched from peers again", response.id)];
     lines.extend(response.left.iter().map(|left| format!("but {left}")));
     lines.extend(banks.iter().flat_map(bank_lines));
+    for copy in copies {
+        let what = if copy.earlier_wording { "earlier wording" } else { "copy" };
+        lines.push(format!("its {what} {} is forgotten too", copy.id));
+        lines.extend(copy.banks.iter().flat_map(bank_lines).map(|line| format!("  {line}")));
+    }
     lines.join("\n")
 }
 

@@ -67,7 +67,8 @@ pub(super) struct ImportArgs {
     /// Stream events as JSON lines; a file is reported only once it is durable
     #[arg(long)]
     events: bool,
-    /// Put personal notes into the bank too [default: they stay in the bank that is never shared]
+    /// Also put personal notes into the bank, and what comes from excluded folders or, for a team, from other projects
+    /// [default: they stay in the bank that is never shared]
     #[arg(long)]
     personal: bool,
     /// Do not ask before a large import into a shared bank
@@ -208,11 +209,13 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::EmptyTask => ("empty task in", "run"),
         NoteKind::Continued => ("continued", "run"),
         NoteKind::Personal => ("found", "personal lesson"),
+        NoteKind::Withheld => ("kept back", "item"),
         NoteKind::Outdated => ("found", "outdated lesson"),
         _ => ("noted", "item"),
     };
     // A file may have several lessons.
-    let is_complete = note.count <= len(&note.examples) || (noun.ends_with("lesson") && note.examples.len() < 3);
+    let is_complete = note.count <= len(&note.examples)
+        || (["lesson", "item"].iter().any(|it| noun.ends_with(it)) && note.examples.len() < 3);
     let more = if is_complete { "" } else { ", …" };
     format!("{what} {} ({}{more}): {}", count(note.count, noun), note.examples.join(", "), note.reason)
 }

@@ -43,7 +43,8 @@ pub(super) struct ScanArgs {
     /// Do not offer to learn
     #[arg(long, conflicts_with_all = ["learn", "bank"])]
     no_learn: bool,
-    /// Share the lessons with the members of this private bank [default: keep them on this node]
+    /// Share the lessons with the members of this private bank. A team gets only those of its own project
+    /// [default: keep them on this node]
     #[arg(long)]
     bank: Option<String>,
 }

@@ -25,6 +25,7 @@ use crate::{
     mailbox::team_bank,
     project::Project,
     recall::{ALL_PROJECTS, FACT, teach_guidance},
+    sharing::PRIVATE_TAG,
 };
 
 /// A briefing has room for only one or two rules of this length.
@@ -144,12 +145,14 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     if !args.when.is_empty() || args.decision {
         return teach_lesson(text, named, args, context).await;
     }
+    let mut tags = vec![CORRECTION.to_owned()];
+    tags.extend(named.as_ref().map_or_else(|| vec![ALL_PROJECTS.to_owned()], |project| source_tags(project, &args)));
     let rule = json!({
         "kind": "strategy",
         "title": title(text),
         "content": text,
         "task": shorten(&one_line(text), MAX_TASK_BYTES),
-        "tags": [CORRECTION, named.as_ref().map_or(ALL_PROJECTS.to_owned(), Project::tag)],
+        "tags": tags,
     });
     let mut lesson = request(&rule.to_string(), args)?;
     if AGENT_VARIABLES.iter().any(|name| std::env::var_os(name).is_some()) {
@@ -170,8 +173,18 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     context.post("teach", &lesson, shown).await
 }
 
+/// The tags that record where a lesson comes from, so that no later command shares it with the wrong readers.
+fn source_tags(project: &Project, args: &TeachArgs) -> Vec<String> {
+    let mut tags = project.source_tags();
+    if project.opted_out && args.bank.as_deref().map(local_bank::disambiguate) == Some(local_bank::SELECTOR) {
+        tags.push(PRIVATE_TAG.into());
+    }
+    tags
+}
+
 async fn teach_lesson(text: &str, project: Option<Project>, args: TeachArgs, context: &mut Context) -> Answer<u8> {
-    let mut lesson = json!({"content": text, "tags": Vec::from_iter(project.as_ref().map(Project::tag))});
+    let tags = project.as_ref().map(|project| source_tags(project, &args)).unwrap_or_default();
+    let mut lesson = json!({"content": text, "tags": tags});
     // The invitation tells agents to run this command, and an agent's shell has no terminal.
     if !prompt::is_interactive(context) {
         lesson["evidence"] = json!({"agent": SHELL_AGENT});

@@ -176,6 +176,7 @@ impl Recorder {
             bank: self.settings.bank.clone(),
             confined: self.is_confined,
             unattended: true,
+            visit: None,
         };
         Channel { origin, batches: 0, latest: None }
     }

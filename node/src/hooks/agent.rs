@@ -7,20 +7,21 @@ mod claude_code;
 mod codex;
 mod copilot;
 mod gemini;
-mod opt_out;
 mod state;
 mod transcript;
 mod translation;
+mod visits;
 
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
 use super::event::Reply;
-use crate::project::native;
+use crate::project::{Project, native};
 use state::StateFile;
 pub(super) use translation::Report;
 use translation::Translation;
+pub(super) use visits::Place;
 
 /// A coding agent that can call hooks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -139,8 +140,8 @@ impl Agent {
 }
 
 impl Input<'_> {
-    /// What has happened since the previous hook call, in order.
-    pub fn reports(&self, home: &Path) -> Result<Vec<Report>, MissingField> {
+    /// What has happened since the previous hook call, in order. `project` is that of the working directory.
+    pub fn reports(&self, home: &Path, project: &Project) -> Result<Vec<(Report, Place)>, MissingField> {
         let mut file = StateFile::lock(home, self.agent, self.session);
         let mut translation = Translation::new(self, &mut file.state);
         match self.agent {
@@ -151,6 +152,7 @@ impl Input<'_> {
             Agent::Cursor | Agent::OpenCode => translation.add_payload(),
         }?;
         let reports = translation.finish();
+        let reports = file.state.itinerary.assign(reports, project, self.folders.first().unwrap_or(&project.root));
         file.save();
         Ok(reports)
     }

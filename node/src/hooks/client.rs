@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
     Agent,
-    agent::{Input, Report},
+    agent::{Input, Place, Report},
     client_error::ClientError,
     event::{Event, Kind, Origin, Reply, digest},
     failures::FailureLog,
@@ -53,18 +53,18 @@ pub(crate) fn run(
     }
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
-    let origin = Origin {
+    let origin = |Place { project, visit }: &Place| Origin {
         agent: agent.name().into(),
         session: input.session.into(),
         project: project.name.clone(),
         aliases: project.aliases.clone(),
-        bank,
-        confined: false,
-        unattended: false,
+        bank: bank.clone(),
+        visit: visit.clone(),
+        ..Origin::default()
     };
     let mut events = Vec::new();
-    for report in input.reports(home)? {
-        let mut event = Event::new(event_id(&report)?, origin.clone(), report.kind);
+    for (report, place) in input.reports(home, &project)? {
+        let mut event = Event::new(event_id(&report)?, origin(&place), report.kind);
         event.subagent = report.subagent;
         // Steps that are only noticed at a stop get no reply.
         event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
@@ -74,7 +74,7 @@ pub(crate) fn run(
             event.loaded = crate::notes::loaded_by(agent, &project, input.folders.first());
         }
         event.bound();
-        events.push(event);
+        events.push((event, place.project));
     }
     if events.is_empty() {
         return Ok(None);
@@ -89,8 +89,8 @@ pub(crate) fn run(
         older_daemon::handle_outdated(home, &delivery.event.kind, reply.as_mut().ok());
         reply
     };
-    let is_start = events.iter().any(|event| event.kind == Kind::SessionStart);
-    let reply = deliver_all(events, &project, deliver);
+    let is_start = events.iter().any(|(event, _)| event.kind == Kind::SessionStart);
+    let reply = deliver_all(events, deliver);
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();
     let invitation = (is_start && remote.is_none()).then(|| team_invitation(home, &project)).flatten();
@@ -114,12 +114,11 @@ fn team_invitation(home: &Path, project: &Project) -> Option<String> {
 
 /// Delivers or queues every event, and joins the replies. Fails only if no reply has text for the model.
 fn deliver_all(
-    events: Vec<Event>,
-    project: &Project,
+    events: Vec<(Event, Project)>,
     deliver: impl Fn(Event) -> Result<Reply, ClientError>,
 ) -> Result<Reply, ClientError> {
     let (mut contexts, mut notices, mut failure) = (Vec::new(), Vec::new(), None);
-    for mut event in events {
+    for (mut event, project) in events {
         // The daemon may be on another machine, so only the hook can see that a lesson's file is gone.
         let reply = loop {
             let reply = deliver(event.clone());

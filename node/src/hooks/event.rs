@@ -9,12 +9,17 @@ use folklore_store::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::sanitize::{mark_credentials, mask_prompt, mask_step, strip_injected};
+use crate::{
+    project,
+    sanitize::{mark_credentials, mask_prompt, mask_step, strip_injected},
+};
 
 /// The longest text that a client sends.
 const MAX_SENT_BYTES: usize = 1024 * 1024;
 /// The aliases and missing files that are kept of an event.
 const MAX_NAMES: usize = 32;
+/// The length of each of the two keys in the id of a visit.
+pub(super) const KEY_CHARS: usize = 8;
 /// The longest request: two texts, each byte escaped in JSON, and the names.
 pub(crate) const MAX_EVENT_BYTES: usize = 13 * MAX_SENT_BYTES;
 
@@ -70,6 +75,28 @@ pub(crate) struct Origin {
     /// The agent cannot teach, and no user reads notices. The rules learn as soon as an error is overcome.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unattended: bool,
+    /// Present if the conversation began in another project than this one. Such events form a conversation of their own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub visit: Option<Visit>,
+}
+
+/// How a conversation came to work in another project.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "HookVisit")]
+pub(crate) struct Visit {
+    /// The name of the project in which it began, and then that project's aliases.
+    pub from: Vec<String>,
+    /// The client has changed its working directory. Otherwise a step may have parts of both projects, and its lessons
+    /// go to no team.
+    pub moved: bool,
+}
+
+impl Visit {
+    /// The tags of the project in which the conversation began.
+    pub fn first_project(&self) -> Vec<String> {
+        self.from.split_first().map(|(name, aliases)| project::tags(name, aliases)).unwrap_or_default()
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -158,6 +185,7 @@ impl Event {
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(super) fn redact(&mut self) {
         self.origin.aliases.truncate(MAX_NAMES);
+        self.origin.visit.iter_mut().for_each(|visit| visit.from.truncate(MAX_NAMES));
         self.loaded.truncate(crate::notes::MAX_LOADED);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
@@ -185,7 +213,8 @@ impl Event {
     }
 
     fn texts(&mut self) -> impl Iterator<Item = (&mut String, usize)> {
-        let Origin { agent, session, project, aliases, bank, confined: _, unattended: _ } = &mut self.origin;
+        let Origin { agent, session, project, aliases, bank, visit, confined: _, unattended: _ } = &mut self.origin;
+        let aliases = aliases.iter_mut().chain(visit.iter_mut().flat_map(|visit| &mut visit.from));
         let names =
             [&mut self.id, agent, session, project].into_iter().chain(aliases).chain(bank).chain(&mut self.subagent);
         let bodies = match &mut self.kind {
@@ -202,8 +231,37 @@ impl Origin {
     pub fn run_id(&self) -> String {
         let id = digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()]);
         // A confined caller must not continue a conversation that can reach other banks.
-        if self.confined { digest(&[&id, "confined"]) } else { id }
+        let id = if self.confined { digest(&[&id, "confined"]) } else { id };
+        let Some(visit) = &self.visit else { return id };
+        // The start of the id lets a listing of the journals find the visits from a project, or of a session.
+        let rest = digest(&[&id, &self.projects().join(" "), if visit.moved { "moved" } else { "" }]);
+        format!("{}{}{}", project_key(&visit.first_project()), self.session_key(), &rest[2 * KEY_CHARS..])
     }
+
+    /// The second part of the ids of this session's visits.
+    pub(super) fn session_key(&self) -> String {
+        digest(&[&self.agent, &self.session])[..KEY_CHARS].to_owned()
+    }
+
+    /// Whether its steps were made from one project in another.
+    pub(super) fn is_mixed(&self) -> bool {
+        self.visit.as_ref().is_some_and(|visit| !visit.moved)
+    }
+
+    /// The project's tags, the main one first. Mixed steps have the tags of both their projects.
+    pub fn projects(&self) -> Vec<String> {
+        let mut tags = project::tags(&self.project, &self.aliases);
+        if let Some(visit) = self.visit.as_ref().filter(|_| self.is_mixed()) {
+            let first: Vec<_> = visit.first_project().into_iter().filter(|tag| !tags.contains(tag)).collect();
+            tags.splice(1..1, first);
+        }
+        tags
+    }
+}
+
+/// The first part of the ids of the visits from a project with these tags.
+pub(super) fn project_key(tags: &[String]) -> String {
+    digest(&[tags.first().map_or("", String::as_str)])[..KEY_CHARS].to_owned()
 }
 
 /// Cuts the middle out of a long text, but keeps its main error: a build log may have it anywhere.

@@ -8,6 +8,7 @@ mod invitation;
 mod listing;
 mod record;
 mod uses;
+mod visits;
 
 use std::{
     collections::HashSet,
@@ -38,7 +39,6 @@ use crate::{
     episodes::{Episodes, trial::ToolCall},
     ingest::Ingest,
     mailbox::Mailboxes,
-    project,
     recall::{Approvals, Audience, compact::short_id, redacted},
 };
 
@@ -207,10 +207,10 @@ impl Hooks {
     /// Joining a project's team overrides the bank that the hooks were installed with.
     fn route_to_team(&self, origin: &mut Origin) {
         // Tags are scanned for secrets, which every event would otherwise pay for.
-        if origin.confined || self.mailboxes.all().is_empty() {
+        if origin.confined || origin.is_mixed() || self.mailboxes.all().is_empty() {
             return;
         }
-        if let Some(team) = self.mailboxes.of_project(&project::tags(&origin.project, &origin.aliases)) {
+        if let Some(team) = self.mailboxes.of_project(&origin.projects()) {
             origin.bank = team.settings.bank.get(..BANK_PREFIX_CHARS).map(Into::into);
         }
     }
@@ -275,6 +275,10 @@ impl Hooks {
     }
 
     fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {
+        // The hooks of the first project may share with people who have no part in the other.
+        if origin.is_mixed() && !origin.confined {
+            return Ok(None);
+        }
         match origin.bank.as_deref().map(&*self.resolve_bank).transpose()? {
             Some(bank) if bank.is_public() => Err(ApiError::refused(format!("bank '{}' is public", bank.name))),
             bank => Ok(bank),

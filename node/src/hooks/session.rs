@@ -9,7 +9,7 @@ use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
 use super::event::Origin;
-use crate::{api::Reason, episodes::trial::Trial, project, recall::Seen, usage::Tally};
+use crate::{api::Reason, episodes::trial::Trial, recall::Seen, usage::Tally};
 
 /// The action of a step that holds a later prompt.
 pub(super) const PROMPT_ACTION: &str = "respond:";
@@ -369,7 +369,7 @@ impl Session {
 
     /// The project's tags, the main one first.
     pub fn projects(&self) -> Vec<String> {
-        project::tags(&self.origin.project, &self.origin.aliases)
+        self.origin.projects()
     }
 
     /// The new lessons that the reply to `event` announced, if it was the latest to announce any.

@@ -26,8 +26,8 @@ use super::{
 use crate::{
     access::Authorized,
     api::{
-        Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, ImportResponse,
-        PrivateImportRequest, ShardedImportRequest,
+        Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, PrivateImportRequest,
+        ShardedImportRequest,
     },
     ingest::upload::{Upload, read_manifest},
     memory::ImportOptions,
@@ -60,7 +60,7 @@ pub(super) async fn upload(s: Authorized, Call { body, calls, .. }: Call) -> Rep
 }
 
 /// Runs a private import and returns its report without streaming.
-pub(super) fn private(s: &Authorized, request: PrivateImportRequest) -> Answer<ImportResponse> {
+pub(super) fn private(s: &Authorized, request: PrivateImportRequest) -> Answer<ImportReport> {
     check(&request.to_import())?;
     s.importer.import_private(&request)
 }

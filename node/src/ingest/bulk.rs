@@ -35,6 +35,7 @@ use crate::{
     induction::{check, trace},
     runs::archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
     sanitize::{Redactions, Supplied},
+    sharing::public,
 };
 
 /// A batch is full at this many items, or at [`BATCH_BYTES`] of runs.
@@ -138,7 +139,9 @@ impl<'a> Bulk<'a> {
 
     /// Redacts the buffered lessons on all cores and stages them for the next flush. Returns the invalid ones.
     pub fn stage_lessons(&mut self) -> Vec<Rejected> {
+        let is_public = self.ingest.is_public(&self.bank);
         let sanitize = |(source, fields, evidence)| {
+            let fields = if is_public { public::without_project(fields, None) } else { fields };
             let mut redactions = Redactions::default();
             let evidence = redactions.evidence(evidence);
             let lesson = redactions.lesson(fields).map_err(|error| Rejected { source, reason: error.to_string() });

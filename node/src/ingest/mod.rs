@@ -44,6 +44,7 @@ use crate::{
     induction::worker::{Completion, JobOutput},
     runs::archive,
     sanitize::{Redactions, Supplied, is_automatic, redacted, restore_proposed},
+    sharing::public,
 };
 
 const LESSONS_PER_COMMIT: usize = 256;
@@ -69,6 +70,7 @@ impl Ingest {
         if is_automatic(&evidence) {
             return self.teach_from(bank, Draft { fields: draft, evidence }, Supplied::default());
         }
+        let draft = self.for_readers(bank, draft);
         let mut redactions = Redactions::default();
         self.commit_taught(bank, redactions.lesson(draft)?, redactions.evidence(evidence), redactions)
     }
@@ -78,9 +80,19 @@ impl Ingest {
         // Hooks must not wait while the recent steps are read.
         let recent = self.recent_values.lock().clone();
         recent.add_to(&mut supplied);
+        let draft = Draft { fields: self.for_readers(bank, draft.fields), ..draft };
         let mut redactions = Redactions::default();
         let (lesson, evidence) = redactions.automatic(draft, &supplied)?;
         self.commit_taught(bank, lesson, evidence, redactions)
+    }
+
+    /// A lesson as the readers of `bank` may see it: in a public bank, without the names of its project.
+    fn for_readers(&self, bank: &BankId, draft: LessonDraft) -> LessonDraft {
+        if self.is_public(bank) { public::without_project(draft, None) } else { draft }
+    }
+
+    fn is_public(&self, bank: &BankId) -> bool {
+        self.store.banks().iter().any(|info| info.id == *bank && info.is_public())
     }
 
     /// Remembers the secrets that a step supplies, so that no agent's lesson repeats them.

@@ -28,6 +28,7 @@ use crate::{
     notes,
     runs::archive,
     sanitize::{Redactions, Supplied},
+    sharing,
 };
 
 /// Runs of one task that the rules contrast.
@@ -180,6 +181,11 @@ impl<'a> Pipeline<'a> {
         if self.dedup.is_explained(&draft.fields) {
             return;
         }
+        if let Some(run) = runs.first() {
+            draft.fields.tags.extend(sharing::inherited_tags(&run.tags).cloned());
+            draft.fields.tags.sort();
+            draft.fields.tags.dedup();
+        }
         let needs_confirmation = is_unconfirmed(&draft.fields);
         draft.fields.tags.retain(|tag| tag != UNCONFIRMED);
         let Some((lesson, evidence)) = self.validate(draft, &Supplied::of_runs(runs.first().copied())) else { return };
@@ -327,6 +333,7 @@ impl<'a> Pipeline<'a> {
 
     /// Withholds supplied values. Redacts again, because extraction can join two harmless fragments into a secret.
     fn validate(&mut self, draft: Draft, supplied: &Supplied) -> Option<(Lesson, Evidence)> {
+        let draft = Draft { fields: self.ingest.for_readers(&self.bank, draft.fields), ..draft };
         Redactions::default().automatic(draft, supplied).map_err(|error| self.report.explain("", error)).ok()
     }
 

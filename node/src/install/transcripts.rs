@@ -56,7 +56,8 @@ pub(crate) struct Survey {
     pub(crate) file_names: BTreeSet<u64>,
     /// The session of the lines that follow.
     session: String,
-    entered: BTreeSet<PathBuf>,
+    /// The session's working directories.
+    pub(crate) entered: BTreeSet<PathBuf>,
 }
 
 /// Claude Code writes `cwd` on each message, Codex in the payload that opens a session or a turn, and Copilot CLI in
@@ -112,7 +113,7 @@ impl Survey {
             survey.add_gemini(project, open(file)?);
         }
         survey.enter(cursor_workspace::of(file));
-        survey.opted_out = std::mem::take(&mut survey.entered).iter().any(|dir| Project::of(dir).opted_out);
+        survey.opted_out = survey.entered.iter().any(|dir| Project::of(dir).opted_out);
         Ok(survey)
     }
 

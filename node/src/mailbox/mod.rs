@@ -16,6 +16,7 @@ mod settings;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use folklore_protocol::BankId;
+use folklore_store::bank::BankInfo;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -29,8 +30,10 @@ pub(crate) use self::{
 use crate::{
     api::{Answer, GitEnvironment, ticket::Ticket},
     config::home::Home,
+    engine::local_bank,
     ingest::Ingest,
     network::NetworkHandle,
+    sharing::Readers,
 };
 
 /// The directory in a home with the copies of its mailboxes.
@@ -67,6 +70,17 @@ impl Mailboxes {
     pub fn of_bank(&self, bank: &BankId) -> Option<Arc<Link>> {
         let id = bank.to_string();
         self.all().into_iter().find(|link| link.settings.bank == id)
+    }
+
+    /// Who reads a bank. Does not block.
+    pub fn readers(&self, bank: &BankInfo) -> Readers {
+        if local_bank::is_local(bank) {
+            Readers::ThisNode
+        } else if bank.is_public() {
+            Readers::Public
+        } else {
+            self.of_bank(&bank.id).map_or(Readers::Members, |link| link.settings.readers())
+        }
     }
 
     /// The mailbox of the team that gets the lessons of a project with these tags. Does not block.

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::location::Location;
 use crate::{
     config::home::{Home, HomeError},
-    project::{self, Project},
+    project::Project,
+    sharing::Readers,
 };
 
 const FILE: &str = "mailboxes.json";
@@ -37,6 +38,11 @@ impl Settings {
         home.write_json(FILE, &all)
     }
 
+    /// Who reads the bank. A team's members have names, and a community's do not.
+    pub fn readers(&self) -> Readers {
+        if self.name.is_some() { Readers::Team(self.projects.clone()) } else { Readers::Public }
+    }
+
     /// Whether the bank gets the lessons of a project with these tags. All must agree, because a private fork shares
     /// its main tag with the original.
     pub fn covers(&self, tags: &[String]) -> bool {
@@ -46,7 +52,7 @@ impl Settings {
 
 /// The id of the team bank that the home has joined for `project`. For the daemon's clients.
 pub(crate) fn team_bank(home: &Path, project: &Project) -> Option<String> {
-    let tags = project::tags(&project.name, &project.aliases);
+    let tags = project.tags();
     Settings::load(&Home::at(home))
         .ok()?
         .into_iter()

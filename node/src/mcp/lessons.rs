@@ -146,7 +146,7 @@ impl Tool for Teach {
         let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();
         // Unlike the request's `project`, tags are also accepted by a daemon of an earlier release.
         if let (Some(project), None) = (&target.project, &self.episode) {
-            tags.push(project.tag());
+            tags.extend(project.source_tags());
             if !self.rule {
                 tags.push(FACT.into());
             }

@@ -2,27 +2,23 @@
 
 use std::sync::Arc;
 
-use folklore_fixes::tags::{NEEDS_PREFIX, PROJECT_PREFIX, SUPERSEDES_PREFIX};
+use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{Evidence, LessonDraft, LessonId, State};
 use folklore_store::bank::BankInfo;
-use regex::{Captures, Match, Regex, RegexBuilder};
 
 use super::{banks::Banks, joining::Joining, teams::describe, views::to_view};
 use crate::{
     api::{self, Answer, ApiError, CommunityRequest, ErrorCode},
     ingest::{Ingest, IngestError},
     mailbox::{Location, Mailboxes, PUBLIC_SLOT, Settings},
+    notes::NAME_PREFIX,
     project::remote,
-    sanitize::{Redactions, words::is_listed},
+    sanitize::Redactions,
+    sharing::{Readers, Source, public},
 };
 
 /// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
 pub(super) const CONTRIBUTION_TAG: &str = "contribution";
-const PLACEHOLDER: &str = "<project>";
-/// A shorter part of a project's name is too likely to mean something else.
-const MIN_NAME_CHARS: usize = 3;
-/// A shorter name counts only as a whole word, because longer words contain it by chance.
-const MIN_INFIX_CHARS: usize = 5;
 
 pub(crate) struct Community {
     pub(super) banks: Arc<Banks>,
@@ -87,6 +83,13 @@ impl Community {
             self.banks.catalogue.lesson(id)?.filter(|_| !matches!(state, Some(State::Withdrawn | State::Quarantined)));
         let original =
             original.ok_or_else(|| ApiError::refused("a withdrawn or quarantined lesson cannot be shared"))?;
+        if let Err(reason) = Readers::Public.admit(&Source::of_stored(&original.tags, &self.mailboxes.readers(&source)))
+        {
+            let remedy = "to publish its advice, write it anew with 'folklore teach --bank'";
+            return Err(ApiError::refused(format!(
+                "the lesson stays private, because it comes from {reason}: {remedy}"
+            )));
+        }
         self.ingest.check_may_write(&bank.id)?;
         let draft = public_copy(original.fields().clone(), request.project.as_deref());
         let copy = Redactions::default().lesson(draft).map_err(IngestError::from)?;
@@ -120,44 +123,10 @@ impl Community {
 }
 
 /// A lesson without its projects' names, and without the tags that refer to a project's files or lessons.
-fn public_copy(mut draft: LessonDraft, project: Option<&str>) -> LessonDraft {
-    let tagged = draft.tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX));
-    if let Some(names) = name_pattern(tagged.chain(project)) {
-        let LessonDraft { title, applies_when, not_when, content, task, domain, tags, kind: _ } = &mut draft;
-        for text in [title, applies_when, not_when, content, task, domain] {
-            let replace = |found: &Captures<'_>| {
-                if is_name(text, found.get_match()) { PLACEHOLDER.into() } else { found[0].to_owned() }
-            };
-            *text = names.replace_all(text, replace).into_owned();
-        }
-        tags.retain(|tag| !names.find_iter(tag).any(|found| is_name(tag, found)));
-    }
-    draft.tags.retain(|tag| ![PROJECT_PREFIX, NEEDS_PREFIX, SUPERSEDES_PREFIX].iter().any(|it| tag.starts_with(it)));
+fn public_copy(draft: LessonDraft, project: Option<&str>) -> LessonDraft {
+    let mut draft = public::without_project(draft, project);
+    draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));
     draft.tags.truncate(folklore_protocol::lesson::MAX_TAGS - 1);
     draft.tags.push(CONTRIBUTION_TAG.into());
     draft
-}
-
-/// Whether a match is long, or stands apart as in `ACME_TOKEN` or `AcmeClient`.
-fn is_name(text: &str, found: Match<'_>) -> bool {
-    let continues =
-        text[..found.start()].ends_with(char::is_alphabetic) && found.as_str().starts_with(char::is_lowercase);
-    found.len() >= MIN_INFIX_CHARS || !(continues || text[found.end()..].starts_with(char::is_lowercase))
-}
-
-/// Matches `host/owner/repo`, `owner/repo`, and each of `owner` and `repo` that is no ordinary word.
-/// A project without a remote is `folder-HASH`.
-fn name_pattern<'a>(projects: impl Iterator<Item = &'a str>) -> Option<Regex> {
-    let mut names = Vec::new();
-    for project in projects {
-        let folder = || project.rsplit_once('-').map_or(project, |(folder, _)| folder);
-        let path = project.split_once('/').map_or_else(folder, |(_, path)| path);
-        let parts =
-            path.split('/').filter(|part| part.chars().count() >= MIN_NAME_CHARS && !is_listed(&part.to_lowercase()));
-        names.extend([project, path].into_iter().filter(|name| name.contains('/')).chain(parts));
-    }
-    names.sort_by_key(|name| std::cmp::Reverse(name.len()));
-    let spellings = |name: &&str| name.split(['-', '_', '/']).map(regex::escape).collect::<Vec<_>>().join("[-_/: ]?");
-    let pattern = names.iter().map(spellings).collect::<Vec<_>>().join("|");
-    RegexBuilder::new(&pattern).case_insensitive(true).build().ok().filter(|_| !names.is_empty())
 }

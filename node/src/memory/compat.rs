@@ -42,7 +42,7 @@ impl MemoryApi for Memory {
         jobs() -> JobsResponse = |s| Ok(s.jobs.list());
         retry_jobs(q: JobRequest) -> JobResponse = move |s| s.jobs.retry(&q);
         drop_jobs(q: JobRequest) -> JobResponse = move |s| s.jobs.remove(&q);
-        import_private(q: PrivateImportRequest) -> ImportResponse = move |s| s.importer.import_private(&q);
+        import_private(q: PrivateImportRequest) -> ImportResponse = move |s| Ok(s.importer.import_private(&q)?.totals);
     }
 
     async fn bank_invite(&self, bank: Option<String>) -> Answer<BankInviteResponse> {

@@ -2,6 +2,7 @@
 
 mod episodes;
 mod notes;
+mod screen;
 mod undo;
 
 use std::{
@@ -20,6 +21,7 @@ use tokio::sync::mpsc;
 use self::{
     episodes::ImportedEpisodes,
     notes::{NoteFile, Notes},
+    screen::LazyWorkplace,
 };
 use super::{induce::check_client, jobs::Jobs, visibility::short_bank_id};
 use crate::{
@@ -27,8 +29,10 @@ use crate::{
     formats::{self, FileError, Item, Outcomes, ReadOptions},
     induction::{Induction, budget::Amount, config::MIN_TOKENS, worker::OpenImport},
     ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
+    mailbox::Mailboxes,
     notes::NoteOrigin,
     sanitize::{brief, redacted},
+    sharing::Readers,
 };
 
 /// Bytes of a file between two progress events.
@@ -46,7 +50,7 @@ pub(crate) struct ImportOptions {
     /// Added to each run's tags.
     pub tags: Vec<String>,
     pub shard: Option<api::Shard>,
-    /// Personal notes go to the import's bank like all others.
+    /// Everything goes to the import's bank, also what its readers would be denied.
     pub personal: bool,
     /// For an upload, where its notes came from, by staged path.
     pub uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
@@ -71,6 +75,7 @@ pub(crate) struct Importer {
     pub(super) ingest: Ingest,
     pub(super) induction: Arc<Induction>,
     pub(super) jobs: Arc<Jobs>,
+    pub(super) mailboxes: Arc<Mailboxes>,
 }
 
 impl Importer {
@@ -81,7 +86,9 @@ impl Importer {
         options: &ImportOptions,
         events: Option<&mpsc::Sender<ImportEvent>>,
     ) -> Answer<api::ImportReport> {
-        let bank = self.jobs.banks.resolve(request.bank.as_deref())?.id;
+        let bank = self.jobs.banks.resolve(request.bank.as_deref())?;
+        let readers = self.mailboxes.readers(&bank);
+        let bank = bank.id;
         let _span = tracing::info_span!("import", bank = %short_bank_id(&bank)).entered();
         let mut backend = Backend::named(&request.induce, &request.model, &self.induction.configured)?;
         check_client(&backend, &self.induction, self.jobs.banks.view, request.dry_run)?;
@@ -117,6 +124,8 @@ impl Importer {
             episodes,
             notes,
             note_files: Notes::new(self, &log, bank, request.dry_run),
+            readers,
+            withheld: None,
             total_bytes: 0,
             done_bytes: 0,
             response: api::ImportResponse { bound, ..Default::default() },
@@ -125,6 +134,7 @@ impl Importer {
         reader.note_files.withdraw_outdated(&mut reader.notes)?;
 
         let mut together = ImportedFile { path: "(runs of one task together)".into(), ..ImportedFile::default() };
+        reader.finish_withheld(&mut together)?;
         let report = bulk.finish(&mut reader.response, &mut reader.notes)?;
         reader.add_report(report, &mut together);
         if let Some(episodes) = reader.episodes.take() {
@@ -137,9 +147,9 @@ impl Importer {
     }
 
     /// Imports runs that no peer may list or fetch.
-    pub fn import_private(&self, request: &api::PrivateImportRequest) -> Answer<api::ImportResponse> {
+    pub fn import_private(&self, request: &api::PrivateImportRequest) -> Answer<api::ImportReport> {
         let options = ImportOptions { private: true, tags: request.tags.clone(), ..Default::default() };
-        Ok(self.import(&request.to_import(), &options, None)?.totals)
+        self.import(&request.to_import(), &options, None)
     }
 
     /// Opens the import's own model budget, if the request sets one, and charges the backend's jobs to it.
@@ -214,6 +224,9 @@ struct Reader<'a> {
     response: api::ImportResponse,
     notes: ImportNotes,
     note_files: Notes<'a>,
+    readers: Readers,
+    /// The import into the local bank of what `readers` may not see.
+    withheld: Option<Bulk<'a>>,
 }
 
 impl Reader<'_> {
@@ -281,21 +294,25 @@ impl Reader<'_> {
             episodes.begin_file(path);
         }
         let mut notes = ImportNotes::default();
-        let parsed = formats::read_with_notes(path, &read, &mut notes, &mut |item| {
-            let added = match item {
-                _ if !self.options.includes(&item) => Ok(()),
-                Item::Skipped { item, reason } => Err(Rejected { source: item, reason }),
-                Item::Lesson(lesson) => {
+        let workplace = LazyWorkplace::new(path, self.options);
+        let parsed = formats::read_with_notes(path, &read, &mut notes, &mut |mut item| {
+            if !self.options.includes(&item) {
+                return ControlFlow::Continue(());
+            }
+            let added = match (self.screen(&mut item, &workplace), item) {
+                (Err(reason), item) => self.withhold(item, reason, path),
+                (Ok(()), Item::Skipped { item, reason }) => Err(Rejected { source: item, reason }),
+                (Ok(()), Item::Lesson(lesson)) => {
                     bulk.add_lesson(lesson.source, lesson.fields, lesson.evidence);
                     Ok(())
                 }
-                Item::Run(run) => self.add_run(*run, bulk),
+                (Ok(()), Item::Run(run)) => self.add_run(*run, bulk),
             };
             if let Err(rejected) = added {
                 // Earlier lessons first, so that items are reported in the file's order.
                 skip_items(file, bulk.stage_lessons().into_iter().chain([rejected]));
             }
-            if bulk.is_full() {
+            if bulk.is_full() || self.withheld.as_ref().is_some_and(Bulk::is_full) {
                 flushed = self.flush(bulk, file);
                 if flushed.is_err() {
                     return ControlFlow::Break(());
@@ -319,9 +336,10 @@ impl Reader<'_> {
         if self.options.private {
             run.source = Run::recorded(&run.source, false);
         }
-        if !self.options.tags.is_empty() {
+        let missing: Vec<_> = self.options.tags.iter().filter(|tag| !run.tags.contains(tag)).cloned().collect();
+        if !missing.is_empty() {
             // Prepend the import's tags, because `tidy` drops excess tags from the end.
-            run.tags.splice(0..0, self.options.tags.iter().cloned());
+            run.tags.splice(0..0, missing);
             run.tidy();
         }
         if let Some(episodes) = &mut self.episodes {
@@ -348,6 +366,7 @@ impl Reader<'_> {
     }
 
     fn flush(&mut self, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<()> {
+        self.flush_withheld(file)?;
         skip_items(file, bulk.stage_lessons());
         let report = bulk.flush().map_err(|error| match error {
             IngestError::Queue(full) => ApiError::unavailable(format!(

@@ -1,7 +1,9 @@
 //! The lesson service: teach, rate, edit, remove, forget, show and list.
 
+mod copies;
 mod erasure;
 mod listing;
+mod readers;
 mod removal;
 mod teach;
 
@@ -157,27 +159,36 @@ impl Lessons {
         if request.everywhere {
             return self.forget_everywhere(&request.id);
         }
-        let (id, mut forgotten) = (self.resolve(&request.id)?, self.forget_here(&request.id)?);
+        let id = self.resolve(&request.id)?;
+        let copies = self.copies(&id)?;
+        let mut forgotten = self.forget_with(id, &[])?;
+        forgotten.left.extend(copies::remaining("copies with the same advice", &(&copies.folded | &copies.elsewhere)));
+        forgotten.left.extend(copies::remaining("earlier wordings", &copies.earlier_wordings));
         let mut mailboxes = self.mailboxes.all().into_iter().filter_map(|link| link.bank());
         if mailboxes.any(|bank| self.banks.catalogue.teaches(&bank.id, &id)) {
             forgotten
                 .left
                 .push("the bank's git mailbox and this node's copy of it keep the text: use --everywhere".into());
         }
-        Ok(api::DetailedForget { forgotten, banks: Vec::new() })
+        Ok(api::DetailedForget { forgotten, banks: Vec::new(), copies: Vec::new() })
     }
 
     /// Erases a lesson's text. Its records stay, so the bank still converges with peers.
     pub(super) fn forget_here(&self, text: &str) -> Answer<api::ForgetResponse> {
-        let id = self.resolve(text)?;
+        self.forget_with(self.resolve(text)?, &[])
+    }
+
+    /// Erases a lesson and its `copies` in one compaction.
+    fn forget_with(&self, id: LessonId, copies: &[LessonId]) -> Answer<api::ForgetResponse> {
+        let ids = [copies, &[id]].concat();
         let again = self.banks.store.is_forgotten(&id);
         let was_cached = self.banks.catalogue.lesson(&id).is_ok_and(|lesson| lesson.is_some());
-        let forgotten = self.banks.store.forget(&[id])?;
+        let forgotten = self.banks.store.forget(&ids)?;
         let mut left = Vec::new();
         if let Some(error) = forgotten.not_rewritten {
             left.push(format!("the text stays in the database file until the next compaction: {error}"));
         }
-        if let Err(traces) = self.banks.catalogue.forget(&[id]) {
+        if let Err(traces) = self.banks.catalogue.forget(&ids) {
             left.extend(traces.lines());
         }
         let aside = |name: String| {

@@ -173,7 +173,7 @@ impl Services {
             briefings: wire!(Briefings: banks, episodes, approvals, mailboxes),
             inbox: wire!(Inbox: banks, episodes, jobs),
             history: wire!(History: banks, runs, finder, episodes),
-            importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, jobs) },
+            importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, mailboxes, http, opening, verifying),
             episodes: episodes.clone(),
             ingest: ingest.clone(),

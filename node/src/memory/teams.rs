@@ -16,6 +16,7 @@ use crate::{
     mailbox::{Link, Location, Mailboxes, Settings},
     project::{self, TeamFile, remote},
     sanitize::{brief, redacted},
+    sharing::Source,
 };
 
 const CI_NAME: &str = "ci";
@@ -34,6 +35,13 @@ struct Checkout {
     user: Option<String>,
     /// The places that may hold the mailbox, best first. Never empty.
     locations: Vec<Location>,
+}
+
+/// The lessons about a project that its team lacks.
+#[derive(Default)]
+struct Earlier {
+    shareable: Vec<(Lesson, Evidence)>,
+    withheld: Vec<api::WithheldLesson>,
 }
 
 impl Teams {
@@ -159,32 +167,44 @@ impl Teams {
             Settings { bank: bank.id.to_string(), location, projects, name: Some(name), ci: request.ci, branch };
         let link = self.mailboxes.attach(settings, &request.environment)?;
         link.sync();
-        let (mut unshared, mut shared) = (self.earlier_lessons(bank, &tags)?, 0);
-        if request.share_existing && !unshared.is_empty() {
-            shared = unshared.len() as u64;
-            self.ingest.teach_stored(&bank.id, std::mem::take(&mut unshared))?;
+        let Earlier { mut shareable, withheld } = self.earlier_lessons(bank, &tags)?;
+        let mut shared = 0;
+        if request.share_existing && !shareable.is_empty() {
+            shared = shareable.len() as u64;
+            self.ingest.teach_stored(&bank.id, std::mem::take(&mut shareable))?;
             link.sync();
         }
-        let unshared = unshared.iter().map(|(lesson, _)| redacted(&lesson.title)).collect();
-        Ok(api::TeamJoined { mailbox: describe(&self.banks, &link, bank)?, shared, unshared })
+        let unshared = shareable.iter().map(|(lesson, _)| redacted(&lesson.title)).collect();
+        Ok(api::TeamJoined { mailbox: describe(&self.banks, &link, bank)?, shared, unshared, withheld })
     }
 
     /// The project's live lessons that this node has taught in other banks, and that the team has never had.
-    fn earlier_lessons(&self, team: &BankInfo, tags: &[String]) -> Answer<Vec<(Lesson, Evidence)>> {
+    fn earlier_lessons(&self, team: &BankInfo, tags: &[String]) -> Answer<Earlier> {
         let (catalogue, banks) = (&self.banks.catalogue, self.banks.all());
+        let readers = self.mailboxes.readers(team);
         let mut ids: Vec<_> = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
         ids.sort_unstable();
         ids.dedup();
-        let mut lessons = Vec::new();
+        let mut earlier = Earlier::default();
         for id in ids.into_iter().filter(|id| catalogue.standing(id, Some(&team.id)).is_none()) {
-            let own =
-                banks.iter().filter_map(|bank| catalogue.standing(&id, Some(&bank.id))).find_map(|(_, state, it)| {
-                    let at = it.authors.iter().position(|author| *author == self.banks.me)?;
-                    it.evidence.into_iter().nth(at).filter(|_| state == State::Trusted)
-                });
-            lessons.extend(catalogue.lesson(&id)?.zip(own));
+            let Some(lesson) = catalogue.lesson(&id)? else { continue };
+            let taught_in = |bank: &BankInfo| {
+                let (_, state, standing) = catalogue.standing(&id, Some(&bank.id))?;
+                let at = standing.authors.iter().position(|author| *author == self.banks.me)?;
+                let evidence = standing.evidence.into_iter().nth(at).filter(|_| state == State::Trusted)?;
+                Some((readers.admit(&Source::of_stored(&lesson.tags, &self.mailboxes.readers(bank))), evidence))
+            };
+            // One bank from which it may be shared is enough.
+            match banks.iter().filter_map(taught_in).min_by_key(|(verdict, _)| *verdict) {
+                Some((Ok(()), evidence)) => earlier.shareable.push((lesson, evidence)),
+                Some((Err(reason), _)) => {
+                    let source = reason.to_string();
+                    earlier.withheld.push(api::WithheldLesson { title: redacted(&lesson.title), source });
+                }
+                None => {}
+            }
         }
-        Ok(lessons)
+        Ok(earlier)
     }
 
     pub fn status(&self, request: &api::MailboxRequest) -> Answer<api::MailboxList> {

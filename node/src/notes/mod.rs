@@ -15,7 +15,7 @@ use crate::formats::markdown;
 /// Followed by a hash of the file's path, which is relative for a file in its project.
 const FILE_PREFIX: &str = "note:";
 /// Followed by the file's name, after `*/` for the instructions of a project's subfolder.
-const NAME_PREFIX: &str = "from:";
+pub(crate) const NAME_PREFIX: &str = "from:";
 /// Followed by a hash of the content. Copies of a passage in several files share it.
 const WORDING_PREFIX: &str = "wording:";
 /// Marks a note that holds for every task in its project.

@@ -10,7 +10,7 @@ use folklore_os::dirs::{self, canonicalize};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{NAME_PREFIX, file_tag, nested_tag, slug};
+use super::{FILE_PREFIX, NAME_PREFIX, file_tag, hashed, nested_tag, slug};
 use crate::{
     formats::{
         file_name,
@@ -31,6 +31,9 @@ pub(crate) struct NoteOrigin {
     pub name: String,
     /// The tag of its project.
     pub project: Option<String>,
+    /// The project's further tags, such as a fork's own. An upload has none.
+    #[serde(skip)]
+    pub aliases: Vec<String>,
     /// The subfolder of the project that it is limited to.
     pub subfolder: Option<String>,
     /// Whether it holds one user's own instructions, or is about a project that may be excluded.
@@ -52,7 +55,10 @@ impl NoteOrigin {
         if let Some(folder) = memory_folder(given_dir) {
             let project = folder.map(|folder| Project::of(&folder));
             origin.personal = project.as_ref().is_none_or(|project| project.opted_out);
-            return Self { project: project.map(|project| project.tag()), ..origin };
+            return match project {
+                Some(project) => origin.in_project(&project),
+                None => origin,
+            };
         }
         let mut project = Project::of(&dir);
         let is_repository = project.root.join(".git").exists();
@@ -80,7 +86,18 @@ impl NoteOrigin {
         if is_instruction && origin.subfolder.is_some() {
             origin.name = nested_tag(&name);
         }
-        Self { file: vec![file_tag(&real, Some(&project.root)), project.tag()], project: Some(project.tag()), ..origin }
+        Self { file: vec![file_tag(&real, Some(&project.root)), project.tag()], ..origin }.in_project(&project)
+    }
+
+    fn in_project(self, project: &Project) -> Self {
+        Self { project: Some(project.tag()), aliases: project.tags().split_off(1), ..self }
+    }
+
+    /// Identifies the file without its project's tag, which a public bank does not get.
+    pub fn hide_project(&mut self) {
+        if self.file.len() > 1 {
+            self.file = vec![hashed(FILE_PREFIX, &self.file.join(" "))];
+        }
     }
 }
 

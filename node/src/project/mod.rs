@@ -3,9 +3,11 @@
 //! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed.
 
 mod files;
+mod opt_out;
 mod paths;
 pub(crate) mod remote;
 mod team_file;
+mod visit;
 
 use std::{
     fs,
@@ -21,6 +23,7 @@ use folklore_protocol::{
 use folklore_store::redact::{Classes, fires};
 
 pub(crate) use self::{
+    opt_out::touches_excluded_folder,
     paths::{Platform, native},
     team_file::TeamFile,
 };
@@ -57,6 +60,21 @@ impl Project {
     /// The tag of this project's lessons.
     pub(crate) fn tag(&self) -> String {
         tag(&self.name)
+    }
+
+    /// The tags of all its names, the main one first.
+    pub(crate) fn tags(&self) -> Vec<String> {
+        tags(&self.name, &self.aliases)
+    }
+
+    /// The tags that say that a lesson comes from it: the main one, and for a fork also its own.
+    pub(crate) fn source_tags(&self) -> Vec<String> {
+        self.tags().into_iter().take(2).collect()
+    }
+
+    /// Its name, and then its aliases.
+    pub(crate) fn names(&self) -> Vec<String> {
+        [&self.name].into_iter().chain(&self.aliases).cloned().collect()
     }
 }
 

@@ -9,9 +9,11 @@ use folklore_store::bank::BankInfo;
 use super::cannot;
 use crate::{
     api::{Answer, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
+    engine::local_bank,
     ingest::Ingest,
     recall::{Approvals, Audience, Selector},
     sanitize::{Redactions, redacted},
+    sharing::{Readers, Source},
 };
 
 pub(crate) struct Export<'a> {
@@ -55,6 +57,13 @@ impl Export<'_> {
         let Some(lesson) = self.ingest.store().lesson(&id)?.filter(|lesson| self.is_wanted(lesson)) else {
             return Ok(None);
         };
+        // Files for agents get committed. Naming the bank asks for its private lessons too.
+        if self.request.for_agents && self.request.bank.is_none() {
+            let stored_for = if local_bank::is_local(bank) { Readers::ThisNode } else { Readers::Members };
+            if Readers::Members.admit(&Source::of_stored(&lesson.tags, &stored_for)).is_err() {
+                return Ok(Some(ExportLine::Held { held: id.to_string() }));
+            }
+        }
         // A peer's lesson may hold identity data. Redacting it gives a lesson with another id.
         let shown = Redactions::default().lesson(lesson.fields().clone()).ok();
         let Some(shown) = shown.filter(|_| !self.request.for_agents || self.is_injectable(id)) else {

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use super::start;
+use super::{note_line, start};
 use crate::{
-    api::{Answer, BankLabel, ImportEvent, ImportNotes, ImportRequest, ShardedImportRequest},
+    api::{Answer, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, NoteKind, ShardedImportRequest},
     cli::{
         Context,
         prompt::{confirm, declined},
@@ -35,7 +35,11 @@ pub(super) async fn ask(
 }
 
 /// The size of the import in words, if it is large.
-async fn large_amount(client: &Client, request: &ShardedImportRequest, context: &Context) -> Answer<Option<String>> {
+async fn large_amount(
+    client: &Client,
+    request: &ShardedImportRequest,
+    context: &mut Context,
+) -> Answer<Option<String>> {
     let files = formats::expand(&request.request.paths);
     let size: u64 = files.iter().filter_map(|file| fs::metadata(&file.path).ok()).map(|it| it.len()).sum();
     if size > MAX_COUNTED_BYTES {
@@ -44,11 +48,18 @@ async fn large_amount(client: &Client, request: &ShardedImportRequest, context: 
     let trial =
         ShardedImportRequest { request: ImportRequest { dry_run: true, ..request.request.clone() }, ..*request };
     let mut events = start(client, trial, context, &mut Vec::new(), &mut ImportNotes::default()).await?;
-    while let Some((event, _)) = events.next_event().await? {
+    while let Some((event, json)) = events.next_event().await? {
         if let ImportEvent::Done(done) = event {
+            let notes = serde_json::from_str::<ImportReport>(&json).map(|report| report.notes).unwrap_or_default();
             let amounts = [(done.lessons, "lesson"), (done.runs, "run"), (done.queued, "model job")];
             let words: Vec<_> = amounts.iter().filter(|(n, _)| *n > 0).map(|(n, noun)| count(*n, noun)).collect();
-            return Ok(amounts.iter().any(|(n, _)| *n >= LARGE_ITEMS).then(|| words.join(", ")));
+            if amounts.iter().all(|(n, _)| *n < LARGE_ITEMS) {
+                return Ok(None);
+            }
+            for note in notes.iter().filter(|note| matches!(note.kind, NoteKind::Personal | NoteKind::Withheld)) {
+                context.out.note(&format!("a dry run {}", note_line(note)));
+            }
+            return Ok(Some(words.join(", ")));
         }
     }
     Ok(Some(count(len(&files), "file")))

@@ -1,24 +1,32 @@
 //! The offer to learn from scanned transcripts, and their private import.
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use indicatif::HumanCount;
 use serde::Serialize;
 
 use super::report::note_skipped;
 use crate::{
-    api::{Answer, ApiError, BankListResponse, ImportResponse, PrivateImportRequest, Skipped},
+    api::{Answer, ApiError, BankLabel, BankListResponse, ImportReport, NoteKind, PrivateImportRequest, Skipped},
     cli::{
         Context, background, bank,
         prompt::{ask, is_interactive},
-        words::{count, len},
+        words::{count, indent, len, table},
     },
     client::{Client, outdated, typed},
+    config::home::Home,
     engine::local_bank,
     hooks::Agent,
     http::MAX_BODY_BYTES,
-    scan::{Cost, Scan},
+    mailbox,
+    project::Project,
+    sanitize::redacted,
+    scan::{Cost, Scan, ScannedProject},
     service::headless,
+    sharing::{Readers, Source},
 };
 
 /// The author that needs no model.
@@ -35,6 +43,20 @@ pub(in crate::cli) struct Offer<'a> {
     pub client: Option<Agent>,
 }
 
+/// The bank that `--bank` names.
+struct Target {
+    id: String,
+    name: String,
+    readers: Readers,
+}
+
+impl Target {
+    /// An unknown project may have opted out, so its lessons are never shared.
+    fn admits(&self, scanned: &ScannedProject) -> bool {
+        self.readers.admit(&scanned.project.as_ref().map_or(Source::Private, Source::of_project)).is_ok()
+    }
+}
+
 #[derive(Default, Serialize)]
 pub(in crate::cli) struct Learned {
     author: String,
@@ -42,6 +64,8 @@ pub(in crate::cli) struct Learned {
     /// The rules' lessons. Those of `queued` jobs come later.
     pub lessons: u64,
     queued: u64,
+    /// The runs of the bank's own projects that stayed on this node, because they also worked elsewhere.
+    withheld: u64,
     pub skipped: Vec<Skipped>,
 }
 
@@ -60,10 +84,12 @@ impl Offer<'_> {
         }
         let choices: String =
             authors.iter().zip(1..).map(|(it, n)| format!("\n  {n}  {it}: {}", self.price(it))).collect();
-        let readers = if self.bank.is_some() { "Every member of the bank" } else { "Only you" };
-        let question = format!(
-            "\nLearn from these conversations? {readers} will see the lessons.\n  0  not now{choices}\nEnter a number [0]:"
-        );
+        let readers = match self.bank {
+            Some(_) => "Every member of the bank will see the lessons of the projects above; a team, only its own.",
+            None => "Only you will see the lessons.",
+        };
+        let question =
+            format!("\nLearn from these conversations? {readers}\n  0  not now{choices}\nEnter a number [0]:");
         loop {
             let chosen = match ask(context, &question)?.as_str() {
                 "" | "0" | "n" | "no" => return Ok(None),
@@ -114,14 +140,21 @@ impl Offer<'_> {
         }
         background::ensure_running(&home, &[]).await?;
         let client = context.client()?;
-        let requests = self.requests(author, self.private_bank(&client).await?.as_deref());
+        let target = self.target(&client, &home).await?;
+        if let Some(target) = &target {
+            context.out.note(&self.preview(target));
+        }
+        let requests = self.requests(author, target.as_ref());
         let bar = context.progress_bar("{spinner} Learning {bar:30} {pos}/{len} transcripts");
         if let Some(bar) = &bar {
             bar.set_length(requests.iter().map(|request| len(&request.paths)).sum());
             bar.enable_steady_tick(Duration::from_millis(200));
         }
         for request in &requests {
-            let done: ImportResponse = typed(&client.post_long("import/private", request, REQUEST_TIMEOUT).await?)?;
+            let ImportReport { totals: done, notes, .. } =
+                typed(&client.post_long("import/private", request, REQUEST_TIMEOUT).await?)?;
+            let withheld = notes.iter().filter(|note| note.kind == NoteKind::Withheld);
+            learned.withheld += withheld.map(|note| note.count).sum::<u64>();
             learned.runs += done.runs;
             learned.lessons += done.lessons;
             learned.queued += done.queued;
@@ -137,20 +170,38 @@ impl Offer<'_> {
         Ok(learned)
     }
 
-    async fn private_bank(&self, client: &Client) -> Answer<Option<String>> {
+    async fn target(&self, client: &Client, home: &Path) -> Answer<Option<Target>> {
         let Some(name) = self.bank else { return Ok(None) };
-        let id = bank::resolve(client, Some(name.to_owned())).await?.bank.bank;
+        let BankLabel { bank: id, bank_name } = bank::resolve(client, Some(name.to_owned())).await?.bank;
         if typed::<BankListResponse>(&client.get("banks").await?)?.banks.iter().any(|it| it.id == id && it.public) {
             return Err(ApiError::refused(format!("'{name}' is public: lessons from transcripts need a private bank")));
         }
-        Ok(Some(id))
+        let mailbox = mailbox::Settings::load(&Home::at(home))?.into_iter().find(|it| it.bank == id);
+        let readers = mailbox.map_or(Readers::Members, |mailbox| mailbox.readers());
+        Ok(Some(Target { id, name: bank_name, readers }))
     }
 
-    fn requests(&self, author: &str, bank: Option<&str>) -> Vec<PrivateImportRequest> {
+    /// Says for each project where its lessons will go.
+    fn preview(&self, target: &Target) -> String {
+        let row = |scanned: &ScannedProject| {
+            let name = scanned.project.as_ref().map_or("(no folder)".to_owned(), |project| redacted(&project.name));
+            let destination = match target.admits(scanned) {
+                true => format!("to bank {}", target.name),
+                false => "stay on this machine".to_owned(),
+            };
+            vec![name, count(scanned.tally.conversations(), "conversation"), destination]
+        };
+        format!("Where the lessons go:\n{}", indent(&table(self.scan.projects.iter().map(row)), "  "))
+    }
+
+    fn requests(&self, author: &str, target: Option<&Target>) -> Vec<PrivateImportRequest> {
         let mut requests = Vec::new();
         for scanned in &self.scan.projects {
-            // An unknown project may have opted out, so its lessons are never shared.
-            let bank = bank.filter(|_| scanned.project.is_some()).unwrap_or(local_bank::SELECTOR);
+            let (bank, readers) = match target.filter(|target| target.admits(scanned)) {
+                Some(target) => (target.id.as_str(), &target.readers),
+                None => (local_bank::SELECTOR, &Readers::ThisNode),
+            };
+            let tags = readers.source_tags(scanned.project.as_ref().map(Project::tags).unwrap_or_default());
             // A model would read a labelled run whole, which the estimate does not cover.
             for (files, induce) in
                 [(&scanned.files, (author != RULES).then_some(author)), (&scanned.labelled_files, None)]
@@ -161,7 +212,7 @@ impl Offer<'_> {
                 requests.extend(files.chunks(size).map(|paths| PrivateImportRequest {
                     paths: paths.to_vec(),
                     bank: bank.to_owned(),
-                    tags: scanned.project.iter().map(|project| project.tag()).collect(),
+                    tags: tags.clone(),
                     induce: induce.map(str::to_owned),
                 }));
             }
@@ -175,6 +226,10 @@ impl Learned {
         let mut text = format!("Learned {} from {}.", count(self.lessons, "lesson"), count(self.runs, "new run"));
         if self.queued > 0 {
             text += &format!(" {} is writing up to {} more: see 'folklore jobs'.", self.author, self.queued);
+        }
+        if self.withheld > 0 {
+            let runs = count(self.withheld, "run");
+            text += &format!("\nThe lessons of {runs} that also worked in other folders stay on this machine.");
         }
         if self.lessons + self.queued > 0 {
             text += "\nThe next conversation in each project is briefed with them. 'folklore list' shows them.";

@@ -1,5 +1,7 @@
 //! `folklore team init` and `team join`. Both say who will see the lessons, and ask, before anything is sent.
 
+use std::collections::BTreeSet;
+
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
@@ -16,7 +18,6 @@ use crate::{
     project::{OPT_OUT_FILE, Project, TeamFile, remote},
 };
 
-const SHOWN_TITLES: usize = 20;
 /// Leaves room for the suffix that makes a bank's name unique.
 const BANK_NAME_BYTES: usize = 56;
 
@@ -46,7 +47,8 @@ struct MemberArgs {
     /// Your name in the team. Machines with the same name share one vote [default: git's user.name]
     #[arg(long)]
     name: Option<String>,
-    /// Also share the lessons that this machine has already learned in the project
+    /// Also share the lessons that this machine has already learned in the project, after listing them. Those of
+    /// personal notes, excluded folders and forks stay private
     #[arg(long)]
     share_existing: bool,
     /// Connect this coding agent, like 'folklore install' [default: those in use here, if none is connected]
@@ -129,10 +131,9 @@ async fn enter(
 ) -> Answer<u8> {
     let mut request = TeamRequest {
         checkout: project.root.clone(),
-        projects: [&project.name].into_iter().chain(&project.aliases).cloned().collect(),
+        projects: project.names(),
         name: args.name.clone(),
         branch: args.branch,
-        share_existing: args.share_existing,
         environment: GitEnvironment::current(),
         ..request
     };
@@ -147,9 +148,12 @@ async fn enter(
         let bank = TeamFile::id_of(&team.mailbox.bank.bank).to_owned();
         TeamFile { bank, remote: request.remote.clone() }.write(&project.root)?;
     }
-    if !args.yes && !team.unshared.is_empty() && prompt::confirm(context, &offer(&team.unshared))? {
-        request.share_existing = true;
-        team = typed(&call(route, &request, context).await?)?;
+    if !team.unshared.is_empty() && (args.share_existing || !args.yes) {
+        context.out.note(&preview(&team));
+        if args.yes || prompt::confirm(context, "Share them with the team?")? {
+            request.share_existing = true;
+            team = typed(&call(route, &request, context).await?)?;
+        }
     }
     for &client in &clients {
         install::connect(client, context).map_err(|error| {
@@ -195,16 +199,26 @@ fn terms(is_new: bool, request: &TeamRequest, clients: &[Agent]) -> String {
     text
 }
 
-fn offer(titles: &[String]) -> String {
-    let more = titles.len().saturating_sub(SHOWN_TITLES);
-    let listed = titles.iter().take(SHOWN_TITLES).cloned().chain((more > 0).then(|| format!("and {more} more")));
-    let (listed, lessons) =
-        (indent(&listed.collect::<Vec<_>>().join("\n"), "  "), count(len(titles), "earlier lesson"));
-    format!("This machine has {lessons} about the project:\n{listed}\nShare with the team?")
+/// Lists all that would go to the team, and all that stays.
+fn preview(TeamJoined { mailbox, unshared, withheld, .. }: &TeamJoined) -> String {
+    let mut text = format!(
+        "For team {}, whose lessons are pushed to {}, this machine has {}:\n{}",
+        mailbox.bank.bank_name,
+        mailbox.remote,
+        count(len(unshared), "earlier lesson"),
+        indent(&unshared.join("\n"), "  ")
+    );
+    for source in withheld.iter().map(|lesson| &lesson.source).collect::<BTreeSet<_>>() {
+        text += &format!("\nThese stay private, because they come from {source}:");
+        for lesson in withheld.iter().filter(|lesson| lesson.source == *source) {
+            text += &format!("\n  {}", lesson.title);
+        }
+    }
+    text
 }
 
 fn text(Report { team, connected, team_file }: &Report, is_new: bool) -> String {
-    let TeamJoined { mailbox, shared, unshared } = team;
+    let TeamJoined { mailbox, shared, unshared, withheld } = team;
     let me = mailbox.members.iter().find(|member| member.this_node);
     let name = me.map(|me| format!(" as {}", me.name)).unwrap_or_default();
     let (verb, bank) = (if is_new { "Started" } else { "Joined" }, &mailbox.bank.bank_name);
@@ -219,6 +233,10 @@ fn text(Report { team, connected, team_file }: &Report, is_new: bool) -> String 
     if !unshared.is_empty() {
         let lessons = count(len(unshared), "earlier lesson");
         lines.push(format!("Kept {lessons} private; 'folklore team join --share-existing' shares them."));
+    }
+    if !withheld.is_empty() {
+        let lessons = count(len(withheld), "lesson");
+        lines.push(format!("Never shared: {lessons} from personal notes, excluded folders, forks or other projects."));
     }
     if !connected.is_empty() {
         let trust = if connected.contains(&Agent::Codex.name()) { " In Codex, trust the hooks in /hooks." } else { "" };

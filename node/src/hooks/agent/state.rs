@@ -12,7 +12,7 @@ use std::{
 use folklore_os::{file::FileExt, lock};
 use serde::{Deserialize, Serialize};
 
-use super::{Agent, transcript};
+use super::{Agent, transcript, visits::Itinerary};
 use crate::hooks::{
     event::{Event, Kind, digest},
     files::{self, HOOKS_DIR},
@@ -27,6 +27,7 @@ pub(super) struct State {
     /// The bytes read of each transcript, by a digest of its path.
     cursors: Vec<(String, u64)>,
     pub background: Vec<Background>,
+    pub itinerary: Itinerary,
     /// The transcript shows a compaction that is not reported yet.
     pub compacted: bool,
     /// Codex: calls that were reported from the transcript, before their hook.

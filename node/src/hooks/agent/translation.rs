@@ -4,11 +4,14 @@ use serde_json::Value;
 
 use super::{
     Input, MissingField,
-    opt_out::touches_excluded_folder,
     state::{Background, State, push_bounded},
     text,
 };
-use crate::{formats::steps, hooks::event::Kind};
+use crate::{
+    formats::steps,
+    hooks::event::Kind,
+    project::{Project, touches_excluded_folder},
+};
 
 /// The most events of one hook call: all must be delivered before its deadline.
 const MAX_REPORTS: usize = 16;
@@ -23,6 +26,14 @@ pub(in crate::hooks) struct Report {
     pub kind: Kind,
     pub call_id: Option<String>,
     pub subagent: Option<String>,
+    /// The working directory that a call's arguments set.
+    pub directory: Option<String>,
+}
+
+impl Report {
+    pub fn new(kind: Kind, subagent: Option<String>) -> Self {
+        Self { kind, call_id: None, subagent, directory: None }
+    }
 }
 
 /// A tool call as the client names it.
@@ -83,7 +94,7 @@ impl<'a> Translation<'a> {
     }
 
     pub fn add(&mut self, kind: Kind) {
-        self.reports.push(Report { kind, call_id: None, subagent: self.subagent.clone() });
+        self.reports.push(Report::new(kind, self.subagent.clone()));
     }
 
     /// A subagent's prompt was written by a model, so it is never a turn of the user.
@@ -119,7 +130,7 @@ impl<'a> Translation<'a> {
             push_bounded(&mut self.state.background, Background::new(id, action.clone()));
         }
         if let Some(action) = action {
-            self.add_step(call.id, action, observation);
+            self.add_step(call.id, call.arguments, action, observation);
         }
     }
 
@@ -127,7 +138,12 @@ impl<'a> Translation<'a> {
     pub fn add_refusal(&mut self, call: Call<'_>, reason: Option<&str>) {
         if !self.is_excluded(call.arguments, "") {
             let reason = reason.map(|reason| format!("\nThe user said: {reason}")).unwrap_or_default();
-            self.add_step(call.id, String::new(), format!("[interrupted or denied] {}{reason}", call.action()));
+            self.add_step(
+                call.id,
+                call.arguments,
+                String::new(),
+                format!("[interrupted or denied] {}{reason}", call.action()),
+            );
         }
     }
 
@@ -137,15 +153,16 @@ impl<'a> Translation<'a> {
         if let Some(action) = started.action.clone() {
             let observation = steps::observation(&result(), false);
             if !self.is_excluded(&Value::Null, &observation) {
-                self.add_step(Some(process), action, observation);
+                self.add_step(Some(process), &Value::Null, action, observation);
             }
         }
         true
     }
 
-    fn add_step(&mut self, id: Option<&str>, action: String, observation: String) {
+    fn add_step(&mut self, id: Option<&str>, arguments: &Value, action: String, observation: String) {
         let kind = Kind::Tool { action, observation };
-        self.reports.push(Report { kind, call_id: id.map(String::from), subagent: self.subagent.clone() });
+        let directory = Project::directory_argument(arguments).map(String::from);
+        self.reports.push(Report { kind, call_id: id.map(String::from), subagent: self.subagent.clone(), directory });
     }
 
     /// Whether a call works in a folder that has opted out, or refers to a background process that did.
@@ -162,7 +179,7 @@ impl<'a> Translation<'a> {
         let is_answered = |last: &Report| matches!(last.kind, Kind::Prompt { .. } | Kind::Tool { .. });
         if self.subagent.is_none() && self.state.compacted && self.reports.last().is_some_and(is_answered) {
             self.state.compacted = false;
-            self.reports.insert(0, Report { kind: Kind::Compacted, call_id: None, subagent: None });
+            self.reports.insert(0, Report::new(Kind::Compacted, None));
         }
         self.reports
     }

@@ -37,7 +37,8 @@ impl Hooks {
         let is_wanted = |origin: &Origin| {
             let is_reachable = only.is_some() || !origin.confined;
             let tags = project::tags(&origin.project, &origin.aliases);
-            !origin.unattended && is_reachable && tags.iter().any(|tag| projects.contains(tag))
+            // A fork has the original's main tag, but not its bank.
+            !origin.unattended && !origin.is_mixed() && is_reachable && projects.iter().all(|tag| tags.contains(tag))
         };
         let conversations = self.conversations(only)?.into_iter().filter(|(origin, _)| is_wanted(origin));
         let Some((origin, summary)) = conversations.max_by_key(|(_, summary)| summary.touched) else { return Ok(None) };

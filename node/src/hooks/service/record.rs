@@ -190,7 +190,12 @@ impl Hooks {
         let Some((session, runs)) = unlearned else { return Ok(Vec::new()) };
         let (bank, audience, mut ids) = (self.target_bank(&session.origin)?, self.audience(&session), Vec::new());
         self.creation_of(bank).map_or(Ok(()), |create| create())?;
-        for run in runs.into_iter().map(|run| without_user(&session.origin, run)) {
+        let is_teams = !session.origin.is_mixed() && self.mailboxes.of_project(&audience.projects).is_some();
+        for mut run in runs.into_iter().map(|run| without_user(&session.origin, run)) {
+            // Outside a team's bank, only the second tag tells a fork's lessons from the original's.
+            if !is_teams {
+                run.tags.extend(audience.projects.get(1).cloned());
+            }
             ids.extend(self.ingest.learn(&bank, &session.origin.session, run)?);
         }
         session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&bank, &audience, rule))?;

@@ -11,7 +11,9 @@ use crate::{
     formats::{FileError, IMPORTED, file_name, markdown},
     ingest::{Backend, Bulk, ImportLog, OUTDATED},
     notes::{self, NoteOrigin},
+    project::Project,
     sanitize::Supplied,
+    sharing::{PRIVATE_TAG, Readers, Source, Withheld},
 };
 
 const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; --personal puts them with the rest";
@@ -40,8 +42,13 @@ impl<'a> Notes<'a> {
         self.current.extend(lessons);
     }
 
+    /// A part of the same import that goes to another bank.
+    pub fn bulk(&self, bank: BankId, backend: Backend) -> Bulk<'a> {
+        self.importer.ingest.bulk(bank, backend, self.dry_run, self.log)
+    }
+
     /// The bank for personal notes. The local bank of a daemon that takes uploads is not the caller's.
-    fn personal_bank(&self, options: &ImportOptions) -> Option<BankId> {
+    pub fn personal_bank(&self, options: &ImportOptions) -> Option<BankId> {
         let banks = &self.importer.jobs.banks;
         let local = banks.all().iter().find(|bank| local_bank::is_local(bank)).map(|bank| bank.id);
         if options.personal || local == Some(self.bank) {
@@ -108,38 +115,57 @@ impl<'a> Reader<'a> {
             Err(error) => return Ok(NoteFile::Failed(error)),
         };
         let (name, options) = (file_name(path), self.options);
-        let origin = match &options.uploaded {
+        let mut origin = match &options.uploaded {
             Some(origins) => origins.get(path).cloned().unwrap_or_default(),
             None => NoteOrigin::of(path),
         };
+        let mut files = vec![origin.file.clone()];
+        if self.readers == Readers::Public {
+            origin.hide_project();
+            files.push(origin.file.clone());
+        }
         // A shard has only some of the file's lessons.
         if options.shard.is_none() && notes::is_note(&origin.file) {
-            self.note_files.files.insert((origin.file.clone(), name.clone()));
+            self.note_files.files.extend(files.into_iter().map(|tags| (tags, name.clone())));
         }
         if lessons.is_empty() {
             self.notes.add(NoteKind::PassedOver, NO_ADVICE, &name);
             return Ok(NoteFile::NoAdvice);
         }
         lessons.retain(|note| options.includes_lesson(&note.fields));
-        for note in &mut lessons {
+        let mut admitted = Vec::new();
+        let mut withheld = Vec::new();
+        for mut note in lessons {
             // One of the tags is a hash of the text.
             bulk.withhold(&mut note.fields, &mut note.evidence, &supplied);
-            add_tags(note, &origin, options.uploaded.is_none());
+            let source = source_of(&note, &origin, options.uploaded.is_none());
+            let verdict = self.admit(&source);
+            let readers = if verdict.is_ok() { &self.readers } else { &Readers::ThisNode };
+            add_tags(&mut note, &origin, options.uploaded.is_none(), readers);
+            // The mark keeps it from a team later. For a team or the public, the user has decided already.
+            if source == Source::Private && matches!(readers, Readers::ThisNode | Readers::Members) {
+                note.fields.tags.push(PRIVATE_TAG.into());
+            }
+            match verdict {
+                Ok(()) => admitted.push(note),
+                Err(reason) => withheld.push((note, reason)),
+            }
         }
-        let (personal, others): (Vec<_>, Vec<_>) =
-            lessons.into_iter().partition(|it| it.is_personal || origin.personal);
-        self.add_notes(others, bulk, file)?;
-        if personal.is_empty() {
+        self.add_notes(admitted, bulk, file)?;
+        if withheld.is_empty() {
             return Ok(NoteFile::Read);
         }
-        let Notes { importer, log, dry_run, .. } = self.note_files;
         let bank = self.note_files.personal_bank(options);
-        if bank != Some(self.note_files.bank) || (dry_run && !options.personal) {
-            let reason = if bank.is_some() { KEPT_LOCAL } else { LEFT_OUT };
-            personal.iter().for_each(|_| self.notes.add(NoteKind::Personal, reason, &name));
+        for (_, reason) in &withheld {
+            match reason {
+                Withheld::Private if bank.is_some() => self.notes.add(NoteKind::Personal, KEPT_LOCAL, &name),
+                Withheld::Private => self.notes.add(NoteKind::Personal, LEFT_OUT, &name),
+                Withheld::OtherProject => self.note_withheld(*reason, bank.is_some(), &name),
+            }
         }
         if let Some(bank) = bank {
-            self.add_notes(personal, &mut importer.ingest.bulk(bank, Backend::None, dry_run, log), file)?;
+            let mut local = self.note_files.bulk(bank, Backend::None);
+            self.add_notes(withheld.into_iter().map(|(note, _)| note).collect(), &mut local, file)?;
         }
         Ok(NoteFile::Read)
     }
@@ -155,16 +181,34 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Also marks a note as personal if it names a folder that is excluded, or that cannot be checked for that.
+/// The tags of a note's project: its file's, or else that of the folder that it names.
 ///
 /// `is_local` is false for an upload, whose folders are on another machine.
-fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool) {
-    let project = note.folder.as_deref().filter(|_| is_local).and_then(notes::project_of);
-    note.is_personal |= note.folder.is_some() && project.as_ref().is_none_or(|project| project.opted_out);
-    let project = project.map(|project| project.tag());
+fn project_tags(note: &markdown::Note, origin: &NoteOrigin, is_local: bool) -> Vec<String> {
+    match &origin.project {
+        Some(tag) => [tag].into_iter().chain(&origin.aliases).cloned().collect(),
+        None => named_project(note, is_local).map(|project| project.tags()).unwrap_or_default(),
+    }
+}
+
+fn named_project(note: &markdown::Note, is_local: bool) -> Option<Project> {
+    note.folder.as_deref().filter(|_| is_local).and_then(notes::project_of)
+}
+
+/// A note is also private if it names a folder that is excluded, or that cannot be checked for that.
+fn source_of(note: &markdown::Note, origin: &NoteOrigin, is_local: bool) -> Source {
+    let is_excluded = note.folder.is_some() && named_project(note, is_local).is_none_or(|project| project.opted_out);
+    if note.is_personal || origin.personal || is_excluded {
+        return Source::Private;
+    }
+    Source::of_tags(&project_tags(note, origin, is_local))
+}
+
+fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool, readers: &Readers) {
+    let project = readers.source_tags(project_tags(note, origin, is_local));
     let is_standing = note.is_rule && origin.subfolder.is_none();
     let fields = &mut note.fields;
-    fields.tags.extend(origin.file.iter().cloned().chain(origin.project.clone().or(project)));
+    fields.tags.extend(origin.file.iter().cloned().chain(project));
     fields.tags.extend(Some(origin.name.clone()).filter(|name| name.len() <= MAX_TAG_BYTES));
     fields.tags.extend(is_standing.then(|| notes::STANDING.to_owned()));
     fields.tags.push(notes::wording_tag(&fields.content));

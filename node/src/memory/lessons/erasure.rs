@@ -1,9 +1,9 @@
 //! `forget --everywhere`: signs the erasure requests, and reports which members will not follow them.
 
-use folklore_protocol::{AuthorId, Claim, Disclosure, LessonId, Status};
+use folklore_protocol::{AuthorId, Claim, Disclosure, LessonId, Record, Status};
 use folklore_store::bank::BankInfo;
 
-use super::Lessons;
+use super::{Lessons, copies::remaining};
 use crate::{
     api::{self, Answer, ApiError},
     engine::local_bank,
@@ -11,46 +11,88 @@ use crate::{
 };
 
 impl Lessons {
-    /// Requests erasure in each bank where this node may, and then forgets the lesson. Safe to repeat.
+    /// Requests the erasure of a lesson, its copies and their earlier wordings in each bank where this node may, and
+    /// then forgets them all. Safe to repeat.
     pub(super) fn forget_everywhere(&self, text: &str) -> Answer<api::DetailedForget> {
         let id = self.resolve(text)?;
         let was_stored = self.banks.catalogue.lesson(&id)?.is_some();
         let again = self.banks.store.is_forgotten(&id);
-        let mut requests = Vec::new();
-        for bank in self.banks.all() {
-            if self.banks.catalogue.claims_page(&bank.id, &id, 0, 0)?.1 > 0 {
-                requests.push((self.request_erasure(&bank, &id)?, bank));
-            }
-        }
-        if !requests.iter().any(|(refusal, _)| refusal.is_none()) {
-            let reason = requests.into_iter().find_map(|(refusal, _)| refusal);
+        let copies = self.copies(&id)?;
+        let plan = self.plan_erasure(&id)?;
+        if plan.iter().all(|(_, refusal)| refusal.is_some()) {
+            let reason = plan.into_iter().find_map(|(_, refusal)| refusal);
             let reason = reason.unwrap_or_else(|| "this node has left the lesson's bank".into());
-            return Err(ApiError::refused(format!("{reason}; without --everywhere, 'forget' erases this node's copy")));
+            let others = remaining("; its copies", &copies.folded).unwrap_or_default();
+            return Err(ApiError::refused(format!(
+                "{reason}; without --everywhere, 'forget' erases this node's copy{others}"
+            )));
         }
-        let forgotten = self.forget_here(&id.to_string())?;
+        // The copies come first: once the lesson's own text is gone, a repeated request could not find them.
+        let others: Vec<_> = copies.earlier_wordings.iter().chain(&copies.folded).copied().collect();
+        let mut erased_copies = Vec::new();
+        for other in &others {
+            erased_copies.push(api::ForgottenCopy {
+                id: other.to_string(),
+                earlier_wording: copies.earlier_wordings.contains(other),
+                banks: self.request_erasure(other, self.plan_erasure(other)?)?,
+            });
+        }
+        let banks = self.request_erasure(&id, plan)?;
+        let mut forgotten = self.forget_with(id, &others)?;
         // The background erasure may have been faster.
-        let forgotten = api::ForgetResponse { erased: forgotten.erased || was_stored, again, ..forgotten };
-        let shared = requests.into_iter().filter(|(_, bank)| !local_bank::is_local(bank));
-        let banks = shared.map(|(refusal, bank)| self.report_erasure(bank, &id, refusal)).collect::<Answer<_>>()?;
-        Ok(api::DetailedForget { forgotten, banks })
+        forgotten.erased |= was_stored;
+        forgotten.again = again;
+        forgotten.left.extend(remaining("copies in other projects or banks", &copies.elsewhere));
+        Ok(api::DetailedForget { forgotten, banks, copies: erased_copies })
     }
 
-    /// Signs the request unless it is this node's latest claim already. Returns the reason if this node may not.
-    fn request_erasure(&self, bank: &BankInfo, id: &LessonId) -> Answer<Option<String>> {
-        let (roster, mut own) = (self.banks.roster(bank), self.banks.catalogue.claims(&bank.id, id)?);
-        own.retain(|record| roster.role(&record.author()).current_key == self.banks.me);
-        if !roster.role(&self.banks.me).curator && own.iter().all(|record| record.claim().body().is_none()) {
-            return Ok(Some("only a lesson's author, the bank's owner or a curator can erase it everywhere".into()));
-        }
-        let erasure = Claim::erasure(*id);
-        let latest = own.iter().filter(|record| record.author() == self.banks.me).max_by_key(|record| record.seq());
-        if latest.is_none_or(|record| *record.claim() != erasure) {
-            if let Err(denial) = self.banks.catalogue.check_claim(&bank.id, &erasure) {
-                return Ok(Some(denial.to_string()));
+    /// The banks that have records of a lesson, each with the reason why this node may not request its erasure there.
+    fn plan_erasure(&self, id: &LessonId) -> Answer<Vec<(BankInfo, Option<String>)>> {
+        let mut plan = Vec::new();
+        for bank in self.banks.all() {
+            if self.banks.catalogue.claims_page(&bank.id, id, 0, 0)?.1 == 0 {
+                continue;
             }
-            self.ingest.claim(&bank.id, vec![erasure])?;
+            let is_author = self.own_claims(&bank, id)?.iter().any(|record| record.claim().body().is_some());
+            let refusal = if !is_author && !self.banks.roster(&bank).role(&self.banks.me).curator {
+                Some("only a lesson's author, the bank's owner or a curator can erase it everywhere".into())
+            } else if self.has_requested_erasure(&bank, id)? {
+                None
+            } else {
+                self.banks.catalogue.check_claim(&bank.id, &Claim::erasure(*id)).err().map(|denial| denial.to_string())
+            };
+            plan.push((bank, refusal));
         }
-        Ok(None)
+        Ok(plan)
+    }
+
+    /// Signs the requests that `plan` allows, and reports on the banks that other nodes may have.
+    fn request_erasure(&self, id: &LessonId, plan: Vec<(BankInfo, Option<String>)>) -> Answer<Vec<api::BankErasure>> {
+        let mut reports = Vec::new();
+        for (bank, refusal) in plan {
+            if refusal.is_none() && !self.has_requested_erasure(&bank, id)? {
+                self.ingest.claim(&bank.id, vec![Claim::erasure(*id)])?;
+            }
+            if !local_bank::is_local(&bank) {
+                reports.push(self.report_erasure(bank, id, refusal)?);
+            }
+        }
+        Ok(reports)
+    }
+
+    /// The claims about a lesson by this node's current and earlier keys.
+    fn own_claims(&self, bank: &BankInfo, id: &LessonId) -> Answer<Vec<Record>> {
+        let roster = self.banks.roster(bank);
+        let mut claims = self.banks.catalogue.claims(&bank.id, id)?;
+        claims.retain(|record| roster.role(&record.author()).current_key == self.banks.me);
+        Ok(claims)
+    }
+
+    /// Whether the request is this node's latest claim about the lesson.
+    fn has_requested_erasure(&self, bank: &BankInfo, id: &LessonId) -> Answer<bool> {
+        let own = self.own_claims(bank, id)?;
+        let latest = own.iter().filter(|record| record.author() == self.banks.me).max_by_key(|record| record.seq());
+        Ok(latest.is_some_and(|record| *record.claim() == Claim::erasure(*id)))
     }
 
     fn report_erasure(&self, bank: BankInfo, id: &LessonId, refusal: Option<String>) -> Answer<api::BankErasure> {

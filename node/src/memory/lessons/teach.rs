@@ -15,6 +15,7 @@ use crate::{
     project,
     recall::{ALL_PROJECTS, DECISION, FACT, is_project_lesson, triggers},
     sanitize::{Supplied, redacted},
+    sharing::PRIVATE_TAG,
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.
@@ -27,7 +28,7 @@ impl Lessons {
     /// With `hooks`, a lesson about a project gets the bank of that project's latest conversation.
     pub fn teach(&self, hooks: Option<&Hooks>, mut request: SupersedeRequest) -> Answer<SupersedeResponse> {
         if let Some(episode) = request.episode.take() {
-            return self.answer_episode(&episode, request);
+            return self.answer_episode(hooks, &episode, request);
         }
         self.add_scope(&mut request)?;
         let has_tag = |tag: &str| request.lesson.tags.iter().any(|own| own == tag);
@@ -39,6 +40,10 @@ impl Lessons {
             (None, Some(old)) => self.banks.of_lesson(&self.resolve(old)?, None)?,
             (name, _) => self.banks.resolve(name.as_deref())?,
         };
+        let destination = self.destination(hooks, bank, &mut lesson, &when)?;
+        let bank = destination.bank.clone();
+        // A lesson that its readers do not get must not take another from them.
+        let supersedes = supersedes.filter(|_| destination.diversion.is_none());
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         add_expiry(&mut lesson.tags, self.ingest.now_ms());
         self.add_review_tags(&mut lesson);
@@ -62,7 +67,7 @@ impl Lessons {
             };
             response.superseded = Some(api::SupersededLesson { id, effect });
         }
-        self.conclude(response, bank)
+        Ok(destination.explain(self.conclude(response, bank)?))
     }
 
     /// Turns the request's `project` and `decision` into tags, and tags what is to be taught as a [`ProjectLesson`].
@@ -113,6 +118,9 @@ impl Lessons {
         if supersedes.is_some() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
+        let destination = self.destination(hooks, bank, &mut lesson, &when)?;
+        let bank = destination.bank.clone();
+        let supersedes = supersedes.filter(|_| destination.diversion.is_none());
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         self.add_review_tags(&mut lesson);
         let author = if is_by_agent(&lesson) { AGENT } else { PERSON };
@@ -125,7 +133,7 @@ impl Lessons {
             supersedes,
             supplied: Supplied::of_runs(conversation.as_ref().map(|it| &it.run)),
         })?;
-        self.conclude(taught, bank)
+        Ok(destination.explain(self.conclude(taught, bank)?))
     }
 
     /// The lesson that an author names as replaced, with its bank.
@@ -171,15 +179,23 @@ impl Lessons {
         }
     }
 
-    fn answer_episode(&self, id: &str, request: SupersedeRequest) -> Answer<SupersedeResponse> {
-        let episode = self.episodes.find(id)?;
-        if self.banks.all().iter().all(|bank| bank.id != episode.bank) {
-            return Err(unknown_episode(id));
+    fn answer_episode(&self, hooks: Option<&Hooks>, id: &str, request: SupersedeRequest) -> Answer<SupersedeResponse> {
+        let mut episode = self.episodes.find(id)?;
+        let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
+        let bank = bank.ok_or_else(|| unknown_episode(id))?;
+        let mut supersedes = self.replaced(request.supersedes)?;
+        let tags = episode.projects.iter().take(2).cloned().collect();
+        let mut answer = api::TeachRequest { bank: Some(bank.id.to_string()), tags, ..request.lesson.clone() };
+        let destination = self.destination(hooks, bank, &mut answer, &request.when)?;
+        if destination.diversion.is_some() {
+            episode.bank = destination.bank.id;
+            episode.revises = None;
+            supersedes = None;
         }
-        let supersedes = self.replaced(request.supersedes)?;
-        let api::TeachRequest { content, tags, .. } = request.lesson;
+        let api::TeachRequest { content, mut tags, .. } = request.lesson;
+        tags.extend(answer.tags.into_iter().find(|tag| tag == PRIVATE_TAG));
         let authored = Authored { content: &content, author: AGENT, tags, when: &request.when, supersedes };
-        self.episodes.answer(episode, authored)
+        Ok(destination.explain(self.episodes.answer(episode, authored)?))
     }
 
     /// Marks an agent's lesson that recent steps show to need a person's approval.

@@ -13,7 +13,7 @@ use std::{
 use folklore_os::dirs;
 use serde_json::Value;
 
-use crate::project::{OPT_OUT_FILE, Platform, Project, native};
+use super::{OPT_OUT_FILE, Platform, Project, native};
 
 /// A longer argument is a file's content, and is read like output.
 const MAX_ARGUMENT_BYTES: usize = 16 * 1024;
@@ -23,7 +23,7 @@ const MAX_BASES: usize = 16;
 /// Directory entries that the wildcards of one call may examine.
 const MAX_LISTED: usize = 20_000;
 
-pub(super) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, output: &str) -> bool {
+pub(crate) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, output: &str) -> bool {
     let Some(cwd) = folders.first().cloned().or_else(|| std::env::current_dir().ok()) else { return false };
     let arguments: Vec<_> = strings(arguments).into_iter().map(|text| Platform::CURRENT.posix(text)).collect();
     let output = Platform::CURRENT.posix(output);
@@ -62,7 +62,7 @@ fn strings(value: &Value) -> Vec<&str> {
     }
 }
 
-fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| c.is_whitespace() || "\"'`;&|<>()=:,@\\".contains(c)).filter(|word| !word.is_empty())
 }
 
@@ -80,7 +80,7 @@ fn paths_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Resolves a leading `~` or variable, and drops an option's letter, as in `-Cdir`.
-fn expand(word: &str) -> PathBuf {
+pub(super) fn expand(word: &str) -> PathBuf {
     let (first, rest) = word.split_once('/').unwrap_or((word, ""));
     let start = match first.strip_prefix('$').map(|name| name.trim_matches(['{', '}'])) {
         Some("PWD") => None,

@@ -1,0 +1,75 @@
+//! Applies the decision about who may read a lesson to one that is taught.
+
+use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_store::bank::BankInfo;
+
+use super::Lessons;
+use crate::{
+    api::{self, Answer},
+    engine::local_bank,
+    hooks::Hooks,
+    sharing::{PRIVATE_TAG, Readers, Source},
+};
+
+/// The bank that gets a lesson.
+pub(super) struct Destination {
+    pub bank: BankInfo,
+    /// Why it is the local bank instead of the intended one.
+    pub diversion: Option<String>,
+}
+
+impl Destination {
+    /// Adds the reason for a diversion to a response.
+    pub fn explain(self, mut response: api::SupersedeResponse) -> api::SupersedeResponse {
+        response.warning = self.diversion.or(response.warning);
+        response
+    }
+}
+
+impl Lessons {
+    /// Decides whether `bank` may get a lesson with these trigger `phrases`, and adjusts the tags that record its source.
+    ///
+    /// Clients pass the bank of a project or of their settings by its id. One that is called by its name was chosen for
+    /// this very lesson, and always gets it.
+    pub(super) fn destination(
+        &self,
+        hooks: Option<&Hooks>,
+        bank: BankInfo,
+        lesson: &mut api::TeachRequest,
+        phrases: &[String],
+    ) -> Answer<Destination> {
+        let readers = self.mailboxes.readers(&bank);
+        let is_by_tool = lesson.evidence.as_ref().is_some_and(|evidence| evidence.agent == api::MCP_AGENT);
+        let is_chosen = lesson.bank.as_ref() == Some(&bank.name) && !is_by_tool;
+        // A caller that is confined to one bank has no other, and must not learn of conversations.
+        let is_confined = self.banks.view.bank.is_some();
+        let projects: Vec<_> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+        let mut source = None;
+        if let Some(hooks) = hooks.filter(|_| !is_confined && (!is_chosen || readers == Readers::ThisNode)) {
+            let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when, &lesson.task];
+            let text: Vec<_> = fields.into_iter().chain(phrases).map(String::as_str).collect();
+            if let Some(project) = hooks.visit_behind(&projects, &text.join("\n"))? {
+                lesson.tags.push(PRIVATE_TAG.into());
+                source = Some(format!("the conversation's work in {project}"));
+            }
+        }
+        let verdict = readers.admit(&Source::of_tags(&lesson.tags));
+        // A bank in a client's settings is the user's choice for all projects, but not for what is private.
+        let is_for_all = lesson.bank.is_some() && Source::of_tags(&lesson.tags) != Source::Private;
+        if let Some(reason) = verdict.err().filter(|_| !is_chosen && !is_for_all && !is_confined) {
+            let source = source.unwrap_or_else(|| reason.to_string());
+            let diversion = format!(
+                "the lesson stays on this machine, because it may come from {source}; the user can share it with \
+                 'folklore teach --bank {}'",
+                bank.name
+            );
+            let bank = self.banks.resolve(Some(local_bank::SELECTOR))?;
+            return Ok(Destination { bank, diversion: Some(diversion) });
+        }
+        if verdict.is_ok() && matches!(readers, Readers::Team(_)) {
+            let kept = readers.source_tags(projects);
+            lesson.tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX) || kept.contains(tag));
+        }
+        Ok(Destination { bank, diversion: None })
+    }
+}

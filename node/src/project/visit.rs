@@ -1,0 +1,118 @@
+//! Finds work that reaches from one checkout into another project.
+//!
+//! Only a call's arguments count. Its output also names the files of libraries and tools.
+
+use std::{
+    env,
+    path::{Path, PathBuf},
+};
+
+use folklore_os::dirs::{self, canonicalize};
+
+use super::{
+    Platform, Project,
+    opt_out::{expand, words},
+};
+
+/// The commands, options and argument names that precede a working directory.
+const ENTERING: [&str; 9] =
+    ["cd", "pushd", "Set-Location", "-C", "cwd", "workdir", "working_directory", "directory", "dir_path"];
+/// A longer action holds a file's content, and is searched this far from each end.
+const END_BYTES: usize = 8 * 1024;
+
+impl Project {
+    pub(crate) fn is_checkout(&self) -> bool {
+        self.root.join(".git").exists()
+    }
+
+    /// The working directory that a tool call's arguments set, if any.
+    pub(crate) fn directory_argument(arguments: &serde_json::Value) -> Option<&str> {
+        ENTERING.iter().find_map(|name| arguments[name].as_str())
+    }
+
+    /// The other project that an action enters or names a path in, if it is run in `folder`.
+    pub(crate) fn other_in(&self, folder: &Path, action: &str) -> Option<Self> {
+        ends(&Platform::CURRENT.posix(action)).into_iter().find_map(|text| {
+            // Shell words keep the spaces in a name, and plain words see into a quoted script.
+            let quoted = shlex::split(text).unwrap_or_default();
+            let quoted = quoted.iter().map(|word| word.trim_matches([';', '(', ')', '{', '}', ',', ':']));
+            self.other_among(folder, words(text)).or_else(|| self.other_among(folder, quoted))
+        })
+    }
+
+    fn other_among<'a>(&self, folder: &Path, words: impl Iterator<Item = &'a str>) -> Option<Self> {
+        let mut folder = folder.to_owned();
+        let mut is_entered = false;
+        for word in words {
+            if is_entered {
+                let path = expand(word);
+                let next = folder.join(&path);
+                // A relative path that leads nowhere was meant for another working directory.
+                if next.is_dir() || path.is_absolute() {
+                    if let Some(other) = self.other_entered(&next) {
+                        return Some(other);
+                    }
+                    folder = next;
+                }
+            } else if word.contains('/')
+                && let Some(other) = self.other_named(&folder.join(expand(word)))
+            {
+                return Some(other);
+            }
+            is_entered = ENTERING.contains(&word);
+        }
+        None
+    }
+
+    /// The project of a working directory, unless that is this one, a submodule, a scratch folder or a tool's.
+    pub(crate) fn other_entered(&self, folder: &Path) -> Option<Self> {
+        let other = Self::of(&canonicalize(folder).unwrap_or_else(|_| folder.to_owned()));
+        let is_other = if other.root.starts_with(&self.root) {
+            other.root.join(".git").is_dir()
+        } else {
+            other.is_checkout() || self.is_near(&other.root)
+        };
+        (is_other && self.differs_from(&other)).then_some(other)
+    }
+
+    /// The checkout that holds a file, unless that is within this one or provides a program on `PATH`.
+    fn other_named(&self, path: &Path) -> Option<Self> {
+        let real = path.ancestors().find_map(|path| canonicalize(path).ok())?;
+        if real.starts_with(&self.root) {
+            return None;
+        }
+        let root = real.ancestors().find(|dir| dir.join(".git").exists())?;
+        let programs = env::var_os("PATH").unwrap_or_default();
+        if env::split_paths(&programs).any(|dir| dir.parent() == Some(root)) {
+            return None;
+        }
+        Some(Self::of(root)).filter(|other| self.differs_from(other))
+    }
+
+    /// A worktree or another clone is the same project. Nor do the folders above this one count, or the hidden ones in
+    /// the user's home, where package managers and coding agents keep checkouts of their own.
+    fn differs_from(&self, other: &Self) -> bool {
+        let below_home = real_home().and_then(|home| other.root.strip_prefix(home).ok().map(Path::to_owned));
+        let is_hidden = below_home.is_some_and(|path| path.to_string_lossy().starts_with('.'));
+        other.tags() != self.tags() && !self.root.starts_with(&other.root) && !is_hidden
+    }
+
+    /// Whether a folder without git is where the user keeps work: in their home, or beside this checkout.
+    fn is_near(&self, folder: &Path) -> bool {
+        let is_scratch = |dir: &Path| dir.parent().is_none() || canonicalize(env::temp_dir()).is_ok_and(|it| it == dir);
+        real_home().is_some_and(|home| folder.starts_with(home))
+            || self.root.parent().is_some_and(|parent| folder.starts_with(parent) && !is_scratch(parent))
+    }
+}
+
+fn real_home() -> Option<PathBuf> {
+    canonicalize(dirs::home()?).ok()
+}
+
+fn ends(text: &str) -> Vec<&str> {
+    if text.len() <= 2 * END_BYTES {
+        return vec![text];
+    }
+    let boundary = |at: usize| (at..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
+    vec![&text[..boundary(END_BYTES)], &text[boundary(text.len() - END_BYTES)..]]
+}
