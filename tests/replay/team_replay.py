@@ -26,6 +26,7 @@ from typing import Any
 Json = dict[str, Any]
 RECOVERY_WINDOW = 40  # tool calls
 EPISODE = re.compile(r"episode=([\w-]+)")
+INVITATION = re.compile(r"^Folklore invites.*", re.M)
 LAUNCHERS = {"cd", "git", "gh", "go", "run", "uv", "python", "python3", "bun", "bunx", "npx", "pnpm", "mise", "rtk"}
 FILE_TOOLS = {"Read", "Edit", "Write", "Glob", "Grep"}
 CODEX_ID = re.compile(rb'\A.{0,99}"session_meta".*?"id":\s*"([^"]+)"')
@@ -60,7 +61,12 @@ class Event:
     recovery: "Event | None" = None
     steps: int = 0  # tool calls up to and including the recovery
     earlier: "Event | None" = None  # the same failure in another session, which had got past it by then
-    injected: str = ""
+    injected: str = ""  # all text for the model
+
+    @property
+    def uninvited(self) -> str:
+        """The injected text without the invitation, which is about no error."""
+        return INVITATION.sub("", self.injected)
 
 
 def transcripts(source: Path, ref: str | None) -> Iterator[bytes]:
@@ -223,7 +229,7 @@ def stand_in(question: Event, failures: list[Event]) -> str:
     """A lesson of realistic length for the failure that the question quotes, else for the latest. Empty to decline."""
     recent = [failure for failure in reversed(failures[-RECOVERY_WINDOW:]) if failure is not question]
     words = {id(failure): set(re.findall(r"[a-z]{3,}", failure.error.removeprefix("lint rule"))) for failure in recent}
-    quoted = (f for f in recent if words[id(f)] and all(word in question.injected for word in words[id(f)]))
+    quoted = (f for f in recent if words[id(f)] and all(word in question.uninvited for word in words[id(f)]))
     failure = next(quoted, recent[0] if recent else None)
     if not failure or failure.kind not in ("pitfall", "lint"):
         return ""
@@ -250,7 +256,7 @@ def replay(binary: Path, events: Iterator[Event], log: Path) -> tuple[int, int]:
                 reply = json.loads(done.stdout or "{}")
                 event.injected = reply.get("hookSpecificOutput", {}).get("additionalContext", "")
                 failures[event.session] += [event] if event.kind else []
-                if (asked := EPISODE.search(event.injected)) and (lesson := stand_in(event, failures[event.session])):
+                if (asked := EPISODE.search(event.uninvited)) and (lesson := stand_in(event, failures[event.session])):
                     taught = subprocess.run([*folklore, "teach", "--episode", asked[1], lesson], capture_output=True)
                     problems += bool(taught.returncode)
                 if reply or done.stderr:
@@ -278,7 +284,8 @@ def report(sessions: dict[str, list[Event]], failures: list[Event], lessons: int
     yield f"failures {len(failures)}, {sum(not event.failed for event in failures)} with status 0: {dict(classes)}"
     yield f"lessons {lessons}, {100 * lessons / count:.1f} per 100 sessions"
     yield f"a session: {len(blocks) / count:.2f} injections, {sum(map(len, blocks)) / 4 / count:.0f} tokens (chars / 4)"
-    yield f"a session: {sum(bool(EPISODE.search(block)) for block in blocks) / count:.2f} requests for a lesson"
+    requests = sum(bool(EPISODE.search(event.uninvited)) for event in events)
+    yield f"a session: {requests / count:.2f} requests for a lesson"
     for kind in ("pitfall", "lint", "misuse"):
         repeated = [event for event in failures if event.earlier and event.kind == kind]
         steps = [event.steps for event in repeated if event.recovery]

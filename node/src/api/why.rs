@@ -40,6 +40,9 @@ pub(crate) struct ConversationReport {
     /// Events whose reply came too late for the agent.
     pub late_replies: usize,
     pub given: Vec<GivenLesson>,
+    /// Lessons about its errors or its project that it would not be given now. At most 20.
+    #[serde(default)]
+    pub set_aside: Vec<SetAsideLesson>,
     pub requests: Vec<RequestReport>,
     pub errors: Vec<ErrorReport>,
 }
@@ -60,6 +63,8 @@ pub(crate) struct GivenLesson {
     pub step: Option<u32>,
     pub subagent: Option<String>,
     pub state: GivenState,
+    /// The trigger phrase that brought it up.
+    pub phrase: Option<String>,
 }
 
 /// What came of a selected lesson.
@@ -76,6 +81,41 @@ pub(crate) enum GivenState {
     Held,
     /// It was not injected, because of its ratings.
     Disputed,
+}
+
+/// A lesson that is kept from a conversation.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct SetAsideLesson {
+    pub lesson: LessonName,
+    pub reason: SetAsideReason,
+    /// What the reason refers to. May be empty.
+    pub detail: String,
+}
+
+/// Why a lesson is kept from a conversation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum SetAsideReason {
+    /// It is a temporary note. The detail is its last day.
+    Expired,
+    /// The detail is the id of the lesson that replaces it.
+    Replaced,
+    /// The detail is the file or `script:NAME` that its fix needs and the project lacks.
+    MissingFile,
+    /// The client loads the same words from an instruction file.
+    Loaded,
+    /// A member disputes it, or it was rated `hurt` more often than `helped`.
+    Disputed,
+    /// It waits for approval. The detail says what it does.
+    Held,
+    /// No source that the conversation trusts teaches or backs it. The detail is its bank's name.
+    Untrusted,
+    /// The detail is a phrase of it that occurred, but has stopped firing because the lesson went unused.
+    PhraseStopped,
+    /// Its authors or a curator withdrew it. A temporary note is withdrawn when its command passes.
+    Withdrawn,
+    /// It matches a redaction rule, or awaits a curator's endorsement.
+    Quarantined,
 }
 
 /// A request to the agent for a lesson.
@@ -134,7 +174,7 @@ pub(crate) enum Reason {
     FirstOccurrence,
     /// The agent got past it, but no decision is on record.
     Unrecorded,
-    /// No later step got past it.
+    /// No later step showed that the agent got past it.
     Unresolved,
     /// It went away on a retry, with nothing changed.
     BareRetry,

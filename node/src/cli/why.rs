@@ -12,7 +12,7 @@ use super::{
 use crate::{
     api::{
         Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason,
-        RequestReport, WhyRequest, WhyResponse,
+        RequestReport, SetAsideLesson, SetAsideReason, WhyRequest, WhyResponse,
     },
     client::typed,
     episodes::MAX_REQUESTS,
@@ -90,11 +90,37 @@ fn conversation(report: &ConversationReport) -> Vec<String> {
         requests => table(requests.iter().map(request)),
     };
     let section = |title: &str, body: String| format!("{title}\n{}", indent(&body, "  "));
-    vec![head, section("Given", given(report)), section("Asked", asked), section("Errors", errors(report))]
+    let mut parts = vec![head, section("Given", given(report))];
+    if !report.set_aside.is_empty() {
+        parts.push(section("Set aside", report.set_aside.iter().map(set_aside).collect::<Vec<_>>().join("\n")));
+    }
+    parts.extend([section("Asked", asked), section("Errors", errors(report))]);
+    parts
+}
+
+fn set_aside(SetAsideLesson { lesson, reason, detail }: &SetAsideLesson) -> String {
+    let id = short_id(&lesson.id);
+    let explanation = match reason {
+        SetAsideReason::Expired => format!("It expired after {detail}. If it still holds, teach it again."),
+        SetAsideReason::Replaced => format!("It was replaced by {}.", short_id(detail)),
+        SetAsideReason::MissingFile => format!("It needs {detail}, which is missing. It returns when that is back."),
+        SetAsideReason::Loaded => "The client has loaded the same words from an instruction file.".to_owned(),
+        SetAsideReason::Disputed => format!("It is disputed. If it is right, run 'folklore rate {id} helped'."),
+        SetAsideReason::Held => format!("It is held, because it {detail}. Read it, then 'folklore approve {id}'."),
+        SetAsideReason::Untrusted => {
+            format!("Its source in bank {detail} is not trusted here. See 'folklore show {id} --why'.")
+        }
+        SetAsideReason::PhraseStopped => format!(
+            "Its phrase \"{detail}\" has stopped firing, because the lesson went unused. Teach it with a better phrase."
+        ),
+        SetAsideReason::Withdrawn => format!("It was withdrawn. See 'folklore show {id} --why'."),
+        SetAsideReason::Quarantined => format!("It is quarantined. See 'folklore show {id} --why'."),
+    };
+    format!("{}\n  {explanation}", name(lesson))
 }
 
 fn given(report: &ConversationReport) -> String {
-    let row = |GivenLesson { lesson, step, subagent, state }: &GivenLesson| {
+    let row = |GivenLesson { lesson, step, subagent, state, phrase }: &GivenLesson| {
         let when = step.map_or("briefing".to_owned(), |step| format!("step {step}"));
         let state = match state {
             GivenState::Injected => "injected",
@@ -104,7 +130,8 @@ fn given(report: &ConversationReport) -> String {
             GivenState::Held => "not injected: held",
             GivenState::Disputed => "not injected: disputed",
         };
-        vec![when + subagent.as_ref().map_or("", |_| " (subagent)"), state.to_owned(), name(lesson)]
+        let phrase = phrase.as_ref().map_or_else(String::new, |phrase| format!(" (by the phrase \"{phrase}\")"));
+        vec![when + subagent.as_ref().map_or("", |_| " (subagent)"), state.to_owned(), name(lesson) + &phrase]
     };
     let lessons = match report.given.as_slice() {
         [] if report.control => "Nothing: it is in the control group, which gets no lessons.".to_owned(),
@@ -190,10 +217,13 @@ fn explain(reason: Reason) -> (String, &'static str) {
         Reason::BackingOff => ("Not asked: earlier requests brought no lesson, so the next one is delayed.", TEACH),
         Reason::FirstOccurrence => (
             "Not asked: the fix took an edit or many steps, and the error was new to the project.",
-            "The next conversation that gets past it is asked. To teach it now: folklore teach TEXT",
+            "The next conversation that meets it is asked. To teach it now: folklore teach TEXT",
         ),
         Reason::Unrecorded => ("The agent got past it, but no decision is on record.", TEACH),
-        Reason::Unresolved => ("The agent was not seen to get past it.", "If you know the fix: folklore teach TEXT"),
+        Reason::Unresolved => (
+            "The agent was not seen to get past it. A pipe or a script may have hidden the result.",
+            "If you know the fix: folklore teach TEXT",
+        ),
         Reason::BareRetry => ("It went away on a retry, with nothing changed.", TEACH),
         Reason::OwnBug => ("An edit cured it, so it counts as the task's own bug.", TEACH),
         Reason::FailedCheck => ("A failing test counts as the task's own work.", TEACH),

@@ -130,6 +130,7 @@ impl Episodes {
             judged_by: match &episode.error {
                 None => "the user",
                 Some(error) if error.was_broken => "the error also occurred without the agent's changes",
+                Some(error) if error.is_unresolved => "the agent, about an error that recurred",
                 Some(_) => "a later step got past the error",
             }
             .into(),

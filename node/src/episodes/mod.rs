@@ -1,10 +1,11 @@
-//! Episodes: rules detect that an agent got past an error, and a model writes the lesson. See `docs/episodes.md`.
+//! Episodes: rules detect that an error recurs or was overcome, and a model writes the lesson. See `docs/episodes.md`.
 //!
 //! A caller reports each step with its [`Scene`], and passes on the request that may come back. Nothing here knows
 //! how the agent is connected. All calls block.
 
 mod answer;
 mod archive;
+mod asking;
 mod deferred;
 mod draft;
 mod links;
@@ -22,7 +23,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_fixes::{CauseKind, EPISODE_STEPS, Ending, Progress};
+use folklore_fixes::{CauseKind, Dismissal, EPISODE_STEPS, Progress};
 use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Run, Step};
 use parking_lot::Mutex;
@@ -136,7 +137,7 @@ impl Episodes {
         self.stepped_with_reasons(scene, watch, progress, &mut |_, _| ())
     }
 
-    /// Like [`Self::stepped`], and passes to `unasked` each overcome error that gets no request, with the reason.
+    /// Like [`Self::stepped`], and passes to `unasked` each overcome or recurring error that gets no request, with the reason.
     /// [`Reason::OtherRequest`] also stands for a scene that may not ask.
     pub fn stepped_with_reasons(
         &self,
@@ -150,42 +151,16 @@ impl Episodes {
         self.0.approvals.note_command(&step.action)?;
         self.0.ingest.note_values(step);
         self.count(scene, progress)?;
-        if progress.succeeded && !scene.is_control {
-            self.end_notes(scene, &step.action)?;
+        if !scene.is_control {
+            self.end_notes(scene, &progress.passed)?;
         }
         if scene.may_ask && request::is_statement(step) {
             return self.ask(scene, &Episode::of_statement(scene, watch, self.0.ingest.now_ms()), 1).map(Some);
         }
-        let mut request = None;
-        for found in &progress.episodes {
-            let needed = self.needs_lesson(scene, watch, found);
-            let Ok(revises) = needed.inspect_err(|reason| unasked(found.cause.id(), *reason)) else { continue };
-            let episode = Episode { revises, ..Episode::of_failure(scene, watch, found, self.0.ingest.now_ms()) };
-            let (project, error) = (episode.project(), found.cause.id());
-            let seen = self.0.history.get(project, error);
-            if !seen.may_ask() {
-                unasked(error, Reason::BackingOff);
-                continue;
-            }
-            let is_asked = scene.may_ask && request.is_none();
-            if !is_asked {
-                unasked(error, Reason::OtherRequest);
-            }
-            if is_asked {
-                request = Some(self.ask(scene, &episode, seen.conversations)?);
-                self.0.history.update(project, error, |seen| seen.asked());
-            } else if seen
-                .episode
-                .and_then(|id| self.0.archive.get(&id).ok()?)
-                .is_some_and(|it| it.state == State::Open)
-            {
-                continue;
-            } else {
-                self.store(scene, &episode)?;
-            }
-            self.0.history.update(project, error, |seen| seen.episode = Some(episode.id.clone()));
+        match self.ask_about_ended(scene, watch, progress, unasked)? {
+            None => self.ask_about_unresolved(scene, watch, progress, unasked),
+            request => Ok(request),
         }
-        Ok(request)
     }
 
     /// Whether a step met an error that is new to its conversation, but not to the main one of `projects`.
@@ -207,41 +182,13 @@ impl Episodes {
                 self.report_cost(scene, tag, conversations)?;
             }
         }
+        for (cause, dismissal) in &progress.dismissed {
+            if matches!(dismissal, Dismissal::OwnBug | Dismissal::Slip) && Dismissal::of_kind(cause.kind).is_none() {
+                self.0.history.update(project, cause.id(), |seen| seen.was_dismissed = true);
+            }
+        }
         self.0.ingest.usage().add(scene.bank, UsageCounts { repeated: is_repeat.into(), ..UsageCounts::default() });
         Ok(())
-    }
-
-    /// `Ok` if the episode is worth a model's time, with the lesson that is to be revised, if any.
-    fn needs_lesson(
-        &self,
-        scene: &Scene<'_>,
-        watch: &Watch,
-        found: &folklore_fixes::Episode,
-    ) -> Result<Option<(LessonId, BankId)>, Reason> {
-        let (failed, errors) = watch.parsed(found.failed_step).ok_or(Reason::NoCause)?;
-        let errors = errors.clone().ok_or(Reason::NoCause)?.about(&found.cause);
-        let (project, error) = (scene.project(), found.cause.id());
-        let selector = self.selector(scene.audience.clone());
-        if let Some(known) = selector.working(&failed.observation, &errors) {
-            if scene.is_control {
-                return Err(Reason::Known);
-            }
-            if scene.verdicts.contains(&(known.lesson.id(), Verdict::Hurt)) {
-                return Ok(Some((known.lesson.id(), known.bank)));
-            }
-            let mut changes = found.changes.iter().filter_map(|index| watch.step(*index));
-            let worked = changes.any(|step| trial::follows(known.lesson.fields(), &failed.action, &step.action));
-            let keeps_returning = self.0.history.update(project, error, |seen| seen.returned(worked));
-            return (keeps_returning && found.ending != Ending::AlreadyBroken)
-                .then(|| Some((known.lesson.id(), known.bank)))
-                .ok_or(Reason::Known);
-        }
-        if let Some(disputed) = selector.disputed(&errors).into_iter().next().filter(|_| !scene.is_control) {
-            let is_cleared = scene.verdicts.contains(&(disputed.lesson.id(), Verdict::Helped));
-            return (!is_cleared).then(|| Some((disputed.lesson.id(), disputed.bank))).ok_or(Reason::Known);
-        }
-        let is_known = self.0.history.get(project, error).conversations > 1;
-        (found.ending != Ending::Fix || is_known).then_some(None).ok_or(Reason::FirstOccurrence)
     }
 
     /// The episode can be answered at once, and is durable with the scene's other writes.
@@ -263,7 +210,7 @@ impl Episodes {
         for step in &run.steps {
             // An old success says nothing about a note of today.
             let mut progress = watch.push(step);
-            progress.succeeded = false;
+            progress.passed.clear();
             self.stepped(&scene, &watch, &progress)?;
         }
         Ok(())
@@ -281,12 +228,15 @@ impl Episodes {
     }
 
     /// The open episodes about errors that still lack a lesson and are older than `before_ms`, one for each error.
-    /// Those of the most frequent errors come first.
+    /// Those of the most frequent errors come first. An unresolved one shows no remedy, and is left out.
     pub fn unanswered(&self, before_ms: u64) -> Answer<Vec<Episode>> {
         let mut latest: BTreeMap<(String, String), Episode> = BTreeMap::new();
         for id in self.0.archive.ids()? {
             let Some(episode) = self.0.archive.get(&id)? else { continue };
             let Some(error) = &episode.error else { continue };
+            if error.is_unresolved && episode.state == State::Open {
+                continue;
+            }
             let key = (episode.project().to_owned(), error.id.clone());
             if latest.get(&key).is_none_or(|other| other.at_ms <= episode.at_ms) {
                 latest.insert(key, episode);

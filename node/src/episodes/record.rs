@@ -61,6 +61,9 @@ pub(crate) struct EpisodeError {
     pub passing_tag: Option<String>,
     /// Whether it also occurred without the agent's changes.
     pub was_broken: bool,
+    /// Whether no step showed what became of it, so that only the agent can say.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unresolved: bool,
 }
 
 /// A normalised error and its tag.
@@ -82,6 +85,7 @@ impl Episode {
             subject: found.subject.clone(),
             passing_tag: found.passing_tag.clone(),
             was_broken: found.ending == Ending::AlreadyBroken,
+            is_unresolved: found.ending == Ending::Unknown,
         };
         let failed = watch.step(found.failed_step).map(|step| shortened(step, around(&step.observation, line)));
         let changes = found.changes[found.changes.len().saturating_sub(MAX_CHANGES)..].iter();
@@ -115,6 +119,11 @@ impl Episode {
             revises: None,
             state: State::Open,
         }
+    }
+
+    /// Whether it is about an error that no step was seen to get past.
+    pub fn is_unresolved(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.is_unresolved)
     }
 
     /// The main project's tag, or empty without a project.

@@ -12,6 +12,8 @@ use crate::{recall::compact::short_id, sanitize::REQUEST_START};
 const MAX_STATEMENT_BYTES: usize = 600;
 /// A shorter reason, such as "not now", states no rule.
 const MIN_RULE_CHARS: usize = 9;
+/// How an author names the lesson's triggers.
+const WHEN: &str = "Add a literal phrase of the error as when (--when).";
 
 /// One line for the agent. It has no angle brackets, because some clients escape them.
 ///
@@ -36,9 +38,17 @@ pub(super) fn note(episode: &Episode, conversations: u32) -> String {
                  {teach}: what is already broken and why, in at most 40 words. The note expires by itself. Then go on."
             );
         }
+        _ if error.is_unresolved => {
+            return format!(
+                "{REQUEST_START} (episode={id}): {conversations} conversations in this project, this one included, \
+                 have hit the error \"{line}\". Once you know its cause, {teach}: the remedy, or that it is already \
+                 broken, in at most 40 words. {WHEN} For a way around a safeguard, or if unsure, record nothing. Go \
+                 on with your task."
+            );
+        }
         Some((old, _)) => format!(
-            "you just got past the error \"{line}\", for which lesson [{}] was not enough. If you can replace it by a \
-             better one",
+            "you just got past the error \"{line}\", and lesson [{}] may not give what worked. If you can replace it \
+             by a better one",
             short_id(&old.to_string())
         ),
         None if conversations > 1 => format!(
@@ -54,8 +64,8 @@ pub(super) fn note(episode: &Episode, conversations: u32) -> String {
     let one_off = if conversations > 1 { "" } else { "a slip, this task's own bug, what the error itself says, " };
     format!(
         "{REQUEST_START} (episode={id}): {situation}, {teach}: when it applies and the one remedy that worked, in at \
-         most 40 words. Give the cause, not this task's values. For {one_off}a way around a safeguard, or if \
-         unsure, record nothing. Then go on."
+         most 40 words. Give the cause, not this task's values. {WHEN} For {one_off}a way around a safeguard, or \
+         if unsure, record nothing. Then go on."
     )
 }
 

@@ -2,13 +2,13 @@
 
 use std::sync::OnceLock;
 
-use folklore_fixes::{Analysis, ToolKind, applies_fix, same_goal, tags::FIX_PREFIX};
+use folklore_fixes::{Analysis, CauseKind, ToolKind, applies_fix, same_goal, tags::FIX_PREFIX};
 use folklore_protocol::{Lesson, LessonDraft, Verdict};
 use folklore_store::catalogue::Failure;
 use serde::{Deserialize, Serialize};
 
 use super::Episodes;
-use crate::recall::{Errors, error_tags};
+use crate::recall::{Errors, error_tags, triggers::has_phrase_in};
 
 /// A result this many steps after the error is no longer attributed to the lesson.
 const MAX_TRIAL_STEPS: u32 = 50;
@@ -35,6 +35,12 @@ impl<'a> ToolCall<'a> {
         self.failure.get_or_init(|| Failure::new(self.action, self.observation, &self.analysis.causes))
     }
 
+    /// The tag of the error that a lesson is about by its tag, by a quotation or by a phrase.
+    fn named_error(&self, lesson: &LessonDraft) -> Option<String> {
+        let by_phrase = || self.analysis.causes.iter().find(|cause| has_phrase_in(lesson, &cause.line));
+        self.errors.as_ref()?.covered_by(lesson).or_else(|| Some(by_phrase()?.exact_tag.clone()))
+    }
+
     /// The tag of the error that a lesson describes without quoting it. It covers the same error about other files and
     /// symbols, unless the lesson names one.
     fn described_error(&self, lesson: &LessonDraft) -> Option<String> {
@@ -44,9 +50,10 @@ impl<'a> ToolCall<'a> {
         Some(general.map_or(&cause.exact_tag, |general| &general.tag).clone())
     }
 
-    fn succeeded(&self) -> bool {
-        let is_marked = ["<returncode>", "[still running]"].iter().any(|mark| self.observation.starts_with(mark));
-        self.errors.is_none() && !is_marked
+    /// Whether it could not do its work. A command that reports findings about the code has done it.
+    pub(super) fn was_blocked(&self) -> bool {
+        let is_finding = |kind| matches!(kind, CauseKind::LintRule | CauseKind::Code | CauseKind::FailedCheck);
+        !self.analysis.succeeded && !self.analysis.causes.first().is_some_and(|cause| is_finding(cause.kind))
     }
 }
 
@@ -61,11 +68,9 @@ pub(crate) enum Trial {
         step: u32,
         action: String,
         error: String,
+        /// The fix is known to have run, and nothing was edited since. If the error stays now, the fix has failed.
         applied: bool,
-        /// The fix is a command of its own, and that command failed.
-        #[serde(default)]
-        fix_failed: bool,
-        /// A step used words of a lesson in prose. That is too vague to count against the lesson.
+        /// The fix may have been applied. That is too vague to count against the lesson.
         #[serde(default)]
         echoed: bool,
     },
@@ -76,54 +81,49 @@ impl Trial {
     /// The trial of a lesson that was given for the failure `call`. Only the lesson's own error counts in it.
     pub fn start(lesson: &LessonDraft, step: u32, call: &ToolCall<'_>) -> Self {
         let own = |errors: &Errors| {
-            errors
-                .covered_by(lesson)
+            call.named_error(lesson)
                 .or_else(|| call.described_error(lesson))
                 .or_else(|| Some(errors.main.as_ref()?.tag()))
         };
         let Some(error) = call.errors.as_ref().and_then(own) else { return Self::Waiting };
-        Self::Failed { step, action: call.action.to_owned(), error, applied: false, fix_failed: false, echoed: false }
+        Self::Failed { step, action: call.action.to_owned(), error, applied: false, echoed: false }
     }
 
     /// The state after `call`, which is step `n`, if it changes.
     pub fn advance(&self, lesson: &LessonDraft, n: u32, call: &ToolCall<'_>) -> Option<Self> {
         match self {
             Self::Rated(_) => None,
-            Self::Failed { step, action, error, applied, fix_failed, echoed }
-                if n.saturating_sub(*step) <= MAX_TRIAL_STEPS =>
-            {
-                // A bare retry applies nothing.
-                let (is_retry, follows) = (same_goal(action, call.action), follows(lesson, action, call.action));
-                let error_stays = call.errors.as_ref().is_some_and(|errors| errors.tags.contains(error));
+            Self::Failed { step, action, error, applied, echoed } if n.saturating_sub(*step) <= MAX_TRIAL_STEPS => {
+                let follows = follows(lesson, action, call.action);
                 let echoes = is_prose(lesson) && echoes(lesson, action, call.action);
-                let next = |applied, fix_failed, echoed| Self::Failed {
-                    step: *step,
-                    action: action.clone(),
-                    error: error.clone(),
-                    applied,
-                    fix_failed,
-                    echoed,
-                };
-                // Another error may only hide the first, so it leaves the trial open.
-                if is_retry && (*applied || follows) && (error_stays || call.succeeded()) {
-                    Some(Self::Rated(if error_stays { Verdict::Hurt } else { Verdict::Helped }))
-                } else if is_retry && call.succeeded() && !fix_failed && (*echoed || echoes) {
-                    Some(Self::Rated(Verdict::Helped))
-                } else if is_retry && call.succeeded() {
-                    // Something else cured the error, which counts against a fix that could not even be run.
-                    Some(if *fix_failed { Self::Rated(Verdict::Hurt) } else { Self::Waiting })
-                } else if follows && !applied && !is_retry {
-                    Some(next(call.succeeded(), call.errors.is_some(), *echoed))
-                } else if echoes && !echoed && !is_retry && call.succeeded() {
-                    Some(next(*applied, *fix_failed, true))
-                } else {
-                    None
+                if call.analysis.got_past(action) {
+                    // Without the fix, something else cured the error, which says nothing about the lesson.
+                    let has_helped = *applied || *echoed || follows || echoes;
+                    return Some(if has_helped { Self::Rated(Verdict::Helped) } else { Self::Waiting });
                 }
+                let is_edit = ToolKind::of_action(call.action) == ToolKind::Edit;
+                if call.errors.as_ref().is_some_and(|errors| errors.tags.contains(error)) {
+                    let is_refuted = (follows || *applied && !is_edit) && call.analysis.ends_with_retry(action);
+                    return is_refuted.then_some(Self::Rated(Verdict::Hurt));
+                }
+                let (is_applied, is_echoed) = if follows && call.analysis.passed() && !same_goal(action, call.action) {
+                    (true, *echoed)
+                } else if (follows || echoes) && !call.was_blocked() {
+                    (*applied && !is_edit, true)
+                } else if *applied && is_edit {
+                    // The edit may bring the error back.
+                    (false, true)
+                } else {
+                    return None;
+                };
+                let (action, error) = (action.clone(), error.clone());
+                let next = Self::Failed { step: *step, action, error, applied: is_applied, echoed: is_echoed };
+                (next != *self).then_some(next)
             }
             _ => {
-                let is_covered = call.errors.as_ref()?.covered_by(lesson).is_some();
-                (is_covered || is_prose(lesson) && call.failure().is_described_by(lesson))
-                    .then(|| Self::start(lesson, n, call))
+                let is_described =
+                    || call.errors.is_some() && is_prose(lesson) && call.failure().is_described_by(lesson);
+                (call.named_error(lesson).is_some() || is_described()).then(|| Self::start(lesson, n, call))
             }
         }
     }
@@ -131,7 +131,7 @@ impl Trial {
 
 impl Episodes {
     /// Like [`Trial::advance`]. A lesson that helps at an error whose tag it lacks is bound to that error in the main
-    /// one of `projects`, until it hurts there.
+    /// one of `projects`, until it hurts there. It hurts only at its own error, not at one that it merely resembles.
     pub fn advance(
         &self,
         projects: &[String],
@@ -141,10 +141,15 @@ impl Episodes {
         call: &ToolCall<'_>,
     ) -> Option<Trial> {
         let next = trial.advance(lesson, n, call)?;
-        if let (Trial::Failed { error, .. }, Trial::Rated(verdict)) = (trial, &next)
-            && is_prose(lesson)
-        {
-            self.history().update(projects.first().map_or("", String::as_str), error, |seen| match verdict {
+        let (Trial::Failed { error, .. }, Trial::Rated(verdict)) = (trial, &next) else { return Some(next) };
+        let project = projects.first().map_or("", String::as_str);
+        let is_bound = self.history().get(project, error).bound == Some(lesson.id());
+        let names_error = call.named_error(lesson).as_ref() == Some(error);
+        if *verdict == Verdict::Hurt && !is_bound && !names_error && !lesson.tags.contains(error) {
+            return Some(Trial::Waiting);
+        }
+        if is_prose(lesson) {
+            self.history().update(project, error, |seen| match verdict {
                 Verdict::Helped => seen.bound = Some(lesson.id()),
                 Verdict::Hurt => seen.bound = seen.bound.filter(|bound| *bound != lesson.id()),
             });
@@ -165,7 +170,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 
 /// Whether `action` runs or writes something that the lesson names and `failed` lacks. People seldom mark code, so that
 /// is a word that looks like code or, in a command, any two adjacent words.
-fn echoes(lesson: &LessonDraft, failed: &str, action: &str) -> bool {
+pub(super) fn echoes(lesson: &LessonDraft, failed: &str, action: &str) -> bool {
     let [advice, before, now] =
         [&lesson.content, failed, action].map(|text| Vec::from_iter(words(text).take(MAX_ECHO_WORDS)));
     let is_code = |word: &&&str| word.len() > 3 && (word.starts_with('-') || word.contains(['_', '.', '/', ':']));

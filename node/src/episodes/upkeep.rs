@@ -1,7 +1,7 @@
 //! Keeps lessons true: retires those that were replaced or have run out, and reports what their errors cost.
 
 use folklore_fixes::{
-    contradicts, passing_tags,
+    contradicts,
     tags::{CORRECTION, PROJECT_PREFIX},
 };
 use folklore_protocol::{BankId, Claim, Evidence, LessonId, Standing, State, Verdict};
@@ -35,9 +35,9 @@ impl Episodes {
         Ok(self.0.ingest.claim(bank, vec![Claim::Rated { lesson_id, verdict, run: None }])?)
     }
 
-    /// Retires the temporary notes about a command that has now passed.
-    pub(super) fn end_notes(&self, scene: &Scene<'_>, action: &str) -> Answer<()> {
-        for tag in passing_tags(action).iter().filter(|tag| !self.0.ingest.catalogue().tagged_ids(&[tag]).is_empty()) {
+    /// Retires the temporary notes about the commands that have now `passed`, given by their tags.
+    pub(super) fn end_notes(&self, scene: &Scene<'_>, passed: &[String]) -> Answer<()> {
+        for tag in passed.iter().filter(|tag| !self.0.ingest.catalogue().tagged_ids(&[tag]).is_empty()) {
             for Candidate { lesson, bank, .. } in self.selector(scene.audience.clone()).in_project(tag) {
                 self.write(scene, move |episodes| episodes.retire(&bank, lesson.id(), None).map(drop))?;
             }

@@ -12,11 +12,18 @@
 
 use std::collections::HashMap;
 
-use folklore_fixes::tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
+use folklore_fixes::{
+    Cause, applies_fix,
+    tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
+};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
-use folklore_store::learn::merge::Gist;
+use folklore_store::{learn::merge::Gist, run::Run};
 
 use super::{extract::is_label_free, relabel, writer::Ingest};
+use crate::recall::{
+    Errors,
+    triggers::{TRIGGERS, has_phrase_in},
+};
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
@@ -94,13 +101,44 @@ impl<'a> Deduplicator<'a> {
         pending.map_or_else(|| self.stored_repeat(lesson), |pending| Repeat::Of(pending.clone()))
     }
 
-    /// Whether a model's lesson answers the error of a recovery in its project. The rules are only the fallback.
-    pub fn is_explained(&self, recovery: &LessonDraft) -> bool {
-        let is_key = |tag: &&String| tag.starts_with(ERROR_PREFIX) || tag.starts_with(PROJECT_PREFIX);
-        let tags: Vec<&str> = recovery.tags.iter().filter(is_key).map(String::as_str).chain([EPISODE]).collect();
-        let is_public = self.ingest.store.banks().iter().any(|bank| bank.id == self.bank && bank.is_public());
-        let is_used = |id| self.ingest.catalogue.assess(&self.bank, id).is_some_and(|it| it.injectable(is_public));
-        recovery_key(recovery).is_some() && self.ingest.catalogue.tagged_ids(&tags).iter().any(is_used)
+    /// Whether a model's lesson answers the failure of a recovery in its project. The rules are only the fallback.
+    pub fn is_explained(&self, recovery: &LessonDraft, runs: &[&Run]) -> bool {
+        let Some([error_tag, _]) = recovery_key(recovery) else { return false };
+        let project: Vec<&str> =
+            recovery.tags.iter().map(String::as_str).filter(|tag| tag.starts_with(PROJECT_PREFIX)).collect();
+        let answers = |tag: &str| self.in_use(&[&project[..], &[EPISODE, tag]].concat());
+        if !answers(error_tag).is_empty() {
+            return true;
+        }
+        let with_phrases =
+            if project.is_empty() { Vec::new() } else { self.in_use(&[&project[..], &[TRIGGERS]].concat()) };
+        if with_phrases.is_empty() && self.ingest.catalogue.tagged_ids(&[&project[..], &[EPISODE]].concat()).is_empty()
+        {
+            return false;
+        }
+        let steps = || runs.iter().flat_map(|run| &run.steps);
+        let gives_same_fix = |lesson: &Lesson| {
+            let mut fixes = steps().filter(|step| applies_fix(&recovery.content, &step.action));
+            fixes.any(|step| applies_fix(&lesson.content, &step.action))
+        };
+        // The rules know a failure by one of its lines. A model's lesson knows it by its cause, or by a phrase.
+        steps().any(|step| {
+            let errors = Errors::of_step(&step.action, &step.observation);
+            let Some(errors) = errors.filter(|errors| errors.tags.iter().any(|tag| tag == error_tag)) else {
+                return false;
+            };
+            let mut by_cause = errors.causes.iter().flat_map(Cause::tags).flat_map(answers);
+            let mut by_phrase = with_phrases.iter().filter(|lesson| has_phrase_in(lesson, &step.observation));
+            by_cause.any(|lesson| errors.causes.len() == 1 || gives_same_fix(&lesson)) || by_phrase.any(gives_same_fix)
+        })
+    }
+
+    /// The bank's lessons with all of `tags` that agents may be given.
+    fn in_use(&self, tags: &[&str]) -> Vec<Lesson> {
+        let Ingest { store, catalogue, .. } = self.ingest;
+        let is_public = store.banks().iter().any(|bank| bank.id == self.bank && bank.is_public());
+        let is_used = |id: &LessonId| catalogue.assess(&self.bank, id).is_some_and(|it| it.injectable(is_public));
+        catalogue.tagged_ids(tags).into_iter().filter(is_used).filter_map(|id| store.lesson(&id).ok()?).collect()
     }
 
     /// Makes later copies of a new recovery or correction lesson repeats of it.

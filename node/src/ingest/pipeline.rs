@@ -178,7 +178,7 @@ impl<'a> Pipeline<'a> {
 
     /// Stages a recovery or correction unless the bank has it or it awaits confirmation, and counts its runs.
     fn add_label_free(&mut self, mut draft: Draft, runs: &[&Run], session: Option<&str>) {
-        if self.dedup.is_explained(&draft.fields) {
+        if self.dedup.is_explained(&draft.fields, runs) {
             return;
         }
         if let Some(run) = runs.first() {

@@ -99,7 +99,7 @@ impl Selector<'_> {
             support(standing).max(counted + u64::from(standing.helped))
         };
         let mut ranked: Vec<_> = known.into_iter().filter_map(|it| Some((self.rank(&it, cost(&it))?, it))).collect();
-        ranked.sort_by_key(|(rank, it)| Reverse((*rank, is_by_model(&it.lesson))));
+        ranked.sort_by_cached_key(|(rank, it)| Reverse((!self.counts(it).is_blocked, *rank, is_by_model(&it.lesson))));
         ranked.into_iter().map(|(_, candidate)| candidate).collect()
     }
 

@@ -18,6 +18,8 @@ const RECENT_CONVERSATIONS: usize = 8;
 const BACK_OFF: u32 = 3;
 /// The weight of returns at which a lesson is first revised. Each revision doubles it.
 const RETURNS_FOR_REVISION: u32 = 6;
+/// The weight of one return, in the unit of the stored counts.
+const RETURN_WEIGHT: u32 = 2;
 
 /// What is known about one error in one project.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -29,6 +31,9 @@ pub(crate) struct Occurrences {
     /// The lesson that last helped at this error, if that lacks the error's tag.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bound: Option<LessonId>,
+    /// Whether it has turned out to be a slip or a task's own bug.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub was_dismissed: bool,
     last_ms: u64,
     recent: Vec<String>,
     unanswered: u32,
@@ -58,6 +63,11 @@ impl Occurrences {
         self.conversations > 0 && !self.recent.contains(&short_hash(conversation))
     }
 
+    /// Notes that its lesson's fix cured the error, which outweighs the earlier returns.
+    pub fn fix_worked(&mut self) {
+        self.returns = 0;
+    }
+
     pub fn may_ask(&self) -> bool {
         self.quiet_until == 0 || self.conversations > self.quiet_until
     }
@@ -72,11 +82,10 @@ impl Occurrences {
         (self.unanswered, self.quiet_until, self.returns, self.returned_in) = (0, 0, 0, self.conversations);
     }
 
-    /// Notes that the error occurred although it has a lesson, and returns whether that calls for a revision.
-    /// A return counts half if the lesson's fix then worked.
-    pub fn returned(&mut self, fix_worked: bool) -> bool {
+    /// Notes that something other than its lesson's fix cured the error. Returns whether that calls for a revision.
+    pub fn returned(&mut self) -> bool {
         if std::mem::replace(&mut self.returned_in, self.conversations) != self.conversations {
-            self.returns = self.returns.saturating_add(if fix_worked { 1 } else { 2 });
+            self.returns = self.returns.saturating_add(RETURN_WEIGHT);
         }
         self.returns >= RETURNS_FOR_REVISION << self.revisions.min(16)
     }

@@ -31,6 +31,9 @@ pub(crate) struct Counts {
     pub unused_briefings: u32,
     /// The same for each phrase, by its hash.
     unused_firings: BTreeMap<String, u32>,
+    /// When its fix was last tried here, it could not be run, and another command cured the error.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_blocked: bool,
     /// The bank's support for the lesson when the unused deliveries were counted.
     support: u64,
     last_ms: u64,
@@ -96,6 +99,10 @@ impl LessonUse {
             counts.uses = counts.uses.saturating_add(1);
             counts.restart();
         });
+    }
+
+    pub fn set_blocked(&self, id: &LessonId, is_blocked: bool, now_ms: u64) {
+        self.update(id, now_ms, |counts| counts.is_blocked = is_blocked);
     }
 
     /// Returns the number of confirmations so far.

@@ -15,6 +15,7 @@ mod lesson_use;
 pub(crate) mod network_recall;
 mod paraphrase;
 mod prompt_injection;
+mod set_aside;
 mod state;
 pub(crate) mod triggers;
 mod validity;
@@ -454,7 +455,7 @@ impl<'a> Selector<'a> {
         let is_exact =
             |found: &Candidate| errors.is_some_and(|errors| errors.covered_by(found.lesson.fields()).is_some());
         let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
-        exact.sort_by_key(|found| self.is_foreign(&found.lesson));
+        exact.sort_by_cached_key(|found| (self.is_foreign(&found.lesson), self.counts(found).is_blocked));
         Matches { exact, similar }
     }
 

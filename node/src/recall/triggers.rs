@@ -6,6 +6,8 @@
 mod index;
 mod select;
 
+use std::cell::LazyCell;
+
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
@@ -151,6 +153,12 @@ fn is_whole_words(text: &str, start: usize, end: usize) -> bool {
 /// Whether `text` has `words` word for word. Both must be [`comparable`].
 pub(crate) fn has_words(text: &str, words: &str) -> bool {
     !words.is_empty() && text.match_indices(words).any(|(at, _)| is_whole_words(text, at, at + words.len()))
+}
+
+/// Whether one of a lesson's phrases occurs in `text`.
+pub(crate) fn has_phrase_in(lesson: &LessonDraft, text: &str) -> bool {
+    let text = LazyCell::new(|| comparable(text));
+    phrases(lesson).any(|phrase| has_words(&text, &comparable(literal_part(phrase))))
 }
 
 #[cfg(test)]

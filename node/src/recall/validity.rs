@@ -8,7 +8,10 @@ use folklore_fixes::{
 use folklore_protocol::{Lesson, LessonId};
 
 use super::Selector;
-use crate::{api::TimeMs, notes};
+use crate::{
+    api::{SetAsideReason, TimeMs},
+    notes,
+};
 
 /// Characters of a lesson id that fit into a tag.
 const ID_CHARS: usize = 48;
@@ -34,13 +37,26 @@ pub(crate) fn needs(lesson: &Lesson) -> Vec<String> {
 
 impl Selector<'_> {
     pub(super) fn holds_true(&self, lesson: &Lesson) -> bool {
+        self.invalidity(lesson).is_none()
+    }
+
+    /// Why a lesson is not worth giving, with the day, file or lesson that says so.
+    pub(super) fn invalidity(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
         let today = || expiry_tag(TimeMs(self.ingest.now_ms()));
-        let has_expired = lesson.tags.iter().any(|tag| tag.starts_with(EXPIRES_PREFIX) && *tag < today());
+        if let Some(expiry) = lesson.tags.iter().find(|tag| tag.starts_with(EXPIRES_PREFIX) && **tag < today()) {
+            return Some((SetAsideReason::Expired, expiry[EXPIRES_PREFIX.len()..].to_owned()));
+        }
         let missing = self.audience.missing;
-        let lacks_file = !missing.is_empty() && needs(lesson).iter().any(|need| missing.contains(need));
+        if !missing.is_empty()
+            && let Some(need) = needs(lesson).into_iter().find(|need| missing.contains(need))
+        {
+            return Some((SetAsideReason::MissingFile, need));
+        }
         let successors = self.tagged(&[&supersedes_tag(&lesson.id())], &[]);
-        let is_current = successors.iter().all(|it| self.approvals.holds(&it.lesson).is_some());
-        !has_expired && !lacks_file && is_current && !self.is_loaded(lesson)
+        if let Some(successor) = successors.iter().find(|it| self.approvals.holds(&it.lesson).is_none()) {
+            return Some((SetAsideReason::Replaced, successor.lesson.id().to_string()));
+        }
+        self.is_loaded(lesson).then(|| (SetAsideReason::Loaded, String::new()))
     }
 
     /// Whether the client reads the same words in a note: the lesson's own file, or another one that has a copy.

@@ -5,10 +5,9 @@ use std::collections::{BTreeSet, VecDeque};
 use crate::action::{Action, ToolKind};
 use crate::analysis::Analysis;
 use crate::cause::{Cause, CauseKind};
-use crate::goal::{
-    essence, failed_command, installs, is_unrecognized, runs_program, runs_tests, same_call, same_command,
-};
+use crate::goal::{essence, failed_command, installs, runs_program, runs_tests, same_call, same_command};
 use crate::shell::Command;
+use crate::status::{is_error_of_filter, shows_error_gone};
 use crate::tags::{UNTIL_PREFIX, hashed};
 use crate::text::{among, is_typo};
 use crate::trace::Step;
@@ -19,6 +18,8 @@ pub const EPISODE_STEPS: usize = 40;
 const QUICK_CHANGES: usize = 3;
 /// The same, counting steps that only look.
 const QUICK_STEPS: usize = 12;
+/// A failure that is still open after this many steps is reported as unresolved.
+const UNRESOLVED_STEPS: usize = 4;
 
 /// How an episode ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,10 +27,12 @@ const QUICK_STEPS: usize = 12;
 pub enum Ending {
     /// A changed call or a set-up command soon got past the error.
     QuickFix,
-    /// An edit, or a longer search, got past it.
+    /// An edit, other values in the call, or a longer search got past it.
     Fix,
     /// The error also occurred with the agent's changes set aside.
     AlreadyBroken,
+    /// No step has shown what became of the error. Only [`Progress::unresolved`] has this ending.
+    Unknown,
 }
 
 /// Why a failure ended without an episode.
@@ -83,12 +86,17 @@ pub struct Episode {
 pub struct Progress {
     /// Why it failed, if it did.
     pub causes: Vec<Cause>,
-    /// Whether it finished without an error.
+    /// Whether it finished, and no error was seen. A pipe or a script may have hidden one.
     pub succeeded: bool,
+    /// The [`passing_tags`] of the programs whose success its exit status shows.
+    pub passed: Vec<String>,
     /// The episodes that it ended, the latest failure's first.
     pub episodes: Vec<Episode>,
     /// The earlier failures that it ended with nothing to learn.
     pub dismissed: Vec<(Cause, Dismissal)>,
+    /// The failures that have no ending so far. Each is reported at its own step, and once more a few steps later or
+    /// at the user's next turn.
+    pub unresolved: Vec<Episode>,
 }
 
 /// Follows one agent's steps. Several failures can be open at once, so parallel calls may arrive in any order.
@@ -104,8 +112,11 @@ struct Tracked {
     index: usize,
     action: Action,
     succeeded: bool,
+    is_doubtful: bool,
     /// The causes that no later step has got past or met again.
     open: Vec<Cause>,
+    /// The id of its first cause. Further error lines mostly follow from that one.
+    main: Option<String>,
 }
 
 /// The episodes of a finished run, in the order in which they ended.
@@ -123,11 +134,20 @@ fn passing_tag(command: &Command) -> String {
     hashed(UNTIL_PREFIX, &command.argv().collect::<Vec<_>>().join(" "))
 }
 
+impl Tracked {
+    /// Whether `cause` is more than a consequence of another. Lint rules are independent of each other.
+    fn stands_alone(&self, cause: &Cause) -> bool {
+        cause.kind == CauseKind::LintRule || self.main.as_deref() == Some(cause.id())
+    }
+}
+
 impl EpisodeTracker {
     /// Adds the next step.
     pub fn push(&mut self, step: &Analysis) -> Progress {
         let (action, causes, succeeded) = (step.action.clone(), step.causes.clone(), step.succeeded);
-        let current = Tracked { index: self.next, action, succeeded, open: causes.clone() };
+        let main = causes.first().map(|cause| cause.id().to_owned());
+        let current =
+            Tracked { index: self.next, action, succeeded, is_doubtful: step.is_doubtful, open: causes.clone(), main };
         let (mut episodes, mut dismissed) = (Vec::new(), Vec::new());
         for at in (0..self.recent.len()).rev() {
             let mut open = std::mem::take(&mut self.recent[at].open);
@@ -146,7 +166,27 @@ impl EpisodeTracker {
         if self.recent.len() > EPISODE_STEPS {
             self.recent.pop_front();
         }
-        Progress { causes, succeeded, episodes, dismissed }
+        let has_passed = |command: &&Command| succeeded && runs_program(command) && !command.hides_status;
+        let passed = step.action.commands().iter().filter(has_passed).map(passing_tag).collect();
+        Progress { causes, succeeded, passed, episodes, dismissed, unresolved: self.unresolved() }
+    }
+
+    /// The open failures that the latest step is to report.
+    fn unresolved(&self) -> Vec<Episode> {
+        let Some(last) = self.recent.back() else { return Vec::new() };
+        let mut found = Vec::new();
+        for (at, failed) in self.recent.iter().enumerate().rev().take(UNRESOLVED_STEPS + 1) {
+            let age = last.index - failed.index;
+            if age == 0 || age == UNRESOLVED_STEPS || last.action == Action::Message {
+                let causes = failed.open.iter().filter(|cause| failed.stands_alone(cause));
+                let causes = causes.filter(|cause| Dismissal::of_kind(cause.kind).is_none());
+                found.extend(causes.map(|cause| self.episode(at, cause, Ending::Unknown, last)));
+            }
+            if age > 0 && failed.action == Action::Message {
+                break;
+            }
+        }
+        found
     }
 
     /// `None` while the failure stays open.
@@ -159,14 +199,10 @@ impl EpisodeTracker {
             let was_broken = is_baseline && !is_restored && cause.kind != CauseKind::Slip;
             return Some(was_broken.then_some(Ending::AlreadyBroken).ok_or(Dismissal::Repeated));
         }
-        // A command that now fails on the task's own code has got past a pitfall.
-        let is_own = |next: &Cause| !matches!(next.kind, CauseKind::Pitfall | CauseKind::Slip);
-        let got_further =
-            cause.kind == CauseKind::Pitfall && !current.open.is_empty() && current.open.iter().all(is_own);
-        if !current.succeeded && !got_further {
+        if !current.succeeded {
             return None;
         }
-        let retry = compare(failed, &current.action, &cause.line)?;
+        let retry = compare(failed, &current.action, current.is_doubtful, &cause.line)?;
         let done = || between().filter(|step| step.succeeded);
         let edited = retry == Retry::Rewritten || done().chain([current]).any(|it| it.action.kind() == ToolKind::Edit);
         let prepared = done().any(|step| prepares(&step.action));
@@ -181,7 +217,7 @@ impl EpisodeTracker {
             _ if retry == Retry::Respelled => Err(Dismissal::Slip),
             CauseKind::LintRule if edited => Ok(Ending::Fix),
             _ if changed && is_quick => Ok(Ending::QuickFix),
-            _ if changed || edited || retry == Retry::OtherTests => Ok(Ending::Fix),
+            _ if changed || edited || retry == Retry::OtherValues => Ok(Ending::Fix),
             _ => Err(Dismissal::BareRetry),
         })
     }
@@ -189,12 +225,14 @@ impl EpisodeTracker {
     fn episode(&self, at: usize, cause: &Cause, ending: Ending, last: &Tracked) -> Episode {
         let failed = &self.recent[at];
         let command = failed_command(failed.action.commands(), &cause.line);
-        let changes = self.recent.iter().skip(at + 1).filter(|step| changes_something(&step.action));
+        let changes =
+            self.recent.iter().skip(at + 1).filter(|step| step.index < last.index && changes_something(&step.action));
+        let last = Some(last).filter(|last| last.index > failed.index);
         Episode {
             cause: cause.clone(),
             ending,
             failed_step: failed.index,
-            changes: changes.chain([last]).map(|step| step.index).collect(),
+            changes: changes.chain(last).map(|step| step.index).collect(),
             subject: match &failed.action {
                 Action::Call(call) => call.name.clone(),
                 _ => command.map(subject).unwrap_or_default(),
@@ -211,16 +249,24 @@ enum Retry {
     Changed,
     /// An inline script was changed, which is an edit.
     Rewritten,
-    /// It runs other tests, which need not meet the error at all.
-    OtherTests,
+    /// It has another path, query or text. The first may have been a slip, or the second need not meet the error.
+    OtherValues,
     /// A typing error was corrected.
     Respelled,
 }
 
-/// `None` if `later` has another goal.
-fn compare(failed: &Action, later: &Action, error: &str) -> Option<Retry> {
+/// `None` if `later` has another goal, or does not show whether the error is gone.
+fn compare(failed: &Action, later: &Action, is_doubtful: bool, error: &str) -> Option<Retry> {
     if let (Action::Call(old), Action::Call(new)) = (failed, later) {
-        return same_call(old, new, error).then_some(if old == new { Retry::Same } else { Retry::Changed });
+        let mut replaced = old.arguments.values().filter(|value| new.arguments.values().all(|kept| kept != *value));
+        let retry = if old == new {
+            Retry::Same
+        } else if replaced.any(|value| is_task_value(&value.to_string())) {
+            Retry::OtherValues
+        } else {
+            Retry::Changed
+        };
+        return same_call(old, new, error).then_some(retry);
     }
     let goal = failed_command(failed.commands(), error)?;
     let retry = later.commands().iter().rfind(|it| same_command(goal, it, error) || resembles(goal, it))?;
@@ -231,10 +277,11 @@ fn compare(failed: &Action, later: &Action, error: &str) -> Option<Retry> {
     };
     let drops =
         |command: &Command| runs_program(command) && !later.commands().iter().any(|new| resembles(command, new));
-    let is_reporter = |stage: &str| {
-        let program = stage.split_whitespace().next();
-        program == error.split([':', '：']).next() || program.is_some_and(|name| is_unrecognized(name, error))
-    };
+    // The status of a pipeline is that of its filter.
+    let filter_failed = is_error_of_filter(goal, error);
+    if !filter_failed && !shows_error_gone(goal, retry, is_doubtful) {
+        return None;
+    }
     Some(match differing[..] {
         [(old, new)] if goal.words.len() == retry.words.len() && !old.starts_with('-') && is_typo(old, new) => {
             Retry::Respelled
@@ -242,12 +289,23 @@ fn compare(failed: &Action, later: &Action, error: &str) -> Option<Retry> {
         _ if goal.inline_script().zip(retry.inline_script()).is_some_and(|(old, new)| old != new) => Retry::Rewritten,
         // The shell ran nothing, so the difference may lie between the commands, as with `&&` in PowerShell 5.
         _ if regex!("^ParserError: |was unexpected at this time").is_match(error) => Retry::Changed,
-        _ if selects_other_tests(goal, retry) => Retry::OtherTests,
+        _ if selects_other_tests(goal, retry) || replaces_values(goal, retry) => Retry::OtherValues,
         // A filter at the end of a pipeline counts only if the error is its own.
-        _ if goal.text != retry.text && goal.text.split('|').skip(1).any(is_reporter) => Retry::Changed,
+        _ if goal.text != retry.text && filter_failed => Retry::Changed,
         _ if later.commands().iter().any(is_new) || failed.commands().iter().any(drops) => Retry::Changed,
         _ => Retry::Same,
     })
+}
+
+/// Whether an argument is a path, a query or a text, as opposed to an option or a plain word.
+fn is_task_value(argument: &str) -> bool {
+    argument.contains(['/', '{']) || argument.contains(char::is_whitespace)
+}
+
+fn replaces_values(failed: &Command, later: &Command) -> bool {
+    let mut arguments = failed.argv().skip(1).chain(failed.view.iter().map(String::as_str));
+    let is_kept = |old: &str| later.argv().any(|new| new == old) || later.view.iter().any(|new| new == old);
+    arguments.any(|old| is_task_value(old) && !old.starts_with("/dev/") && !is_kept(old))
 }
 
 fn selects_other_tests(failed: &Command, later: &Command) -> bool {

@@ -50,6 +50,7 @@ mod proof;
 mod recovery;
 mod shell;
 mod signature;
+mod status;
 pub mod tags;
 mod text;
 mod trace;

@@ -1,6 +1,7 @@
 //! Decides whether a step failed, and what kind of error it met.
 
 use crate::action::{Action, ToolKind};
+use crate::goal::runs_tests;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
 use crate::text::among;
@@ -38,6 +39,7 @@ impl Outcome {
             Action::Call(_) if action.kind() != ToolKind::Execute => None,
             _ if only_looks => regex!(r"^\S*sh: .*").find(start).and_then(|line| ErrorSignature::of(line.as_str())),
             _ if tests_passed(observation) || action.commands().iter().any(shows_files) => None,
+            _ if action.commands().last().is_some_and(runs_tests) && ends_with_pass(observation) => None,
             _ => output.stated().first().cloned(),
         };
         error.map_or(Self::Succeeded, Self::Failed)
@@ -79,7 +81,7 @@ pub(crate) fn did_not_finish(start: &str) -> bool {
     .is_match(start)
 }
 
-fn awaits_input(output: &str) -> bool {
+pub(crate) fn awaits_input(output: &str) -> bool {
     regex!(r"(?i)[\[(]y(es)?/no?[\])]:?$").is_match(output.trim_end().lines().next_back().unwrap_or_default())
 }
 
@@ -102,14 +104,26 @@ pub(crate) fn ran_tests(output: &str) -> bool {
 
 /// Passing tests often log the errors that they provoke.
 fn tests_passed(output: &str) -> bool {
-    regex!(r"(?m)^OK\b|test result: ok|\b[0-9]+ pass(ed|ing)").is_match(output)
-        && !regex!(r"FAIL|\b[1-9][0-9]* (fail|error)").is_match(output)
+    let passed = regex!(
+        r"(?m)^OK\b|test result: ok|\b[0-9]+ (tests? )?pass(ed|ing)?\b",
+        r"|(?i:\b0 fail(ed|ures)?\b|\bfail(ed|ures)?:? +0\b|\ball tests (passed|successful))",
+    );
+    passed.is_match(output) && !reports_failures(output)
+}
+
+fn ends_with_pass(output: &str) -> bool {
+    let last = output.trim_end().lines().next_back().unwrap_or_default();
+    regex!(r"(?i)^\W*(ok|pass(ed)?)\b").is_match(last) && !reports_failures(output)
+}
+
+fn reports_failures(output: &str) -> bool {
+    regex!(r"FAIL|\b[1-9][0-9]* (fail|error)|(?im:\b(fail(ed|ures)?|errors):? +[1-9][0-9]*(,|$))").is_match(output)
 }
 
 /// A check ran and found a wrong result. Whatever makes it pass is the task's own work.
 pub(crate) fn is_failed_check(error: &ErrorSignature) -> bool {
     regex!(
-        r"(?i)assert|^(--- )?(?-i:FAIL)|\btests?\b.* failed|[0-9] fail(ed|ing)|expect\(|^expected.*\bgot\b|reproduced"
+        r"(?i)assert|^(--- )?(?-i:FAIL)|\btests?\b.* failed|[0-9] fail(ed|ing|ures?$|$)|expect\(|^expected.*\bgot\b|reproduced"
     )
     .is_match(error.line())
 }

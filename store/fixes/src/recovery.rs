@@ -9,6 +9,7 @@ use crate::outcome::{Outcome, is_failed_check, is_syntax_error, shows_files};
 use crate::proof::{is_proven, started};
 use crate::shell::Command;
 use crate::signature::ErrorSignature;
+use crate::status::{is_error_of_filter, shows_error_gone};
 use crate::text::{among, mentions};
 use crate::trace::{Step, Trace};
 
@@ -192,10 +193,7 @@ fn attempt<'t>(trace: &'t Trace<'_>, failed: Attempt<'t>, error: &ErrorSignature
     let unchanged = action.commands().iter().rfind(|c| c.words == goal.words && c.heredoc == goal.heredoc);
     let command = unchanged
         .or_else(|| action.commands().iter().rfind(|c| same_command(goal, c, error.line()) || runs_copy(c)))?;
-    let hides_failure = regex!(r"\|\|\s*(true|:|echo)|2>\s*/dev/null");
-    let rest = trace.steps[at].raw.action.rsplit_once(command.words.last()?).and_then(|(_, rest)| rest.lines().next());
-    // A fallback may never have run.
-    let is_fallback = trace.steps[at].raw.action.contains(&format!("|| {}", command.text));
-    (!is_fallback && !rest.is_some_and(|rest| hides_failure.is_match(rest)))
-        .then_some(Attempt { at, command: Some(command) })
+    let has_failed = trace.steps[at].outcome != Outcome::Succeeded;
+    let is_known = has_failed || is_error_of_filter(goal, error.line()) || shows_error_gone(goal, command, false);
+    is_known.then_some(Attempt { at, command: Some(command) })
 }

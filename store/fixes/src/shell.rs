@@ -1,5 +1,6 @@
 //! Splits shell text into commands. It is lenient: agents write invalid shell too, and nothing here is executed.
 
+use crate::status;
 use crate::text::{among, program_name};
 
 /// Commands that are read of one action.
@@ -17,6 +18,10 @@ pub(crate) struct Command {
     /// Whether it is appended to.
     pub appends: bool,
     pub heredoc: Option<String>,
+    /// The words that decide which part of its output is displayed: redirections, and the pipeline's later stages.
+    pub view: Vec<String>,
+    /// Whether its script can exit with 0 although it failed or never ran.
+    pub hides_status: bool,
 }
 
 impl Command {
@@ -77,6 +82,7 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
     // Here-documents whose bodies begin on the next line: the command's index and the delimiter.
     let mut heredocs: Vec<(usize, &str)> = Vec::new();
     let (mut rest, mut piped, mut redirection) = (script, false, None);
+    let mut separators = Vec::new();
     while let Some(found) = token.find(rest).filter(|_| commands.len() < MAX_COMMANDS) {
         let word = found.as_str().trim_start_matches([' ', '\t']);
         let word = word.strip_prefix("\\\n").map_or(word, str::trim_start);
@@ -84,6 +90,9 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
         if matches!(word, "&&" | "||" | ";" | "&" | "(" | ")" | "\n") {
             current.text.push_str(if word == "&" { " &" } else { "" });
             finish(&mut current, &mut commands);
+            if !matches!(word, "(" | ")") {
+                separators.resize(commands.len(), word);
+            }
             (piped, redirection) = (false, None);
             for (index, delimiter) in heredocs.extract_if(.., |_| word == "\n") {
                 let body = take_heredoc(&mut rest, delimiter);
@@ -95,6 +104,14 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
             continue;
         }
         current.text.push_str(found.as_str());
+        if word == "|" && current.words.is_empty() {
+            // The pipe follows a subshell.
+            separators.resize(commands.len(), word);
+        }
+        let redirects_output = regex!(r"^[0-9&]?>").is_match(redirection.unwrap_or(word));
+        if piped || word == "|" || redirects_output {
+            current.view.push(word.to_owned());
+        }
         match redirection.take() {
             Some("<<" | "<<-") => heredocs.push((commands.len(), unquote(word).trim_start_matches('\\'))),
             Some(arrow @ (">" | ">>")) if !regex!(r"^/dev/|^(?i:\$null|nul)$").is_match(word) => {
@@ -110,6 +127,11 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
         }
     }
     finish(&mut current, &mut commands);
+    status::mark_hidden(&mut commands, &separators);
+    if !rest.trim().is_empty() {
+        // The commands that were not read decide the status.
+        commands.iter_mut().for_each(|command| command.hides_status = true);
+    }
     commands
 }
 

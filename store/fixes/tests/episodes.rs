@@ -1,8 +1,8 @@
 //! Invented runs in the wording of real tools, with the episodes and causes that each must or must not give.
 
 use folklore_fixes::{
-    CauseKind, Ending, ErrorSignature, Step, causes, causes_in, contradicts, dependencies, episodes, failure,
-    lookup_tags,
+    Analysis, CauseKind, Ending, EpisodeTracker, ErrorSignature, Step, causes, causes_in, contradicts, dependencies,
+    episodes, failure, lookup_tags,
 };
 use proptest::prelude::*;
 
@@ -76,6 +76,76 @@ fn own_bugs_slips_and_bare_retries_are_no_episodes() {
         &[("cat build.log | tail", "error: the kiln door is not latched"), ("cat build.log | tail -1", "done")],
     ] {
         assert_eq!(endings(steps), [], "{steps:?}");
+    }
+}
+
+const UNLATCHED: &str = "error: the kiln door is not latched";
+
+#[test]
+fn a_hidden_status_ends_no_episode_and_passes_no_command() {
+    for retry in [
+        "kiln fire --latch | grep glaze",
+        "kiln fire --latch 2>&1 | tail -1",
+        "kiln fire --latch >/dev/null 2>&1; echo done",
+        "kiln fire --latch > fire.log\nwc -l fire.log",
+        "kiln fire --latch || true",
+        "kiln fire --latch && echo hot || echo cold",
+        "true || kiln fire --latch",
+        "kiln fire --latch &",
+        "(cd shed && kiln fire --latch) 2>&1 | wc -l",
+        "if kiln fire --latch; then echo hot; fi",
+        "! kiln fire --latch",
+        "sh -c 'kiln fire --latch | head -1'",
+    ] {
+        assert_eq!(endings(&[("kiln fire", &format!("!{UNLATCHED}")), (retry, "")]), [], "{retry}");
+        assert_eq!(endings(&[("kiln fire 2>&1 | tail -20", UNLATCHED), (retry, "")]), [], "{retry}");
+        let step = Analysis::of(retry, "");
+        assert!(!step.passed() && !step.got_past("kiln fire"), "{retry}");
+        assert!(EpisodeTracker::default().push(&step).passed.is_empty(), "{retry}");
+    }
+}
+
+#[test]
+fn a_status_or_the_filter_that_showed_the_error_ends_an_episode() {
+    let failed = ("kiln fire 2>&1 | tail -20", UNLATCHED);
+    for retry in [
+        "kiln fire --latch 2>&1 | tail -20",
+        "kiln fire --latch >/dev/null 2>&1\n",
+        "ls | wc -l; kiln fire --latch",
+        "kiln fire --latch &&\n ls | wc -l",
+        "set -o pipefail; kiln fire --latch | tail -1",
+        "set -eu\nkiln fire --latch\necho done",
+    ] {
+        assert!(matches!(endings(&[failed, (retry, "hot")])[..], [(Ending::QuickFix, _)]), "{retry}");
+    }
+    // Errors are not read in the output of a script that shows a file, which does not make them go away.
+    assert_eq!(endings(&[failed, ("cat kiln.toml; kiln fire --latch 2>&1 | tail -20", UNLATCHED)]), []);
+}
+
+#[test]
+fn other_values_in_a_call_are_no_quick_fix() {
+    let failed = ("kiln query 'heat > hot'", "!error: the query has no upper bound");
+    assert!(matches!(endings(&[failed, ("kiln query --bound 9 'heat > hot'", "3")])[..], [(Ending::QuickFix, _)]));
+    assert!(matches!(endings(&[failed, ("kiln query 'heat < 900'", "3")])[..], [(Ending::Fix, _)]));
+}
+
+#[test]
+fn an_error_that_passing_tests_log_is_no_failure() {
+    let output = |summary| format!("error: Thermostat is unplugged\n    at oven.test.ts:41:38\n\n{summary}");
+    for summary in [
+        " 212 pass\n 0 fail\nRan 212 tests across 9 files.",
+        "# tests 12\n# pass 12\n# fail 0",
+        "12 examples, 0 failures",
+        "Tests run: 12, Failures: 0, Errors: 0",
+        "Passed!  - Failed:     0, Passed:    12",
+        "All tests passed!",
+        "ok  \texample.com/kiln\t0.31s",
+    ] {
+        let step = Analysis::of("make test 2>&1 | tail -30", &output(summary));
+        assert!(step.causes.is_empty() && step.error.is_none(), "{summary}");
+    }
+    for summary in [" 211 pass\n 1 fail", " 9 pass\n 0 fail\n 1 error", "Tests run: 12, Failures: 0, Errors: 2", ""] {
+        assert!(!causes("make test 2>&1 | tail -30", &output(summary)).is_empty(), "{summary}");
     }
 }
 

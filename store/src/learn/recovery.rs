@@ -1,6 +1,6 @@
 //! Lessons that need no outcome label: errors that a run recovered from, and a user's standing corrections.
 
-use folklore_fixes::{Recovery, Step, corrections, recoveries, tags};
+use folklore_fixes::{Recovery, Step, corrections, failure, recoveries, tags};
 use folklore_protocol::claim::{Evidence, Outcome};
 use folklore_protocol::lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TITLE_BYTES};
 
@@ -32,11 +32,13 @@ pub(super) fn lessons(run: &Run, given: Given<'_>) -> Vec<Draft> {
 
 fn was_injected(recovery: &Recovery, run: &Run, given: Given<'_>) -> bool {
     let repair = run.steps.get(recovery.failed_step + 1..=recovery.fixed_step).unwrap_or_default();
+    // A fix that could not be run has repaired nothing.
+    let has_run = |step: &&crate::run::Step| failure(&step.action, &step.observation).is_none();
     let is_same_error = |lesson: &LessonDraft| lesson.tags.contains(&recovery.error_tag);
     run.injected.iter().filter_map(|id| given(id)).filter(is_same_error).any(|lesson| {
         // An injected fix that did not work precedes the last failed step, so it is not part of `repair`.
         lesson.tags.contains(&recovery.fix_tag)
-            || repair.iter().any(|step| folklore_fixes::applies_fix(&lesson.content, &step.action))
+            || repair.iter().filter(has_run).any(|step| folklore_fixes::applies_fix(&lesson.content, &step.action))
     })
 }
 

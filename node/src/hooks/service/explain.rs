@@ -3,7 +3,7 @@
 //! What depends on the steps alone is found by passing them through a [`Watch`] again. What depended on the lessons
 //! and counts of that moment was recorded as a decision.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
 use folklore_protocol::{BankId, LessonId, Verdict};
@@ -13,15 +13,16 @@ use super::Hooks;
 use crate::{
     api::{
         Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason, RequestReport,
-        RunSummary, TimeMs, WhyRequest, WhyResponse,
+        RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest, WhyResponse,
     },
     episodes::{Episode, MAX_REQUESTS, State, Watch, trial::Trial},
-    hooks::session::{Context, Offer, Session},
+    hooks::session::{Context, Offer, PROMPT_ACTION, Session},
     project,
-    recall::{Errors, redacted},
+    recall::{Audience, Errors, redacted, triggers::Place},
 };
 
 const MAX_TEXT_BYTES: usize = 160;
+const MAX_SET_ASIDE: usize = 20;
 
 /// An error, with the first step that had it.
 struct Occurrence<'a> {
@@ -46,7 +47,7 @@ impl Hooks {
             let conversation = self.journals.with(&run.id, |journal| {
                 let own = journal.session().projects();
                 let is_wanted = projects.as_ref().is_none_or(|tags| tags.iter().any(|tag| own.contains(tag)));
-                (journal.exists() && is_wanted).then(|| self.explain(run, journal.session())).transpose()
+                (journal.exists() && is_wanted).then(|| self.explain(run, journal.session(), only)).transpose()
             })?;
             if conversation.is_some() {
                 return Ok(WhyResponse { conversation });
@@ -68,7 +69,7 @@ impl Hooks {
         bars.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
     }
 
-    fn explain(&self, run: &RunSummary, session: &Session) -> Answer<ConversationReport> {
+    fn explain(&self, run: &RunSummary, session: &Session, only: Option<BankId>) -> Answer<ConversationReport> {
         let episodes = self.episodes.of_conversation(&run.id)?;
         let mut requests: Vec<_> = episodes.iter().filter_map(|episode| self.request(session, episode)).collect();
         requests.sort_by_key(|request| request.step);
@@ -77,7 +78,9 @@ impl Hooks {
         };
         let mut given: Vec<_> = session.contexts().flat_map(given).collect();
         given.sort_by_key(|lesson| lesson.step);
-        let errors = occurrences(session).into_iter().map(|it| self.error(session, it, &episodes, &requests));
+        let occurrences = occurrences(session);
+        let set_aside = self.set_aside(session, &occurrences, only);
+        let errors = occurrences.into_iter().map(|it| self.error(session, it, &episodes, &requests));
         Ok(ConversationReport {
             id: run.id.clone(),
             agent: run.agent.clone(),
@@ -90,6 +93,7 @@ impl Hooks {
             turn_open: session.unlearned > 0,
             late_replies: session.lost_reply_count(),
             given,
+            set_aside,
             errors: errors.collect(),
             requests,
         })
@@ -102,11 +106,38 @@ impl Hooks {
             Some(_) if offer.withheld => GivenState::Disputed,
             Some(Trial::Rated(Verdict::Helped)) => GivenState::Helped,
             Some(Trial::Rated(_)) => GivenState::Hurt,
-            Some(Trial::Waiting) if is_briefing => GivenState::Injected,
+            Some(Trial::Waiting) if is_briefing || offer.phrase.is_some() => GivenState::Injected,
             Some(_) => GivenState::Unrated,
         };
         let (step, subagent) = ((!is_briefing).then_some(offer.step), subagent.map(String::from));
-        GivenLesson { lesson: self.name(&offer.lesson), step, subagent, state }
+        GivenLesson {
+            lesson: self.name(&offer.lesson),
+            step,
+            subagent,
+            state,
+            phrase: offer.phrase.as_deref().map(brief),
+        }
+    }
+
+    /// The lessons about the conversation's errors or project that it would not be given now, and was not offered.
+    fn set_aside(&self, session: &Session, errors: &[Occurrence<'_>], only: Option<BankId>) -> Vec<SetAsideLesson> {
+        let audience = Audience { loaded: &session.loaded, ..self.audience(session) };
+        let error_tags = errors.iter().filter_map(|it| it.errors.as_ref()).flat_map(|errors| errors.tags.clone());
+        let tags: Vec<String> = error_tags.chain(session.projects()).collect();
+        let offers = session.contexts().flat_map(|(_, context)| context.offers.values());
+        let mut listed: BTreeSet<LessonId> = offers.map(|offer| offer.lesson).collect();
+        let selector = self.episodes.selector(audience);
+        let stopped = trigger_texts(session).into_iter().flat_map(|(text, place)| selector.stopped_in(text, place));
+        let stopped = stopped
+            .filter(|(candidate, _)| only.is_none_or(|bank| bank == candidate.bank))
+            .map(|(candidate, phrase)| (candidate.lesson.id(), SetAsideReason::PhraseStopped, phrase));
+        let found = stopped.chain(selector.set_aside(&tags, only)).filter(|(id, ..)| listed.insert(*id));
+        let row = |(id, reason, detail): (_, _, String)| SetAsideLesson {
+            lesson: self.name(&id),
+            reason,
+            detail: brief(&detail),
+        };
+        found.take(MAX_SET_ASIDE).map(row).collect()
     }
 
     /// `None` if the agent was not asked about the episode.
@@ -151,6 +182,20 @@ impl Hooks {
         let title = self.lesson(id).map(|lesson| one_line(&redacted(&lesson).title));
         LessonName { id: id.to_string(), title: title.unwrap_or_default() }
     }
+}
+
+/// The texts of a conversation in which phrases were looked for.
+fn trigger_texts(session: &Session) -> Vec<(&str, Place)> {
+    let mut texts = vec![(session.task.as_str(), Place::Prompt)];
+    for (.., Step { action, observation, .. }) in session.numbered_steps() {
+        if action == PROMPT_ACTION {
+            texts.push((observation, Place::Prompt));
+        } else {
+            let place = if Errors::of_step(action, observation).is_some() { Place::Failure } else { Place::Output };
+            texts.extend([(action.as_str(), Place::Command), (observation.as_str(), place)]);
+        }
+    }
+    texts
 }
 
 /// The errors in a conversation's recent steps, each with the reason that those steps alone give.

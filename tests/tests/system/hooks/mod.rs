@@ -10,6 +10,7 @@ mod episodes;
 mod injection;
 mod invitation;
 mod locking;
+mod outcomes;
 mod privacy;
 mod prose;
 mod recordings;

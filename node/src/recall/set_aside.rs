@@ -1,0 +1,52 @@
+//! Finds the lessons that an audience is not given, with the reason, for `folklore why`.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::{BankId, Lesson, LessonId, State};
+
+use super::Selector;
+use crate::api::SetAsideReason;
+
+/// The lessons that are examined, so that a large project does not make `why` slow.
+const MAX_EXAMINED: usize = 2_000;
+
+impl Selector<'_> {
+    /// The lessons with one of `tags` that cannot be selected, in the order of the tags, each with its reason and that
+    /// reason's detail. `only` restricts them to one bank.
+    pub fn set_aside(
+        &self,
+        tags: &[String],
+        only: Option<BankId>,
+    ) -> impl Iterator<Item = (LessonId, SetAsideReason, String)> {
+        let catalogue = self.ingest.catalogue();
+        let mut seen = BTreeSet::new();
+        let ids = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag]).into_iter().rev());
+        ids.filter(move |id| seen.insert(*id)).take(MAX_EXAMINED).filter_map(move |id| {
+            let lesson = catalogue.lesson(&id).ok()??;
+            let (reason, detail) = self.obstacle(&lesson, only)?;
+            Some((id, reason, detail))
+        })
+    }
+
+    /// `None` if the lesson can be selected, or is in none of the audience's banks.
+    fn obstacle(&self, lesson: &Lesson, only: Option<BankId>) -> Option<(SetAsideReason, String)> {
+        let (id, catalogue) = (lesson.id(), self.ingest.catalogue());
+        let mut banks = self.banks.iter().filter(|bank| only.is_none_or(|only| only == **bank));
+        let (bank, state, _) = banks.find_map(|bank| catalogue.standing(&id, Some(bank)))?;
+        if let Some(invalidity) = self.invalidity(lesson) {
+            return Some(invalidity);
+        }
+        if self.load(&id).is_some() {
+            return self.approvals.holds(lesson).map(|danger| (SetAsideReason::Held, danger.to_string()));
+        }
+        Some(match state {
+            State::Withdrawn => (SetAsideReason::Withdrawn, String::new()),
+            State::Quarantined => (SetAsideReason::Quarantined, String::new()),
+            State::Disputed => (SetAsideReason::Disputed, String::new()),
+            State::Trusted | State::Unproven => {
+                let info = self.ingest.store().banks().into_iter().find(|info| info.id == bank);
+                (SetAsideReason::Untrusted, info.map(|info| info.name).unwrap_or_default())
+            }
+        })
+    }
+}
