@@ -21,8 +21,8 @@ impl Hooks {
     /// Counts the deliveries of a selection as unused, until [`Self::note_uses`] sees otherwise. A conversation
     /// counts once for a lesson, however many of its agents get it.
     pub(super) fn count_deliveries(&self, session: &Session, event: &Event, selection: &Selection, is_briefing: bool) {
-        // This reply replaces one that was counted.
-        if !event.missing.is_empty() {
+        // A repeated event was counted before. The gateway only records successful calls, so their uses go unseen.
+        if !event.missing.is_empty() || session.origin.unattended {
             return;
         }
         let now_ms = self.ingest.now_ms();
