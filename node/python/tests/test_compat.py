@@ -1,5 +1,6 @@
 """The released Python API keeps working. Run this file with a release's package on the path to record it."""
 
+import contextlib
 import importlib
 import inspect
 import json
@@ -10,8 +11,8 @@ from typing import Any
 
 import pytest
 
-RECORDED = Path(__file__).resolve().parents[3] / "tests/fixtures/compat/e15f5ba/python.jsonl"
-MODULES = ["", ".langchain", ".llama_index", ".mini_swe_agent", ".reasoning_bank"]
+FIXTURES = Path(__file__).resolve().parents[3] / "tests/fixtures/compat"
+MODULES = ["", ".langchain", ".llama_index", ".mini_swe_agent", ".reasoning_bank", ".reasoning_memory"]
 
 
 def parameters(value: Any) -> list[str]:
@@ -50,8 +51,10 @@ def accepts_old_calls(old: list[str], new: list[str]) -> bool:
     )
 
 
-def test_released_names_and_parameters_remain() -> None:
-    recorded, current = dict(map(json.loads, RECORDED.read_text().splitlines())), dict(public_api())
+@pytest.mark.parametrize("release", ["e15f5ba", "624cd1d"])
+def test_released_names_and_parameters_remain(release: str) -> None:
+    recorded = dict(map(json.loads, (FIXTURES / release / "python.jsonl").read_text().splitlines()))
+    current = dict(public_api())
     assert "folklore_memory.Memory.recall" in recorded
     assert [name for name in recorded if name not in current] == []
     assert {name: current[name] for name, old in recorded.items() if not accepts_old_calls(old, current[name])} == {}
@@ -73,4 +76,7 @@ def test_the_comparison_allows_only_optional_additions(new: list[str], is_accept
 
 
 if __name__ == "__main__":
-    sys.stdout.writelines(json.dumps(entry) + "\n" for entry in dict(public_api()).items())
+    # Importing a framework may print a banner.
+    with contextlib.redirect_stdout(sys.stderr):
+        entries = dict(public_api())
+    sys.stdout.writelines(json.dumps(entry) + "\n" for entry in entries.items())

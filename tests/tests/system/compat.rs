@@ -3,11 +3,12 @@
 mod clients;
 mod schemas;
 mod stored;
+mod team;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
 };
 
@@ -16,7 +17,11 @@ use serde_json::{Value, json};
 
 /// The first release that has hooks, tokens, invitations, bundles, backups and an MCP server.
 const HOOKS_RELEASE: &str = "e15f5ba";
-const RELEASES: [&str; 2] = ["7ebee13", HOOKS_RELEASE];
+/// The first release that has teams, episodes, pins and compressed homes.
+const TEAM_RELEASE: &str = "624cd1d";
+const FIRST_RELEASE: &str = "7ebee13";
+const RELEASES: [&str; 3] = [FIRST_RELEASE, HOOKS_RELEASE, TEAM_RELEASE];
+const RELEASES_WITH_HOOKS: [&str; 2] = [HOOKS_RELEASE, TEAM_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
@@ -93,7 +98,7 @@ fn replay(release: &str, file: &str, send: impl Fn(&Node, &Value) -> (i32, Value
             missing(strings(&call["shape"]), &answer).iter().map(|entry| format!("{release} {name} lacks {entry}")),
         );
         // The first release gave the resumed run a lesson of another bank. Runs now see only their own, so put one there.
-        if call["save"].get("run").is_some() && release != HOOKS_RELEASE {
+        if call["save"].get("run").is_some() && release == FIRST_RELEASE {
             let task = "Rotate the nginx access logs";
             let content = "Use logrotate.";
             node.teach(&json!({"kind": "pitfall", "title": task, "task": task, "content": content, "tags": ["ops"],
@@ -153,18 +158,23 @@ fn strip_placeholder(text: &str) -> &str {
     text.trim_start_matches(|c: char| c.is_ascii_uppercase() || "_/:".contains(c))
 }
 
+/// The files get the current time, because episodes expire by it.
+fn unpack(release: &str, archive: &str, folder: &Path) {
+    fs::create_dir_all(folder).unwrap();
+    let mut tar = Command::new("tar");
+    tar.arg("-xmzf").arg(fixtures().join(release).join(archive)).arg("-C").arg(folder);
+    finish(tar, None).ok();
+}
+
 fn released_home(release: &str) -> Node {
     let node = Node::unmade("released");
-    fs::create_dir(node.data()).unwrap();
-    let mut unpack = Command::new("tar");
-    unpack.arg("-xzf").arg(fixtures().join(release).join("home.tar.gz")).arg("-C").arg(node.data());
-    finish(unpack, None).ok();
+    unpack(release, "home.tar.gz", node.data());
     node
 }
 
 /// Compares a running node with the release's answers about its home.
-fn assert_same_answers(release: &str, node: &Node, is_compared: impl Fn(&Value) -> bool) {
-    for query in recorded(release, "home.jsonl").into_iter().filter(is_compared) {
+fn assert_same_answers(release: &str, file: &str, node: &Node, is_compared: impl Fn(&Value) -> bool) {
+    for query in recorded(release, file).into_iter().filter(is_compared) {
         let answer = node.run(strings(&query["args"])).json();
         let value = answer.pointer(&text(&query["pointer"]));
         assert!(value.is_some_and(|value| extends(value, &query["value"])), "recorded {query}\nbut got {answer}");
@@ -181,7 +191,7 @@ fn open_and_use_home(release: &str) {
     // The second start reads what this build wrote when it closed the home.
     for _ in 0..2 {
         node.up();
-        assert_same_answers(release, &node, |_| true);
+        assert_same_answers(release, "home.jsonl", &node, |_| true);
         node.stop();
     }
     node.up();
@@ -196,6 +206,25 @@ fn open_and_use_home(release: &str) {
     assert!(failed.iter().all(|check| text(&check["detail"]).contains("127.0.0.1:0")), "{failed:?}");
 }
 
+fn has_compressed_packs(node: &Node) -> bool {
+    fs::read(node.data().join("store/bank/db")).unwrap().windows(4).any(|it| it == b"FLZ\x01")
+}
+
+#[test]
+fn a_released_compressed_home_opens_whole_and_stays_usable() {
+    let mut node = Node::unmade("compressed");
+    unpack(TEAM_RELEASE, "compressed.tar.gz", node.data());
+    assert!(has_compressed_packs(&node));
+    node.up();
+    assert_same_answers(TEAM_RELEASE, "compressed.jsonl", &node, |_| true);
+    node.teach(&json!({"kind": "strategy", "title": "Drain the boiler", "content": "Open the lowest tap."}));
+    // Without a clean shutdown, the next start reads every pack.
+    node.kill();
+    node.up();
+    assert_eq!(recorded(TEAM_RELEASE, "compressed.jsonl")[0]["value"], node.lessons().len() - 1);
+    assert_eq!(node.json(["doctor", "--verify"])["ok"], true);
+}
+
 #[test]
 fn a_released_home_that_grows_large_moves_to_the_compressed_layout_and_loses_nothing() {
     let mut node = released_home(HOOKS_RELEASE);
@@ -208,8 +237,6 @@ fn a_released_home_that_grows_large_moves_to_the_compressed_layout_and_loses_not
         fs::write(&file, numbers.map(line).collect::<String>()).unwrap();
         node.json(["import", file.to_str().unwrap(), "--bank", "large"]);
     };
-    let has_compressed_packs =
-        |node: &Node| fs::read(node.data().join("store/bank/db")).unwrap().windows(4).any(|it| it == b"FLZ\x01");
     node.up();
     let (before, bank) = (node.lesson_ids(), node.json(["bank", "create", "large"]));
     import(&node, 0..1_000);

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, process::Command};
 use folklore_tests::{Node, command::finish, node::text};
 use serde_json::{Value, json};
 
-use super::{HOOKS_RELEASE, fixtures, recorded};
+use super::{RELEASES_WITH_HOOKS, fixtures, recorded};
 
 /// Ends the expansion of a schema that contains itself.
 const MAX_DEPTH: usize = 24;
@@ -77,51 +77,55 @@ fn entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
 
 #[test]
 fn routes_keep_their_request_and_response_fields() {
-    let mut unpack = Command::new("gzip");
-    unpack.arg("-dc").arg(fixtures().join(HOOKS_RELEASE).join("openapi.json.gz"));
-    let old = finish(unpack, None).ok().json();
-    let node = Node::started("node");
-    let new: Value = serde_json::from_str(&node.door().request("GET", "/openapi.json", "").unwrap().1).unwrap();
-    let (mut breaks, mut compared) = (Vec::new(), 0);
-    for (path, methods) in entries(&old["paths"]) {
-        for (method, before) in entries(methods) {
-            let after = &new["paths"][path][method];
-            assert!(after.is_object(), "{method} {path} is gone");
-            let mut found = Vec::new();
-            for (media, body) in entries(&before["requestBody"]["content"]) {
-                let current = Fields::of(&after["requestBody"]["content"][media]["schema"], &new);
-                found.extend(current.request_breaks(&Fields::of(&body["schema"], &old)));
+    for release in RELEASES_WITH_HOOKS {
+        let mut unpack = Command::new("gzip");
+        unpack.arg("-dc").arg(fixtures().join(release).join("openapi.json.gz"));
+        let old = finish(unpack, None).ok().json();
+        let node = Node::started("node");
+        let new: Value = serde_json::from_str(&node.door().request("GET", "/openapi.json", "").unwrap().1).unwrap();
+        let (mut breaks, mut compared) = (Vec::new(), 0);
+        for (path, methods) in entries(&old["paths"]) {
+            for (method, before) in entries(methods) {
+                let after = &new["paths"][path][method];
+                assert!(after.is_object(), "{method} {path} is gone");
+                let mut found = Vec::new();
+                for (media, body) in entries(&before["requestBody"]["content"]) {
+                    let current = Fields::of(&after["requestBody"]["content"][media]["schema"], &new);
+                    found.extend(current.request_breaks(&Fields::of(&body["schema"], &old)));
+                }
+                for (media, body) in entries(&before["responses"]["200"]["content"]) {
+                    let released = Fields::of(&body["schema"], &old);
+                    compared += released.allowed.len();
+                    let current = Fields::of(&after["responses"]["200"]["content"][media]["schema"], &new);
+                    found.extend(current.removed_since(&released));
+                }
+                breaks.extend(found.iter().map(|problem| format!("{method} {path} {problem}")));
             }
-            for (media, body) in entries(&before["responses"]["200"]["content"]) {
-                let released = Fields::of(&body["schema"], &old);
-                compared += released.allowed.len();
-                let current = Fields::of(&after["responses"]["200"]["content"][media]["schema"], &new);
-                found.extend(current.removed_since(&released));
-            }
-            breaks.extend(found.iter().map(|problem| format!("{method} {path} {problem}")));
         }
+        assert!(compared > 1000 && breaks.is_empty(), "of {compared} entries:\n{}", breaks.join("\n"));
     }
-    assert!(compared > 1000 && breaks.is_empty(), "of {compared} entries:\n{}", breaks.join("\n"));
 }
 
 #[test]
 fn mcp_tools_keep_their_arguments() {
-    let node = Node::started("node");
-    let hello =
-        json!({"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": {"name": "t", "version": "1"}});
-    let messages = [
-        json!({"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": hello}),
-        json!({"jsonrpc": "2.0", "method": "notifications/initialized"}),
-        json!({"jsonrpc": "2.0", "id": 2, "method": "tools/list"}),
-    ];
-    let output = node.run_with(["mcp"], &messages.map(|message| format!("{message}\n")).concat()).ok().stdout;
-    let answer: Value = serde_json::from_str(output.lines().next_back().unwrap()).unwrap();
-    let arguments = |tool: &Value| Fields::of(&tool["inputSchema"], &tool["inputSchema"]);
-    for old in recorded(HOOKS_RELEASE, "mcp.jsonl") {
-        let new = answer["result"]["tools"].as_array().unwrap().iter().find(|tool| tool["name"] == old["name"]);
-        let new = new.unwrap_or_else(|| panic!("the tool {} is gone", old["name"]));
-        let breaks = arguments(new).request_breaks(&arguments(&old));
-        assert!(breaks.is_empty(), "{}: {breaks:?}", old["name"]);
+    for release in RELEASES_WITH_HOOKS {
+        let node = Node::started("node");
+        let hello =
+            json!({"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": {"name": "t", "version": "1"}});
+        let messages = [
+            json!({"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": hello}),
+            json!({"jsonrpc": "2.0", "method": "notifications/initialized"}),
+            json!({"jsonrpc": "2.0", "id": 2, "method": "tools/list"}),
+        ];
+        let output = node.run_with(["mcp"], &messages.map(|message| format!("{message}\n")).concat()).ok().stdout;
+        let answer: Value = serde_json::from_str(output.lines().next_back().unwrap()).unwrap();
+        let arguments = |tool: &Value| Fields::of(&tool["inputSchema"], &tool["inputSchema"]);
+        for old in recorded(release, "mcp.jsonl") {
+            let new = answer["result"]["tools"].as_array().unwrap().iter().find(|tool| tool["name"] == old["name"]);
+            let new = new.unwrap_or_else(|| panic!("the tool {} is gone", old["name"]));
+            let breaks = arguments(new).request_breaks(&arguments(&old));
+            assert!(breaks.is_empty(), "{}: {breaks:?}", old["name"]);
+        }
     }
 }
 

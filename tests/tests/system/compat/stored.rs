@@ -5,14 +5,14 @@ use std::{fs, path::PathBuf};
 use folklore_tests::{Node, PATIENCE, door::Door, node::text, until};
 use serde_json::{Value, json};
 
-use super::{HOOKS_RELEASE, assert_same_answers, fixtures, recorded, released_home};
+use super::{RELEASES_WITH_HOOKS, assert_same_answers, fixtures, recorded, released_home};
 
-fn fixture(name: &str) -> PathBuf {
-    fixtures().join(HOOKS_RELEASE).join(name)
+fn fixture(release: &str, name: &str) -> PathBuf {
+    fixtures().join(release).join(name)
 }
 
-fn credential(name: &str) -> String {
-    text(&recorded(HOOKS_RELEASE, "access.jsonl")[0][name])
+fn credential(release: &str, name: &str) -> String {
+    text(&recorded(release, "access.jsonl")[0][name])
 }
 
 fn wait_for_lesson(node: &Node, query: &str, advice: &str) {
@@ -31,86 +31,103 @@ fn send_event(node: &Node, session: &str, id: &str, kind: &Value) -> Value {
 
 #[test]
 fn an_open_conversation_continues_and_teaches_the_fix_for_its_recorded_failure() {
-    let mut node = released_home(HOOKS_RELEASE);
-    node.up();
-    for action in ["chmod +x build.sh", "./build.sh"] {
-        send_event(
-            &node,
-            "open",
-            &action.len().to_string(),
-            &json!({"type": "tool", "action": action, "observation": ""}),
-        );
+    for release in RELEASES_WITH_HOOKS {
+        let mut node = released_home(release);
+        node.up();
+        for action in ["chmod +x build.sh", "./build.sh"] {
+            send_event(
+                &node,
+                "open",
+                &action.len().to_string(),
+                &json!({"type": "tool", "action": action, "observation": ""}),
+            );
+        }
+        send_event(&node, "open", "end", &json!({"type": "session-end"}));
+        wait_for_lesson(&node, "bash: ./build.sh: Permission denied", "chmod +x build.sh");
     }
-    send_event(&node, "open", "end", &json!({"type": "session-end"}));
-    wait_for_lesson(&node, "bash: ./build.sh: Permission denied", "chmod +x build.sh");
 }
 
 #[test]
 fn a_new_conversation_gets_the_projects_recorded_rule_and_fix() {
-    let mut node = released_home(HOOKS_RELEASE);
-    node.up();
-    let error = "<returncode>1</returncode>\nplot.c:(.text+0x9a): undefined reference to `sqrt'";
-    let replies = [
-        send_event(&node, "new", "1", &json!({"type": "prompt", "text": "Add a legend"})),
-        send_event(&node, "new", "2", &json!({"type": "tool", "action": "cc plot.c", "observation": error})),
-    ];
-    let context: String = replies.iter().filter_map(|reply| reply["context"].as_str()).collect();
-    assert!(context.contains("always use pnpm") && context.contains("`-lm`"), "{replies:?}");
+    for release in RELEASES_WITH_HOOKS {
+        let mut node = released_home(release);
+        node.up();
+        let error = "<returncode>1</returncode>\nplot.c:(.text+0x9a): undefined reference to `sqrt'";
+        let replies = [
+            send_event(&node, "new", "1", &json!({"type": "prompt", "text": "Add a legend"})),
+            send_event(&node, "new", "2", &json!({"type": "tool", "action": "cc plot.c", "observation": error})),
+        ];
+        let context: String = replies.iter().filter_map(|reply| reply["context"].as_str()).collect();
+        assert!(context.contains("always use pnpm") && context.contains("`-lm`"), "{replies:?}");
+    }
 }
 
 #[test]
 fn spooled_events_are_learned_from() {
-    let mut node = released_home(HOOKS_RELEASE);
-    let spool = node.data().join("hooks/spool");
-    fs::create_dir(&spool).unwrap();
-    for event in fs::read_dir(fixture("spool")).unwrap().map(Result::unwrap) {
-        fs::copy(event.path(), spool.join(event.file_name())).unwrap();
+    for release in RELEASES_WITH_HOOKS {
+        let mut node = released_home(release);
+        let spool = node.data().join("hooks/spool");
+        fs::create_dir(&spool).unwrap();
+        for event in fs::read_dir(fixture(release, "spool")).unwrap().map(Result::unwrap) {
+            fs::copy(event.path(), spool.join(event.file_name())).unwrap();
+        }
+        node.up();
+        wait_for_lesson(&node, "ModuleNotFoundError: No module named 'yaml'", "pip install pyyaml");
     }
-    node.up();
-    wait_for_lesson(&node, "ModuleNotFoundError: No module named 'yaml'", "pip install pyyaml");
 }
 
 #[test]
 fn tokens_keep_their_scope_bank_and_revocation() {
-    let mut node = released_home(HOOKS_RELEASE);
-    node.up();
-    let [reader, revoked] = ["reader", "revoked"].map(|name| Door::new(node.notice().unwrap().0, &credential(name)));
-    let (status, listed) = reader.post("list", &json!({}));
-    assert_eq!(status, 200, "{listed}");
-    assert_eq!(listed["total"], node.json(["list", "--bank", "team"])["total"]);
-    assert_eq!(reader.post("teach", &json!({"kind": "strategy", "title": "Retry", "content": "Twice."})).0, 403);
-    assert_eq!(revoked.post("list", &json!({})).0, 401);
+    for release in RELEASES_WITH_HOOKS {
+        let mut node = released_home(release);
+        node.up();
+        let [reader, revoked] =
+            ["reader", "revoked"].map(|name| Door::new(node.notice().unwrap().0, &credential(release, name)));
+        let (status, listed) = reader.post("list", &json!({}));
+        assert_eq!(status, 200, "{listed}");
+        assert_eq!(listed["total"], node.json(["list", "--bank", "team"])["total"]);
+        assert_eq!(reader.post("teach", &json!({"kind": "strategy", "title": "Retry", "content": "Twice."})).0, 403);
+        assert_eq!(revoked.post("list", &json!({})).0, 401);
+    }
 }
 
 #[test]
 fn an_invitation_still_admits_a_member() {
-    let mut owner = released_home(HOOKS_RELEASE);
-    owner.up();
-    let mut member = Node::new("member");
-    member.up_args =
-        vec!["--peer".into(), format!("/ip4/127.0.0.1/tcp/{}/p2p/{}", owner.peer_port(), owner.id()).into()];
-    member.up();
-    member.json(["bank", "join", &credential("invitation")]);
-    wait_for_lesson(&member, "Drain a worker", "Stop its queue first.");
+    for release in RELEASES_WITH_HOOKS {
+        let mut owner = released_home(release);
+        owner.up();
+        let mut member = Node::new("member");
+        member.up_args =
+            vec!["--peer".into(), format!("/ip4/127.0.0.1/tcp/{}/p2p/{}", owner.peer_port(), owner.id()).into()];
+        member.up();
+        member.json(["bank", "join", &credential(release, "invitation")]);
+        wait_for_lesson(&member, "Drain a worker", "Stop its queue first.");
+    }
 }
 
 #[test]
 fn a_bundle_gives_a_new_member_the_whole_bank() {
-    let node = Node::started("member");
-    let bank = text(&node.json(["bank", "join", &credential("plain_ticket")])["bank"]);
-    node.json(["bundle", "read", fixture("team.bundle").to_str().unwrap()]);
-    let answers = recorded(HOOKS_RELEASE, "home.jsonl");
-    let banks = answers.iter().find(|query| query["args"] == json!(["bank", "list"])).unwrap();
-    let team = banks["value"].as_array().unwrap().iter().find(|other| other["id"] == bank).unwrap();
-    assert_eq!(node.held_root(&bank), text(&team["held_root"]));
-    wait_for_lesson(&node, "Restore a Postgres dump", "Create the roles first.");
+    for release in RELEASES_WITH_HOOKS {
+        let node = Node::started("member");
+        let bank = text(&node.json(["bank", "join", &credential(release, "plain_ticket")])["bank"]);
+        node.json(["bundle", "read", fixture(release, "team.bundle").to_str().unwrap()]);
+        let answers = recorded(release, "home.jsonl");
+        let banks = answers.iter().find(|query| query["args"] == json!(["bank", "list"])).unwrap();
+        let team = banks["value"].as_array().unwrap().iter().find(|other| other["id"] == bank).unwrap();
+        assert_eq!(node.held_root(&bank), text(&team["held_root"]));
+        wait_for_lesson(&node, "Restore a Postgres dump", "Create the roles first.");
+    }
 }
 
 #[test]
 fn a_backup_restores_the_home() {
-    let mut node = Node::unmade("restored");
-    node.json(["restore", fixture("home.backup").to_str().unwrap()]);
-    node.up();
-    // A backup leaves out the cache of a query-only bank.
-    assert_same_answers(HOOKS_RELEASE, &node, |query| query["value"]["title"] != "Trim the systemd journal");
+    for release in RELEASES_WITH_HOOKS {
+        let mut node = Node::unmade("restored");
+        node.json(["restore", fixture(release, "home.backup").to_str().unwrap()]);
+        node.up();
+        // A backup leaves out the cache of a query-only bank.
+        assert_same_answers(release, "home.jsonl", &node, |query| {
+            query["value"]["title"] != "Trim the systemd journal"
+        });
+    }
 }

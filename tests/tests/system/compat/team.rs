@@ -1,0 +1,113 @@
+//! A team that a release set up: its mailbox, its team file, and the owner's home with episodes and pins.
+
+use std::{ffi::OsString, fs, path::Path, process::Command};
+
+use folklore_tests::{
+    Node,
+    command::{bare, finish},
+    folklore,
+    node::text,
+};
+use serde_json::{Value, json};
+
+use super::{TEAM_RELEASE, extends, recorded, unpack};
+use crate::hooks::conversation::Conversation;
+
+const REMOTE: &str = "git@example.invalid:acme/shop.git";
+const CHECKOUT: &str = "shop";
+
+/// Makes git reach the repositories in `host` in place of any server.
+fn git_environment(host: &Path) -> Vec<(OsString, OsString)> {
+    vec![
+        ("PATH".into(), std::env::var_os("PATH").unwrap()),
+        ("GIT_CONFIG_NOSYSTEM".into(), "1".into()),
+        ("GIT_SSH_COMMAND".into(), r#"sh -c 'cd "$GIT_HOST" && eval "$2"' ssh"#.into()),
+        ("GIT_SSH_VARIANT".into(), "simple".into()),
+        ("GIT_HOST".into(), host.into()),
+    ]
+}
+
+/// The running owner, and what the release answered about it.
+fn released_team() -> (Node, Value) {
+    let mut owner = Node::unmade("owner");
+    unpack(TEAM_RELEASE, "team.tar.gz", owner.scratch());
+    let path = owner.data().join("mailboxes.json");
+    let settings = fs::read_to_string(&path).unwrap().replace("$root$", owner.scratch().to_str().unwrap());
+    fs::write(path, settings).unwrap();
+    owner.env = git_environment(&owner.scratch().join("host"));
+    owner.up();
+    (owner, recorded(TEAM_RELEASE, "team.jsonl").remove(0))
+}
+
+#[track_caller]
+fn in_checkout(node: &Node, args: &[&str]) -> Value {
+    let mut command = folklore(args);
+    command.args(["--json", "--data"]).arg(node.data());
+    command.envs(node.env.clone()).current_dir(node.scratch().join(CHECKOUT));
+    finish(command, None).ok().json()
+}
+
+fn briefing(node: &Node) -> String {
+    Conversation::new(node, CHECKOUT).prompt("Hello").context().to_owned()
+}
+
+/// A new member, who has only the released team file and mailbox to go by.
+fn join(owner: &Node) -> Node {
+    let mut newcomer = Node::new("newcomer");
+    newcomer.env.clone_from(&owner.env);
+    newcomer.up();
+    let mut clone = Command::new("git");
+    bare(&mut clone);
+    clone.args(["clone", REMOTE, CHECKOUT]).envs(newcomer.env.clone()).current_dir(newcomer.scratch());
+    finish(clone, None).ok();
+    in_checkout(&newcomer, &["team", "join", "--yes", "--no-install", "--name", "newcomer"]);
+    newcomer
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
+fn the_owner_keeps_its_members_and_exchanges_what_was_pending() {
+    let (owner, facts) = released_team();
+    let mailbox = in_checkout(&owner, &["team", "sync"])["mailboxes"][0].take();
+    assert!(mailbox["problem"].is_null() && mailbox["warnings"] == json!([]), "{mailbox}");
+    assert_eq!((&mailbox["undelivered"], &mailbox["refused"]), (&json!(0), &json!(0)));
+    let roles = |members: &Value| -> Vec<Value> {
+        members.as_array().unwrap().iter().map(|it| json!([it["name"], it["status"], it["nodes"]])).collect()
+    };
+    assert_eq!(roles(&mailbox["members"]), roles(&facts["members"]));
+    assert_eq!(owner.show(&text(&facts["unfetched"]))["lesson"]["content"], "Prices are whole cents.");
+    assert_eq!(owner.show(&text(&facts["answer"]))["standing"]["helped"], 1);
+
+    let newcomer = join(&owner);
+    assert_eq!(newcomer.show(&text(&facts["undelivered"]))["bank"], mailbox["bank"]);
+    let given = briefing(&newcomer);
+    for advice in ["--region nord", "make release", "generated client", "whole cents"] {
+        assert!(given.contains(advice), "`{advice}` is not in {given}");
+    }
+    assert!(!given.contains("make ship"), "{given}");
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
+fn a_pin_still_leads_the_briefing() {
+    let (owner, facts) = released_team();
+    let first = in_checkout(&owner, &["pin"])["lessons"][0].take();
+    assert_eq!((&first["id"], &first["pinned"]), (&facts["answer"], &json!(true)), "{first}");
+    let given = briefing(&owner);
+    assert!(given.find("--region nord").unwrap() < given.find("make release").unwrap(), "{given}");
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix")]
+fn episodes_keep_their_steps_and_can_be_answered() {
+    let (owner, facts) = released_team();
+    let waiting = || owner.door().post("episodes", &json!({})).1["episodes"].take();
+    assert!(extends(&waiting(), &facts["episodes"]), "{}", waiting());
+    let sources = owner.door().post("show/sources", &json!({"id": facts["answer"]})).1;
+    assert!(extends(&sources["episodes"], &facts["sources"]["episodes"]), "{sources}");
+
+    let episode = &facts["episodes"][0];
+    let taught = owner.json(["teach", "--episode", &text(&episode["id"]), "The table is generated: add `--refresh`."]);
+    assert_eq!((&taught["bank"], waiting()), (&episode["bank"], json!([])));
+    Conversation::new(&owner, CHECKOUT).tool("shopctl publish", 1, &text(&episode["error"])).gives("`--refresh`");
+}
