@@ -102,6 +102,9 @@ pub(crate) struct DetailedShow {
     /// The danger for which the lesson waits for `approve`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
+    /// Id of the correction that agents get in its place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced_by: Option<String>,
 }
 
 /// Why a lesson has its state on this node.

@@ -34,7 +34,7 @@ pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let ShowArgs { id, limit, offset, why, bank } = args;
     let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
     let shown = |it: &DetailedShow| {
-        let why = it.why.as_ref().map(|why| explanation(why, &it.members));
+        let why = it.why.as_ref().map(|why| explanation(why, it));
         text(it) + &why.unwrap_or_default()
     };
     context.post("show", &request, shown).await
@@ -46,7 +46,7 @@ fn member(node: &str, members: &[Author]) -> String {
     known.map_or_else(|| node.to_owned(), author)
 }
 
-fn text(DetailedShow { shown: response, members, held, .. }: &DetailedShow) -> String {
+fn text(DetailedShow { shown: response, members, held, replaced_by, .. }: &DetailedShow) -> String {
     let authors: Vec<_> = response.authors.iter().map(|node| member(node, members)).collect();
     let lesson = &response.lesson.fields;
     let about = fields(&[
@@ -54,6 +54,7 @@ fn text(DetailedShow { shown: response, members, held, .. }: &DetailedShow) -> S
         ("bank", &response.bank),
         ("taught by", &authors.join(", ")),
         ("state", &state(&response.standing, held.as_deref())),
+        ("replaced by", replaced_by.as_deref().unwrap_or_default()),
         ("task", &lesson.task),
         ("domain", &lesson.domain),
         ("applies when", &lesson.applies_when),
@@ -71,10 +72,11 @@ fn text(DetailedShow { shown: response, members, held, .. }: &DetailedShow) -> S
     )
 }
 
-fn explanation(why: &TrustExplanation, members: &[Author]) -> String {
+fn explanation(why: &TrustExplanation, DetailedShow { members, replaced_by, .. }: &DetailedShow) -> String {
     let injected = match &why.held {
         Some(danger) => format!("no: it {danger}; see 'folklore review'"),
         None if why.injectable => "yes".into(),
+        None if replaced_by.is_some() => "no: a correction replaces it".into(),
         None => "no: it needs the backing of this node, a curator or a trusted member".into(),
     };
     let row = |vote: &VoteInfo| {

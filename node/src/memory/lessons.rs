@@ -212,13 +212,18 @@ impl Lessons {
     pub fn show(&self, request: api::DetailedShowRequest) -> Answer<api::DetailedShow> {
         let api::DetailedShowRequest { request, bank, why } = request;
         let shown = self.read(&request, bank.as_deref())?;
-        let why = why.then(|| self.review.explain(&self.resolve(&shown.lesson.id)?, &shown.bank, request.limit));
-        let roster = self.banks.roster(&self.banks.resolve(Some(&shown.bank))?);
+        let (id, bank) = (self.resolve(&shown.lesson.id)?, self.banks.resolve(Some(&shown.bank))?);
+        let replaced_by = self.replaced_by(bank.id, id);
+        let mut why = why.then(|| self.review.explain(&id, &shown.bank, request.limit)).transpose()?;
+        if let Some(why) = &mut why {
+            why.injectable &= replaced_by.is_none();
+        }
+        let roster = self.banks.roster(&bank);
         let keys: BTreeSet<_> = shown.authors.iter().chain(shown.claims.iter().map(|claim| &claim.author)).collect();
         let members = keys.iter().filter_map(|key| Some(to_author(&roster, &key.parse().ok()?, &self.banks.me)));
-        let lesson = self.banks.catalogue.lesson(&self.resolve(&shown.lesson.id)?)?;
+        let lesson = self.banks.catalogue.lesson(&id)?;
         let held = lesson.filter(|_| shown.standing.state != api::LessonState::Withdrawn).and_then(|it| self.held(&it));
-        Ok(api::DetailedShow { members: members.collect(), held, shown, why: why.transpose()? })
+        Ok(api::DetailedShow { members: members.collect(), held, replaced_by, shown, why })
     }
 
     /// A lesson and one page of its claims.

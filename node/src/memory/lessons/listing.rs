@@ -14,10 +14,10 @@ use folklore_store::{
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, ApiError, LESSON_WINDOW, LessonOrder, LessonQuery, TimeMs},
+    api::{self, Answer, ApiError, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
     memory::views::{to_author, to_summary},
     project,
-    recall::Advice,
+    recall::{Advice, Audience},
     sanitize::redacted,
 };
 
@@ -192,6 +192,12 @@ impl Lessons {
         self.review.approvals.holds(lesson).map(|danger| danger.to_string())
     }
 
+    /// The correction that the bank's agents get in place of a lesson. A held or withdrawn one replaces nothing.
+    pub(super) fn replaced_by(&self, bank: BankId, id: LessonId) -> Option<String> {
+        let latest = self.episodes.selector(Audience::new(Some(bank), OtherBanks::None)).latest_version(id);
+        (latest != id).then(|| latest.to_string())
+    }
+
     /// Groups copies, newest group first. A group starts with the newest of the copies that agents can get.
     fn fold<'a>(&self, mut rows: Vec<Row<'a>>) -> Vec<Vec<Row<'a>>> {
         rows.sort_by_key(|row| Reverse(row.date));
@@ -207,8 +213,11 @@ impl Lessons {
             }
         }
         for group in groups.iter_mut().filter(|group| group.len() > 1) {
-            let is_given =
-                |row: &Row<'_>| row.listed.state != State::Disputed && self.held(&row.listed.lesson).is_none();
+            let is_given = |Row { listed, bank, .. }: &Row<'_>| {
+                listed.state != State::Disputed
+                    && self.held(&listed.lesson).is_none()
+                    && self.replaced_by(bank.id, listed.lesson.id()).is_none()
+            };
             let first = group.iter().position(is_given).unwrap_or(0);
             group.swap(0, first);
         }
@@ -251,6 +260,7 @@ impl Lessons {
             helped,
             hurt,
             held: self.held(&listed.lesson),
+            replaced_by: self.replaced_by(bank.id, listed.lesson.id()),
             copies: ids(group).iter().filter(|id| **id != listed.lesson.id()).map(ToString::to_string).collect(),
         }
     }
