@@ -15,12 +15,26 @@ from ._model import ModelServer
 from ._recorder import Recorder
 from ._run import Run
 from ._text import tool_action
-from ._types import Context, Hit, Kind, Lesson, LessonRequest, Outcome, RunResult, Standing, Step, Verdict
+from ._types import (
+    ClosestLesson,
+    Context,
+    Hit,
+    Kind,
+    Lesson,
+    LessonRequest,
+    Outcome,
+    RunResult,
+    Standing,
+    Step,
+    Taught,
+    Verdict,
+)
 
 __all__ = [
     "AsyncMemory",
     "AsyncRun",
     "BadRequestError",
+    "ClosestLesson",
     "ConflictError",
     "Context",
     "FolkloreError",
@@ -39,6 +53,7 @@ __all__ = [
     "RunResult",
     "Standing",
     "Step",
+    "Taught",
     "UnavailableError",
     "Verdict",
     "tool_action",

@@ -121,6 +121,7 @@ class AsyncMemory:
     retrieve = _threaded(Memory.retrieve)
     recall = _threaded(Memory.recall)
     teach = _threaded(Memory.teach)
+    note = _threaded(Memory.note)
     answer = _threaded(Memory.answer)
     show = _threaded(Memory.show)
     rate = _threaded(Memory.rate)

@@ -1,6 +1,7 @@
 """The client."""
 
 import copy
+import logging
 import os
 import uuid
 from collections.abc import Sequence
@@ -16,13 +17,15 @@ from ._run import Run
 from ._run_lock import RunLock, RunLocks
 from ._text import MAX_TASK_BYTES, clip
 from ._transport import Connections, Transport
-from ._types import Context, Hit, Json, Kind, Lesson, Standing, Verdict, decode
+from ._types import ClosestLesson, Context, Hit, Json, Kind, Lesson, Standing, Taught, Verdict, decode
 
 MAX_HITS = 100
 # What fits into a tag after "project:".
 MAX_PROJECT_BYTES = 56
 # Extra hits that `retrieve` asks for, to replace those that may not be injected.
 SPARE_HITS = 16
+
+logger = logging.getLogger("folklore_memory")
 
 
 class Memory:
@@ -163,17 +166,44 @@ class Memory:
         domain: str = "",
         tags: Sequence[str] = (),
         supersedes: str | None = None,
+        when: str | Sequence[str] = (),
+        project: str | None = None,
     ) -> str:
-        """Store a lesson, optionally in place of the lesson `supersedes`, and return its id."""
+        """Store a lesson, optionally in place of the lesson `supersedes`, and return its id.
+
+        `when` and `project` are as for `note`, but the lesson has a project only if one is given here.
+        """
         lesson = {"kind": kind, "title": title, "content": content, "domain": domain, "tags": list(tags)}
         conditions = {"task": task, "applies_when": applies_when, "not_when": not_when}
-        taught = self.request("teach", {**lesson, **conditions, "bank": self.bank, "supersedes": supersedes})
-        return str(taught["merged_into"] or taught["id"])
+        target = {"bank": self.bank, "supersedes": supersedes, "project": project}
+        return _only_id(self._teach({**lesson, **conditions, **target}, when))
 
-    def answer(self, episode: str, content: str, *, tags: Sequence[str] = ()) -> str:
+    def note(
+        self,
+        content: str,
+        *,
+        when: str | Sequence[str] = (),
+        project: str | None = None,
+        decision: bool = False,
+        supersedes: str | None = None,
+    ) -> Taught:
+        """Record one fact about a project, and return the daemon's reply for its author.
+
+        Args:
+            when: Phrases that will appear word for word in the output, command or request that needs it.
+            project: A name or git remote. Defaults to the client's.
+            decision: It records a decision, which only its phrases or a matching task bring up.
+            supersedes: The lesson that it replaces.
+        """
+        project = project or self.project
+        if not (project or when or decision):
+            raise ValueError("a note needs a project or a phrase; use teach for a general lesson")
+        target = {"bank": self.bank, "supersedes": supersedes, "project": project}
+        return self._teach({"content": content, "decision": decision or None, **target}, when)
+
+    def answer(self, episode: str, content: str, *, tags: Sequence[str] = (), when: str | Sequence[str] = ()) -> str:
         """Store a model's answer to `Run.lesson_request` as a lesson, and return its id."""
-        taught = self.request("teach", {"episode": episode, "content": content, "tags": list(tags)})
-        return str(taught["merged_into"] or taught["id"])
+        return _only_id(self._teach({"episode": episode, "content": content, "tags": list(tags)}, when))
 
     def show(self, lesson: str) -> Lesson:
         """The lesson with this id or id prefix."""
@@ -234,6 +264,19 @@ class Memory:
                 return opened, lock
         return None, None
 
+    def _teach(self, lesson: Json, when: str | Sequence[str]) -> Taught:
+        phrases = [when] if isinstance(when, str) else list(when)
+        # An older daemon refuses fields that it does not know, so unused ones are left out.
+        fields = {name: value for name, value in {**lesson, "when": phrases or None}.items() if value is not None}
+        reply = self.request("teach", fields)
+        return decode(
+            Taught,
+            reply,
+            id=reply["merged_into"] or reply["id"],
+            closest=[decode(ClosestLesson, known) for known in reply.get("closest", [])],
+            redacted=[found["rule"] for found in reply["redacted"]],
+        )
+
     def _context(self, **fields: object) -> Context:
         return decode(Context, self.request("context", {"bank": self.bank, "project": self.project, **fields}))
 
@@ -242,6 +285,13 @@ class Memory:
             decode(Hit, hit, lesson=decode(Lesson, hit["lesson"]), standing=decode(Standing, hit["standing"]))
             for hit in self.request(route, fields)["hits"]
         ]
+
+
+def _only_id(taught: Taught) -> str:
+    """A caller that gets only the id learns from the log which phrases will not bring the lesson up."""
+    if phrases := taught.ignored_phrases + taught.unstored_phrases:
+        logger.warning("Lesson %s does not have the phrases %s", taught.id, phrases)
+    return taught.id
 
 
 def _remote(url: str, token: str | None) -> Endpoint:

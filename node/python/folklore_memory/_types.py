@@ -45,6 +45,35 @@ class LessonRequest:
 
 
 @dataclass(frozen=True)
+class ClosestLesson:
+    """A known lesson that resembles a new one. Its text is untrusted."""
+
+    id: str
+    content: str
+
+
+@dataclass(frozen=True)
+class Taught:
+    """What became of a note."""
+
+    id: str
+    """The stored lesson, or the known one that it confirmed."""
+    confirmed: bool = False
+    closest: list[ClosestLesson] = field(default_factory=list)
+    """To replace one of these, give its id as `supersedes`."""
+    held: str | None = None
+    """The danger for which it waits for `folklore approve`."""
+    redacted: list[str] = field(default_factory=list)
+    """The rules that removed a part of the text."""
+    ignored_phrases: list[str] = field(default_factory=list)
+    """Phrases that are too general."""
+    unstored_phrases: list[str] = field(default_factory=list)
+    """After a confirmation, the phrases that the known lesson lacks."""
+    warning: str | None = None
+    """Why the bank's members will not get it."""
+
+
+@dataclass(frozen=True)
 class Standing:
     """A lesson's reputation. Each count is of distinct voters."""
 
