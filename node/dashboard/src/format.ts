@@ -1,4 +1,4 @@
-import type { Author, Lesson } from "./api/types";
+import type { Author, Draft } from "./api/types";
 
 export function number(value: number): string {
   return value.toLocaleString("en");
@@ -37,6 +37,6 @@ export function shortProject(name: string): string {
   return name.replace(/^[^/]+\.[^/]+\/(?=.)/, "");
 }
 
-export function projectOf({ tags }: Lesson): string | null {
+export function projectOf({ tags = [] }: Partial<Draft>): string | null {
   return tags.find((tag) => tag.startsWith("project:"))?.slice("project:".length) ?? null;
 }

@@ -1,7 +1,20 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
-import { button, card, DANGEROUS, heading, LINK_ERROR, open, RECOVERY, search, select, submit, test } from "./fixtures";
+import {
+  button,
+  card,
+  DANGEROUS,
+  expectAccessible,
+  heading,
+  LINK_ERROR,
+  open,
+  RECOVERY,
+  search,
+  select,
+  submit,
+  test,
+} from "./fixtures";
 
 test("lessons are listed newest first, paged, filtered and searched with reasons", async ({ ui, daemon }) => {
   for (let n = 1; n <= 26; n++) await daemon.teach(`Service pump ${n}`, `Pump ${n} takes seal ${n * 7}.`);
@@ -156,4 +169,51 @@ test("a held lesson looks trusted nowhere until it is approved", async ({ ui, da
   await button(ui, "Approve").click();
   await submit(ui, "Approve");
   await expect(card(ui, "Reputation").locator(".badge")).toHaveText("trusted");
+});
+
+test("a lesson is taught with phrases and a project, and the reply is shown", async ({ ui, daemon }) => {
+  const project = "example.com/acme/shop";
+  const known = await daemon.teach("Seed first", "Seed the tariff database with `make seed`.", { project });
+  const fields = {
+    Title: "Migrate first",
+    Advice: "Run `make migrate` before you seed the tariff database, or ask ada.lovelace@gmail.com.",
+    "Trigger phrases": "relation tariffs does not exist\n\n error ",
+  };
+  const teach = async (fields: Record<string, string>) => {
+    await open(ui, "Lessons");
+    await button(ui, "Teach a lesson").click();
+    await ui.getByRole("dialog").getByLabel("Project (optional)").fill(project);
+    await submit(ui, "Save", fields);
+  };
+  await teach(fields);
+  await expect(card(ui, "Just saved")).toContainText(/“error” is too general.*redacted.*make seed/);
+  await expect(card(ui, "Just saved").getByRole("link")).toHaveAttribute("href", new RegExp(known));
+  await expect(card(ui, "Advice")).toContainText("Trigger phrasesrelation tariffs does not exist");
+  await expect(card(ui, "Advice")).not.toContainText("Applies when");
+  await expect(ui.getByRole("link", { name: project })).toBeVisible();
+  await expectAccessible(ui);
+
+  await button(ui, "Write a correction").click();
+  await expect(ui.getByLabel("Trigger phrases")).toHaveValue("relation tariffs does not exist");
+  await submit(ui, "Save", { Title: "Reset first", Advice: "Run `make reset`.", "Trigger phrases": "stale schema" });
+  await expect(card(ui, "Advice")).toContainText(/make reset.*stale schema.*relation tariffs/);
+  expect(await daemon.converse("Why is there a stale schema?", [], { project })).toContain("make reset");
+
+  await teach({ Title: "Seed first", Advice: "Seed the tariff database with `make seed`." });
+  await expect(ui.getByRole("status")).toContainText("confirmed");
+  await teach({ Title: "Overwrite the branch", Advice: DANGEROUS });
+  await expect(card(ui, "Just saved")).toContainText("held until you approve it");
+});
+
+test("a lesson that a teammate's correction replaces is marked", async ({ ui, daemon, startDaemon }) => {
+  const lab = await startDaemon();
+  const id = await daemon.teach("Run make db", "Run make db before the tests.");
+  daemon.invite(lab, "lab");
+  lab.cli("sync", "--wait");
+  await lab.post("lessons/edit", { id, title: "Run make testdb", content: "Run make testdb before the tests." });
+  await open(ui, "Lessons");
+  await expect(card(ui, "Lessons").locator("tbody tr")).toContainText([/testdb/, /make db.*replaced$/]);
+  await ui.getByRole("link", { name: "Run make db" }).click();
+  await card(ui, "Reputation").getByRole("link", { name: "its correction" }).click();
+  await expect(heading(ui)).toHaveText("Run make testdb");
 });

@@ -86,6 +86,7 @@ export interface ListedLesson extends LessonRef, Record<"given" | "helped" | "hu
   domain: string;
   state: string;
   held: string | null;
+  replaced_by: string | null;
   date: string;
   author: Author;
   copies: string[];
@@ -130,7 +131,22 @@ export interface ShownLesson {
   members: Author[];
   total: number;
   bank: string;
+  replaced_by?: string;
   why: { summary: string; injectable: boolean; held: string | null; votes: { node: string; vote: string }[] };
+}
+
+export interface Taught {
+  id: string;
+  merged_into: string | null;
+  bank: string;
+  redacted: { rule: string; count: number }[];
+  superseded?: { effect: "withdrawn" | "rated-hurt" | "unchanged" };
+  held?: string;
+  warning?: string;
+  confirmed?: boolean;
+  closest?: { id: string; content: string }[];
+  ignored_phrases?: string[];
+  unstored_phrases?: string[];
 }
 
 export type Decision = "approve" | "endorse" | "dispute" | "withdraw";
@@ -275,16 +291,7 @@ export interface Routes {
     { hits: Hit[]; note?: string },
   ];
   show: [InBank<Page & { id: string; why: true }>, ShownLesson];
-  teach: [
-    InBank<Draft & { supersedes?: string }>,
-    {
-      id: string;
-      merged_into: string | null;
-      bank: string;
-      redacted: object[];
-      superseded?: { effect: "withdrawn" | "rated-hurt" | "unchanged" };
-    },
-  ];
+  teach: [InBank<Draft & { supersedes?: string; when?: string[]; project?: string }>, Taught];
   rate: [InBank<{ id: string; verdict: "helped" | "hurt" }>, object];
   withdraw: [InBank<{ id: string; reason: string }>, { standing: Standing }];
   dispute: [InBank<{ id: string; reason: string }>, object];

@@ -1,11 +1,16 @@
 import { useState } from "preact/hooks";
 import { bankName, useNode } from "../api/node";
 import { type Draft, KINDS } from "../api/types";
+import { useProjects } from "../briefings/useProjects";
+import { projectOf } from "../format";
+import { splitTriggers } from "./triggers";
 
 export function LessonFields({ draft, bank }: { draft: Partial<Draft>; bank?: string }) {
   const { banks } = useNode();
   const [kind, setKind] = useState(draft.kind ?? "strategy");
-  const [target, setTarget] = useState(bank ?? banks.find((it) => it.default)?.id);
+  const [target, setTarget] = useState(bank ?? "");
+  const { phrases, condition } = splitTriggers(draft);
+  const projects = useProjects().data ?? [];
   return (
     <>
       <label>
@@ -17,8 +22,30 @@ export function LessonFields({ draft, bank }: { draft: Partial<Draft>; bank?: st
         <textarea name="content" required rows={4} defaultValue={draft.content} />
       </label>
       <label>
+        Trigger phrases, one a line (optional)
+        <textarea name="when" rows={2} defaultValue={phrases.join("\n")} aria-describedby="when-hint" />
+      </label>
+      <p id="when-hint" class="meta">
+        An agent gets the lesson when a phrase appears word for word in an output, a command or a prompt.
+        {phrases.length > 0 && " A correction keeps the earlier phrases."}
+      </p>
+      <label>
+        Project (optional)
+        <input
+          name="project"
+          list="known-projects"
+          placeholder="example.com/acme/app"
+          defaultValue={projectOf(draft) ?? ""}
+        />
+      </label>
+      <datalist id="known-projects">
+        {projects.map((name) => (
+          <option key={name} value={name} />
+        ))}
+      </datalist>
+      <label>
         Applies when (optional)
-        <textarea name="applies_when" rows={2} defaultValue={draft.applies_when} />
+        <textarea name="applies_when" rows={2} defaultValue={condition} />
       </label>
       <label>
         Not when (optional)
@@ -36,6 +63,7 @@ export function LessonFields({ draft, bank }: { draft: Partial<Draft>; bank?: st
         <label>
           Bank
           <select name="bank" value={target} onChange={(event) => setTarget(event.currentTarget.value)}>
+            {!bank && <option value="">The project's, or else the default</option>}
             {banks.map((it) => (
               <option key={it.id} value={it.id}>
                 {bankName(banks, it.id)}

@@ -15,6 +15,8 @@ import { History } from "./History";
 import { LessonActions } from "./LessonActions";
 import { Reputation } from "./Reputation";
 import { Sources } from "./Sources";
+import { TeachResult } from "./TeachResult";
+import { splitTriggers } from "./triggers";
 
 export function LessonPage({ id, bank }: { id: string; bank?: string }) {
   const { banks } = useNode();
@@ -33,6 +35,7 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
       <Loaded query={query}>
         {(shown) => (
           <>
+            <TeachResult id={shown.lesson.id} />
             <LessonActions shown={shown} />
             <div class="columns uneven">
               <Advice lesson={shown.lesson} />
@@ -51,12 +54,20 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
 }
 
 function Advice({ lesson }: { lesson: Lesson }) {
+  const { phrases, condition } = splitTriggers(lesson);
   return (
     <Card title="Advice">
       <pre>{lesson.content}</pre>
       <Facts
         facts={{
-          "Applies when": lesson.applies_when,
+          "Trigger phrases":
+            phrases.length > 0 &&
+            phrases.map((phrase) => (
+              <p key={phrase}>
+                <samp>{phrase}</samp>
+              </p>
+            )),
+          "Applies when": condition,
           "Not when": lesson.not_when,
           Task: lesson.task,
           Domain: lesson.domain,

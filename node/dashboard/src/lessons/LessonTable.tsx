@@ -59,7 +59,7 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
             </td>
             <td>{use(lesson)}</td>
             <td>
-              <StateBadge state={lesson.state} held={lesson.held} />
+              <StateBadge state={lesson.state} held={lesson.held} replacedBy={lesson.replaced_by} />
             </td>
           </tr>
         ))}

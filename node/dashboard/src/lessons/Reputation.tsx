@@ -1,12 +1,18 @@
 import type { ShownLesson } from "../api/types";
 import { number, plural, sentence } from "../format";
+import { lessonHref } from "../router";
 import { Card } from "../ui/Card";
 import { Facts } from "../ui/Facts";
 import { StateBadge } from "./StateBadge";
 
-export function Reputation({ shown: { standing, why } }: { shown: ShownLesson }) {
+export function Reputation({ shown: { standing, why, replaced_by, bank } }: { shown: ShownLesson }) {
   return (
-    <Card title="Reputation" aside={<StateBadge state={standing.state} held={why.held} />}>
+    <Card title="Reputation" aside={<StateBadge state={standing.state} held={why.held} replacedBy={replaced_by} />}>
+      {replaced_by && (
+        <p class="notice info">
+          Agents get <a href={lessonHref(replaced_by, bank)}>its correction</a> instead.
+        </p>
+      )}
       {why.held && standing.state !== "withdrawn" ? (
         <p class="notice warn">Held until approved: it {why.held}. Agents are not given it automatically.</p>
       ) : (

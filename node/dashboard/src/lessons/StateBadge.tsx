@@ -1,6 +1,14 @@
 import { Badge } from "../ui/Badge";
 
-/** A lesson's state. A hold takes its place, because agents do not get a held lesson, whatever its reputation. */
-export function StateBadge({ state, held }: { state: string; held?: string | null }) {
-  return <Badge state={held && state !== "withdrawn" ? "held" : state} />;
+interface Props {
+  state: string;
+  held?: string | null;
+  replacedBy?: string | null;
+}
+
+/** A lesson's state. A correction or a hold takes its place, because agents then do not get the lesson. */
+export function StateBadge({ state, held, replacedBy }: Props) {
+  if (state === "withdrawn") return <Badge state={state} />;
+  if (replacedBy) return <Badge state="replaced" />;
+  return <Badge state={held ? "held" : state} />;
 }
