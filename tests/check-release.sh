@@ -118,6 +118,19 @@ share() {
     expect "any(.banks[]; .name == \"$bank\" and .held_root == $root)" "$member" bank list
 }
 
+# The release keeps a lesson with trigger phrases whole, and finds it by search. Its confirmation and correction arrive.
+share_phrases() {
+    local id correction phrase="tariff table is missing"
+    note() { new teach --bank of-new --project example.com/acme/shop --when "$phrase" "$@"; }
+    id=$(note "Generate the tariffs with make tariffs." | jq -r .id)
+    expect ".lesson.applies_when | contains(\"$phrase\")" old show "$id"
+    expect ".hits[0].lesson.id == \"$id\"" old recall --bank of-new "The $phrase"
+    expect .confirmed note "Generate the tariffs with make tariffs."
+    correction=$(note --supersedes "$id" "Generate the tariffs with make data." | jq -r .id)
+    expect '.standing.state == "withdrawn"' old show "$id"
+    expect ".hits[0].lesson.id == \"$correction\"" old recall --bank of-new "The $phrase"
+}
+
 # query_holder HOLDER MEMBER: a query-only member recalls from the holder, and its own lesson arrives there.
 query_holder() {
     local holder=$1 member=$2 bank=held-by-$1 first second
@@ -182,6 +195,7 @@ check_sync() {
         for node in old new; do expect .node "$node" status; done
         share old new
         share new old
+        share_phrases
         if [[ $release == "$first_release" ]]; then query_first_release; else query_holder old new; query_holder new old; fi
         for node in old new; do
             expect '.peers[0] | .connected and .barred_until == null' "$node" peers

@@ -11,7 +11,7 @@ from pathlib import Path
 from . import scenarios
 from .users import REPOSITORY, USERS, User
 
-SCENARIOS = ("hooks", "tools", "project", "transcripts", "plugin", "two-sites")
+SCENARIOS = ("hooks", "notes", "tools", "project", "transcripts", "plugin", "two-sites")
 RECORDINGS = REPOSITORY / "tests/fixtures/clients"
 
 # Only loopback, an empty environment and no system-wide client settings. Every process ends with the namespace.

@@ -16,6 +16,10 @@ Checks = Iterator[tuple[str, bool]]
 ADVICE = "add `-lm`"
 ANSWER = "The report says 42."
 LESSON = "The ledger is sealed unless you name the region: run `sh report.sh --region nord`."
+INVITATION = "Folklore invites"
+NOTE = "A fresh clone lacks the tariff tables: generate them with `make tariffs` before the tests."
+NOTE_PHRASES = ["tariff table is missing", "TARIFFS_ABSENT"]
+DECISION = "Amounts are rounded half to even, because accounting asked for it."
 STOP_REASON = "From now on, always run the linter before you commit."
 PORTS = (4101, 4102)
 PATIENCE_SECONDS = 120
@@ -94,6 +98,41 @@ def get_past_error(user: User) -> Checks:
     yield "answer-intact", conversation.output == ANSWER
 
 
+def take_note(user: User) -> Checks:
+    """The model teaches only if it is invited. A permission prompt would count as a refusal."""
+
+    def answer(request: Json) -> Answer:
+        is_invited = INVITATION in json.dumps(history(request))
+        return user.mcp("teach", {"content": NOTE, "when": NOTE_PHRASES}) if is_invited else "Nobody invited me."
+
+    conversation = user.converse("Look around", answer, ANSWER)
+    yield "invited", first_has(conversation.requests, INVITATION)
+    stored = next((line for line in lessons(user).splitlines() if NOTE in line), "")
+    yield "noted", conversation.output == ANSWER and all(text in stored for text in [*NOTE_PHRASES, "acme/app"])
+
+
+def notes(user: User) -> Checks:
+    """The invitation reaches the model, and the phrases that it teaches bring its lessons to later conversations."""
+    user.install()
+    user.folklore("up", "--detach")
+    yield from take_note(user)
+    yield "briefed", first_has(user.converse("Say hello", "Hello from the first turn.").requests, NOTE)
+    requests = user.converse("Go on at length", *user.compact(), "Done.", resume=True).requests
+    was_compacted = first_has(requests, "the first turn") and "the first turn" not in requests[-1]
+    yield "invited-after-compaction", was_compacted and INVITATION in requests[-1]
+
+    # A decision is never in the briefing, so only its phrase can bring it.
+    decide = user.mcp("teach", {"content": DECISION, "when": ["quarterly ledger"], "decision": True})
+    user.converse("Keep this in mind", decide, "Kept.")
+    user.write(user.project / "plan.txt", "Next comes the quarterly ledger.\n")
+    for place, command in (("output", "cat plan.txt"), ("command", "true quarterly ledger")):
+        requests = user.converse(f"Watch the {place}", user.shell(command), "Done.").requests
+        yield f"phrase-in-{place}", [DECISION in request for request in requests] == [False, True]
+    first = user.converse("Wait a moment", "Waiting.").requests
+    second = user.converse("Start the quarterly ledger", "Started.", resume=True).requests
+    yield "phrase-in-second-prompt", not first_has(first, DECISION) and first_has(second, DECISION)
+
+
 def tools(user: User) -> Checks:
     """The approved MCP tools run without a prompt, and `uninstall` takes everything back."""
     settings = {path: path.read_text() for path in user.home.rglob("*") if path.is_file()}
@@ -126,6 +165,7 @@ def project(user: User) -> Checks:
     user.folklore("up", "--detach")
     yield from get_past_error(user)
     yield "answered", LESSON in lessons(user)
+    yield from take_note(user)
 
 
 def transcripts(user: User) -> Checks:
@@ -151,6 +191,7 @@ def plugin(user: User) -> Checks:
     user.folklore("up", "--detach")
     yield from get_past_error(user)
     yield "answered", LESSON in lessons(user)
+    yield from take_note(user)
     yield "client-named", set(re.findall(r"hook:([\w-]+):", user.folklore("runs", "--all"))) == {user.name}
 
 

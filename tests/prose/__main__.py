@@ -1,4 +1,4 @@
-"""Measures whether a failure's raw output finds a lesson that was taught as plain prose. See README.md."""
+"""Measures whether a failure's raw output finds a lesson in prose, with or without phrases. See README.md."""
 
 import argparse
 import json
@@ -11,9 +11,9 @@ import urllib.request
 import uuid
 from collections import defaultdict
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -21,9 +21,16 @@ from .failures import Failure, digest, identify, load
 from .scores import Answer, split_of, summary
 
 SPLITS = ("tune", "test")
+VARIANTS = ("plain", "phrases", "unused")
 OTHERS = 60  # failures without a lesson, for each team and split
 ATTEMPTS = 10
 RECALL_CHARS = 8000  # of the end of an output
+
+
+@dataclass
+class Lesson:
+    text: str
+    when: list[str]  # its trigger phrases
 
 
 @dataclass
@@ -32,7 +39,9 @@ class Node:
 
     command: list[str]
     folder: Path
-    errors: dict[str, str]  # by lesson id
+    variant: str
+    errors: dict[str, str] = field(default_factory=dict)  # by lesson id
+    requests: dict[str, dict[str, Any]] = field(default_factory=dict)  # those that taught the lessons, by error
 
     def post(self, route: str, body: dict[str, Any]) -> Any:
         api = json.loads((self.folder / "home/daemon.json").read_text())
@@ -40,9 +49,22 @@ class Node:
         request = urllib.request.Request(f"http://{api['http']}/v1/{route}", json.dumps(body).encode(), headers)
         return json.load(urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60))
 
-    def teach(self, error: str, text: str) -> None:
-        title = textwrap.shorten(text, 80, placeholder="…")
-        self.errors[self.post("teach", {"kind": "pitfall", "title": title, "content": text})["id"]] = error
+    def teach(self, error: str, lesson: Lesson) -> list[str]:
+        """Returns the phrases that the daemon ignored."""
+        title = textwrap.shorten(lesson.text, 80, placeholder="…")
+        phrases = {} if self.variant == "plain" else {"when": lesson.when}
+        self.requests[error] = {"kind": "pitfall", "title": title, "content": lesson.text} | phrases
+        taught = self.post("teach", self.requests[error])
+        if taught["merged_into"] or taught["id"] in self.errors:
+            raise SystemExit(f"the lesson for {error} was taken for a copy of another")
+        self.errors[taught["id"]] = error
+        return list(taught.get("ignored_phrases", []))
+
+    def confirm(self, errors: frozenset[str]) -> None:
+        """Keeps the phrases of these lessons firing, although no conversation here goes on to use a lesson."""
+        for error in errors:
+            if not self.post("teach", self.requests[error]).get("confirmed"):
+                raise SystemExit(f"teaching the lesson for {error} again did not confirm it")
 
     def hook(self, failure: Failure) -> frozenset[str]:
         """The failure is a new conversation's only event, so there is no briefing, earlier lesson or rating."""
@@ -51,7 +73,10 @@ class Node:
             done = subprocess.run([*self.command, "hook", failure.client], input=event, capture_output=True, text=True)
             if not done.stderr and not done.returncode:
                 context = json.loads(done.stdout or "{}").get("hookSpecificOutput", {}).get("additionalContext", "")
-                return frozenset(error for lesson, error in self.errors.items() if f"[{lesson[:16]}" in context)
+                given = frozenset(error for lesson, error in self.errors.items() if f"[{lesson[:16]}" in context)
+                if self.variant == "phrases":
+                    self.confirm(given)
+                return given
             print(f"retrying: {done.stderr.strip()}", file=sys.stderr)
             time.sleep(1)
         raise SystemExit(f"no reply to a hook in {ATTEMPTS} attempts")
@@ -63,7 +88,7 @@ class Node:
 
 
 @contextmanager
-def running(binary: Path) -> Iterator[Node]:
+def running(binary: Path, variant: str) -> Iterator[Node]:
     with tempfile.TemporaryDirectory() as folder:
         command = [str(binary.resolve()), "--data", f"{folder}/home"]
         subprocess.run([*command, "init"], check=True, capture_output=True)
@@ -71,19 +96,19 @@ def running(binary: Path) -> Iterator[Node]:
         try:
             while daemon.poll() is None and subprocess.run([*command, "status"], capture_output=True).returncode:
                 time.sleep(0.1)
-            yield Node(command, Path(folder), {})
+            yield Node(command, Path(folder), variant)
         finally:
             daemon.terminate()
             daemon.wait()
 
 
-def lessons_of(team: str) -> dict[str, str]:
+def lessons_of(team: str) -> dict[str, Lesson]:
     """The lessons of both splits, by error."""
     lines = (line for split in SPLITS for line in Path(__file__).with_name(f"{split}.jsonl").read_text().splitlines())
-    return {lesson["error"]: lesson["text"] for lesson in map(json.loads, lines) if lesson["team"] == team}
+    return {it["error"]: Lesson(it["text"], it["when"]) for it in map(json.loads, lines) if it["team"] == team}
 
 
-def queries(failures: list[Failure], lessons: dict[str, str], split: str) -> list[Failure]:
+def queries(failures: list[Failure], lessons: dict[str, Lesson], split: str) -> list[Failure]:
     """Every later failure that has a lesson, and a fixed sample of the failures that have none."""
     failures = [failure for failure in failures if split_of(failure.error) == split]
     later = [failure for failure in failures if failure.is_later and failure.error in lessons]
@@ -91,7 +116,15 @@ def queries(failures: list[Failure], lessons: dict[str, str], split: str) -> lis
     return later + [others[key] for key in sorted(others)[:OTHERS]]
 
 
-def describe(failure: Failure, answer: Answer, lessons: dict[str, str]) -> str:
+def ask(node: Node, failures: list[Failure], lessons: dict[str, Lesson]) -> Iterator[tuple[str, Failure, Answer]]:
+    """Sends one failure at a time, because a phrase's earlier firings decide whether it still fires."""
+    for way, send in (("hook", node.hook), ("recall", node.recall)):
+        for failure in failures:
+            expected = failure.error if failure.error in lessons else None
+            yield way, failure, Answer(expected, send(failure), frozenset(failure.also))
+
+
+def describe(failure: Failure, answer: Answer, lessons: dict[str, Lesson]) -> str:
     """Shows no lesson of the test split."""
     lines = [f"{'missed' if answer.is_missed else 'wrong'}: {failure.kind} {failure.error}"]
     lines += [f"  $ {failure.action[:300]!r}", f"  {failure.output[:900]!r}"]
@@ -105,30 +138,28 @@ def main() -> None:
     parser.add_argument("binary", type=Path)
     parser.add_argument("sources", type=Path, nargs="+", help="the teams' repositories, and the folder of django runs")
     parser.add_argument("--split", choices=SPLITS, help="run one split [default: both]")
+    parser.add_argument("--variant", action="append", choices=VARIANTS, help="repeatable [default: all]")
     parser.add_argument("--details", action="store_true", help="list the misses and wrong lessons of --split tune")
     parser.add_argument("--cache", type=Path, default=Path.home() / ".cache/folklore-prose", help="for parsed failures")
     options = parser.parse_args()
     if options.details and options.split != "tune":
         parser.error("--details needs --split tune: the test split is not for tuning")
-    answers: dict[tuple[str, str], list[Answer]] = defaultdict(list)
-    for source in options.sources:
+    answers: dict[tuple[str, str, str], list[Answer]] = defaultdict(list)
+    ignored: set[tuple[str, str]] = set()
+    for source, variant in product(options.sources, options.variant or VARIANTS):
         team = identify(source) or parser.error(f"{source} is not a source in tests/replay/README.md")
         failures, lessons = load(team, source, options.cache), lessons_of(team)
-        with running(options.binary) as node, ThreadPoolExecutor(2) as pool:
-            for error, text in lessons.items():
-                node.teach(error, text)
+        with running(options.binary, variant) as node:
+            for error, lesson in lessons.items():
+                ignored.update((error, phrase) for phrase in node.teach(error, lesson))
             for split in [options.split] if options.split else SPLITS:
-                asked = queries(failures, lessons, split)
-                for way, ask in (("hook", node.hook), ("recall", node.recall)):
-                    for failure, given in zip(asked, pool.map(ask, asked), strict=True):
-                        answer = Answer(
-                            failure.error if failure.error in lessons else None, given, frozenset(failure.also)
-                        )
-                        answers[split, way].append(answer)
-                        if options.details and (answer.is_missed or answer.wrong):
-                            print(team, way, describe(failure, answer, lessons))
-    for (split, way), group in answers.items():
-        print(f"{split} {way}: {summary(group)}")
+                for way, failure, answer in ask(node, queries(failures, lessons, split), lessons):
+                    answers[split, way, variant].append(answer)
+                    if options.details and (answer.is_missed or answer.wrong):
+                        print(team, way, variant, describe(failure, answer, lessons))
+    for key, group in sorted(answers.items()):
+        print(f"{' '.join(key)}: {summary(group)}")
+    print(f"phrases ignored as too general: {len(ignored)}")
 
 
 if __name__ == "__main__":

@@ -19,3 +19,9 @@ def test_each_lesson_is_in_the_split_of_its_error() -> None:
     for split in ("tune", "test"):
         lines = Path(__file__).with_name(f"{split}.jsonl").read_text().splitlines()
         assert {split_of(json.loads(line)["error"]) for line in lines} == {split}
+
+
+def test_each_lesson_has_one_to_four_phrases() -> None:
+    for split in ("tune", "test"):
+        lines = Path(__file__).with_name(f"{split}.jsonl").read_text().splitlines()
+        assert {len(json.loads(line)["when"]) for line in lines} <= {1, 2, 3, 4}
