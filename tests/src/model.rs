@@ -29,20 +29,31 @@ struct Shared {
     asked: AtomicUsize,
     ends: AtomicBool,
     bodies: Mutex<Vec<String>>,
+    /// Makes the answer to a chat request.
+    script: fn(&Value) -> String,
 }
 
 impl Model {
     /// A model that is there, or away.
     #[track_caller]
     pub fn new(is_away: bool) -> Self {
+        let model = Self::scripted(lesson);
+        model.away(is_away);
+        model
+    }
+
+    /// A model that answers each chat request with what `script` makes of it.
+    #[track_caller]
+    pub fn scripted(script: fn(&Value) -> String) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("an address");
         let shared = Arc::new(Shared {
-            is_away: is_away.into(),
+            is_away: false.into(),
             is_thinking: false.into(),
             asked: AtomicUsize::new(0),
             ends: AtomicBool::new(false),
             bodies: Mutex::default(),
+            script,
         });
         let held = Arc::clone(&shared);
         thread::spawn(move || {
@@ -119,7 +130,8 @@ fn serve(stream: TcpStream, shared: &Shared) -> Option<()> {
                 while shared.is_thinking.load(Ordering::SeqCst) && !shared.ends.load(Ordering::SeqCst) {
                     thread::sleep(THINKS);
                 }
-                json!({"choices": [{"message": {"content": lesson(&request)}, "finish_reason": "stop"}]}).to_string()
+                json!({"choices": [{"message": {"content": (shared.script)(&request)}, "finish_reason": "stop"}]})
+                    .to_string()
             }
         };
         let head =

@@ -33,6 +33,8 @@ mod offline;
 mod one_home;
 mod partition;
 #[cfg(unix)]
+mod privacy;
+#[cfg(unix)]
 mod project_install;
 mod query_only;
 mod queue;

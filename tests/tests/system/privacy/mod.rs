@@ -1,0 +1,6 @@
+//! What is private reaches no remote, what is erased is gone, and what is backed up comes back.
+
+mod erasure;
+mod home_files;
+mod machine;
+mod paths;
