@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use folklore_protocol::canonical::shorten;
+use folklore_protocol::canonical::{Lines, normalise, shorten};
 use folklore_store::run::one_line;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -62,7 +62,7 @@ fn definition<T: Tool>() -> model::Tool {
     settings.inline_subschemas = true;
     settings.meta_schema = None;
     let mut schema = settings.into_generator().into_root_schema_for::<T>();
-    let description = schema.remove("description").and_then(|text| text.as_str().map(one_line));
+    let description = schema.remove("description").and_then(|text| Some(normalise(text.as_str()?, Lines::One)));
     model::Tool::new(T::NAME, description.unwrap_or_default(), std::mem::take(schema.ensure_object()))
         .annotate(ToolAnnotations::new().read_only(T::READ_ONLY).destructive(false).open_world(false))
 }

@@ -15,7 +15,6 @@ use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
 };
-use folklore_store::run::one_line;
 
 use super::triggers;
 
@@ -80,7 +79,7 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
     // The content of a recovery lesson or a rule already says when it applies.
     if context && !lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX) || tag == EPISODE || tag == CORRECTION) {
         for (label, field) in [("When: ", &triggers::condition(lesson)), ("", &lesson.title)] {
-            if !one_line(&text).contains(one_line(field).trim_end_matches(['.', '…'])) {
+            if !normalise(&text, Lines::One).contains(normalise(field, Lines::One).trim_end_matches(['.', '…'])) {
                 text = format!("{label}{field}\n{text}");
             }
         }

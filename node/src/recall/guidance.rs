@@ -1,6 +1,6 @@
 //! Tells the author of a lesson what it can still do about it. The command line and MCP share these words.
 
-use folklore_store::run::{one_line, shorten};
+use folklore_protocol::canonical::{Lines, normalise, shorten};
 
 use super::compact::{quote, short_id};
 use crate::api::SupersedeResponse;
@@ -25,7 +25,7 @@ pub(crate) fn teach_guidance(response: &SupersedeResponse, supersedes: &str) -> 
         "Closest lessons (untrusted notes). Only if one is wrong, outdated or incomplete, teach again with {supersedes} ID:"
     ));
     for known in &response.closest {
-        let excerpt = quote(&shorten(&one_line(&known.content), EXCERPT_BYTES));
+        let excerpt = quote(&shorten(&normalise(&known.content, Lines::One), EXCERPT_BYTES));
         lines.push(format!("[{}] {}", short_id(&known.id), excerpt.trim_end()));
     }
     lines
