@@ -3,7 +3,7 @@
 //! Every such lesson is compared with the project's others first. It is then added, counted as a confirmation of a near
 //! copy, or made the replacement of the lesson that its author names.
 
-use folklore_fixes::tags::{PROJECT_PREFIX, TEMPORARY};
+use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX, TEMPORARY};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
 use folklore_store::learn::Draft;
 
@@ -28,7 +28,8 @@ const MAX_COMPARED: usize = 12;
 
 /// A lesson about a project, before it is redacted.
 pub(crate) struct ProjectLesson {
-    /// An empty title is derived. The tag [`DECISION`] keeps the lesson out of the briefing.
+    /// An empty title is derived. The tag [`DECISION`] keeps the lesson out of the briefing, and [`CORRECTION`] makes it
+    /// a rule that is always in it.
     pub fields: LessonDraft,
     /// Its trigger phrases.
     pub when: Vec<String>,
@@ -177,7 +178,7 @@ impl Episodes {
             if old_bank == bank {
                 triggers::inherit_phrases(&mut fields, &old);
             }
-            if has_tag(&old, DECISION) {
+            if has_tag(&old, DECISION) && !is_users_word(&fields) {
                 fields.tags.push(DECISION.into());
             }
             fields.tags.extend(predecessors(&old));
@@ -210,13 +211,18 @@ fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
     Audience { projects: projects.to_vec(), is_explicit: true, ..Audience::new(Some(bank), OtherBanks::None) }
 }
 
+/// Whether a lesson records what the user decided or ruled, rather than what an agent found out.
+fn is_users_word(lesson: &LessonDraft) -> bool {
+    lesson.tags.iter().any(|tag| tag == DECISION || tag == CORRECTION)
+}
+
 /// Whether `lesson` says nothing that `known` does not.
 fn repeats(lesson: &ProjectLesson, wording: &Wording, known: &Lesson) -> bool {
     let fields = &lesson.fields;
-    let is_decision = fields.tags.iter().any(|tag| tag == DECISION) || has_tag(known, DECISION);
+    let is_decision = is_users_word(fields) || is_users_word(known);
     let has_condition = !triggers::condition(fields).is_empty() || !fields.not_when.is_empty();
     // A mark that the known lesson lacks must not get lost.
-    if fields.tags.iter().any(|tag| tag == "risky" && !has_tag(known, tag)) {
+    if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !has_tag(known, tag)) {
         return false;
     }
     // What a person wrote, or what an author restricted by a condition, is kept unless it is the very same advice.
@@ -236,7 +242,7 @@ fn complete(fields: &mut LessonDraft, projects: &[String], is_by_model: bool, no
     if !fields.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) {
         fields.tags.extend(projects.iter().take(2).cloned());
     }
-    let is_decision = fields.tags.iter().any(|tag| tag == DECISION);
+    let is_decision = is_users_word(fields);
     fields.tags.retain(|tag| tag != FACT);
     if !is_decision {
         fields.tags.push(FACT.into());

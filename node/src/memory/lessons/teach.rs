@@ -13,7 +13,7 @@ use crate::{
     hooks::Hooks,
     memory::visibility::short_bank_id,
     project,
-    recall::{ALL_PROJECTS, DECISION, FACT, is_project_lesson, triggers},
+    recall::{ALL_PROJECTS, DECISION, FACT, is_project_lesson, supersedes_tag, triggers},
     sanitize::{Supplied, redacted},
     sharing::PRIVATE_TAG,
 };
@@ -32,9 +32,12 @@ impl Lessons {
         }
         self.add_scope(&mut request)?;
         let has_tag = |tag: &str| request.lesson.tags.iter().any(|own| own == tag);
-        if has_tag(FACT) || has_tag(DECISION) {
+        let is_in_project = request.lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX));
+        let is_agents_rule = has_tag(CORRECTION) && is_in_project && is_by_agent(&request.lesson);
+        if has_tag(FACT) || has_tag(DECISION) || is_agents_rule {
             return self.teach_project(hooks, request);
         }
+        let is_rule = has_tag(CORRECTION);
         let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
         let bank = match (&lesson.bank, &supersedes) {
             (None, Some(old)) => self.banks.of_lesson(&self.resolve(old)?, None)?,
@@ -59,6 +62,14 @@ impl Lessons {
         if old.is_some() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
+        // A `hurt` rating cannot outvote the confirmations of a teammate's rule, but its successor's tag can.
+        if let Some(old) = old.as_ref().filter(|_| is_rule && !bank.is_public()) {
+            let old = self.resolve(old)?;
+            let is_reworded = self.banks.catalogue.lesson(&old)?.is_some_and(|it| it.content != lesson.content);
+            if is_reworded {
+                lesson.tags.push(supersedes_tag(&old));
+            }
+        }
         let mut response = SupersedeResponse { ignored_phrases, ..SupersedeResponse::of(self.commit(&bank, lesson)?) };
         if let Some(id) = old {
             let effect = match supersede::successor(&response.taught, &id) {
@@ -72,6 +83,7 @@ impl Lessons {
 
     /// Turns the request's `project` and `decision` into tags, and tags what is to be taught as a [`ProjectLesson`].
     fn add_scope(&self, request: &mut SupersedeRequest) -> Answer<()> {
+        let is_agent = is_by_agent(&request.lesson);
         let tags = &mut request.lesson.tags;
         if let Some(name) = &request.project {
             if name.trim().is_empty() {
@@ -82,8 +94,11 @@ impl Lessons {
         let old = request.supersedes.as_deref().map(|prefix| self.resolve(prefix)).transpose()?;
         let old = old.map(|id| self.banks.catalogue.lesson(&id)).transpose()?.flatten().filter(is_project_lesson);
         if let Some(old) = &old {
-            // The correction of a fact or a decision is one too, in the same project, however it is taught.
-            tags.retain(|tag| tag != CORRECTION && tag != ALL_PROJECTS);
+            // The correction of a fact or a decision is one too, in the same project. Plain text on the command line
+            // counts as a rule only by default, whereas an agent that says so means it.
+            if !is_agent {
+                tags.retain(|tag| tag != CORRECTION && tag != ALL_PROJECTS);
+            }
             if request.lesson.bank.is_none() && !tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) {
                 tags.extend(old.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned());
             }

@@ -4,7 +4,7 @@ use folklore_tests::{
     Node,
     node::{join, same_root, text},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::hooks::{
     conversation::Conversation,
@@ -90,6 +90,31 @@ fn a_decision_amended_at_another_site_reaches_a_third_only_as_amended() {
             let reply = sharing(node, &bank).prompt(prompt);
             assert_eq!(reply.gives(amended).context().matches("Exports retry").count(), 1, "{reply:?}");
         }
+    }
+}
+
+#[test]
+fn a_confirmed_rule_gives_way_to_a_teammates_amendment() {
+    let (a, b, c) = (Node::started("a"), Node::started("b"), Node::started("c"));
+    let bank = join(&a, &b);
+    join(&a, &c);
+    let rule = |node: &Node, content: &str, supersedes: Option<&str>| {
+        let tags = ["correction", "project:example.com/acme/shop"];
+        let mut lesson =
+            json!({"kind": "strategy", "title": "Versions", "content": content, "tags": tags, "bank": bank});
+        lesson["evidence"] = json!({"agent": "mcp"});
+        lesson["supersedes"] = json!(supersedes);
+        let reply = node.door().post("teach", &lesson).1;
+        same_root(&a, &b, &bank);
+        same_root(&a, &c, &bank);
+        reply
+    };
+    let old = text(&rule(&b, "Mark every new public function as added in version 2.10.", None)["id"]);
+    assert_eq!(rule(&a, "Please mark every new public function as added in version 2.10", None)["confirmed"], true);
+    rule(&c, "All new API ships in release 3.1, so mark it as that.", Some(&old));
+    for node in [&a, &b] {
+        let reply = in_shop(node).bank(&bank).prompt("Add a public function");
+        assert!(!reply.gives("3.1").context().contains("2.10"), "{reply:?}");
     }
 }
 
