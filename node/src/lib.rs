@@ -24,6 +24,7 @@ pub mod metrics;
 mod notes;
 mod project;
 mod recall;
+mod reflections;
 mod runs;
 mod sanitize;
 mod scan;

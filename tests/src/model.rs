@@ -23,6 +23,8 @@ pub struct Model {
     shared: Arc<Shared>,
 }
 
+type Script = dyn Fn(&Value) -> String + Send;
+
 struct Shared {
     is_away: AtomicBool,
     is_thinking: AtomicBool,
@@ -30,7 +32,7 @@ struct Shared {
     ends: AtomicBool,
     bodies: Mutex<Vec<String>>,
     /// Makes the answer to a chat request.
-    script: fn(&Value) -> String,
+    script: Mutex<Box<Script>>,
 }
 
 impl Model {
@@ -53,7 +55,7 @@ impl Model {
             asked: AtomicUsize::new(0),
             ends: AtomicBool::new(false),
             bodies: Mutex::default(),
-            script,
+            script: Mutex::new(Box::new(script)),
         });
         let held = Arc::clone(&shared);
         thread::spawn(move || {
@@ -76,6 +78,19 @@ impl Model {
     /// Whether it thinks about what it is asked from now on, and answers only when that ends.
     pub fn thinks(&self, is_thinking: bool) {
         self.shared.is_thinking.store(is_thinking, Ordering::SeqCst);
+    }
+
+    /// Has `script` answer the user's message of each chat request from now on.
+    pub fn follow(&self, script: impl Fn(&str) -> String + Send + 'static) {
+        let answer = move |request: &Value| script(request["messages"][1]["content"].as_str().unwrap_or_default());
+        *self.shared.script.lock().expect("no script has panicked") = Box::new(answer);
+    }
+
+    /// The user's first message in each chat request so far.
+    pub fn prompts(&self) -> Vec<String> {
+        let prompt =
+            |body: &str| Some(serde_json::from_str::<Value>(body).ok()?["messages"][1]["content"].as_str()?.to_owned());
+        self.heard().lines().filter_map(prompt).collect()
     }
 
     /// Prompts that it answered.
@@ -130,8 +145,8 @@ fn serve(stream: TcpStream, shared: &Shared) -> Option<()> {
                 while shared.is_thinking.load(Ordering::SeqCst) && !shared.ends.load(Ordering::SeqCst) {
                     thread::sleep(THINKS);
                 }
-                json!({"choices": [{"message": {"content": (shared.script)(&request)}, "finish_reason": "stop"}]})
-                    .to_string()
+                let content = (shared.script.lock().ok()?)(&request);
+                json!({"choices": [{"message": {"content": content}, "finish_reason": "stop"}]}).to_string()
             }
         };
         let head =

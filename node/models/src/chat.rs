@@ -15,6 +15,7 @@
 //! Personal data and credentials are redacted here, immediately before sending, so that no caller can skip redaction.
 
 mod dialect;
+mod hashes;
 mod request;
 mod response;
 
@@ -125,6 +126,9 @@ impl Prompt {
     }
 }
 
+#[doc(hidden)]
+pub use hashes::without_hashes;
+
 /// Estimates by character class: the digits and punctuation of logs cost far more than prose.
 #[doc(hidden)]
 pub fn estimate_tokens(text: &str) -> u64 {
@@ -140,7 +144,7 @@ pub fn estimate_tokens(text: &str) -> u64 {
 
 /// A text as it may leave the node. What shows nothing goes first: it could hide a secret from the rules.
 pub(super) fn outgoing(text: &str) -> String {
-    redact(&run::clean(text), Classes::ALL).text.into_owned()
+    redact(&hashes::numbered(&run::clean(text)), Classes::ALL).text.into_owned()
 }
 
 /// A model's name becomes part of a URL or a command line, so it must not be able to lead elsewhere.

@@ -73,6 +73,15 @@ impl Client {
         }
     }
 
+    /// The variable whose key the client prefers to its login when it runs headless. Gemini CLI prefers the login.
+    fn key_variable(self) -> Option<&'static str> {
+        match self {
+            Self::ClaudeCode => Some("ANTHROPIC_API_KEY"),
+            Self::Codex => Some("CODEX_API_KEY"),
+            Self::GeminiCli => None,
+        }
+    }
+
     /// Finds the program on this process's `PATH`.
     pub fn locate(self) -> Result<PathBuf, ClientError> {
         folklore_os::process::find_program(self.program()).ok_or(ClientError::Missing(self))
@@ -122,11 +131,24 @@ pub struct ClientModel {
     model: String,
     /// Holds a temporary folder for each run. Clients read settings from parent folders, so it must not be in `/tmp`.
     scratch: PathBuf,
+    inherits_key: bool,
 }
 
 impl ClientModel {
     pub fn new(client: Client, model: String, scratch: PathBuf) -> Self {
-        Self { client, model, scratch }
+        Self { client, model, scratch, inherits_key: false }
+    }
+
+    /// Whether the client gets this process's API key, which it would then bill instead of using its login.
+    #[must_use]
+    pub fn with_inherited_key(self, inherits_key: bool) -> Self {
+        Self { inherits_key, ..self }
+    }
+
+    /// The variable that is set here and kept from the client.
+    fn withheld_key(&self) -> Option<&'static str> {
+        let variable = self.client.key_variable().filter(|_| !self.inherits_key)?;
+        std::env::var_os(variable).map(|_| variable)
     }
 
     /// Runs the client once. Dropping the future ends it and its children.
@@ -137,7 +159,10 @@ impl ClientModel {
         let folder = self.temporary_folder().map_err(failed)?;
         let input = stdin(prompt, then);
         let run = async {
-            let command = launch::command(client, &program, &self.model, folder.path()).await?;
+            let mut command = launch::command(client, &program, &self.model, folder.path()).await?;
+            if let Some(variable) = self.withheld_key() {
+                command.env_remove(variable);
+            }
             process::run(command, input.as_bytes()).await
         };
         let finished = tokio::time::timeout(timeout, run).await.map_err(|_| ClientError::TimedOut(client))?;
@@ -145,7 +170,14 @@ impl ClientModel {
             io::ErrorKind::FileTooLarge => ClientError::BadOutput(client, "more than 8 MiB"),
             _ => failed(error),
         })?;
-        let Completion { text, tokens } = output::read(client, &finished)?;
+        let Completion { text, tokens } =
+            output::read(client, &finished).map_err(|error| match (error, self.withheld_key()) {
+                (ClientError::Failed { client, message }, Some(variable)) => {
+                    let hint = format!("it is not given {variable} unless induction.client_key is true");
+                    ClientError::Failed { client, message: format!("{message}; {hint}") }
+                }
+                (error, _) => error,
+            })?;
         Ok(Completion { text: text.replace(FULLWIDTH_AT, "@").replace("\\uff20", "@"), tokens })
     }
 

@@ -364,7 +364,7 @@ def author_answer(prompt: bytes) -> Json:
     if b"The run failed" in prompt:
         content = "After an undefined reference, search the headers for the symbol before giving up on the build."
         return lesson("Do not stop at a linker error", content, "undefined reference to")
-    return {"lesson": "nothing reusable"}
+    return {"operations": []}
 
 
 def test_the_upstream_model_judges_runs_and_writes_lessons_with_the_daemons_key(

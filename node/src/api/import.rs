@@ -55,7 +55,7 @@ pub struct PrivateImportRequest {
     /// Added to each run's tags.
     #[serde(default)]
     pub tags: Vec<String>,
-    /// The model or client that writes lessons about the runs' episodes. By default, only the rules learn.
+    /// The model or client that reflects on the runs. By default, only the rules learn.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub induce: Option<String>,
 }

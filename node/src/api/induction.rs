@@ -180,7 +180,8 @@ pub struct JobView {
     pub id: String,
     /// Current state.
     pub state: JobState,
-    /// The kind of induction: `lessons`, `contrast`, `procedures`, `judge` or `episode`.
+    /// The kind of induction: `lessons`, `contrast`, `procedures`, `judge` or `reflection`; `episode` if an earlier
+    /// release queued it.
     pub ask: String,
     /// Ids of the input runs.
     pub runs: Vec<String>,

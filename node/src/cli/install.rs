@@ -2,6 +2,7 @@
 
 mod bank;
 mod import;
+mod reflection;
 
 use std::{io, path::PathBuf};
 
@@ -47,6 +48,12 @@ pub(super) struct InstallArgs {
     /// Do not scan existing transcripts or offer to learn from them
     #[arg(long, conflicts_with = "import")]
     no_import: bool,
+    /// Have the client reflect on each finished conversation, on your login: about one model call for each
+    #[arg(long)]
+    reflect: bool,
+    /// Do not offer reflection
+    #[arg(long, conflicts_with = "reflect")]
+    no_reflect: bool,
 }
 
 #[derive(Serialize)]
@@ -77,6 +84,7 @@ struct Installed {
     sharing: bank::Sharing,
     #[serde(flatten)]
     transcripts: import::Report,
+    reflection: Option<reflection::Report>,
 }
 
 impl Target {
@@ -117,6 +125,7 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
     if remote.is_some() && args.import {
         return Err(ApiError::bad_request("--import needs a local daemon, which keeps transcripts from peers"));
     }
+    reflection::check(&args, context)?;
     let sharing = bank::choose(&args, context).await?;
     let (project, remote, bank) = (target.project_dir()?, remote.as_ref(), sharing.bank_id());
     let scope = Scope::choose(target.client, project.as_deref());
@@ -134,10 +143,14 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
     let edit = target.edit(scope, Some((&setup, (&command, &server))))?;
     let approved_tools: &[&str] = if target.no_mcp { &[] } else { &Agent::APPROVED_TOOLS };
     let (command, transcripts) = (command.to_string(), import::Report::default());
-    let mut installed = Installed { edit, command, approved_tools, sharing, transcripts };
+    let mut installed = Installed { edit, command, approved_tools, sharing, transcripts, reflection: None };
     if !context.out.is_json() {
         context.out.text(&text(&installed, target, scope));
     }
+    // The import may start the daemon, which must find the setting.
+    installed.reflection = reflection::offer(&args, context).map_err(|error| {
+        ApiError::new(error.code, format!("the hooks are installed, but reflection is off: {error}"))
+    })?;
     installed.transcripts = import::offer(&args, &installed.sharing, context).await.map_err(|error| {
         ApiError::new(error.code, format!("the hooks are installed, but importing transcripts failed: {error}"))
     })?;

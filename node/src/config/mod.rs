@@ -14,6 +14,6 @@ mod typed;
 
 pub(crate) use self::{
     layer::read_text,
-    sources::{ShownSetting, check_file},
+    sources::{ShownSetting, add_section, check_file},
     typed::Config,
 };

@@ -101,6 +101,7 @@ pub(super) static SETTINGS: &[Setting] = &[
     row("induction.ended", Bool).or(|| json!(induction::DEFAULT_ENDED)),
     row("induction.episodes", Bool),
     row("induction.episode_wait_s", Count).or(|| json!(DEFAULT_EPISODE_WAIT_S)),
+    row("induction.client_key", Bool).or(|| json!(false)),
     row("induction.judge", Bool).or(|| json!(induction::DEFAULT_JUDGE)),
     row("induction.procedures", Bool).or(|| json!(induction::DEFAULT_PROCEDURES)),
     row("induction.prompt_bytes", Count).or(|| json!(induction::DEFAULT_PROMPT_BYTES)),

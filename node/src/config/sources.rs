@@ -290,6 +290,23 @@ pub(crate) fn check_file(dir: &Path) -> Answer<()> {
     read_file(dir, None).map(drop)
 }
 
+/// Appends a section to the TOML file, and returns the file's path. The user's own settings are never changed.
+pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> Answer<PathBuf> {
+    let variable = std::env::var_os("FOLKLORE_CONFIG").filter(|path| !path.is_empty());
+    let path = variable.map_or_else(|| dir.join(FILE), PathBuf::from);
+    let failed = |error: &dyn fmt::Display| ApiError::failed(format!("cannot change {}: {error}", path.display()));
+    let old =
+        super::private_files::optional(layer::read_text(&path)).map_err(|error| failed(&error))?.unwrap_or_default();
+    let new = format!("{old}{}[{section}]\n{settings}", if old.is_empty() { "" } else { "\n" });
+    if layer::from_toml(&path, &new).is_err() {
+        return Err(failed(&format!("add these lines to its [{section}] section yourself:\n{settings}")));
+    }
+    // A link to the user's dotfiles stays a link.
+    let target = folklore_os::dirs::canonicalize(&path).unwrap_or_else(|_| path.clone());
+    super::private_files::replace(&target, new.as_bytes())?;
+    Ok(path)
+}
+
 fn read_file(dir: &Path, flag: Option<&PathBuf>) -> Answer<Layer> {
     let variable = std::env::var_os("FOLKLORE_CONFIG").filter(|path| !path.is_empty());
     let named = flag.cloned().or(variable.map(PathBuf::from));

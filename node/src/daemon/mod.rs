@@ -285,6 +285,7 @@ fn open_hooks(home: &Home, memory: &Memory) -> Result<Arc<Hooks>, DaemonError> {
         home,
         memory.ingest().clone(),
         memory.episodes().clone(),
+        memory.services().reflections.clone(),
         memory.mailboxes().clone(),
         Box::new(move |name| banks.bank(Some(name))),
         Box::new(move || admin.services().admin.health()),

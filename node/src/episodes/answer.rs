@@ -2,9 +2,9 @@
 
 use folklore_fixes::tags::SUPERSEDES_PREFIX;
 use folklore_protocol::{BankId, Evidence, Lesson, LessonId, State as LessonState, Verdict};
-use folklore_store::learn::Draft;
+use folklore_store::{learn::Draft, run::Step};
 
-use super::{Episode, Episodes, State, draft::draft};
+use super::{Episode, Episodes, State, draft::draft, links};
 use crate::{
     api::{Answer, ApiError, SupersedeResponse, SupersededLesson, UsageCounts},
     recall::{supersedes_tag, triggers},
@@ -107,6 +107,20 @@ impl Episodes {
             ignored_phrases,
             ..SupersedeResponse::of(taught)
         })
+    }
+
+    /// Closes an episode that a reflection has read, with the lesson that it wrote.
+    pub fn close(&self, mut episode: Episode, lesson: Option<LessonId>) -> Answer<()> {
+        let Some(lesson) = lesson else { return self.decline(episode) };
+        episode.state = State::Answered(lesson);
+        Ok(self.0.archive.put(&episode)?)
+    }
+
+    /// The tag that holds a lesson about a conversation, if it has a link that neither the user nor the agent used.
+    pub fn link_tag_after(&self, text: &str, task: &str, steps: &[Step]) -> Option<String> {
+        let task = Step { observation: task.to_owned(), ..Step::default() };
+        let used: Vec<String> = steps.iter().chain([&task]).flat_map(links::used_by).collect();
+        links::has_unused(text, used.iter()).then(|| links::UNVERIFIED_TAG.into())
     }
 
     /// Whether agents can be given the lesson. One that waits for a person must not displace another.

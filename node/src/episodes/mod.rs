@@ -203,17 +203,12 @@ impl Episodes {
         Ok(Request { episode: episode.id.clone(), note: request::note(episode, conversations) })
     }
 
-    /// Stores the episodes of a finished, sanitized run for a background author. `conversation` identifies the run.
-    pub fn record_run(&self, bank: BankId, conversation: &str, run: &Run) -> Answer<()> {
-        let scene = Scene::of_run(bank, conversation, run);
+    /// Counts the errors of an imported conversation, by which lessons and cures are ranked.
+    pub fn count_errors(&self, bank: BankId, conversation: &str, projects: &[String], steps: &[Step]) -> Answer<()> {
+        let run = Run { tags: projects.to_vec(), ..Run::default() };
+        let scene = Scene::of_run(bank, conversation, &run);
         let mut watch = Watch::default();
-        for step in &run.steps {
-            // An old success says nothing about a note of today.
-            let mut progress = watch.push(step);
-            progress.passed.clear();
-            self.stepped(&scene, &watch, &progress)?;
-        }
-        Ok(())
+        steps.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))
     }
 
     /// The request that the last step of an open run calls for, if any. `conversation` identifies the run.

@@ -41,6 +41,8 @@ pub(crate) struct ProjectLesson {
     pub supersedes: Option<(LessonId, BankId)>,
     /// The private values of the work that it came from.
     pub supplied: Supplied,
+    /// The lessons that the same conversation has added or confirmed before. A near copy does not count again.
+    pub counted: Vec<LessonId>,
 }
 
 impl ProjectLesson {
@@ -56,7 +58,16 @@ impl ProjectLesson {
             domain: String::new(),
             tags: Vec::new(),
         };
-        Self { fields, when: Vec::new(), evidence, projects, bank, supersedes: None, supplied: Supplied::default() }
+        Self {
+            fields,
+            when: Vec::new(),
+            evidence,
+            projects,
+            bank,
+            supersedes: None,
+            supplied: Supplied::default(),
+            counted: Vec::new(),
+        }
     }
 }
 
@@ -129,6 +140,7 @@ impl Episodes {
         let wording = Wording::of(&lesson.fields);
         let Some(known) = similar.iter().find(|known| repeats(&lesson, &wording, &known.lesson)) else {
             let same_fact = similar.iter().find(|known| wording.is_same_fact(&Wording::of(&known.lesson)));
+            let same_fact = same_fact.filter(|known| !lesson.counted.contains(&known.lesson.id()));
             let response = self.add(lesson)?;
             // It says more than the known lesson, so both stay. It is still evidence for that one.
             if let Some(known) = same_fact.filter(|_| response.taught.new) {
@@ -147,7 +159,9 @@ impl Episodes {
             lesson.supersedes = Some((known.lesson.id(), known.bank));
             return self.add(lesson);
         }
-        self.confirm(&known.bank, &known.lesson.id())?;
+        if !lesson.counted.contains(&known.lesson.id()) {
+            self.confirm(&known.bank, &known.lesson.id())?;
+        }
         let mut response = SupersedeResponse::of(self.confirmation(known, &lesson.fields));
         response.confirmed = true;
         response.unstored_phrases = new_phrases;
@@ -169,7 +183,8 @@ impl Episodes {
 
     /// The new lesson is stored before the old one is retired, so an interruption loses neither.
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
-        let ProjectLesson { mut fields, mut evidence, projects, bank, supersedes, supplied, when: _ } = lesson;
+        let ProjectLesson { mut fields, mut evidence, projects, bank, supersedes, supplied, when: _, counted: _ } =
+            lesson;
         let ingest = &self.0.ingest;
         if let Some((id, old_bank)) = supersedes
             && let Some(old) = ingest.catalogue().lesson(&id)?

@@ -118,6 +118,9 @@ impl Conversations {
 
         let mut awaited = Vec::new();
         let mut report = |at: usize, report: Report| {
+            if let Some(Turn::Reply(reply)) = at.checked_sub(first + 1).and_then(|before| turns.get(before)) {
+                batch.hear(&reply.text);
+            }
             let is_urgent = at >= outline.fresh_from() && report.may_get_advice(&mut is_briefed);
             match is_urgent.then(|| offset(at)).flatten() {
                 Some(offset) => awaited.push((at, offset, batch.ask(report, || request.closed_toolset()))),

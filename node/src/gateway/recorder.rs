@@ -110,6 +110,8 @@ pub(super) struct Batch {
     origin: Origin,
     number: u64,
     events: Vec<(Event, Option<oneshot::Sender<Option<String>>>)>,
+    /// What the model said before the next event.
+    said: Vec<String>,
     previous: Option<oneshot::Receiver<()>>,
     _done: oneshot::Sender<()>,
 }
@@ -125,11 +127,15 @@ impl Channel {
         let (_done, latest) = oneshot::channel();
         self.batches += 1;
         let (origin, previous) = (self.origin.clone(), self.latest.replace(latest));
-        Batch { origin, number: self.batches, events: Vec::new(), previous, _done }
+        Batch { origin, number: self.batches, events: Vec::new(), said: Vec::new(), previous, _done }
     }
 }
 
 impl Batch {
+    pub fn hear(&mut self, words: &str) {
+        self.said.push(words.to_owned());
+    }
+
     pub fn tell(&mut self, report: Report) {
         self.push(report.0, Vec::new(), None);
     }
@@ -144,6 +150,8 @@ impl Batch {
         let id = format!("{}-{}", self.number, self.events.len());
         let mut event = Event::relayed(id, self.origin.clone(), kind);
         event.tools = tools;
+        event.said = std::mem::take(&mut self.said);
+        event.bound();
         self.events.push((event, sender));
     }
 }

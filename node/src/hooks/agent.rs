@@ -11,6 +11,7 @@ mod state;
 mod transcript;
 mod translation;
 mod visits;
+mod words;
 
 use std::path::{Path, PathBuf};
 
@@ -149,7 +150,12 @@ impl Input<'_> {
             Agent::Codex => codex::translate(&mut translation),
             Agent::Gemini => gemini::translate(&mut translation),
             Agent::Copilot => copilot::translate(&mut translation),
-            Agent::Cursor | Agent::OpenCode => translation.add_payload(),
+            Agent::Cursor | Agent::OpenCode => {
+                if let Some(path) = self.transcript() {
+                    translation.unread(path);
+                }
+                translation.add_payload()
+            }
         }?;
         let reports = translation.finish();
         let reports = file.state.itinerary.assign(reports, project, self.folders.first().unwrap_or(&project.root));

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     api::json::strip_bom,
-    client::{CallError, Client, detach, remote::Remote},
+    client::{CallError, Client, detach, outdated::Outdated, remote::Remote},
     config::home::Home,
     mailbox::team_bank,
     project::{Project, TeamFile},
@@ -66,6 +66,10 @@ pub(crate) fn run(
     for (report, place) in input.reports(home, &project)? {
         let mut event = Event::new(event_id(&report)?, origin(&place), report.kind);
         event.subagent = report.subagent;
+        event.said = report.said;
+        if event.subagent.is_none() && matches!(event.kind, Kind::Prompt { .. } | Kind::TurnEnd) {
+            event.instructions = crate::notes::instructions(&place.project);
+        }
         // Steps that are only noticed at a stop get no reply.
         event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
         // The end of a turn waits for the disk, and so acknowledges the turn's steps.
@@ -222,7 +226,11 @@ impl Delivery<'_> {
 }
 
 /// Queues an event that happened at `time` for the daemon of `home`.
-pub(super) fn spool(home: &Path, event: Event, reply_lost: bool, time: SystemTime) -> Result<(), FileError> {
+pub(super) fn spool(home: &Path, mut event: Event, reply_lost: bool, time: SystemTime) -> Result<(), FileError> {
+    // Such a daemon would leave the whole event to its successor.
+    if Outdated::find(home).is_some() {
+        event.drop_context();
+    }
     if let Ok(Some(allow)) = Home::open(home).and_then(|home| home.allow_list()) {
         // Without the allow list, redaction only removes more.
         let _ = allow.install();

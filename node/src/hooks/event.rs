@@ -20,8 +20,10 @@ const MAX_SENT_BYTES: usize = 1024 * 1024;
 const MAX_NAMES: usize = 32;
 /// The length of each of the two keys in the id of a visit.
 pub(super) const KEY_CHARS: usize = 8;
-/// The longest request: two texts, each byte escaped in JSON, and the names.
-pub(crate) const MAX_EVENT_BYTES: usize = 13 * MAX_SENT_BYTES;
+/// The messages of the assistant that are kept of an event.
+const MAX_SAID: usize = 16;
+/// The longest request: two texts, each byte escaped in JSON, and the names, words and instructions.
+pub(crate) const MAX_EVENT_BYTES: usize = 15 * MAX_SENT_BYTES;
 
 /// Something that happened in a conversation.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -54,6 +56,12 @@ pub(crate) struct Event {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::api::schema::Outcome>")]
     pub(crate) outcome: Option<Outcome>,
+    /// What the assistant has said since the previous event. It is recorded only if reflection is on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) said: Vec<String>,
+    /// The text of the project's instruction files. It is recorded only if reflection is on.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) instructions: String,
 }
 
 /// The conversation that an event belongs to.
@@ -148,6 +156,8 @@ impl Event {
             tools: Vec::new(),
             loaded: Vec::new(),
             outcome: None,
+            said: Vec::new(),
+            instructions: String::new(),
         }
     }
 
@@ -159,11 +169,12 @@ impl Event {
     }
 
     pub(crate) fn text_bytes(&self) -> usize {
-        match &self.kind {
+        let body = match &self.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => text.len(),
             Kind::Tool { action, observation } => action.len() + observation.len(),
             _ => 0,
-        }
+        };
+        body + self.said.iter().map(String::len).sum::<usize>()
     }
 
     pub(crate) fn bank(&self) -> Option<&str> {
@@ -176,14 +187,36 @@ impl Event {
     }
 
     /// Cuts the texts to a size that the daemon accepts.
-    pub(super) fn bound(&mut self) {
+    pub(crate) fn bound(&mut self) {
+        self.bound_context();
         for (text, _) in self.texts().filter(|(text, _)| text.len() > MAX_SENT_BYTES) {
             *text = elide(&clean(text), MAX_SENT_BYTES);
         }
     }
 
+    fn bound_context(&mut self) {
+        self.said.retain(|text| !text.trim().is_empty());
+        self.said.drain(..self.said.len().saturating_sub(MAX_SAID));
+        for text in self.said.iter_mut().chain([&mut self.instructions]) {
+            *text = elide(clean(text).trim(), MAX_STEP_TEXT_BYTES);
+        }
+    }
+
+    /// Removes what only reflection reads.
+    pub(super) fn drop_context(&mut self) {
+        self.said.clear();
+        self.instructions.clear();
+    }
+
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(super) fn redact(&mut self) {
+        self.bound_context();
+        for text in self.said.iter_mut().chain([&mut self.instructions]).filter(|text| !text.is_empty()) {
+            strip_injected(text);
+            mark_credentials(text, None);
+            *text = redact(text, Classes::ALL).text.into_owned();
+            mask_prompt(text);
+        }
         self.origin.aliases.truncate(MAX_NAMES);
         self.origin.visit.iter_mut().for_each(|visit| visit.from.truncate(MAX_NAMES));
         self.loaded.truncate(crate::notes::MAX_LOADED);

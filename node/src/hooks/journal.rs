@@ -178,6 +178,10 @@ impl Journal {
         self.bytes > 0
     }
 
+    pub fn is_ended(&self) -> bool {
+        self.ended
+    }
+
     pub fn session(&self) -> &Session {
         &self.session
     }

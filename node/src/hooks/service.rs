@@ -7,6 +7,7 @@ mod inject;
 mod invitation;
 mod listing;
 mod record;
+mod reflect;
 mod uses;
 mod visits;
 
@@ -40,10 +41,12 @@ use crate::{
     ingest::Ingest,
     mailbox::Mailboxes,
     recall::{Approvals, Audience, compact::short_id, redacted},
+    reflections::Reflections,
 };
 
 const SPOOL_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
+const MAX_EPISODE_INTERVAL: Duration = Duration::from_secs(60);
 /// As much of a bank's id as `install` puts into a hook's command.
 const BANK_PREFIX_CHARS: usize = 16;
 
@@ -66,6 +69,7 @@ pub(crate) struct Hooks {
     outages: Outages,
     approvals: Approvals,
     episodes: Episodes,
+    reflections: Reflections,
     mailboxes: Arc<Mailboxes>,
 }
 
@@ -74,6 +78,7 @@ impl Hooks {
         home: &Home,
         ingest: Ingest,
         episodes: Episodes,
+        reflections: Reflections,
         mailboxes: Arc<Mailboxes>,
         resolve_bank: Box<BankResolver>,
         health: HealthSource,
@@ -92,6 +97,7 @@ impl Hooks {
             outages: Outages::new(health),
             approvals: Approvals::new(home, ingest.clone()),
             episodes,
+            reflections,
             mailboxes,
             ingest,
             resolve_bank: Arc::new(move |name| resolve_bank(local_bank::disambiguate(name))),
@@ -114,6 +120,9 @@ impl Hooks {
     /// Records an event, durably unless it is urgent, and returns what the agent and the user should see.
     pub(crate) fn handle(&self, mut event: Event) -> Answer<Reply> {
         self.route_to_team(&mut event.origin);
+        if self.reflections.plan().is_none() {
+            event.drop_context();
+        }
         event.redact();
         let conversation = event.origin.run_id();
         // Spooled events happened earlier.
@@ -332,7 +341,7 @@ impl Hooks {
 
     /// Deletes a conversation without learning from it.
     pub(crate) fn delete_run(&self, id: &str) -> Answer<()> {
-        self.journals.learning(id, || self.delete(id))
+        self.journals.learning(id, || self.reflections.erase_conversation(id).and_then(|()| self.delete(id)))
     }
 
     fn delete(&self, id: &str) -> Answer<()> {
@@ -354,6 +363,7 @@ impl Hooks {
 
     async fn poll(self: Arc<Self>, stop: &CancellationToken) {
         let (mut pause, mut next_sweep, mut next_poll) = (Duration::ZERO, Instant::now(), Instant::now());
+        let mut next_episodes = Instant::now();
         while tokio::time::timeout(pause, stop.cancelled()).await.is_err() {
             let replayed = self.clone().blocking(|hooks| hooks.replay(None)).await;
             pause = if replayed.is_ok() { SPOOL_INTERVAL } else { RETRY_INTERVAL };
@@ -361,6 +371,13 @@ impl Hooks {
             if Instant::now() >= next_poll {
                 logged("check the banks' health", self.clone().blocking(|hooks| hooks.outages.poll()).await);
                 next_poll = Instant::now() + outages::POLL_INTERVAL;
+            }
+            if let Some(wait) = self.reflections.episode_wait().filter(|_| Instant::now() >= next_episodes) {
+                logged(
+                    "find unanswered episodes",
+                    self.clone().blocking(move |hooks| hooks.reflect_on_unanswered(wait)).await,
+                );
+                next_episodes = Instant::now() + (wait / 2).min(MAX_EPISODE_INTERVAL);
             }
             if Instant::now() >= next_sweep {
                 let stop = stop.clone();
@@ -374,11 +391,14 @@ impl Hooks {
         for (id, expiry) in self.retention.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.journals.learning(id, || self.expire(id, *expiry)));
         }
+        logged("delete unused digests", self.reflections.sweep());
         self.episodes.sweep().and_then(|()| self.episodes.save())
     }
 
     fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
         let learned = self.learn(id).and_then(|lessons| self.announce_later(&lessons));
+        // After an error the conversation stays open, and the idle timeout tries again.
+        let learned = learned.and(self.reflect(id));
         match expiry {
             Expiry::End => {
                 learned.and(self.save_final_tally(id))?;

@@ -1,6 +1,7 @@
 //! The state of one conversation, as a fold over journal entries.
 
 mod inspect;
+mod transcript;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -56,6 +57,10 @@ pub(super) struct Session {
     pub outage_reported: bool,
     /// Prompts and steps recorded since the last extraction.
     pub unlearned: usize,
+    /// The project's instruction files, as the client last sent them.
+    pub instructions: String,
+    /// The assistant's recent messages, each with the number of steps before it.
+    said: VecDeque<(u32, String)>,
     window: VecDeque<OwnedStep>,
     recorded: VecDeque<String>,
     lost_replies: VecDeque<String>,
@@ -207,6 +212,13 @@ pub(super) enum Entry {
     Rules {
         rules: Vec<String>,
     },
+    /// A message of the assistant.
+    Said {
+        text: String,
+    },
+    Instructions {
+        text: String,
+    },
     /// An entry that belongs to a subagent.
     Subagent {
         id: String,
@@ -304,6 +316,8 @@ impl Session {
                 self.context_mut(subagent).take_back(&event);
                 self.missing = needs;
             }
+            Entry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
+            Entry::Instructions { text } => self.instructions = text,
             Entry::OutageReported => self.outage_reported = true,
             Entry::RepeatedError => self.tally.iter_mut().for_each(|tally| tally.repeated_errors += 1),
             Entry::Outcome { outcome } => {

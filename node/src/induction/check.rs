@@ -206,7 +206,9 @@ pub(super) fn found(told: &ToldEvidence, run: &Run) -> Result<String, String> {
         ));
     }
     let texts = [&step.think, &step.action, &step.observation];
-    if texts.iter().any(|text| squeezed(text).contains(&quote)) {
+    // The model saw placeholders where the run has the markers of secrets.
+    let unnumbered = |text: &str| squeezed(&crate::service::chat::without_hashes(text));
+    if texts.iter().any(|text| unnumbered(text).contains(&unnumbered(&quote))) {
         return Ok(quote);
     }
     Err(format!("{:?} does not stand in step {}", shorten(&quote, 80), told.step))

@@ -13,10 +13,9 @@
 //! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
 //! redacted before they are sent ([`crate::service::chat`]).
 //!
-//! The same queue serves the background author, which writes the lesson for an episode that no agent answered.
+//! The same queue serves reflection, which reads a finished conversation and needs no label.
 
 pub mod answer;
-pub(crate) mod author;
 pub mod budget;
 pub mod check;
 pub mod compared;
@@ -24,6 +23,7 @@ pub mod config;
 mod fetched;
 mod placeholder;
 pub mod prompt;
+pub(crate) mod reflection;
 pub mod render;
 mod schema;
 pub(crate) mod trace;
@@ -45,6 +45,24 @@ pub const EXTRACTIVE: &str = "extractive";
 pub const AGENT: &str = "agent";
 /// Room for a job's work.
 const MAX_WORK_BYTES: usize = folklore_store::jobs::MAX_WORK_BYTES;
+/// Tells a digest's id from an episode's in a job.
+const DIGEST_PREFIX: &str = "digest:";
+
+/// What a reflection reads, by its id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Subject {
+    Digest(String),
+    /// Only release 624cd1d queued these.
+    Episode(String),
+}
+
+impl Subject {
+    /// Equal for the digests of one project.
+    fn project(&self) -> &str {
+        let (Self::Digest(id) | Self::Episode(id)) = self;
+        id.split('-').next().unwrap_or_default()
+    }
+}
 
 /// What a job is to do. Its bytes are what the job is known by, so nothing stands in it that changes by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,15 +96,24 @@ impl Work {
         }
     }
 
-    /// The bytes of a job about one episode instead of runs.
-    pub(crate) fn to_episode_bytes(&self, episode: &str) -> Vec<u8> {
-        canonical::encode(&(self, self.import, episode))
+    /// The bytes of a job that reflects on `subject` instead of runs.
+    pub(crate) fn to_bytes_about(&self, subject: &Subject) -> Vec<u8> {
+        let name = match subject {
+            Subject::Digest(id) => format!("{DIGEST_PREFIX}{id}"),
+            Subject::Episode(id) => id.clone(),
+        };
+        canonical::encode(&(self, self.import, name))
     }
 
-    /// The work and the episode's id, if these are the bytes of a job about an episode.
-    pub(crate) fn from_episode_bytes(bytes: &[u8]) -> Option<(Self, String)> {
-        let (work, import, episode) = canonical::decode::<(Self, Option<u64>, String), MAX_WORK_BYTES>(bytes).ok()?;
-        Some((Self { import, ..work }, episode))
+    /// What a job reflects on. `None` for a job about runs.
+    pub(crate) fn subject(bytes: &[u8]) -> Option<Subject> {
+        let (_, name) = Self::with_subject(bytes)?;
+        Some(name.strip_prefix(DIGEST_PREFIX).map_or(Subject::Episode(name.clone()), |id| Subject::Digest(id.into())))
+    }
+
+    fn with_subject(bytes: &[u8]) -> Option<(Self, String)> {
+        let (work, import, name) = canonical::decode::<(Self, Option<u64>, String), MAX_WORK_BYTES>(bytes).ok()?;
+        Some((Self { import, ..work }, name))
     }
 
     /// Reads the bytes of a job.
@@ -97,7 +124,7 @@ impl Work {
         canonical::decode::<Self, MAX_WORK_BYTES>(bytes).or_else(|error| {
             let bounded = canonical::decode::<(Self, u64), MAX_WORK_BYTES>(bytes);
             let bounded = bounded.ok().map(|(work, import)| Self { import: Some(import), ..work });
-            bounded.or_else(|| Some(Self::from_episode_bytes(bytes)?.0)).ok_or_else(|| error.to_string())
+            bounded.or_else(|| Some(Self::with_subject(bytes)?.0)).ok_or_else(|| error.to_string())
         })
     }
 }

@@ -17,6 +17,8 @@ const TASK_BYTES: usize = 4_096;
 const LEAST_STEPS: usize = 1;
 /// No text is shortened below this.
 const MIN_TEXT_BYTES: usize = 96;
+/// The length of the marker that stands for a secret in a conversation.
+const MARKER_BYTES: usize = 21;
 
 /// A run within `max` bytes, or as near to it as its least steps allow. `number` is what the prompt calls it.
 #[must_use]
@@ -83,7 +85,7 @@ fn head(run: &Run, number: usize, limit: usize) -> String {
     out
 }
 
-pub(super) fn step(step: &Step, number: usize, limit: usize) -> String {
+fn step(step: &Step, number: usize, limit: usize) -> String {
     let mut out = format!("step {number}\n");
     for (what, text) in [("thought", &step.think), ("action", &step.action), ("observation", &step.observation)] {
         if !text.trim().is_empty() {
@@ -139,7 +141,12 @@ fn ceil(text: &str, mut at: usize) -> usize {
     while !text.is_char_boundary(at) {
         at += 1;
     }
-    at
+    // The digits of a secret's marker must not be sent without the word that identifies them.
+    at + text[at..]
+        .bytes()
+        .take(MARKER_BYTES)
+        .take_while(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte))
+        .count()
 }
 
 #[cfg(test)]

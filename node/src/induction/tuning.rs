@@ -1,4 +1,4 @@
-//! The `induction` section, with the keys that adapt calls to one model and server or control the background author.
+//! The `induction` section, with the keys that adapt calls to one model and server or control reflection.
 
 use std::time::Duration;
 
@@ -59,11 +59,20 @@ pub(crate) struct Tuning {
     concurrency: Option<usize>,
     episodes: Option<bool>,
     episode_wait_s: Option<u32>,
+    /// Whether a client may use an API key from the daemon's environment instead of its login.
+    pub(super) client_key: Option<bool>,
 }
 
 impl Tuning {
-    const KEYS: [&str; 6] =
-        ["temperature", "reasoning_effort", "context_tokens", "concurrency", "episodes", "episode_wait_s"];
+    const KEYS: [&str; 7] = [
+        "temperature",
+        "reasoning_effort",
+        "context_tokens",
+        "concurrency",
+        "episodes",
+        "episode_wait_s",
+        "client_key",
+    ];
 
     fn check(&self) -> Result<(), InductionError> {
         check_range("temperature", self.temperature, 0.0..=2.0)?;
@@ -74,7 +83,7 @@ impl Tuning {
         check_range("concurrency", self.concurrency, 1..=MAX_CONCURRENCY)
     }
 
-    /// How long an episode is left to its agent. `None` if the background author is off.
+    /// How long an episode is left to its agent. `None` if reflection is off.
     pub(super) fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
         let is_on = options.provider.is_some() && self.episodes.or(options.ended).unwrap_or(DEFAULT_ENDED);
         is_on.then(|| Duration::from_secs(self.episode_wait_s.unwrap_or(DEFAULT_EPISODE_WAIT_S).into()))

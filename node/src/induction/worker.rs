@@ -30,7 +30,7 @@ use tokio::sync::Notify;
 
 pub(crate) use self::{
     conversation::read_lessons,
-    host::{Completion, EpisodeOutput, JobHost, JobOutput},
+    host::{Completion, JobHost, JobOutput, ReflectionOutput},
     scheduler::run,
 };
 use crate::{
@@ -182,6 +182,11 @@ impl Induction {
 
     pub(crate) fn with_tuning(self, tuning: Tuning) -> Self {
         Self { tuning, ..self }
+    }
+
+    /// How long an unanswered episode is left to its agent. `None` if reflection is off.
+    pub(crate) fn reflection_wait(&self) -> Option<Duration> {
+        self.tuning.episode_wait(&self.configured)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -1,7 +1,8 @@
 //! Remembers what recent imports added, so that they can be undone.
 //!
 //! All records of one import carry the same timestamp, and no other record of this node does, so they need no list.
-//! The keys of its runs go into a file. Both are durable before the batch that they describe.
+//! The keys of its runs go into a file. Both are durable before the batch that they describe. What reflection
+//! writes later has timestamps of its own, and is listed in a second file.
 
 use std::{
     collections::BTreeSet,
@@ -10,7 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_protocol::{BankId, RunDigest};
+use folklore_protocol::{BankId, LessonId, RunDigest};
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,21 @@ pub(crate) struct Entry {
     /// Whether it queued jobs, whose lessons have timestamps of their own.
     pub has_jobs: bool,
     pub is_undone: bool,
+}
+
+/// Something that reflection did for an import.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Reflected {
+    Lesson {
+        id: LessonId,
+        replaced: Option<LessonId>,
+    },
+    /// An entry of reflection's ledger, with its value before the import.
+    Ledger {
+        key: [u8; 8],
+        before: u64,
+    },
 }
 
 /// What the imports of a node share.
@@ -114,6 +130,7 @@ impl<'a> Journal<'a> {
         self.ingest.store.set_setting(SETTING, serde_json::json!(entries).to_string().as_bytes())?;
         for entry in expired.iter().chain(Some(&*entry).filter(|entry| entry.is_undone)) {
             files::remove(&self.runs_file(entry))?;
+            files::remove(&self.reflected_file(entry.stamp_ms))?;
         }
         Ok(())
     }
@@ -123,6 +140,36 @@ impl<'a> Journal<'a> {
         let path = self.runs_file(entry);
         let bytes = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
         Ok(bytes.as_chunks().0.iter().copied().collect())
+    }
+
+    /// What reflection has done for the import with this timestamp, oldest first.
+    pub fn reflected(&self, stamp_ms: u64) -> Result<Vec<Reflected>> {
+        let path = self.reflected_file(stamp_ms);
+        let bytes = files::at(&path, || files::optional(fs::read(&path)))?.unwrap_or_default();
+        Ok(bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect())
+    }
+
+    /// Durably adds to [`Self::reflected`], unless the import is too old for an undo.
+    pub fn note(&self, stamp_ms: u64, done: &Reflected) -> Result<()> {
+        let _updating = self.ingest.imports.updating.lock();
+        if !self.entries().iter().any(|entry| entry.stamp_ms == stamp_ms && !entry.is_undone) {
+            return Ok(());
+        }
+        // The line break comes first, because a full disk may have cut the last line short.
+        let line = format!("\n{}", serde_json::json!(done));
+        let path = self.reflected_file(stamp_ms);
+        if !path.exists() {
+            return Ok(files::replace(&path, line.as_bytes())?);
+        }
+        Ok(files::at(&path, || {
+            let mut file = fs::File::options().append(true).open(&path)?;
+            file.write_all(line.as_bytes())?;
+            file.sync_data()
+        })?)
+    }
+
+    fn reflected_file(&self, stamp_ms: u64) -> PathBuf {
+        self.dir.join(format!("{stamp_ms}.reflected"))
     }
 
     fn append_runs(&self, entry: &Entry, runs: &[RunDigest]) -> Result<(), FileError> {

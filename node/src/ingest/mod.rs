@@ -33,7 +33,7 @@ pub(crate) use self::{
     dry_run::prompt_view,
     error::IngestError,
     extract::Backend,
-    journal::{Entry, ImportLog, Journal},
+    journal::{Entry, ImportLog, Journal, Reflected},
     pipeline::{Pipeline, Report},
     relabel::{OUTDATED, UNDONE},
     transcripts::is_continued,

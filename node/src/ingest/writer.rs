@@ -137,6 +137,12 @@ impl Ingest {
         self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
     }
 
+    /// Commits settings atomically, together with nothing else of `bank`.
+    pub fn write_settings(&self, bank: &BankId, settings: &Settings) -> Result<()> {
+        self.store.write_with(*bank, &self.key, self.now_ms(), Batch::default(), settings)?;
+        Ok(())
+    }
+
     /// Commits a batch, settings and the end of a run atomically. Durable on return.
     pub(super) fn commit(
         &self,

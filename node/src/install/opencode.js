@@ -39,6 +39,8 @@ export const Folklore = async ({ client, directory }) => {
   const parents = new Map();
   /** @type {Map<string, string[]>} Text that has no message to go with. Each request repeats it. */
   const pinned = new Map();
+  /** @type {Map<string, Map<string, string>>} What the assistant has said in the current turn of each session. */
+  const said = new Map();
   /** @type {Promise<unknown>} Keeps the events in order, because OpenCode does not await all handlers. */
   let queue = Promise.resolve();
 
@@ -122,7 +124,12 @@ export const Folklore = async ({ client, directory }) => {
         pinned.delete(properties.sessionID);
         sendAndPin("SessionStart", properties.sessionID, { source: "compact" });
       } else if (type === "session.idle") {
-        await send("Stop", properties.sessionID);
+        const words = [...(said.get(properties.sessionID)?.values() ?? [])].join("\n");
+        said.delete(properties.sessionID);
+        await send("Stop", properties.sessionID, words ? { last_assistant_message: words } : {});
+      } else if (type === "message.part.updated" && part.type === "text" && part.time?.end && !part.synthetic) {
+        // Only the assistant's parts are timed.
+        said.set(part.sessionID, (said.get(part.sessionID) ?? new Map()).set(part.id, part.text));
       } else if (type === "message.part.updated" && part.type === "tool" && part.state.status === "error") {
         const call = { tool_name: part.tool, tool_use_id: part.callID, tool_input: part.state.input };
         const aborted = part.state.error?.startsWith("Tool execution aborted");

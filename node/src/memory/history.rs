@@ -13,7 +13,6 @@ use folklore_store::{
 
 use super::{
     banks::Banks,
-    jobs::episodes::imported_conversation,
     run_finder::{RunFinder, is_id},
     runs::{Runs, to_run, to_summary},
 };
@@ -21,6 +20,7 @@ use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
     episodes::Episodes,
     hooks::Hooks,
+    reflections::{Reflections, imported_conversation},
     runs::archive,
     sanitize::{brief, redacted},
 };
@@ -32,6 +32,7 @@ pub(crate) struct History {
     pub(super) runs: Arc<Runs>,
     pub(super) finder: Arc<RunFinder>,
     pub(super) episodes: Episodes,
+    pub(super) reflections: Reflections,
 }
 
 impl History {
@@ -130,7 +131,10 @@ impl History {
         let steps = u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX);
         let runs = view.runs(store).into_iter().filter(|run| run.ended.is_some_and(|it| it.digest == digest));
         let imported = imported_conversation(&found.run, &digest_hex(&found.run.digest()));
-        runs.map(|run| run.name).chain([imported]).try_for_each(|name| self.episodes.erase_conversation(&name))?;
+        for name in runs.map(|run| run.name).chain([imported]) {
+            self.episodes.erase_conversation(&name)?;
+            self.reflections.erase_conversation(&name)?;
+        }
         let mut left = archive::erase(store, &[digest])?;
         left.extend(self.finder.ingest.usage().erase_errors(home, &found.run.task_key));
         Ok(DroppedRun {

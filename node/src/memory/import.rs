@@ -1,7 +1,7 @@
 //! The import service: finds and parses files, feeds their runs and lessons to ingest, and reports progress.
 
-mod episodes;
 mod notes;
+mod reflections;
 mod screen;
 mod undo;
 
@@ -19,8 +19,8 @@ use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;
 
 use self::{
-    episodes::ImportedEpisodes,
     notes::{NoteFile, Notes},
+    reflections::ImportedConversations,
     screen::LazyWorkplace,
 };
 use super::{induce::check_client, jobs::Jobs, visibility::short_bank_id};
@@ -100,19 +100,20 @@ impl Importer {
         let outcomes = request.outcomes.as_deref().map(|path| Outcomes::read_with_notes(path, &mut notes)).transpose();
         let outcomes = outcomes.map_err(|error| ApiError::bad_request(error.to_string()))?;
         let (bound, _open_budget) = self.open_budget(&mut backend, request)?;
-        let episodes = match &mut backend {
+        let plan = match &mut backend {
             Backend::Model(plan) => {
-                // Judging whole transcripts would cost much of a subscription, and their episodes teach more.
+                // Judging whole transcripts would cost much of a subscription, and reflection needs no verdict.
                 let is_asked = request.model.judge.or(self.induction.configured.judge) == Some(true);
                 plan.judge &= plan.target.client().is_none() || is_asked;
-                Some(ImportedEpisodes::new(&self.jobs, bank, plan.clone(), request.dry_run))
+                Some(plan.clone())
             }
             _ => None,
         };
 
         let _running = self.ingest.imports.running.read();
         let log = self.journal().begin(bank, input_names(request, options), options.private);
-        if episodes.is_some() && !request.dry_run {
+        let conversations = plan.map(|plan| ImportedConversations::new(&self.jobs, &log, bank, plan, request.dry_run));
+        if conversations.is_some() && !request.dry_run {
             log.expect_jobs()?;
         }
         let mut bulk = self.ingest.bulk(bank, backend, request.dry_run, &log);
@@ -121,7 +122,7 @@ impl Importer {
             read: ReadOptions { format, outcomes: outcomes.as_ref(), position: Some(&position) },
             options,
             events,
-            episodes,
+            conversations,
             notes,
             note_files: Notes::new(self, &log, bank, request.dry_run),
             readers,
@@ -137,8 +138,8 @@ impl Importer {
         reader.finish_withheld(&mut together)?;
         let report = bulk.finish(&mut reader.response, &mut reader.notes)?;
         reader.add_report(report, &mut together);
-        if let Some(episodes) = reader.episodes.take() {
-            episodes.finish(&mut reader.response)?;
+        if let Some(conversations) = reader.conversations.take() {
+            conversations.finish(&mut reader.response);
         }
         if !together.lessons.is_empty() || !together.no_lesson.is_empty() || together.queued > 0 {
             reader.publish(together);
@@ -217,7 +218,7 @@ struct Reader<'a> {
     options: &'a ImportOptions,
     events: Option<&'a mpsc::Sender<ImportEvent>>,
     /// Present if a model is asked.
-    episodes: Option<ImportedEpisodes<'a>>,
+    conversations: Option<ImportedConversations<'a>>,
     total_bytes: u64,
     /// Size of the files that are finished.
     done_bytes: u64,
@@ -290,8 +291,8 @@ impl Reader<'_> {
     /// Returns the parse error that ended the file early, if any. Items before it are imported.
     fn read_file(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<Option<FileError>> {
         let (read, mut flushed, mut reported) = (self.read, Ok(()), 0);
-        if let Some(episodes) = &mut self.episodes {
-            episodes.begin_file(path);
+        if let Some(conversations) = &mut self.conversations {
+            conversations.begin_file(path);
         }
         let mut notes = ImportNotes::default();
         let workplace = LazyWorkplace::new(path, self.options);
@@ -342,8 +343,8 @@ impl Reader<'_> {
             run.tags.splice(0..0, missing);
             run.tidy();
         }
-        if let Some(episodes) = &mut self.episodes {
-            episodes.add(&run);
+        if let Some(conversations) = &mut self.conversations {
+            conversations.add(&run);
         }
         bulk.add_run(run, from_table)
     }
@@ -376,7 +377,10 @@ impl Reader<'_> {
             )),
             other => other.into(),
         })?;
-        self.episodes.as_mut().map_or(Ok(()), ImportedEpisodes::flush)?;
+        self.conversations.as_mut().map_or(Ok(()), ImportedConversations::flush).map_err(|error| {
+            let remedy = format!("The import stopped in {}: import the same again later to continue", file.path);
+            ApiError::new(error.code, format!("{error}. {remedy}"))
+        })?;
         if file.lessons.len() >= EVENT_LESSONS && !report.lessons.is_empty() {
             let rest = ImportedFile { path: file.path.clone(), ..ImportedFile::default() };
             self.publish(std::mem::replace(file, rest));

@@ -4,18 +4,18 @@ use std::{cmp::Reverse, sync::Arc};
 
 use folklore_fixes::{Step, corrections};
 
-use super::{banks::Banks, briefings::project_name, history::to_detail, jobs::Jobs};
+use super::{banks::Banks, briefings::project_name, history::to_detail};
 use crate::{
-    api::{self, Answer, ApiError, RunSummary, TimeMs},
+    api::{self, Answer, ApiError, OtherBanks, RunSummary, TimeMs},
     episodes::{Authored, Episode, Episodes, State, unknown_episode},
     hooks::Hooks,
+    recall::{Audience, Errors},
     sanitize::redacted,
 };
 
 pub(crate) struct Inbox {
     pub(super) banks: Arc<Banks>,
     pub(super) episodes: Episodes,
-    pub(super) jobs: Arc<Jobs>,
 }
 
 impl Inbox {
@@ -28,13 +28,24 @@ impl Inbox {
         let mut open = self.episodes.unanswered(u64::MAX)?;
         open.extend(statements);
         open.retain(|it| only.is_none_or(|only| only == it.bank) && banks.iter().any(|bank| bank.id == it.bank));
-        open.retain(|it| !self.jobs.has_lesson(it));
+        open.retain(|it| !self.has_lesson(it));
         let runs = live_runs(&self.banks, hooks)?;
         let page = open.iter().skip(request.offset).take(api::RUN_PAGE);
         Ok(api::EpisodeList {
             episodes: page.map(|it| to_view(&self.episodes, it, &runs)).collect(),
             total: open.len(),
         })
+    }
+
+    /// Whether the rules, an agent, a reflection or a peer have taught a lesson for the episode's error since.
+    fn has_lesson(&self, episode: &Episode) -> bool {
+        let (Some(failed), Some(error)) = (episode.steps.first(), &episode.error) else { return false };
+        let Some(errors) = Errors::of_step(&failed.action, &failed.observation) else { return false };
+        let Some(cause) = errors.causes.iter().find(|cause| cause.id() == error.id).cloned() else { return false };
+        let audience =
+            Audience { projects: episode.projects.clone(), ..Audience::new(Some(episode.bank), OtherBanks::None) };
+        let known = self.episodes.selector(audience).working(&failed.observation, &errors.about(&cause));
+        known.is_some_and(|known| episode.revises.is_none_or(|(old, _)| old != known.lesson.id()))
     }
 
     /// Teaches a person's lesson for an episode, or without one dismisses it.

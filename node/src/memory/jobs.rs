@@ -1,9 +1,8 @@
 //! The job service: lists, retries and drops model jobs, and gives the worker access to runs and ingest.
 
 mod conversations;
-pub(super) mod episodes;
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc};
 
 use folklore_protocol::{BankId, LessonDraft, RunDigest};
 use folklore_store::{
@@ -20,11 +19,12 @@ use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
     episodes::Episodes,
     induction::{
-        Ask, Induction, Plan, Work,
-        author::Excerpt,
-        worker::{Completion, EpisodeOutput, JobHost, JobOutput},
+        Ask, Induction, Plan, Subject, Work,
+        reflection::Reflection,
+        worker::{Completion, JobHost, JobOutput, ReflectionOutput},
     },
     ingest::{Backend, Ingest},
+    reflections::Reflections,
     runs::archive,
     sanitize::brief,
 };
@@ -33,6 +33,7 @@ pub(crate) struct Jobs {
     pub(super) ingest: Ingest,
     pub(super) induction: Arc<Induction>,
     pub(super) episodes: Episodes,
+    pub(super) reflections: Reflections,
     pub(super) banks: Arc<Banks>,
     pub(super) remote: Arc<RemoteRuns>,
     pub(super) pool: BlockingPool,
@@ -122,9 +123,8 @@ impl Jobs {
         let Some((job, _)) = found else { return Ok(()) };
         let Ok(work) = Work::from_bytes(&job.work) else { return Ok(()) };
         let free = Work { import: None, ..work };
-        let episode = Work::from_episode_bytes(&job.work);
-        let bytes = episode.map_or_else(|| free.to_bytes(), |(_, episode)| free.to_episode_bytes(&episode));
-        self.queue(free.bank, vec![bytes.clone()])?;
+        let bytes = Work::subject(&job.work).map_or_else(|| free.to_bytes(), |subject| free.to_bytes_about(&subject));
+        self.reflections.queue_jobs(free.bank, vec![bytes.clone()], Vec::new())?;
         jobs.drop_job(id)?;
         *id = JobId::of(&bytes);
         Ok(())
@@ -146,15 +146,12 @@ impl Jobs {
 
     pub fn remove(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
         let ids = self.resolve(&request.id)?;
-        // An episode that stayed open would be queued again.
-        for (job, _) in self.induction.jobs.list().iter().filter(|(job, _)| ids.contains(&job.id())) {
-            Work::from_episode_bytes(&job.work).map_or(Ok(()), |(_, episode)| self.decline(&episode))?;
-        }
         for id in &ids {
             if !self.induction.jobs.drop_job(id)? {
                 return Err(ApiError::failed(format!("job {id} cannot be dropped while it is being committed")));
             }
         }
+        self.reflections.sweep()?;
         Ok(api::JobResponse { jobs: ids.iter().map(ToString::to_string).collect() })
     }
 }
@@ -205,16 +202,12 @@ impl JobHost for Arc<Jobs> {
         self.pool.run(self, move |this| Ok(this.ingest.complete_job(&id, output)?)).await
     }
 
-    async fn queue_unanswered(&self, wait: Duration) -> Answer<()> {
-        self.pool.run(self, move |this| this.queue_live_episodes(wait)).await
+    async fn load_reflection(&self, subject: Subject) -> Answer<Option<Reflection>> {
+        self.pool.run(self, move |this| this.reflections.load(&subject)).await
     }
 
-    async fn load_episode(&self, id: String) -> Answer<Option<Excerpt>> {
-        self.pool.run(self, move |this| this.excerpt(&id)).await
-    }
-
-    async fn complete_episode(&self, id: JobId, output: EpisodeOutput) -> Answer<Completion> {
-        self.pool.run(self, move |this| this.finish_episode(&id, &output)).await
+    async fn complete_reflection(&self, id: JobId, output: ReflectionOutput) -> Answer<Completion> {
+        self.pool.run(self, move |this| this.reflections.complete(&id, &output)).await
     }
 
     async fn fall_back(&self, work: Work, runs: Vec<Run>) -> Answer<usize> {
@@ -253,10 +246,14 @@ fn to_job(job: &Job, running: bool, held: &[u64]) -> api::JobView {
         (false, false) => api::JobState::Waiting,
     };
     let (ask, runs, service) = match &work {
-        Ok(work) if Work::from_episode_bytes(&job.work).is_some() => {
-            ("episode".into(), Vec::new(), work.target.describe())
+        Ok(work) => {
+            let ask = match Work::subject(&job.work) {
+                Some(Subject::Digest(_)) => "reflection",
+                Some(Subject::Episode(_)) => "episode",
+                None => work.ask.as_str(),
+            };
+            (ask.to_owned(), work.runs.iter().map(digest_hex).collect(), work.target.describe())
         }
-        Ok(work) => (work.ask.as_str().to_owned(), work.runs.iter().map(digest_hex).collect(), work.target.describe()),
         Err(_) => ("unreadable".to_owned(), Vec::new(), String::new()),
     };
     api::JobView {

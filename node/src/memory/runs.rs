@@ -28,6 +28,7 @@ use crate::{
     api::{self, Answer, ApiError, TimeMs},
     config::home::refuse_secret,
     ingest::Ingest,
+    reflections::Reflections,
     runs::archive::run_in_bank,
     sanitize::{Redactions, redacted},
     usage::Source,
@@ -41,6 +42,7 @@ pub(crate) struct Runs {
     pub(super) banks: Arc<Banks>,
     pub(super) recall: Arc<Recall>,
     pub(super) deliveries: Arc<Deliveries>,
+    pub(super) reflections: Reflections,
 }
 
 impl Runs {
@@ -194,9 +196,16 @@ impl Runs {
         request: &api::EndRequest,
     ) -> Answer<api::EndResponse> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
+        let began_ms = checkpoint.info.began_ms;
         let (run, redactions) = finished(checkpoint, request);
         let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
-        let report = self.ingest.end_run(&bank, &run, &ending)?;
+        let mut report = self.ingest.end_run(&bank, &run, &ending)?;
+        // The run has ended, so a full queue is reported and is no error.
+        let reflections =
+            self.reflections.queue_ended_run(bank, &ending.lease.name, began_ms, &run).unwrap_or_else(|error| {
+                report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
+                0
+            });
         self.deliveries.announce(&ending.lease.name)?;
         self.deliveries.forget(&ending.lease.name);
         Ok(api::EndResponse {
@@ -208,7 +217,7 @@ impl Runs {
             known: false,
             lessons: report.lesson_ids(),
             replaced: report.replaced,
-            queued: report.jobs.len() as u64,
+            queued: report.jobs.len() as u64 + reflections,
             no_lesson: report.no_lesson,
             redacted: redactions.report(),
         })

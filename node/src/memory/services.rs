@@ -45,6 +45,7 @@ use crate::{
     metrics::Metrics,
     network::NetworkHandle,
     recall::Approvals,
+    reflections::Reflections,
 };
 
 /// The running components that a [`Memory`](super::Memory) is built from.
@@ -82,6 +83,7 @@ pub(super) struct Shared {
     ingest: Ingest,
     approvals: Approvals,
     episodes: Episodes,
+    reflections: Reflections,
     deliveries: Arc<Deliveries>,
     mailboxes: Arc<Mailboxes>,
     pool: BlockingPool,
@@ -92,15 +94,17 @@ impl Shared {
     pub fn new(parts: Parts) -> Self {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
-        let ingest = Ingest::new(key, store, catalogue, engine, metrics, induction);
+        let ingest = Ingest::new(key, store, catalogue, engine, metrics, induction.clone());
         let approvals = Approvals::new(parts.home.dir(), ingest.clone());
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
+        let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction, episodes.clone());
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), parts.network.clone()));
         Self {
             parts,
             ingest,
             approvals,
             episodes,
+            reflections,
             deliveries,
             mailboxes,
             pool: BlockingPool::default(),
@@ -134,6 +138,7 @@ pub(crate) struct Services {
     pub importer: Importer,
     pub admin: Admin,
     pub episodes: Episodes,
+    pub reflections: Reflections,
     pub ingest: Ingest,
 }
 
@@ -147,7 +152,8 @@ macro_rules! wire {
 impl Services {
     /// Only clones handles, so it is cheap enough to call for each request.
     pub(super) fn new(shared: Arc<Shared>, view: View) -> Self {
-        let Shared { parts, ingest, approvals, episodes, deliveries, mailboxes, pool, deciding } = &*shared;
+        let Shared { parts, ingest, approvals, episodes, reflections, deliveries, mailboxes, pool, deciding } =
+            &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
             parts;
         let (me, verifying) = (key.author(), Arc::<Mutex<_>>::default());
@@ -158,8 +164,8 @@ impl Services {
         let recall = Arc::new(wire!(Recall: banks, approvals, embedders, deliveries, episodes, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));
         let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
-        let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, banks, remote, pool));
-        let runs = Arc::new(wire!(Runs: ingest, banks, recall, deliveries));
+        let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, reflections, banks, remote, pool));
+        let runs = Arc::new(wire!(Runs: ingest, banks, recall, deliveries, reflections));
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
         Self {
@@ -171,11 +177,12 @@ impl Services {
             lessons: wire!(Lessons: ingest, banks, episodes, review, mailboxes),
             contexts: wire!(Contexts: ingest, episodes, banks, deliveries, mailboxes, metrics),
             briefings: wire!(Briefings: banks, episodes, approvals, mailboxes),
-            inbox: wire!(Inbox: banks, episodes, jobs),
-            history: wire!(History: banks, runs, finder, episodes),
+            inbox: wire!(Inbox: banks, episodes),
+            history: wire!(History: banks, runs, finder, episodes, reflections),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, banks, peers, embedders, jobs, mailboxes, http, opening, verifying),
             episodes: episodes.clone(),
+            reflections: reflections.clone(),
             ingest: ingest.clone(),
             pool: pool.clone(),
             banks,

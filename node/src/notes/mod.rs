@@ -1,11 +1,13 @@
 //! Where a note file belongs, and which notes a client loads by itself. The two meet in a lesson's tags.
 
+mod instructions;
 mod loaded;
 mod origin;
 
 use std::path::Path;
 
 pub(crate) use self::{
+    instructions::instructions,
     loaded::{MAX_LOADED, loaded_by},
     origin::{NoteOrigin, project_of},
 };

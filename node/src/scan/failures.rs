@@ -6,8 +6,8 @@ use folklore_fixes::{Analysis, Cause, CauseKind, EPISODE_STEPS, Ending, EpisodeT
 use folklore_store::run::{Step, one_line};
 use serde::Serialize;
 
+use super::tally::Cost;
 use crate::{
-    induction::author::Excerpt,
     install::fingerprint,
     sanitize::{redacted, strip_injected},
 };
@@ -31,8 +31,8 @@ pub(super) struct Description {
     pub text: String,
     pub example: String,
     pub kind: Kind,
-    /// The tokens of the author's prompt, if an episode shows how an agent got past the error.
-    pub prompt_tokens: Option<u64>,
+    /// Whether an episode shows how an agent got past the error.
+    pub has_episode: bool,
     /// Whether an episode is worth a lesson even if no other conversation had the error.
     pub is_clear: bool,
 }
@@ -50,7 +50,7 @@ impl Description {
         };
         let text = one_line(cause.general.as_ref().map_or(&cause.text, |general| &general.text));
         let example = if kind == Kind::LintRule { text.clone() } else { one_line(&cause.line) };
-        Some(Self { text, example, kind, prompt_tokens: None, is_clear: false })
+        Some(Self { text, example, kind, has_episode: false, is_clear: false })
     }
 }
 
@@ -68,6 +68,8 @@ pub(super) struct RunFailures {
     /// A hash for each tool call, which is the same in every copy of the conversation.
     pub calls: Vec<u64>,
     pub failures: Vec<Failure>,
+    /// Of reflecting on it.
+    pub cost: Cost,
 }
 
 #[derive(Default)]
@@ -78,7 +80,7 @@ pub(super) struct FileFailures {
 }
 
 impl FileFailures {
-    pub fn add(&mut self, conversation: u64, mut steps: Vec<Step>) {
+    pub fn add(&mut self, conversation: u64, mut steps: Vec<Step>, cost: Cost) {
         steps.retain(|step| !step.action.is_empty() && !step.action.starts_with("respond:"));
         let calls = call_hashes(conversation, &steps);
         let (mut tracker, mut failures) = (EpisodeTracker::default(), Vec::<Failure>::new());
@@ -95,12 +97,11 @@ impl FileFailures {
                 !is_retry && at - failed < EPISODE_STEPS
             });
             for episode in &progress.episodes {
-                // The author is also asked about an output's further errors, which are not counted.
+                // An output's further errors are described too, although they are not counted.
                 let key = self.note(&episode.cause);
                 let Some((_, error)) = key.and_then(|key| self.errors.get_mut(&key)) else { continue };
                 error.is_clear |= episode.ending != Ending::Fix;
-                let tokens = || Some(Excerpt::estimate(&steps, episode).prompt(u64::MAX)?.tokens());
-                error.prompt_tokens = error.prompt_tokens.or_else(tokens);
+                error.has_episode = true;
             }
             // Lint rules are independent of each other. Further error lines mostly follow from the first.
             let causes = progress.causes.iter().enumerate().filter(|(n, it)| *n == 0 || it.kind == CauseKind::LintRule);
@@ -110,7 +111,7 @@ impl FileFailures {
                 open.push((at, first..failures.len()));
             }
         }
-        self.runs.push(RunFailures { conversation, calls, failures });
+        self.runs.push(RunFailures { conversation, calls, failures, cost });
     }
 
     fn note(&mut self, cause: &Cause) -> Option<u64> {

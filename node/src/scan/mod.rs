@@ -175,7 +175,8 @@ fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &Conve
                     }
                 };
                 contents.has_labels |= run.outcome.status != RunStatus::Unknown;
-                contents.failures.add(conversation, run.steps);
+                let cost = Cost::of(&run);
+                contents.failures.add(conversation, run.steps, cost);
             }
             // A session is skipped if nothing was done in it.
             Item::Skipped { item, reason } if !item.starts_with("session") => {

@@ -5,15 +5,21 @@ use std::{
     collections::{BTreeSet, HashMap, HashSet},
 };
 
+use folklore_store::run::Run;
 use serde::Serialize;
 
 use super::failures::{Description, FileFailures, Kind, MAX_ERRORS};
-use crate::api::KnownFix;
+use crate::{
+    api::KnownFix,
+    induction::config::DEFAULT_PROMPT_BYTES,
+    reflections::{is_unattended, transcript_of},
+};
 
 #[derive(Default)]
 pub(crate) struct Tally {
     conversations: HashSet<u64>,
     pub calls: u64,
+    cost: Cost,
     errors: HashMap<u64, Occurrences>,
 }
 
@@ -43,12 +49,23 @@ pub(crate) struct RecurringError {
     pub lesson: Option<KnownFix>,
 }
 
-/// What the background author is estimated to use.
+/// What reflection is estimated to use.
 #[derive(Clone, Copy, Default, Serialize)]
 pub(crate) struct Cost {
     pub calls: u64,
     /// The tokens of the prompts.
     pub tokens: u64,
+}
+
+impl Cost {
+    pub(super) fn of(run: &Run) -> Self {
+        let transcript = transcript_of(run);
+        if transcript.is_trivial(is_unattended(run)) {
+            return Self::default();
+        }
+        let parts = transcript.parts(DEFAULT_PROMPT_BYTES);
+        parts.iter().map(|part| Self { calls: 1, tokens: part.estimated_tokens(DEFAULT_PROMPT_BYTES) }).sum()
+    }
 }
 
 impl std::iter::Sum for Cost {
@@ -63,7 +80,7 @@ impl Tally {
         for (key, (tag, description)) in file.errors {
             if let Some(Occurrences { description: known, .. }) = self.errors.get_mut(&key) {
                 known.kind = known.kind.min(description.kind);
-                known.prompt_tokens = known.prompt_tokens.or(description.prompt_tokens);
+                known.has_episode |= description.has_episode;
                 known.is_clear |= description.is_clear;
             } else if self.errors.len() < MAX_ERRORS {
                 self.errors
@@ -74,6 +91,7 @@ impl Tally {
             let is_new: Vec<bool> = run.calls.iter().map(|call| counted.insert(*call)).collect();
             self.calls += is_new.iter().filter(|is_new| **is_new).count() as u64;
             self.conversations.insert(run.conversation);
+            self.cost = [self.cost, run.cost].into_iter().sum();
             for failure in run.failures.iter().filter(|failure| is_new[failure.call]) {
                 let Some(error) = self.errors.get_mut(&failure.error) else { continue };
                 error.count += 1;
@@ -100,15 +118,14 @@ impl Tally {
             count: *count,
             conversations: conversations.len() as u64,
             steps: *steps,
-            fix_known: description.prompt_tokens.is_some(),
+            fix_known: description.has_episode,
             lesson: None,
         };
         recurring.into_iter().map(describe).collect()
     }
 
-    /// One call for each error that the episode service would ask about.
+    /// One call for each conversation that is not trivial, and more for a long one.
     pub fn author_cost(&self) -> Cost {
-        let asked = self.errors.values().filter(|error| error.description.is_clear || error.conversations.len() > 1);
-        asked.filter_map(|error| Some(Cost { calls: 1, tokens: error.description.prompt_tokens? })).sum()
+        self.cost
     }
 }

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_tests::{Node, Ran, command::finish, folklore, node::text};
+use folklore_tests::{Node, PATIENCE, Ran, command::finish, folklore, node::text, until};
 use serde_json::{Value, json};
 
 const MISSING: &str = "ModuleNotFoundError: No module named 'tabulate'";
@@ -195,25 +195,28 @@ fn install_ends_with_a_scan_and_the_next_conversation_is_briefed() {
 
 #[test]
 #[cfg(unix)]
-fn the_background_author_is_priced_first_and_asked_once_for_each_error() {
+fn reflection_is_priced_first_and_asked_once_for_each_conversation() {
     let node = Node::unmade("data");
     let lesson = "When the linter reports errcheck, handle the returned error and run `make lint` again.";
-    let answer = json!({"type": "result", "is_error": false, "result": json!({"lesson": lesson}).to_string()});
+    let phrase = "Error return value is not checked";
+    let operation = json!({"quote": phrase, "action": "add", "kind": "pitfall", "text": lesson, "when": [phrase]});
+    let answer = json!({"type": "result", "is_error": false, "result": json!({"operations": [operation]}).to_string()});
     let script = format!("#!/bin/sh\n/bin/cat >/dev/null\necho >>\"$HOME/calls\"\n/bin/cat <<'END'\n{answer}\nEND\n");
     folklore_tests::files::set_mode(&write(&node, "bin/claude", &script), 0o755);
     for id in ["a", "b", "c"] {
         let calls = [("make lint", LINT, true), ("sed -i s/x/y/ cart.go", "", false), ("make lint", "", false)];
         converse(&node, id, &shop(&node), &calls);
     }
-    assert!(run(&node, &["scan"]).ok().stdout.contains("claude-code  about 1 call with"));
+    assert!(run(&node, &["scan"]).ok().stdout.contains("claude-code  about 3 calls with"));
     assert!(!node.scratch().join("calls").exists());
     // The next import continues this one, which needs no model.
     let plain = session("plain", "plain", &shop(&node), &[("ls", "cart.go", false)]);
     let plain = write(&node, "plain.jsonl", &plain.iter().map(Value::to_string).collect::<Vec<_>>().join("\n"));
     run(&node, &["scan", plain.to_str().unwrap(), "--learn", "rules"]).ok();
-    assert_eq!(run(&node, &["scan", "--learn", "claude-code", "--json"]).ok().json()["learned"]["queued"], 1);
+    assert_eq!(run(&node, &["scan", "--learn", "claude-code", "--json"]).ok().json()["learned"]["queued"], 3);
+    until("the reflections", PATIENCE, || (run(&node, &["jobs", "--json"]).ok().json()["waiting"] == 0).then_some(()));
     assert!(briefing(&node).contains(lesson));
-    assert_eq!(fs::read_to_string(node.scratch().join("calls")).unwrap(), "\n");
+    assert_eq!(fs::read_to_string(node.scratch().join("calls")).unwrap(), "\n\n\n");
     let line = run(&node, &["cure", "lint rule errcheck", "--agents-md"]).ok().stdout;
     assert_eq!(line, format!("- {lesson}\n"));
     run(&node, &["import", "--undo"]).ok();

@@ -31,7 +31,7 @@ use crate::{
 
 /// The author that needs no model.
 pub(in crate::cli) const RULES: &str = "rules";
-/// Keeps the progress bar moving. A model's files go in larger requests, because each one may ask about an error again.
+/// Keeps the progress bar moving.
 const FILES_PER_REQUEST: usize = 32;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
@@ -122,7 +122,7 @@ impl Offer<'_> {
         }
         let Cost { calls, tokens } = self.cost();
         let (calls, tokens) = (count(calls, "call"), HumanCount(tokens));
-        format!("about {calls} with {tokens} tokens of redacted excerpts, on your account, in the background")
+        format!("about {calls} with {tokens} tokens of redacted digests, on your account, in the background")
     }
 
     /// Starts the daemon and imports the transcripts, so that no peer can fetch them.
@@ -208,7 +208,7 @@ impl Offer<'_> {
             {
                 let files: Vec<PathBuf> = files.iter().filter(|file| file.to_str().is_some()).cloned().collect();
                 let longest = files.iter().map(|file| file.as_os_str().len()).max().unwrap_or(1);
-                let size = if induce.is_some() { (MAX_BODY_BYTES / 2 / longest).max(1) } else { FILES_PER_REQUEST };
+                let size = (MAX_BODY_BYTES / 2 / longest).clamp(1, FILES_PER_REQUEST);
                 requests.extend(files.chunks(size).map(|paths| PrivateImportRequest {
                     paths: paths.to_vec(),
                     bank: bank.to_owned(),
@@ -225,7 +225,11 @@ impl Learned {
     fn text(&self) -> String {
         let mut text = format!("Learned {} from {}.", count(self.lessons, "lesson"), count(self.runs, "new run"));
         if self.queued > 0 {
-            text += &format!(" {} is writing up to {} more: see 'folklore jobs'.", self.author, self.queued);
+            text += &format!(
+                " {} is reflecting on them in {}: see 'folklore jobs'.",
+                self.author,
+                count(self.queued, "call")
+            );
         }
         if self.withheld > 0 {
             let runs = count(self.withheld, "run");

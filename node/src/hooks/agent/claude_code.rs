@@ -45,7 +45,7 @@ fn transcript_of(input: &Input<'_>) -> Option<PathBuf> {
 
 /// Adds the calls that the user refused with a reason.
 fn add_refusals(events: &mut Translation<'_>, path: &Path) {
-    for line in records(&events.state.unread(path), "the user said:") {
+    for line in records(&events.unread(path), "the user said:") {
         for result in elements(&line["message"]["content"]).iter().filter(|block| block["is_error"] == true) {
             let reason = result["content"].as_str().and_then(refusal_reason);
             if let (Some(reason), Some(id)) = (reason, result["tool_use_id"].as_str())

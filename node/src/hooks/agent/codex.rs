@@ -23,7 +23,7 @@ pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField
     let Some(path) = input.transcript() else { return events.add_payload() };
     let own_id = input.text("tool_use_id").ok().filter(|_| input.json["tool_name"] == "Bash");
     let mut own_item = None;
-    for item in records(&events.state.unread(path), ITEM_LINE).filter_map(|line| CommandItem::of(&line["payload"])) {
+    for item in records(&events.unread(path), ITEM_LINE).filter_map(|line| CommandItem::of(&line["payload"])) {
         if own_id == Some(&item.id) {
             own_item = Some(item);
         } else if !take(&mut events.state.reported_by_hook, &item.id) {

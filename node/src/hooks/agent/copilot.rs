@@ -29,7 +29,7 @@ pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField
     let input = events.input;
     let mut lines = String::new();
     if let (None, Some(path)) = (&events.subagent, transcript_of(input.session)) {
-        lines = events.state.unread(&path);
+        lines = events.unread(&path);
         // After a short first turn the file does not exist yet, but a stop's payload confirms its path.
         let is_stop = input.ends_turn() && input.transcript() == Some(path.as_path());
         let follows_stop = std::mem::replace(&mut events.state.turn_ended, is_stop);
@@ -39,7 +39,7 @@ pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField
                     break;
                 }
                 thread::sleep(STOP_POLL_INTERVAL);
-                lines += &events.state.unread(&path);
+                lines += &events.unread(&path);
             }
         }
         add_refusals(events, &lines, &path);

@@ -30,6 +30,8 @@ pub(super) struct State {
     pub itinerary: Itinerary,
     /// The transcript shows a compaction that is not reported yet.
     pub compacted: bool,
+    /// A call has worked in a folder that opted out, which the assistant may go on to talk about.
+    pub has_excluded_call: bool,
     /// Codex: calls that were reported from the transcript, before their hook.
     pub reported_early: Vec<String>,
     /// Codex: calls that were reported by their hook, before the transcript had them.

@@ -1,11 +1,13 @@
 //! Collects the neutral events of one hook call. Every tool call passes the opt-out check here.
 
+use std::path::Path;
+
 use serde_json::Value;
 
 use super::{
     Input, MissingField,
     state::{Background, State, push_bounded},
-    text,
+    text, words,
 };
 use crate::{
     formats::steps,
@@ -26,13 +28,15 @@ pub(in crate::hooks) struct Report {
     pub kind: Kind,
     pub call_id: Option<String>,
     pub subagent: Option<String>,
+    /// What the assistant said before it.
+    pub said: Vec<String>,
     /// The working directory that a call's arguments set.
     pub directory: Option<String>,
 }
 
 impl Report {
     pub fn new(kind: Kind, subagent: Option<String>) -> Self {
-        Self { kind, call_id: None, subagent, directory: None }
+        Self { kind, call_id: None, subagent, directory: None, said: Vec::new() }
     }
 }
 
@@ -58,11 +62,25 @@ pub(super) struct Translation<'a> {
     /// The subagent of the events that are added next.
     pub subagent: Option<String>,
     reports: Vec<Report>,
+    said: Vec<String>,
 }
 
 impl<'a> Translation<'a> {
     pub fn new(input: &'a Input<'a>, state: &'a mut State) -> Self {
-        Self { input, state, subagent: input.text("agent_id").ok().map(String::from), reports: Vec::new() }
+        Self {
+            input,
+            state,
+            subagent: input.text("agent_id").ok().map(String::from),
+            reports: Vec::new(),
+            said: Vec::new(),
+        }
+    }
+
+    /// The lines that a transcript has gained since the last call. Notes the assistant's words in them.
+    pub fn unread(&mut self, path: &Path) -> String {
+        let lines = self.state.unread(path);
+        self.said.extend(words::in_transcript(&lines));
+        lines
     }
 
     /// Adds the event that the payload itself describes.
@@ -162,20 +180,41 @@ impl<'a> Translation<'a> {
     fn add_step(&mut self, id: Option<&str>, arguments: &Value, action: String, observation: String) {
         let kind = Kind::Tool { action, observation };
         let directory = Project::directory_argument(arguments).map(String::from);
-        self.reports.push(Report { kind, call_id: id.map(String::from), subagent: self.subagent.clone(), directory });
+        self.reports.push(Report {
+            kind,
+            call_id: id.map(String::from),
+            subagent: self.subagent.clone(),
+            directory,
+            said: Vec::new(),
+        });
     }
 
     /// Whether a call works in a folder that has opted out, or refers to a background process that did.
-    fn is_excluded(&self, arguments: &Value, output: &str) -> bool {
+    fn is_excluded(&mut self, arguments: &Value, output: &str) -> bool {
         let mut hidden = self.state.background.iter().filter(|it| it.action.is_none()).map(|it| it.id.as_str());
         let is_named = |id| arguments.to_string().split(|c: char| !c.is_alphanumeric()).any(|word| word == id);
-        hidden.any(|id| id.len() >= MIN_DISTINCT_ID_BYTES && is_named(id))
-            || touches_excluded_folder(&self.input.folders, arguments, output)
+        let is_excluded = hidden.any(|id| id.len() >= MIN_DISTINCT_ID_BYTES && is_named(id))
+            || touches_excluded_folder(&self.input.folders, arguments, output);
+        self.state.has_excluded_call |= is_excluded;
+        is_excluded
+    }
+
+    /// Gives the main agent's words to the first event.
+    fn attach_words(&mut self) {
+        if self.input.ends_turn() {
+            self.said.extend(words::in_payload(self.input.json));
+        }
+        let Some(first) = self.reports.first_mut().filter(|first| first.subagent.is_none()) else { return };
+        if !self.state.has_excluded_call {
+            self.said.retain(|text| !touches_excluded_folder(&self.input.folders, &Value::Null, text));
+            first.said = std::mem::take(&mut self.said);
+        }
     }
 
     /// A compaction that the client did not announce is reported once the reply can reach the main agent.
     pub fn finish(mut self) -> Vec<Report> {
         self.reports.drain(..self.reports.len().saturating_sub(MAX_REPORTS));
+        self.attach_words();
         let is_answered = |last: &Report| matches!(last.kind, Kind::Prompt { .. } | Kind::Tool { .. });
         if self.subagent.is_none() && self.state.compacted && self.reports.last().is_some_and(is_answered) {
             self.state.compacted = false;

@@ -54,7 +54,11 @@ impl Itinerary {
             here = visit(other, true);
         }
         let mut placed = Vec::new();
-        for report in reports {
+        for mut report in reports {
+            // Once the assistant has worked elsewhere, its words may be about either project.
+            if here.visit.is_some() || !self.visited.is_empty() {
+                report.said.clear();
+            }
             if matches!(report.kind, Kind::TurnEnd | Kind::SessionEnd) {
                 let mut places: Vec<_> =
                     self.end(&report.kind).iter().map(|it| visit(Project::of(&it.root), it.moved)).collect();

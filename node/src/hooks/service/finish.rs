@@ -3,15 +3,15 @@
 use folklore_protocol::{BankId, Outcome};
 use folklore_store::run::{Run, RunStatus};
 
-use super::{Hooks, record::without_user};
+use super::{Hooks, logged, record::without_user};
 use crate::{
     api::{Answer, ApiError},
     hooks::event::{Event, Kind},
+    induction::Plan,
 };
 
 /// A conversation that has ended.
 pub(crate) struct Finished {
-    pub conversation: String,
     /// The bank that gets its lessons.
     pub bank: BankId,
     /// Its recent steps and its outcome.
@@ -20,7 +20,9 @@ pub(crate) struct Finished {
 
 impl Hooks {
     /// Handles a `session-end` event. `None` if nothing of the conversation was recorded.
-    pub(crate) fn finish(&self, mut event: Event) -> Answer<Option<Finished>> {
+    ///
+    /// A `judge` reflects on the conversation in place of the configured model.
+    pub(crate) fn finish(&self, mut event: Event, judge: Option<&Plan>) -> Answer<Option<Finished>> {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
@@ -28,6 +30,10 @@ impl Hooks {
         event.redact();
         event.urgent = false;
         let conversation = event.origin.run_id();
+        if let Some(plan) = judge {
+            self.replay(Some(&event))?;
+            logged("queue a reflection", self.reflect_with(plan, &conversation, Some(&event)));
+        }
         self.handle(event)?;
         self.journals.with(&conversation, |journal| {
             if !journal.exists() {
@@ -44,7 +50,7 @@ impl Hooks {
             // Attempts at one task share a key, and identical ones get different digests.
             run.task_key = Run::key_from_task(&run.task);
             run.attempt = conversation.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok());
-            Ok(Some(Finished { conversation: conversation.clone(), bank, run }))
+            Ok(Some(Finished { bank, run }))
         })
     }
 }

@@ -31,6 +31,8 @@ const COMMIT_WAIT: Duration = Duration::from_millis(250);
 pub(super) enum Learning {
     /// Its window of steps is filling up.
     Window,
+    /// It has grown by as much as one reflection reads.
+    Part,
     Turn,
     End,
 }
@@ -165,6 +167,11 @@ impl Hooks {
                 Ok(Vec::new())
             }
             Learning::Window | Learning::Turn => self.learn(id),
+            Learning::Part => {
+                let learned = self.learn(id);
+                logged("queue a reflection", self.reflect(id));
+                learned
+            }
             Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
         }
     }

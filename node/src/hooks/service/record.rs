@@ -11,6 +11,7 @@ use super::{
     Hooks,
     follow_up::{FollowUp, Learning},
     logged,
+    reflect::PART_STEPS,
 };
 use crate::{
     api::{Answer, ApiError, Reason},
@@ -31,6 +32,7 @@ impl Hooks {
         if !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
             self.begin(journal, &event.origin, &follow_up.writes)?;
         }
+        self.record_context(journal, event)?;
         if let Some(outcome) =
             event.outcome.filter(|it| *it != Outcome::Unknown && journal.session().outcome != Some(*it))
             && journal.exists()
@@ -111,6 +113,10 @@ impl Hooks {
         });
         entries.extend(logged("record an episode", request).map(|request| Entry::Request { note: request.note }));
         append(journal, event, entries)?;
+        let steps = journal.session().steps;
+        if steps > 0 && steps % PART_STEPS == 0 && self.reflections.plan().is_some() {
+            return Ok(Some(Learning::Part));
+        }
         Ok(if learns_now {
             Some(Learning::Turn)
         } else {
@@ -164,7 +170,7 @@ impl Hooks {
     }
 
     /// The write that creates `bank`, if that is the local bank and has not been used yet.
-    fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+    pub(super) fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> Answer<()> + use<>> {
         let resolve = self.resolve_bank.clone();
         let is_new = bank == self.unused_local_bank && self.ingest.catalogue().roster(&bank).is_none();
         is_new.then_some(move || resolve(local_bank::NAME).map(drop))

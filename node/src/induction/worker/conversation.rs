@@ -8,10 +8,11 @@ use super::{Induction, host::JobHost, model::Model};
 use crate::{
     induction::{
         Ask, Work, answer,
-        author::{self, Excerpt},
         check::{self, Checked},
         config::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
-        prompt, schema,
+        prompt,
+        reflection::{self, Operation, Reflection},
+        schema,
     },
     service::{
         CallError, Cause, ChatModel, Patience,
@@ -104,16 +105,27 @@ impl Conversation<'_> {
         Ok(best)
     }
 
-    /// Asks for the lesson of an episode. `None` if the model finds nothing reusable.
-    pub async fn episode(&self, excerpt: &Excerpt) -> Result<Option<String>, ConversationError> {
-        let fit = |room| Some((excerpt.prompt(room)?, author::schemas()));
+    /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable.
+    pub async fn reflect(&self, reflection: &Reflection) -> Result<Vec<Operation>, ConversationError> {
+        let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection::schemas()));
+        let is_usable = |checked: &reflection::Checked| checked.problems.is_empty() || !checked.operations.is_empty();
         let first = self.ask_fitted(fit, &[]).await?;
-        let objection = match excerpt.lesson(&first) {
-            Ok(lesson) => return Ok(lesson),
-            Err(problem) => prompt::objection(&[problem]),
-        };
-        let second = self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await?;
-        excerpt.lesson(&second).map_err(|problem| ConversationError::NoLesson(vec![problem]))
+        let mut checked = reflection.check(&first);
+        if !is_usable(&checked) {
+            let objection = prompt::objection(&checked.problems);
+            checked =
+                reflection.check(&self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await?);
+        }
+        if !is_usable(&checked) {
+            return Err(ConversationError::NoLesson(checked.problems));
+        }
+        if !checked.problems.is_empty() {
+            tracing::warn!(
+                invalid = checked.problems.len(),
+                "leaving out operations that the conversation does not support"
+            );
+        }
+        Ok(checked.operations)
     }
 
     async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ConversationError> {

@@ -1,13 +1,16 @@
 //! The interface between the worker and the rest of the node.
 
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
 use folklore_protocol::{BankId, LessonDraft, Outcome};
 use folklore_store::{jobs::JobId, learn::Draft, run::Run};
 
 use crate::{
     api::Answer,
-    induction::{Work, author::Excerpt},
+    induction::{
+        Subject, Work,
+        reflection::{Digest, Operation, Reflection},
+    },
 };
 
 /// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.
@@ -20,13 +23,16 @@ pub(crate) struct JobOutput {
     pub outcomes: Vec<Outcome>,
 }
 
-/// A model's answer about an episode.
+/// A model's reflection.
 #[derive(Clone)]
-pub(crate) struct EpisodeOutput {
-    pub episode: String,
-    /// `None` closes the episode without a lesson.
-    pub lesson: Option<String>,
+pub(crate) struct ReflectionOutput {
+    pub subject: Subject,
+    pub bank: BankId,
+    /// `None` if there was nothing to ask about.
+    pub digest: Option<Digest>,
+    pub operations: Vec<Operation>,
     pub author: String,
+    pub answered_ms: u64,
 }
 
 /// A job's next state after its output was submitted.
@@ -52,14 +58,15 @@ pub(crate) trait JobHost: Send + Sync + 'static {
     /// Commits a job's output atomically with its removal from the queue.
     fn complete(&self, id: JobId, output: JobOutput) -> impl Future<Output = Answer<Completion>> + Send;
 
-    /// Queues a job for each episode that its agent has left unanswered for `wait`.
-    fn queue_unanswered(&self, wait: Duration) -> impl Future<Output = Answer<()>> + Send;
+    /// What a job reflects on. `None` if the job has become pointless.
+    fn load_reflection(&self, subject: Subject) -> impl Future<Output = Answer<Option<Reflection>>> + Send;
 
-    /// What to show of an episode. `None` if it is gone, or its error no longer needs a lesson.
-    fn load_episode(&self, id: String) -> impl Future<Output = Answer<Option<Excerpt>>> + Send;
-
-    /// Answers or declines an episode, and then removes its job from the queue.
-    fn complete_episode(&self, id: JobId, output: EpisodeOutput) -> impl Future<Output = Answer<Completion>> + Send;
+    /// Commits a reflection's operations, and then removes its job from the queue.
+    fn complete_reflection(
+        &self,
+        id: JobId,
+        output: ReflectionOutput,
+    ) -> impl Future<Output = Answer<Completion>> + Send;
 
     /// Commits what the rules extract from the runs of a job that the model failed. Returns the number of lessons.
     fn fall_back(&self, work: Work, runs: Vec<Run>) -> impl Future<Output = Answer<usize>> + Send;

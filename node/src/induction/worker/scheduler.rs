@@ -18,13 +18,13 @@ use tokio_util::sync::CancellationToken;
 use super::{
     Backoff, BackoffKey, Induction,
     conversation::{Conversation, ConversationError},
-    host::{Completion, EpisodeOutput, JobHost, JobOutput},
+    host::{Completion, JobHost, JobOutput, ReflectionOutput},
     model::Model,
     turns::Turns,
 };
 use crate::{
-    api::ErrorCode,
-    induction::{Ask, Work, check::Checked, trace, tuning::MAX_CONCURRENCY},
+    api::{ErrorCode, TimeMs},
+    induction::{Ask, Subject, Work, check::Checked, trace, tuning::MAX_CONCURRENCY},
     service::{CallError, Cause, call::half_random, headless::ClientError},
 };
 
@@ -42,13 +42,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Malformed responses and timeouts tolerated per job. A single one may come from a captive portal.
 const MAX_BAD_ANSWERS: u32 = 3;
 
-/// Range of the interval at which unanswered episodes are looked for.
-const MIN_EPISODE_POLL: Duration = Duration::from_millis(500);
-const MAX_EPISODE_POLL: Duration = Duration::from_secs(60);
-
 enum Output {
     Runs(Box<JobOutput>),
-    Episode(EpisodeOutput),
+    Reflection(Box<ReflectionOutput>),
 }
 
 /// The result of one attempt at a job.
@@ -70,7 +66,6 @@ enum Deferred {
 pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: CancellationToken) {
     let scheduler = Arc::new(Scheduler { induction, host, turns: Mutex::default() });
     let mut running = JoinSet::new();
-    let mut feeding = std::pin::pin!(scheduler.feed());
     loop {
         while running.len() < MAX_CONCURRENCY
             && let Some(job) = scheduler.next()
@@ -81,7 +76,6 @@ pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: Can
         tokio::select! {
             biased;
             () = stop.cancelled() => break,
-            () = &mut feeding => {}
             Some(_) = running.join_next(), if !running.is_empty() => {}
             () = scheduler.induction.wake.notified() => {}
             () = tokio::time::sleep(scheduler.idle_time()) => {}
@@ -98,22 +92,6 @@ struct Scheduler<H> {
 }
 
 impl<H: JobHost> Scheduler<H> {
-    /// Keeps queueing unanswered episodes if the background author is on. Never returns.
-    async fn feed(&self) {
-        let Some(wait) = self.induction.tuning.episode_wait(&self.induction.configured) else {
-            return std::future::pending().await;
-        };
-        let mut last_error = None;
-        loop {
-            let error = self.host.queue_unanswered(wait).await.err().map(|error| error.message);
-            if error.is_some() && error != last_error {
-                tracing::warn!(error, "unanswered episodes cannot be queued; retrying");
-            }
-            last_error = error;
-            tokio::time::sleep((wait / 2).clamp(MIN_EPISODE_POLL, MAX_EPISODE_POLL)).await;
-        }
-    }
-
     /// Takes the next job that is neither in backoff nor over budget, and whose service has a free slot.
     fn next(&self) -> Option<Job> {
         let now = Instant::now();
@@ -137,13 +115,20 @@ impl<H: JobHost> Scheduler<H> {
         };
         let all = delayed.is_empty() && full.is_empty() && saturated.is_empty();
         let is_delayed = |job: &Job| delayed.contains(&BackoffKey::Job(job.id()));
-        let is_ready = |job: &Job| all || !(Work::from_bytes(&job.work).is_ok_and(is_held) || is_delayed(job));
+        let is_next_in_project = |job: &Job| {
+            turns.reflecting.is_empty()
+                || Work::subject(&job.work).is_none_or(|it| !turns.reflecting.contains(it.project()))
+        };
+        let is_ready = |job: &Job| {
+            (all || !(Work::from_bytes(&job.work).is_ok_and(is_held) || is_delayed(job))) && is_next_in_project(job)
+        };
         let (jobs, yielding) = (&self.induction.jobs, &turns.yielding);
         let preferred = (!yielding.is_empty()).then(|| jobs.take(|job| is_ready(job) && !yielding.contains(&job.id())));
         let job = preferred.flatten().or_else(|| jobs.take(is_ready))?;
         if let Ok(work) = Work::from_bytes(&job.work) {
             turns.start(job.id(), work.target);
         }
+        turns.reflecting.extend(Work::subject(&job.work).map(|subject| subject.project().to_owned()));
         Some(job)
     }
 
@@ -172,6 +157,9 @@ impl<H: JobHost> Scheduler<H> {
                 self.host.save_budget().await;
             }
         }
+        if let Some(subject) = Work::subject(&job.work) {
+            self.turns.lock().reflecting.remove(subject.project());
+        }
     }
 
     /// Commits a job's output or failure, retrying until one succeeds. The job stays taken meanwhile, so the model is
@@ -185,7 +173,9 @@ impl<H: JobHost> Scheduler<H> {
                 let was_writable = self.induction.store.writable().is_ok();
                 let completion = match pending {
                     Output::Runs(output) => self.host.complete(id, JobOutput::clone(output)).await,
-                    Output::Episode(output) => self.host.complete_episode(id, output.clone()).await,
+                    Output::Reflection(output) => {
+                        self.host.complete_reflection(id, ReflectionOutput::clone(output)).await
+                    }
                 };
                 match completion {
                     Ok(Completion::Done) => {
@@ -263,8 +253,8 @@ impl<H: JobHost> Scheduler<H> {
         {
             return JobResult::Failed(refused.message);
         }
-        if let Some((_, episode)) = Work::from_episode_bytes(&job.work) {
-            return self.author(job, &work, episode).await;
+        if let Some(subject) = Work::subject(&job.work) {
+            return self.reflect(job, &work, subject).await;
         }
         let kept = self.induction.state().fetched.take(&job.id());
         let (mut runs, fetched) = match kept {
@@ -301,24 +291,31 @@ impl<H: JobHost> Scheduler<H> {
         JobResult::Deferred(Deferred::Backoff(key, error, Duration::ZERO))
     }
 
-    /// Has the model write the lesson of an episode.
-    async fn author(&self, job: &Job, work: &Work, episode: String) -> JobResult {
-        let mut output = EpisodeOutput { episode, lesson: None, author: work.target.name() };
-        let excerpt = match self.host.load_episode(output.episode.clone()).await {
-            Ok(Some(excerpt)) => excerpt,
-            Ok(None) => return JobResult::Output(Output::Episode(output)),
+    async fn reflect(&self, job: &Job, work: &Work, subject: Subject) -> JobResult {
+        let reflection = match self.host.load_reflection(subject.clone()).await {
+            Ok(reflection) => reflection,
             Err(error) => return JobResult::Failed(error.message),
         };
-        let model = match self.open(work) {
-            Ok(model) => model,
-            Err(deferred) => return JobResult::Deferred(deferred),
-        };
-        match (Conversation { induction: &self.induction, model: &model, work }).episode(&excerpt).await {
-            Ok(lesson) => output.lesson = lesson,
-            Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
+        let mut operations = Vec::new();
+        if let Some(reflection) = &reflection {
+            let model = match self.open(work) {
+                Ok(model) => model,
+                Err(deferred) => return JobResult::Deferred(deferred),
+            };
+            match (Conversation { induction: &self.induction, model: &model, work }).reflect(reflection).await {
+                Ok(valid) => operations = valid,
+                Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
+            }
+            self.record_success(job, work);
         }
-        self.record_success(job, work);
-        JobResult::Output(Output::Episode(output))
+        JobResult::Output(Output::Reflection(Box::new(ReflectionOutput {
+            subject,
+            bank: work.bank,
+            digest: reflection.map(|reflection| reflection.digest),
+            operations,
+            author: work.target.name(),
+            answered_ms: TimeMs::now().0,
+        })))
     }
 
     fn open(&self, work: &Work) -> Result<Model, Deferred> {

@@ -11,6 +11,8 @@ pub(super) struct Turns {
     running: BTreeMap<JobId, Target>,
     /// Jobs that met a service error in this round. They yield to all others.
     pub yielding: BTreeSet<JobId>,
+    /// The projects with a reflection that is not committed yet. The next one waits, so that it sees those lessons.
+    pub reflecting: BTreeSet<String>,
     /// Jobs that met an internal server error, and whether their service has completed another job since.
     crashed: BTreeMap<JobId, (Target, bool)>,
 }

@@ -8,14 +8,14 @@ use std::{
 use folklore_protocol::{BankId, Claim, Evidence, LessonId, RunDigest};
 use folklore_store::{bank::BankInfo, learn::digest_together, run::digest_hex};
 
-use super::{Importer, episodes};
+use super::Importer;
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
     episodes::{Episode, State},
     formats::IMPORTED,
-    induction::Work,
-    ingest::{Entry, Journal, OUTDATED, UNDONE},
-    memory::jobs::episodes::imported_conversation,
+    induction::{Subject, Work},
+    ingest::{Entry, Journal, OUTDATED, Reflected, UNDONE},
+    reflections::imported_conversation,
     runs::archive,
 };
 
@@ -29,7 +29,10 @@ const MAX_PAIRED_RUNS: usize = 256;
 struct ModelWork {
     /// The digests that such lessons cite.
     cited: BTreeSet<RunDigest>,
+    /// Release 624cd1d had a model answer these.
     episodes: Vec<Episode>,
+    /// The lessons that reflection wrote, each with the one that it replaced.
+    reflected: BTreeMap<LessonId, Option<LessonId>>,
 }
 
 impl Importer {
@@ -74,20 +77,23 @@ impl Importer {
             shared: false,
             warnings: Vec::new(),
         };
-        let conversations = if entry.has_jobs { self.conversations(&runs) } else { BTreeMap::new() };
-        let in_bank = |episode: &Episode| {
-            entry.banks.contains(&episode.bank) && conversations.contains_key(&episode.conversation)
-        };
+        let conversations = if entry.has_jobs { self.conversations(&runs) } else { BTreeSet::new() };
+        let in_bank =
+            |episode: &Episode| entry.banks.contains(&episode.bank) && conversations.contains(&episode.conversation);
         done.jobs = self.drop_jobs(&runs, &self.jobs.episodes.matching(in_bank)?)?;
+        done.jobs += self.jobs.reflections.forget_import(bank.id, entry.stamp_ms)?;
         // Read again, because a job may have answered an episode meanwhile.
         let cited = if entry.has_jobs { self.cited(&runs) } else { BTreeSet::new() };
-        let work = ModelWork { cited, episodes: self.jobs.episodes.matching(in_bank)? };
+        let reflected = journal.reflected(entry.stamp_ms)?.into_iter().filter_map(|done| match done {
+            Reflected::Lesson { id, replaced } => Some((id, replaced)),
+            Reflected::Ledger { .. } => None,
+        });
+        let work = ModelWork { cited, episodes: self.jobs.episodes.matching(in_bank)?, reflected: reflected.collect() };
         for bank in banks.all().iter().filter(|bank| entry.banks.contains(&bank.id)) {
             self.revert_records(&entry, bank, &work, &mut done)?;
             done.shared |= banks.is_shared(bank)?;
         }
         work.episodes.iter().try_for_each(|episode| self.jobs.episodes.erase_conversation(&episode.conversation))?;
-        episodes::forget_recorded(&banks.store, &entry.banks, conversations.values().flatten())?;
         if !runs.is_empty() {
             done.warnings = archive::erase(&banks.store, &Vec::from_iter(runs))?;
         }
@@ -109,14 +115,10 @@ impl Importer {
         Err(ApiError::not_found(format!("{message}: see 'folklore import --list'")))
     }
 
-    /// The names under which the runs' episodes are kept, each with the digests of its runs in hex.
-    fn conversations(&self, runs: &BTreeSet<RunDigest>) -> BTreeMap<String, Vec<String>> {
-        let mut found = BTreeMap::<_, Vec<_>>::new();
-        for (run, _) in runs.iter().filter_map(|key| archive::load(self.ingest.store(), key).ok()) {
-            let digest = digest_hex(&run.digest());
-            found.entry(imported_conversation(&run, &digest)).or_default().push(digest);
-        }
-        found
+    /// The names under which the runs' episodes are kept.
+    fn conversations(&self, runs: &BTreeSet<RunDigest>) -> BTreeSet<String> {
+        let stored = runs.iter().filter_map(|key| archive::load(self.ingest.store(), key).ok());
+        stored.map(|(run, _)| imported_conversation(&run, &digest_hex(&run.digest()))).collect()
     }
 
     /// The digests of the runs, and of each pair of one of them with another run of its task.
@@ -138,8 +140,9 @@ impl Importer {
     fn drop_jobs(&self, runs: &BTreeSet<RunDigest>, episodes: &[Episode]) -> Answer<u64> {
         let mut dropped = 0;
         for (job, _) in self.induction.jobs.list() {
-            let is_ours = match Work::from_episode_bytes(&job.work) {
-                Some((_, id)) => episodes.iter().any(|episode| episode.id == id),
+            let is_ours = match Work::subject(&job.work) {
+                Some(Subject::Episode(id)) => episodes.iter().any(|episode| episode.id == id),
+                Some(Subject::Digest(_)) => false,
                 None => Work::from_bytes(&job.work).is_ok_and(|work| work.runs.iter().any(|run| runs.contains(run))),
             };
             dropped += u64::from(is_ours && self.induction.jobs.drop_job(&job.id())?);
@@ -156,7 +159,8 @@ impl Importer {
     ) -> Answer<()> {
         let (banks, roster) = (&self.jobs.banks, self.jobs.banks.roster(bank));
         let is_own = |author: &_| roster.role(author).current_key == banks.me;
-        let answers: BTreeSet<LessonId> = work.episodes.iter().filter_map(answer).collect();
+        let answers: BTreeSet<LessonId> =
+            work.episodes.iter().filter_map(answer).chain(work.reflected.keys().copied()).collect();
         let (mut added, mut outdated, mut earlier) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         banks.store.for_each_record(&bank.id, |record| {
             let Some(id) = record.claim().lesson_id().filter(|_| is_own(&record.author())) else { return };
@@ -176,6 +180,13 @@ impl Importer {
                     added.remove(&id);
                     earlier.remove(&id);
                     outdated.remove(&id);
+                    if !work.reflected.contains_key(&id) && work.reflected.values().any(|old| *old == Some(id)) {
+                        // Otherwise a person or a later lesson has withdrawn it.
+                        let mut successors = work.reflected.keys().filter(|new| added.contains(*new));
+                        if successors.any(|new| reason.ends_with(&new.to_string())) {
+                            outdated.insert(id);
+                        }
+                    }
                     outdated.extend((at_ms == entry.stamp_ms && reason == OUTDATED).then_some(id));
                 }
                 _ => {}

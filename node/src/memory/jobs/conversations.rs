@@ -16,16 +16,21 @@ use crate::{
 
 impl Jobs {
     /// Without a judge, a labelled run goes to the configured model. The rules have already learned from its steps.
-    pub fn end_conversation(&self, hooks: &Hooks, Ending { event, answer, judge }: Ending) -> Answer<Ended> {
-        let finished = hooks.finish(event)?;
-        let (outcome, has_judge) =
-            (finished.as_ref().map_or(Outcome::Unknown, |it| it.run.outcome.status.into()), judge.is_some());
+    pub fn end_conversation(&self, hooks: &Hooks, Ending { mut event, answer, judge }: Ending) -> Answer<Ended> {
+        let has_judge = judge.is_some();
+        let backend = judge.map_or_else(|| Ok(Backend::for_ended_runs(&self.induction)), |it| self.backend_of(it))?;
+        let judging = match &backend {
+            Backend::Model(plan) if has_judge => Some(plan),
+            _ => None,
+        };
+        event.said.extend(answer.clone());
+        let finished = hooks.finish(event, judging)?;
+        let outcome = finished.as_ref().map_or(Outcome::Unknown, |it| it.run.outcome.status.into());
         // A single answer without a label is not worth two more calls.
         let is_wanted = |it: &Finished| outcome != Outcome::Unknown || has_judge && !it.run.steps.is_empty();
-        let Some(Finished { conversation, bank, mut run }) = finished.filter(is_wanted) else {
+        let Some(Finished { bank, mut run }) = finished.filter(is_wanted) else {
             return Ok(Ended::default());
         };
-        let backend = judge.map_or_else(|| Ok(Backend::for_ended_runs(&self.induction)), |it| self.backend_of(it))?;
         run.steps.extend(answer.map(|text| Step { action: format!("respond: {text}"), ..Step::default() }));
         run.tidy();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
@@ -40,9 +45,6 @@ impl Jobs {
                 pipeline.add_job(plan.work(bank, Ask::Lessons, vec![digest]), &[]);
             }
             pipeline.finish()?;
-        }
-        if let Backend::Model(plan) = &backend {
-            self.queue_episodes(plan, u64::MAX, |episode| episode.conversation == conversation)?;
         }
         Ok(Ended { run: Some(digest_hex(&digest)) })
     }

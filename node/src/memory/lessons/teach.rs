@@ -140,6 +140,7 @@ impl Lessons {
         self.add_review_tags(&mut lesson);
         let author = if is_by_agent(&lesson) { AGENT } else { PERSON };
         let taught = self.episodes.teach_project(ProjectLesson {
+            counted: Vec::new(),
             fields: lesson.draft(),
             when,
             evidence: evidence(author, lesson.evidence),

@@ -1,4 +1,4 @@
-//! The background author: lessons for the episodes of imported transcripts and of live conversations.
+//! Reflection through the user's own client, on imported transcripts and on live conversations.
 
 use std::fs;
 
@@ -6,7 +6,6 @@ use folklore_tests::{PATIENCE, command::finish, until};
 use serde_json::{Value, json};
 
 use super::clients::Desk;
-use crate::fake_model::{Act, Fake, asked};
 
 /// A command, its output if it fails, and the set-up command that gets past that. No rule teaches these.
 type Pitfall = [&'static str; 3];
@@ -18,8 +17,12 @@ fn steps([command, error, fix]: Pitfall) -> [(&'static str, Result<&'static str,
     [(command, Err(format!("Exit code 1\n{error}"))), (fix, Ok("done")), (command, Ok("finished"))]
 }
 
+/// An empty `lesson` keeps nothing.
 fn reply(lesson: &str) -> String {
-    json!({"lesson": lesson}).to_string()
+    let when = ["theme manifest is stale"];
+    let operation =
+        json!({"quote": "./tools/...--all", "action": "add", "kind": "pitfall", "text": lesson, "when": when});
+    json!({"operations": if lesson.is_empty() { vec![] } else { vec![operation] }}).to_string()
 }
 
 impl Desk {
@@ -85,6 +88,8 @@ impl Desk {
         for (command, output) in steps(pitfall) {
             self.node.run_with(["hook", "claude-code"], &self.event(session, command, output)).ok();
         }
+        let stop = json!({"session_id": session, "cwd": self.project("app"), "hook_event_name": "Stop"});
+        self.node.run_with(["hook", "claude-code"], &stop.to_string()).ok();
     }
 
     /// Waits until a new conversation that meets the error is given the lesson.
@@ -103,7 +108,7 @@ impl Desk {
 }
 
 #[test]
-fn an_import_asks_once_for_each_error_and_the_error_finds_its_lesson() {
+fn an_import_asks_once_for_each_conversation_and_the_error_finds_its_lesson() {
     let desk = Desk::with_claude("", LESSON);
     ["a", "b", "c"].into_iter().for_each(|session| desk.transcript(session, "app", THEME));
     desk.transcript("d", "private", SEEDS);
@@ -113,60 +118,32 @@ fn an_import_asks_once_for_each_error_and_the_error_finds_its_lesson() {
 
     let estimate = desk.import_history(&["--induce", "claude-code", "--dry-run"]);
     let prompt = estimate["dry_run"]["prompt"]["user"].as_str().unwrap();
-    assert!(estimate["queued"] == 1 && prompt.contains("> ./tools/refresh-theme --all"), "{estimate}");
+    assert!(estimate["queued"] == 3 && prompt.contains("> ./tools/refresh-theme --all"), "{estimate}");
     assert_eq!((desk.calls(), &desk.idle()["jobs"]), (0, &json!([])));
 
-    assert_eq!(desk.import_history(&["--induce", "claude-code"])["queued"], 1);
+    assert_eq!(desk.import_history(&["--induce", "claude-code"])["queued"], 3);
     assert_eq!(desk.idle()["failed"], 0);
     assert!(desk.recorded(0, "stdin").contains(prompt));
     let [shown] = &desk.lessons()[..] else { panic!("{:?}", desk.lessons()) };
     assert_eq!(shown["claims"][0]["evidence"]["induced_by"], "claude-code");
-    assert!(["\"error:", "\"project:", LESSON].iter().all(|part| shown.to_string().contains(part)), "{shown}");
+    assert!(["\"triggers", "\"project:", LESSON].iter().all(|part| shown.to_string().contains(part)), "{shown}");
     desk.expect_lesson_at_failure();
-    assert_eq!((&desk.import_history(&["--induce", "claude-code"])["queued"], desk.calls()), (&json!(0), 1));
+    assert_eq!((&desk.import_history(&["--induce", "claude-code"])["queued"], desk.calls()), (&json!(0), 3));
 }
 
 #[test]
-fn nothing_reusable_is_an_answer_and_is_not_asked_for_again() {
-    let desk = Desk::with_claude("", "Nothing reusable.");
-    (0..12).for_each(|session| desk.transcript(&session.to_string(), "app", THEME));
-    for queued in [1, 0] {
+fn nothing_to_keep_is_an_answer_and_is_not_asked_for_again() {
+    let desk = Desk::with_claude("", "");
+    (0..2).for_each(|session| desk.transcript(&session.to_string(), "app", THEME));
+    for queued in [2, 0] {
         assert_eq!(desk.import_history(&["--induce", "claude-code"])["queued"], queued);
-        assert_eq!((&desk.idle()["failed"], desk.calls(), desk.lessons().len()), (&json!(0), 1, 0));
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_answer_may_quote_only_what_the_episode_shows() {
-    for (answer, is_accepted) in [
-        (reply("If the manifest is stale, run `./tools/refresh-theme <scope>` and then `make ...`."), true),
-        (LESSON.to_owned(), true),
-        (reply("A stale theme manifest breaks the docs: refresh the theme first."), true),
-        (reply("Run `./tools/refresh-theme --force` first."), false),
-        (reply("Run refresh-theme with --force first."), false),
-        (reply("Run `./tools/refresh-theme --all && make docs --all`."), false),
-        (reply("Run `make doc` instead."), false),
-        (reply(&"Run `make docs` again. ".repeat(40)), false),
-        ("Sorry, I cannot help with that.".to_owned(), false),
-    ] {
-        let model = Fake::new(vec![Act::Says(answer.clone()); 2]).await;
-        let mut desk = Desk::new(&["--induce", "openai", "--induce-model", "m", "--induce-url", &model.url]);
-        desk.node.up();
-        desk.transcript("a", "app", THEME);
-        desk.import_history(&["--induce", "openai", "--no-judge"]);
-        let (jobs, requests) = (desk.idle(), model.requests());
-        assert_eq!(desk.lessons().len(), usize::from(is_accepted), "{answer}: {jobs}");
-        assert_eq!(requests.len(), if is_accepted { 1 } else { 2 }, "{answer}");
-        if !is_accepted {
-            assert!(asked(&requests[1].2).contains("cannot be used"));
-            assert_eq!((&jobs["jobs"][0]["state"], &jobs["jobs"][0]["ask"]), (&json!("failed"), &json!("episode")));
-        }
+        assert_eq!((&desk.idle()["failed"], desk.calls(), desk.lessons().len()), (&json!(0), 2, 0));
     }
 }
 
 #[test]
-fn episodes_beyond_the_budget_of_an_import_are_held() {
-    let desk = Desk::with_claude("provider = \"claude-code\"\nepisode_wait_s = 0", "nothing reusable");
+fn conversations_beyond_the_budget_of_an_import_are_held() {
+    let desk = Desk::with_claude("provider = \"claude-code\"\nepisode_wait_s = 0", "");
     desk.transcript("a", "app", THEME);
     desk.transcript("b", "app", SEEDS);
     assert_eq!(desk.import_history(&["--induce", "claude-code", "--max-calls", "1"])["queued"], 2);
@@ -182,7 +159,7 @@ fn an_unanswered_episode_outlasts_an_outage_and_a_crash() {
     desk.behave("echo 'Connection error' >&2; exit 1");
     desk.converse("first", THEME);
     let jobs = desk.jobs_when(|jobs| jobs["error"].is_string());
-    assert_eq!((&jobs["waiting"], &jobs["jobs"][0]["ask"]), (&json!(1), &json!("episode")));
+    assert_eq!((&jobs["waiting"], &jobs["jobs"][0]["ask"]), (&json!(1), &json!("reflection")));
 
     desk.behave(": > \"$HOME/thinking\"; while [ -e \"$HOME/thinking\" ]; do sleep 0.1; done");
     until("a call in progress", PATIENCE, || desk.path("thinking").exists().then_some(()));
@@ -195,7 +172,7 @@ fn an_unanswered_episode_outlasts_an_outage_and_a_crash() {
 }
 
 #[test]
-fn a_dropped_episode_is_not_queued_again() {
+fn a_dropped_reflection_is_not_queued_again() {
     let desk = Desk::with_claude("provider = \"claude-code\"\nepisode_wait_s = 0", "Run `rm -rf build`.");
     desk.converse("first", THEME);
     desk.jobs_when(|jobs| jobs["failed"] == 1);

@@ -1,0 +1,114 @@
+//! Offers reflection through the client that was just installed, and turns it on only if the user agrees.
+
+use std::path::Path;
+
+use serde::Serialize;
+
+use super::InstallArgs;
+use crate::{
+    api::{Answer, ApiError},
+    cli::{
+        Context,
+        prompt::{confirm, is_interactive},
+        up::SavedFlags,
+    },
+    client::detach,
+    config::{self, home::Home},
+    hooks::Agent,
+    service::headless::Client,
+};
+
+/// Spares a subscription's rate limit. Further jobs wait.
+const CALLS_AN_HOUR: u32 = 20;
+
+/// Null for a remote daemon, whose settings are on another machine.
+#[derive(Serialize)]
+pub(super) struct Report {
+    /// The client that this command has made the daemon's model.
+    enabled: Option<&'static str>,
+    /// Whether the home had a model already, whose settings are left as they are.
+    configured: bool,
+    cost: String,
+}
+
+/// The client that would reflect: the installed one if it can run without a terminal, or else any that can.
+fn author(agent: Agent) -> Option<Client> {
+    let own = match agent {
+        Agent::ClaudeCode => Some(Client::ClaudeCode),
+        Agent::Codex => Some(Client::Codex),
+        Agent::Gemini => Some(Client::GeminiCli),
+        Agent::Cursor | Agent::OpenCode | Agent::Copilot => None,
+    };
+    let candidates = own.map_or(vec![Client::ClaudeCode, Client::Codex, Client::GeminiCli], |own| vec![own]);
+    candidates.into_iter().find(|client| client.locate().is_ok())
+}
+
+fn has_model(home: &Path) -> bool {
+    let saved = SavedFlags::read(home).and_then(|flags| flags.parse()?.config(home));
+    let options = saved.ok().and_then(|config| Home::at(home).with_config(config.into()).induction_options().ok());
+    options.is_some_and(|options| options.provider.is_some())
+}
+
+/// Fails if `--reflect` cannot be followed. Call it before anything is installed.
+pub(super) fn check(args: &InstallArgs, context: &Context) -> Answer<()> {
+    if !args.reflect {
+        return Ok(());
+    }
+    if context.remote()?.is_some() {
+        return Err(ApiError::bad_request("--reflect needs a local daemon: set induction.provider on the remote one"));
+    }
+    if author(args.target.client).is_none() && !has_model(&context.data()?) {
+        return Err(ApiError::bad_request(
+            "--reflect needs the client's program (claude, codex or gemini) on PATH: install it, or set \
+             induction.provider in folklore.toml",
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<Report>> {
+    if context.remote()?.is_some() {
+        return Ok(None);
+    }
+    let home = context.data()?;
+    let cost = format!(
+        "one call for each conversation that is not trivial, and one more for each 128 steps of a long one; \
+         2,000 to 20,000 tokens a call, and at most {CALLS_AN_HOUR} calls an hour"
+    );
+    let mut report = Report { enabled: None, configured: has_model(&home), cost };
+    if report.configured && args.reflect {
+        say(context, "A model is configured already. It reflects unless induction.episodes or .ended is false.");
+    }
+    let author = author(args.target.client).filter(|_| !report.configured && !args.no_reflect);
+    let Some(author) = author.map(Client::name) else { return Ok(Some(report)) };
+    let terms = format!(
+        "\nReflection: {author} can read a redacted digest of each finished conversation, with the project's \
+         instruction files, and write the lessons that the agent did not.\nCost, on your own login: {}.",
+        report.cost
+    );
+    say(context, &terms);
+    if args.target.dry_run {
+        return Ok(Some(report));
+    }
+    let may_ask = is_interactive(context) && !context.out.is_json();
+    if !(args.reflect || may_ask && confirm(context, "Turn reflection on?")?) {
+        say(context, "Reflection is off. To turn it on, repeat this command with --reflect.");
+        return Ok(Some(report));
+    }
+    // `ended` would also have every recorded run judged, which the user has not agreed to.
+    let settings =
+        format!("provider = \"{author}\"\nepisodes = true\nended = false\ncalls_an_hour = {CALLS_AN_HOUR}\n");
+    let path = config::add_section(&home, "induction", &settings)?;
+    report.enabled = Some(author);
+    say(context, &format!("Reflection is on. To turn it off, set 'episodes = false' in {}.", path.display()));
+    if detach::is_active(&home).unwrap_or(false) {
+        context.out.note("folklore: the running daemon reflects once it has restarted: run 'folklore down'");
+    }
+    Ok(Some(report))
+}
+
+fn say(context: &mut Context, text: &str) {
+    if !context.out.is_json() {
+        context.out.text(text);
+    }
+}

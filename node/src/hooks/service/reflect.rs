@@ -1,0 +1,105 @@
+//! Hands conversations to reflection: at their end, in parts if they are long, and early after an unanswered episode.
+
+use std::time::Duration;
+
+use folklore_protocol::Outcome;
+
+use super::{Hooks, logged};
+use crate::{
+    api::Answer,
+    hooks::{
+        event::Event,
+        journal::Journal,
+        session::{Entry, Session},
+    },
+    induction::{
+        Plan,
+        reflection::{Digest, Source},
+    },
+    reflections::Conversation,
+};
+
+/// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
+pub(super) const PART_STEPS: u32 = 128;
+
+impl Hooks {
+    /// Records the assistant's words and the instruction files that came with an event, unless they are known.
+    pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
+        if !journal.exists() || journal.session().has_recorded(&event.id) || self.reflections.plan().is_none() {
+            return Ok(());
+        }
+        let session = journal.session();
+        let mut entries = Vec::new();
+        if !event.instructions.is_empty() && event.instructions != session.instructions {
+            entries.push(Entry::Instructions { text: event.instructions.clone() });
+        }
+        // A client reports its last message at a stop, and its transcript may have that only later.
+        let is_new = |(at, text): &(usize, &String)| !session.has_just_said(text) && !event.said[..*at].contains(text);
+        entries
+            .extend(event.said.iter().enumerate().filter(is_new).map(|(_, text)| Entry::Said { text: text.clone() }));
+        Ok(journal.append(entries)?)
+    }
+
+    /// Queues the steps that no reflection has covered, if reflection is on.
+    pub(super) fn reflect(&self, id: &str) -> Answer<()> {
+        self.reflections.plan().map_or(Ok(()), |plan| self.reflect_with(plan, id, None))
+    }
+
+    /// `end` is the last event, which is not recorded yet.
+    pub(super) fn reflect_with(&self, plan: &Plan, id: &str, end: Option<&Event>) -> Answer<()> {
+        let found = self.journals.with(id, |journal| {
+            // One that ended while reflection was off is not paid for when it expires.
+            if !journal.exists() || journal.is_ended() {
+                return Ok(None);
+            }
+            self.to_reflect_on(id, journal.session(), end).map(Some)
+        })?;
+        let Some(conversation) = found else { return Ok(()) };
+        let bank = conversation.digest.source.bank;
+        self.creation_of(bank).map_or(Ok(()), |create| create())?;
+        self.reflections.queue(plan, bank, vec![conversation]).map(drop)
+    }
+
+    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<Conversation> {
+        let reported = end.and_then(|event| event.outcome).or(session.outcome);
+        let source = Source {
+            conversation: id.to_owned(),
+            session: session.origin.session.clone(),
+            agent: session.origin.agent.clone(),
+            bank: self.target_bank(&session.origin)?,
+            projects: session.projects(),
+            is_unattended: session.origin.unattended,
+            serves_callers: session.origin.unattended,
+            is_control: session.is_control(),
+            began_ms: session.began_ms,
+            ended_ms: session.touched_ms,
+            outcome: reported.unwrap_or(Outcome::Unknown),
+            instructions: session.instructions.clone(),
+            import_stamp_ms: None,
+        };
+        let transcript = session.transcript(end.map_or(&[], |event| &event.said));
+        // A session that is resumed after its journal was deleted counts its steps from the start.
+        let identity = format!("{id} {}", session.began_ms);
+        Ok(Conversation { identity, steps: session.steps as usize, digest: Digest { source, transcript } })
+    }
+
+    /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.
+    pub(super) fn reflect_on_unanswered(&self, wait: Duration) -> Answer<()> {
+        let before_ms = self.ingest.now_ms().saturating_sub(wait.as_millis() as u64);
+        let mut episodes = self.episodes.unanswered(before_ms)?;
+        episodes.retain(|episode| !self.reflections.was_hastened(&episode.id));
+        if episodes.is_empty() {
+            return Ok(());
+        }
+        let files = self.journals.files()?;
+        for episode in episodes {
+            let id = &episode.conversation;
+            let is_idle = files.iter().any(|file| file.id == *id && !file.ended && file.idle >= wait);
+            if is_idle && self.journals.with(id, |journal| Ok(journal.session().unlearned == 0))? {
+                let queued = self.reflect(id).and_then(|()| self.reflections.note_hastened(episode.bank, &episode.id));
+                logged("queue a reflection", queued);
+            }
+        }
+        Ok(())
+    }
+}

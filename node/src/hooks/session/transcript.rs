@@ -1,0 +1,38 @@
+//! A conversation's recent steps with the assistant's words, for reflection.
+
+use folklore_store::run::Step;
+
+use super::{OwnedStep, PROMPT_ACTION, Session};
+use crate::induction::reflection::Transcript;
+
+impl Session {
+    /// Whether the assistant said this since the step before the last.
+    pub fn has_just_said(&self, text: &str) -> bool {
+        self.said.iter().any(|(step, said)| step.saturating_add(1) >= self.steps && said == text)
+    }
+
+    /// `last_words` follow those that are recorded.
+    pub fn transcript(&self, last_words: &[String]) -> Transcript {
+        let earlier_steps = (self.steps as usize).saturating_sub(self.window.len());
+        let said_after = |steps: usize| {
+            let said = self.said.iter().filter(|(step, _)| *step as usize == steps);
+            said.map(|(_, text)| text.as_str()).collect::<Vec<_>>()
+        };
+        let mut steps = Vec::new();
+        for (OwnedStep { step, subagent }, before) in self.window.iter().zip(earlier_steps..) {
+            let think = said_after(before).join("\n");
+            if subagent.is_some() && step.action == PROMPT_ACTION {
+                // A model wrote that prompt, not the user.
+                steps.push(Step { think, action: format!("subagent: {}", step.observation), ..Step::default() });
+            } else {
+                steps.push(Step { think, ..step.clone() });
+            }
+        }
+        let mut closing = said_after(self.steps as usize);
+        closing.extend(last_words.iter().map(String::as_str).filter(|text| !self.has_just_said(text)));
+        if !closing.is_empty() {
+            steps.push(Step { think: closing.join("\n"), ..Step::default() });
+        }
+        Transcript { task: self.task.clone(), earlier_steps, steps }
+    }
+}

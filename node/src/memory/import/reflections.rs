@@ -1,0 +1,167 @@
+//! Queues a reflection on each of an import's conversations.
+
+use std::{collections::BTreeSet, path::Path};
+
+use folklore_protocol::BankId;
+use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run};
+
+use crate::{
+    api::{self, Answer},
+    config::private_files,
+    induction::{Ask, Plan},
+    ingest::{ImportLog, upload},
+    install::Survey,
+    memory::jobs::Jobs,
+    notes,
+    project::Project,
+    reflections::Conversation,
+    sanitize::{Redactions, redacted},
+};
+
+/// What is known about the conversations of one file.
+#[derive(Default)]
+struct FileContext {
+    project: Option<String>,
+    /// Whether that project has turned Folklore off.
+    opted_out: bool,
+    instructions: String,
+    /// Runs have no times of their own.
+    modified_ms: u64,
+}
+
+pub(super) struct ImportedConversations<'a> {
+    jobs: &'a Jobs,
+    log: &'a ImportLog<'a>,
+    bank: BankId,
+    plan: Plan,
+    dry_run: bool,
+    file: FileContext,
+    /// Those of the current batch.
+    batch: Vec<Conversation>,
+    queued: u64,
+    /// The conversations that a dry run has counted, the tokens of their prompts, and the first of those.
+    estimated: BTreeSet<String>,
+    tokens: u64,
+    first_prompt: Option<api::PromptView>,
+}
+
+impl<'a> ImportedConversations<'a> {
+    pub fn new(jobs: &'a Jobs, log: &'a ImportLog<'a>, bank: BankId, plan: Plan, dry_run: bool) -> Self {
+        Self {
+            jobs,
+            log,
+            bank,
+            plan,
+            dry_run,
+            file: FileContext::default(),
+            batch: Vec::new(),
+            queued: 0,
+            estimated: BTreeSet::new(),
+            tokens: 0,
+            first_prompt: None,
+        }
+    }
+
+    /// Finds the project of a client's transcript, so that its lessons are briefed there and nowhere else.
+    pub fn begin_file(&mut self, path: &Path) {
+        let age_ms = path.metadata().map_or(0, |metadata| private_files::age(&metadata).as_millis() as u64);
+        self.file = FileContext { modified_ms: self.jobs.ingest.now_ms().saturating_sub(age_ms), ..Default::default() };
+        let is_below = |name: &str| path.ancestors().any(|dir| dir.ends_with(name));
+        let is_gemini = is_below("chats");
+        // The folders that an upload names are on another machine.
+        if is_below(upload::DIR) || !is_gemini && path.extension().is_none_or(|extension| extension != "jsonl") {
+            return;
+        }
+        let survey = Survey::of(path).unwrap_or_default();
+        self.file.opted_out = survey.opted_out;
+        if let Some(folder) = survey.folder.filter(|_| !survey.opted_out) {
+            let project = Project::of(&folder);
+            self.file.project = Some(project.tag());
+            self.file.instructions = redacted(&notes::instructions(&project));
+        }
+    }
+
+    pub fn add(&mut self, run: &Run) {
+        if self.file.opted_out {
+            return;
+        }
+        let mut run = run.clone();
+        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        let Some(mut conversation) = self.conversation(&run) else { return };
+        if self.jobs.reflections.pending(&self.plan, &conversation).is_empty() {
+            return;
+        }
+        conversation.mask();
+        if self.dry_run {
+            self.estimate(&conversation);
+        } else {
+            self.batch.push(conversation);
+        }
+    }
+
+    fn conversation(&self, run: &Run) -> Option<Conversation> {
+        // The file's project is no part of the stored run, whose digest names the conversation.
+        let induction = Some(&self.plan).filter(|_| self.file.project.is_none());
+        let mut conversation = Conversation::of_run(self.bank, run, induction, self.file.modified_ms)?;
+        let source = &mut conversation.digest.source;
+        if source.projects.is_empty() {
+            source.projects.extend(self.file.project.clone());
+        }
+        source.instructions = self.file.instructions.clone();
+        source.began_ms = self.log.stamp_ms;
+        source.import_stamp_ms = Some(self.log.stamp_ms);
+        Some(conversation)
+    }
+
+    fn estimate(&mut self, conversation: &Conversation) {
+        if !self.estimated.insert(conversation.identity.clone()) {
+            return;
+        }
+        for digest in self.jobs.reflections.pending(&self.plan, conversation) {
+            self.queued += 1;
+            self.tokens += digest.transcript.estimated_tokens(self.plan.prompt_bytes);
+            if self.first_prompt.is_some() {
+                continue;
+            }
+            let prompt = self.jobs.reflections.prepare(digest).prompt(self.plan.prompt_bytes, u64::MAX);
+            self.first_prompt = prompt.map(|prompt| prompt.outgoing()).map(|prompt| api::PromptView {
+                ask: Ask::Lessons,
+                runs: Vec::new(),
+                estimated_tokens: prompt.tokens(),
+                system: prompt.system,
+                user: prompt.user,
+                service: Some(self.plan.target.describe()),
+            });
+        }
+    }
+
+    /// Queues the jobs of a committed batch. By then the bank has the lessons that the rules found in it.
+    pub fn flush(&mut self) -> Answer<()> {
+        if self.batch.is_empty() {
+            return Ok(());
+        }
+        // The runs may all be stored already, and the import must still be listed for an undo.
+        self.log.prepare(self.bank, Vec::new())?;
+        for Conversation { digest, .. } in &self.batch {
+            let source = &digest.source;
+            self.jobs.episodes.count_errors(
+                self.bank,
+                &source.conversation,
+                &source.projects,
+                &digest.transcript.steps,
+            )?;
+        }
+        self.jobs.episodes.save()?;
+        self.queued += self.jobs.reflections.queue(&self.plan, self.bank, std::mem::take(&mut self.batch))?;
+        Ok(())
+    }
+
+    /// Adds the jobs to `response`.
+    pub fn finish(self, response: &mut api::ImportResponse) {
+        response.queued += self.queued;
+        if let Some(estimate) = &mut response.dry_run {
+            estimate.estimated_tokens += self.tokens;
+            estimate.prompt = estimate.prompt.take().or(self.first_prompt);
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Remembers what reflection has covered and counted, so that nothing is paid for or counted twice.
+//!
+//! It maps hashes to numbers, and is spread over settings of the store. An entry can therefore be written atomically
+//! with a job, is part of a backup, and holds no text.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::{bank::Store, jobs::Settings};
+
+/// There are 256 buckets. A full one forgets its oldest entry.
+const BUCKET_ENTRIES: usize = 1_024;
+const KEY_BYTES: usize = 8;
+const ENTRY_BYTES: usize = KEY_BYTES + size_of::<u64>();
+
+pub(super) type Key = [u8; KEY_BYTES];
+
+/// The steps of a transcript that are queued or done.
+pub(super) fn covered(bank: &BankId, transcript: &str) -> Key {
+    key(&format!("covered {bank} {transcript}"))
+}
+
+/// Set if hooks recorded a session, whose transcript then needs no reflection of its own.
+pub(super) fn followed(bank: &BankId, session: &str) -> Key {
+    key(&format!("followed {bank} {session}"))
+}
+
+/// Set once a session has added or confirmed a lesson.
+pub(super) fn counted(bank: &BankId, session: &str, lesson: &LessonId) -> Key {
+    key(&format!("counted {bank} {session} {lesson}"))
+}
+
+/// The end of the conversation that a lesson was written from, in milliseconds.
+pub(super) fn dated(bank: &BankId, lesson: &LessonId) -> Key {
+    key(&format!("dated {bank} {lesson}"))
+}
+
+/// Set once an unanswered episode has had its conversation reflected on early.
+pub(super) fn hastened(episode: &str) -> Key {
+    key(&format!("hastened {episode}"))
+}
+
+fn key(text: &str) -> Key {
+    blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default()
+}
+
+/// The stored ledger, with changes that are not written yet.
+pub(super) struct Ledger<'a> {
+    store: &'a Store,
+    changed: BTreeMap<String, Vec<u8>>,
+}
+
+impl<'a> Ledger<'a> {
+    pub fn new(store: &'a Store) -> Self {
+        Self { store, changed: BTreeMap::new() }
+    }
+
+    /// Zero for an unknown key.
+    pub fn get(&self, key: &Key) -> u64 {
+        let bucket = self.bucket(key);
+        let entry = bucket.as_chunks::<ENTRY_BYTES>().0.iter().find(|entry| entry.starts_with(key));
+        entry.and_then(|entry| entry.last_chunk()).map_or(0, |value| u64::from_le_bytes(*value))
+    }
+
+    /// Zero removes the entry.
+    pub fn set(&mut self, key: &Key, value: u64) {
+        let mut entries = self.bucket(key).as_chunks::<ENTRY_BYTES>().0.to_vec();
+        entries.retain(|entry| !entry.starts_with(key));
+        entries.drain(..entries.len().saturating_sub(BUCKET_ENTRIES - 1));
+        let mut bucket = entries.concat();
+        if value != 0 {
+            bucket.extend(key);
+            bucket.extend(value.to_le_bytes());
+        }
+        self.changed.insert(bucket_name(key), bucket);
+    }
+
+    /// The settings that the caller must write.
+    pub fn into_settings(self) -> Settings {
+        self.changed.into_iter().collect()
+    }
+
+    fn bucket(&self, key: &Key) -> Vec<u8> {
+        let name = bucket_name(key);
+        self.changed.get(&name).cloned().or_else(|| self.store.setting(&name)).unwrap_or_default()
+    }
+}
+
+fn bucket_name(key: &Key) -> String {
+    format!("reflected:{:02x}", key[0])
+}
