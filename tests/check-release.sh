@@ -160,13 +160,20 @@ query_first_release() {
     for node in old new; do expect "$records == 2" "$node" bank list; done
 }
 
-# A released node is named as unable to erase, and converges on a lesson whose text it is not given.
+old_lacks() { ! grep -rqa "$1" "$scratch/old" && echo true; }
+
+# A release before 624cd1d is named as unable to erase. Any release converges on a lesson whose text it is not given.
 erase_beside_release() {
     local id root
     id=$(teach new of-new "Log in to staging" "Use the shared account.")
     expect .lesson old show "$id"
-    expect ".banks[0].cannot_erase == [$(old status | jq .node)]" new forget "$id" --everywhere
-    expect '.standing.state == "withdrawn"' old show "$id"
+    if [[ $release == "$first_release" || $release == e15f5ba ]]; then
+        expect ".banks[0].cannot_erase == [$(old status | jq .node)]" new forget "$id" --everywhere
+        expect '.standing.state == "withdrawn"' old show "$id"
+    else
+        expect '.banks[0].cannot_erase == []' new forget "$id" --everywhere
+        expect . old_lacks "Log in to staging"
+    fi
 
     new bank create withheld
     new withdraw "$(teach new withheld "Log in to production" "Use the shared account.")"
