@@ -13,7 +13,6 @@ from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +22,7 @@ from .scores import Answer, split_of, summary
 SPLITS = ("tune", "test")
 VARIANTS = ("plain", "phrases", "unused")
 OTHERS = 60  # failures without a lesson, for each team and split
-ATTEMPTS = 10
+ATTEMPTS = 20
 RECALL_CHARS = 8000  # of the end of an output
 
 
@@ -68,7 +67,7 @@ class Node:
 
     def hook(self, failure: Failure) -> frozenset[str]:
         """The failure is a new conversation's only event, so there is no briefing, earlier lesson or rating."""
-        for _ in range(ATTEMPTS):
+        for attempt in range(1, ATTEMPTS + 1):
             event = json.dumps(failure.hook | {"session_id": str(uuid.uuid4()), "cwd": str(self.folder)})
             done = subprocess.run([*self.command, "hook", failure.client], input=event, capture_output=True, text=True)
             if not done.stderr and not done.returncode:
@@ -78,7 +77,7 @@ class Node:
                     self.confirm(given)
                 return given
             print(f"retrying: {done.stderr.strip()}", file=sys.stderr)
-            time.sleep(1)
+            time.sleep(2 * attempt)  # The daemon takes the queued event first.
         raise SystemExit(f"no reply to a hook in {ATTEMPTS} attempts")
 
     def recall(self, failure: Failure) -> frozenset[str]:
@@ -133,33 +132,39 @@ def describe(failure: Failure, answer: Answer, lessons: dict[str, Lesson]) -> st
     return "\n".join(lines)
 
 
+def measure(options: argparse.Namespace, variant: str, teams: dict[str, list[Failure]]) -> None:
+    answers: dict[tuple[str, str], list[Answer]] = defaultdict(list)
+    ignored = 0
+    for team, failures in teams.items():
+        lessons = lessons_of(team)
+        with running(options.binary, variant) as node:
+            ignored += sum(len(node.teach(error, lesson)) for error, lesson in lessons.items())
+            for split in [options.split] if options.split else SPLITS:
+                for way, failure, answer in ask(node, queries(failures, lessons, split), lessons):
+                    answers[split, way].append(answer)
+                    if options.details and split == "tune" and (answer.is_missed or answer.wrong):
+                        print(variant, team, way, describe(failure, answer, lessons))
+    for (split, way), group in answers.items():
+        print(f"{variant} {split} {way}: {summary(group)}")
+    if ignored:
+        print(f"{variant}: {ignored} phrases were ignored as too general")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser("python -m tests.prose", description=__doc__)
     parser.add_argument("binary", type=Path)
     parser.add_argument("sources", type=Path, nargs="+", help="the teams' repositories, and the folder of django runs")
     parser.add_argument("--split", choices=SPLITS, help="run one split [default: both]")
     parser.add_argument("--variant", action="append", choices=VARIANTS, help="repeatable [default: all]")
-    parser.add_argument("--details", action="store_true", help="list the misses and wrong lessons of --split tune")
+    parser.add_argument("--details", action="store_true", help="list the misses and wrong lessons of the tuning split")
     parser.add_argument("--cache", type=Path, default=Path.home() / ".cache/folklore-prose", help="for parsed failures")
     options = parser.parse_args()
-    if options.details and options.split != "tune":
-        parser.error("--details needs --split tune: the test split is not for tuning")
-    answers: dict[tuple[str, str, str], list[Answer]] = defaultdict(list)
-    ignored: set[tuple[str, str]] = set()
-    for source, variant in product(options.sources, options.variant or VARIANTS):
+    teams = {}
+    for source in options.sources:
         team = identify(source) or parser.error(f"{source} is not a source in tests/replay/README.md")
-        failures, lessons = load(team, source, options.cache), lessons_of(team)
-        with running(options.binary, variant) as node:
-            for error, lesson in lessons.items():
-                ignored.update((error, phrase) for phrase in node.teach(error, lesson))
-            for split in [options.split] if options.split else SPLITS:
-                for way, failure, answer in ask(node, queries(failures, lessons, split), lessons):
-                    answers[split, way, variant].append(answer)
-                    if options.details and (answer.is_missed or answer.wrong):
-                        print(team, way, variant, describe(failure, answer, lessons))
-    for key, group in sorted(answers.items()):
-        print(f"{' '.join(key)}: {summary(group)}")
-    print(f"phrases ignored as too general: {len(ignored)}")
+        teams[team] = load(team, source, options.cache)
+    for variant in options.variant or VARIANTS:
+        measure(options, variant, teams)
 
 
 if __name__ == "__main__":
