@@ -47,6 +47,9 @@ pub(super) async fn run(command: BundleCommand, context: &mut Context) -> Answer
 }
 
 async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answer<u8> {
+    if !context.out.is_json() {
+        super::list::preview_bank(bank.clone(), "the bundle", context).await;
+    }
     let download = context.client()?.download("bundle/write", Some(json!(BundleRequest { bank }))).await?;
     if is_stdio(path) {
         return download.copy_to(&mut io::stdout()).await.map(|()| 0);

@@ -10,9 +10,13 @@ use super::{
     input::{kinds, number, one_of, project, time},
     words::{author, count, len, short_id, table, with_lines},
 };
-use crate::api::{
-    Answer, DEFAULT_LIST_LIMIT, ErrorCode, LessonOrder, LessonPage, LessonQuery, LessonState, LessonSummary,
-    ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT, TimeMs,
+use crate::{
+    api::{
+        Answer, DEFAULT_LIST_LIMIT, ErrorCode, LessonOrder, LessonPage, LessonQuery, LessonState, LessonSummary,
+        ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT, TimeMs,
+    },
+    client::typed,
+    engine::local_bank,
 };
 
 const ORDERS: [(&str, LessonOrder); 8] = [
@@ -75,6 +79,23 @@ pub(super) struct ListArgs {
 enum Listing {
     Detailed(LessonPage),
     Plain(ListResponse),
+}
+
+/// Says what a bank holds, before all of it goes to `destination`. If that fails, the command itself reports why.
+pub(super) async fn preview_bank(bank: Option<String>, destination: &str, context: &mut Context) {
+    let contents = async {
+        let client = context.client()?;
+        let bank = super::bank::resolve(&client, bank).await?.bank;
+        let query = LessonQuery { bank: Some(bank.bank), limit: 1, ..LessonQuery::default() };
+        Answer::Ok((bank.bank_name, typed::<LessonPage>(&client.post("lessons", &query).await?)?))
+    };
+    let Some((name, page)) = contents.await.ok().filter(|(name, _)| name != local_bank::NAME) else { return };
+    let lessons = count(page.total + page.unsearched, "lesson");
+    let projects = match &page.projects[..] {
+        [] => String::new(),
+        names => format!(", which name the projects {}", names.join(", ")),
+    };
+    context.out.note(&format!("All of bank {name} goes to {destination}: {lessons}{projects}."));
 }
 
 pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {

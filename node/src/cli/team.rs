@@ -117,6 +117,12 @@ pub(super) async fn community(remote: String, bank: Option<String>, branch: bool
     let path = folklore_os::dirs::canonicalize(&remote).ok();
     let remote = path.map_or(remote, |path| path.display().to_string());
     let (publishes, environment) = (bank.is_some(), environment(context)?);
+    if publishes && !context.out.is_json() {
+        if context.remote()?.is_none() {
+            ensure_running(&context.data()?, &[]).await?;
+        }
+        super::list::preview_bank(bank.clone(), &crate::project::remote::without_credentials(&remote), context).await;
+    }
     let route = if publishes { "bank/publish" } else { "bank/follow" };
     let answer = call(route, &CommunityRequest { remote, bank, branch, environment }, context).await?;
     context.show(&answer, |status @ MailboxStatus { bank, remote, .. }: &MailboxStatus| {

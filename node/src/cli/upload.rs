@@ -12,11 +12,12 @@ use tokio_util::io::ReaderStream;
 
 use crate::{
     api::{
-        Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ShardedImportRequest,
-        Skipped, UploadFile, UploadManifest,
+        Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind,
+        ShardedImportRequest, Skipped, UploadFile, UploadManifest,
     },
     client::UPLOAD_CHUNK_BYTES,
     formats::{self, Outcomes},
+    install::Survey,
     notes::{NoteOrigin, is_note_file},
 };
 
@@ -48,7 +49,10 @@ pub(super) fn body(
     if !model.is_default() {
         return Err(ApiError::bad_request("a remote import uses the daemon's model settings: omit the model options"));
     }
-    let files = collect(&paths, format.as_deref(), skipped, notes);
+    let mut files = collect(&paths, format.as_deref(), skipped, notes);
+    if !personal {
+        leave_out_excluded(&mut files, notes);
+    }
     if files.is_empty() {
         let reason = notes.iter().map(|note| &note.reason).chain(skipped.iter().map(|item| &item.reason)).next();
         let reason = reason.map_or("no run files were found", String::as_str);
@@ -87,6 +91,18 @@ pub(super) fn body(
         io::Result::Ok(ReaderStream::with_capacity(file, UPLOAD_CHUNK_BYTES))
     });
     Ok(reqwest::Body::wrap_stream(stream::iter([Ok(head.into())]).chain(contents.try_flatten())))
+}
+
+/// Only this machine can tell that a transcript's folder has opted out.
+fn leave_out_excluded(files: &mut Vec<Source>, notes: &mut ImportNotes) {
+    files.retain(|file| {
+        let is_excluded = file.entry.note.is_none() && Survey::of(&file.path).is_ok_and(|survey| survey.opted_out);
+        if is_excluded {
+            let reason = "they come from an excluded folder, and were left out; --personal imports them";
+            notes.add(NoteKind::Withheld, reason, &formats::file_name(&file.path));
+        }
+        !is_excluded
+    });
 }
 
 /// The files that a local import would open. Names start at the path that the user gave and reveal nothing above it.
