@@ -93,6 +93,11 @@ impl NoteOrigin {
         Self { project: Some(project.tag()), aliases: project.tags().split_off(1), ..self }
     }
 
+    /// The tags of its project, the main one first. Empty without one.
+    pub fn project_tags(&self) -> Vec<String> {
+        self.project.iter().chain(&self.aliases).cloned().collect()
+    }
+
     /// Identifies the file without its project's tag, which a public bank does not get.
     pub fn hide_project(&mut self) {
         if self.file.len() > 1 {

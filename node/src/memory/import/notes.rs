@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
+use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, lesson::MAX_TAG_BYTES};
 
 use super::{ImportOptions, Importer, Reader};
@@ -27,10 +28,36 @@ pub(super) struct Notes<'a> {
     log: &'a ImportLog<'a>,
     bank: BankId,
     dry_run: bool,
-    /// The identifying tags and the name of each file that was read to its end.
-    files: BTreeSet<(Vec<String>, String)>,
+    /// Each file that was read to its end.
+    files: BTreeSet<ReadFile>,
     /// The lessons that these files have now.
     current: BTreeSet<LessonId>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ReadFile {
+    /// The tags that identify it. A fork's file has the same as the original's.
+    tags: Vec<String>,
+    name: String,
+    /// The tags of its project, if it has one.
+    project: Vec<String>,
+}
+
+impl ReadFile {
+    /// Whether a lesson with the file's identifying tags, in a bank with these `readers`, came from this checkout.
+    fn had(&self, lesson: &Lesson, readers: &Readers) -> bool {
+        let Some((main, aliases)) = self.project.split_first() else { return true };
+        if let Readers::Team(_) = readers {
+            return readers.admit(&Source::Project(self.project.clone())).is_ok();
+        }
+        let mut projects = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX));
+        let path = |tag: &str| tag.split_once('/').map(|(_, path)| path.to_owned());
+        // An alias with the same path is only another spelling of the host.
+        match aliases.first().filter(|alias| path(alias) != path(main) && *readers != Readers::Public) {
+            Some(fork) => lesson.tags.contains(fork),
+            None => projects.all(|tag| self.project.contains(tag)),
+        }
+    }
 }
 
 impl<'a> Notes<'a> {
@@ -68,7 +95,8 @@ impl<'a> Notes<'a> {
             }
             let is_curator = !bank.is_public() && banks.roster(&bank).role(&banks.me).curator;
             let mut outdated = BTreeSet::new();
-            for (tags, name) in &self.files {
+            let readers = self.importer.mailboxes.readers(&bank);
+            for file @ ReadFile { tags, name, .. } in &self.files {
                 let earlier = banks.catalogue.tagged_ids(&tags.iter().map(String::as_str).collect::<Vec<_>>());
                 for id in earlier.into_iter().filter(|id| !self.current.contains(id)) {
                     let standing = banks.catalogue.standing(&id, Some(&bank.id)).map(|(.., standing)| standing);
@@ -76,6 +104,9 @@ impl<'a> Notes<'a> {
                     let is_imported = |it: &Standing| it.evidence.iter().any(|it| it.induced_by == IMPORTED);
                     let standing = standing.filter(|it| !it.withdrawn && is_imported(it) && !outdated.contains(&id));
                     let Some(standing) = standing else { continue };
+                    if banks.catalogue.lesson(&id)?.is_some_and(|lesson| !file.had(&lesson, &readers)) {
+                        continue;
+                    }
                     let is_final = is_curator || standing.authors == [banks.me];
                     notes.add(NoteKind::Outdated, if is_final { WITHDRAWN } else { OF_OTHERS }, name);
                     outdated.extend((is_curator || standing.authors.contains(&banks.me)).then_some(id));
@@ -126,7 +157,8 @@ impl<'a> Reader<'a> {
         }
         // A shard has only some of the file's lessons.
         if options.shard.is_none() && notes::is_note(&origin.file) {
-            self.note_files.files.extend(files.into_iter().map(|tags| (tags, name.clone())));
+            let read = |tags| ReadFile { tags, name: name.clone(), project: origin.project_tags() };
+            self.note_files.files.extend(files.into_iter().map(read));
         }
         if lessons.is_empty() {
             self.notes.add(NoteKind::PassedOver, NO_ADVICE, &name);
@@ -185,10 +217,10 @@ impl<'a> Reader<'a> {
 ///
 /// `is_local` is false for an upload, whose folders are on another machine.
 fn project_tags(note: &markdown::Note, origin: &NoteOrigin, is_local: bool) -> Vec<String> {
-    match &origin.project {
-        Some(tag) => [tag].into_iter().chain(&origin.aliases).cloned().collect(),
-        None => named_project(note, is_local).map(|project| project.tags()).unwrap_or_default(),
+    if origin.project.is_some() {
+        return origin.project_tags();
     }
+    named_project(note, is_local).map(|project| project.tags()).unwrap_or_default()
 }
 
 fn named_project(note: &markdown::Note, is_local: bool) -> Option<Project> {
