@@ -19,7 +19,7 @@ const MAX_SENT_BYTES: usize = 1024 * 1024;
 /// The aliases and missing files that are kept of an event.
 const MAX_NAMES: usize = 32;
 /// The length of each of the two keys in the id of a visit.
-pub(super) const KEY_CHARS: usize = 8;
+const KEY_CHARS: usize = 8;
 /// The messages of the assistant that are kept of an event.
 const MAX_SAID: usize = 16;
 /// The longest request: two texts, each byte escaped in JSON, and the names, words and instructions.

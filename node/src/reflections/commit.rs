@@ -22,6 +22,7 @@ use crate::{
     ingest::Reflected,
     recall::DECISION,
     sanitize::{GATEWAY_AGENT, Supplied},
+    sharing::PRIVATE_TAG,
 };
 
 /// The lessons that a new one may turn out to repeat.
@@ -179,6 +180,9 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
             lesson.fields.tags.push(tag.into());
         }
     }
+    if source.is_private {
+        lesson.fields.tags.push(PRIVATE_TAG.into());
+    }
     lesson.when = note.when.clone();
     lesson.supplied = if source.serves_callers {
         Supplied::of_agent(GATEWAY_AGENT, &transcript.task, &transcript.steps)
@@ -200,6 +204,7 @@ fn digest_of_episode(episode: Episode) -> Digest {
         // An episode does not say who its user was.
         is_unattended: true,
         is_control: false,
+        is_private: false,
         began_ms: episode.at_ms,
         ended_ms: episode.at_ms,
         outcome: Outcome::Unknown,

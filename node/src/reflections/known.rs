@@ -11,9 +11,11 @@ use super::{
 };
 use crate::{
     api::OtherBanks,
+    engine::local_bank,
     induction::reflection::{Digest, KnownLesson, Reflection, Replaceable, Source},
     recall::{Audience, Candidate, DECISION, FACT, has_tag, redacted, support},
     sanitize::is_automatic,
+    sharing::{self, Readers},
 };
 
 const MAX_QUERIES: usize = 24;
@@ -36,7 +38,7 @@ impl Reflections {
         let mut shown: Vec<Candidate> = Vec::new();
         let mut show = |candidates: Vec<Candidate>, limit: usize| {
             let limit = shown.len() + limit;
-            for candidate in candidates.into_iter().filter(|candidate| candidate.bank == source.bank) {
+            for candidate in candidates.into_iter().filter(|candidate| self.may_show(source, candidate)) {
                 if shown.len() < limit && shown.iter().all(|other| other.lesson.id() != candidate.lesson.id()) {
                     shown.push(candidate);
                 }
@@ -51,6 +53,16 @@ impl Reflections {
         };
         let known = shown.iter().map(describe).collect();
         Reflection { digest, known }
+    }
+
+    /// The local bank also has personal notes and the lessons of other projects and forks. A model could repeat them in
+    /// a lesson that the project's team gets later.
+    fn may_show(&self, source: &Source, candidate: &Candidate) -> bool {
+        let is_local =
+            self.ingest.store().banks().iter().any(|bank| bank.id == source.bank && local_bank::is_local(bank));
+        let origin = sharing::Source::of_stored(&candidate.lesson.tags, &Readers::ThisNode);
+        let is_projects = Readers::Team(vec![source.projects.clone()]).admit(&origin).is_ok();
+        candidate.bank == source.bank && (is_projects || source.is_private || !is_local)
     }
 
     /// The best match of each query, then the second best of each, and so on.

@@ -57,6 +57,7 @@ impl Conversation {
             is_unattended: is_unattended(run),
             serves_callers: run.domain != CODING,
             is_control: false,
+            is_private: false,
             began_ms: ended_ms,
             ended_ms,
             outcome: run.outcome.status.into(),

@@ -62,11 +62,14 @@ impl Hooks {
 
     fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<Conversation> {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
+        // The prompts may be about any of its projects.
+        let is_private = self.has_left_its_project(&session.origin)?;
         let source = Source {
             conversation: id.to_owned(),
             session: session.origin.session.clone(),
             agent: session.origin.agent.clone(),
-            bank: self.target_bank(&session.origin)?,
+            bank: if is_private { self.local_bank() } else { self.target_bank(&session.origin)? },
+            is_private,
             projects: session.projects(),
             is_unattended: session.origin.unattended,
             serves_callers: session.origin.unattended,

@@ -63,6 +63,15 @@ impl Hooks {
         Ok(None)
     }
 
+    /// Whether a conversation is a visit or has made one. Always false for one that is confined to its bank.
+    pub(super) fn has_left_its_project(&self, origin: &Origin) -> Answer<bool> {
+        if origin.confined {
+            return Ok(false);
+        }
+        let start = project_key(&origin.projects()) + &origin.session_key();
+        Ok(origin.visit.is_some() || self.journals.files()?.iter().any(|file| file.id.starts_with(&start)))
+    }
+
     /// The conversation from which a visit was made.
     fn first_origin(&self, visit: &Origin) -> Option<Origin> {
         let (project, aliases) = visit.visit.as_ref()?.from.split_first()?;

@@ -32,6 +32,9 @@ pub(crate) struct Source {
     /// The agent works with its callers' data, which must stay out of lessons.
     pub serves_callers: bool,
     pub is_control: bool,
+    /// It has worked in several projects, so its lessons stay on this node.
+    #[serde(default)]
+    pub is_private: bool,
     /// What this node has taught since then may come from the conversation itself.
     pub began_ms: u64,
     pub ended_ms: u64,

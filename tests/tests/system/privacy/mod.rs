@@ -2,5 +2,6 @@
 
 mod erasure;
 mod home_files;
+mod leaks;
 mod machine;
 mod paths;
