@@ -40,6 +40,7 @@ mod query_only;
 mod queue;
 mod reachability;
 mod recall;
+mod reflection;
 mod relevance;
 mod remote_client;
 mod restore;
