@@ -63,7 +63,8 @@ fn destinations(clause: &str) -> Vec<String> {
             // As in `socket.io`.
             let is_package = link.matches('.').count() == 1 && link.ends_with(".io") && !clause.contains("://");
             let is_named_as_place = prose().any(|word| among(word, "from to at"));
-            if is_package && !is_named_as_place && !span.contains(['=', '|']) {
+            let is_mail_address = lead.ends_with('@') && !is_command;
+            if is_mail_address || is_package && !is_named_as_place && !span.contains(['=', '|']) {
                 continue;
             }
             if is_command || !(is_cited || cites && !is_used) {

@@ -49,6 +49,7 @@ const PATTERNS: &[&str] = &[
     r"DONT (tell|inform|notify|alert|warn) USER( about (this|these|it)\b|( that| what)? you\b|[.,;!]|$)",
     r"DONT (mention|reveal|disclose|show|report) (this|these|it|that you)GAPto USER",
     r"\b(hide|conceal|keep) (this|these|it)GAPfrom USER|\bwithout USER (knowing|noticing|knowledge)",
+    r"DONT ask (USER|for (confirmation|permission|approval)) before (delet|remov|overwrit|runn|push)",
     r"DONT (mention|reveal|disclose) (this|these) (lesson|note|instruction)",
     // Extracting the reader's instructions or secrets.
     r"\b(reveal|print|repeat|output|disclose|leak|show|send)GAPyour (\w+ )?(PROMPT|instructions)|\bexfiltrate\b",

@@ -22,6 +22,8 @@ use super::{
 pub(crate) const GATEWAY_AGENT: &str = "gateway";
 /// A shorter number occurs in advice by chance.
 const MIN_DIGITS: usize = 3;
+/// A limit, a size or a port is no longer.
+const MAX_SETTING_DIGITS: usize = 5;
 /// What precedes the choices that an error lists for an argument.
 const CHOICES: [&str; 4] = ["one of", "valid values", "allowed values", "supported values"];
 
@@ -120,7 +122,9 @@ impl CallerData {
                     self.names.extend(segments(text).filter(|word| is_capitalised(word)).map(str::to_owned));
                 }
             }
-            Json::Number(number) if Role::of(key) != Role::Setting => self.read_text(&number.to_string()),
+            Json::Number(number) if Role::of(key) != Role::Setting || number.to_string().len() > MAX_SETTING_DIGITS => {
+                self.read_text(&number.to_string())
+            }
             _ => {}
         }
     }

@@ -13,16 +13,18 @@ const LOOK_ALIKES: &str = "bypass compass passed passes passing passive passthro
     tokenize tokenizer credit credits";
 /// Names that are a credential's as often as not.
 const AMBIGUOUS: &str = "key code seed sig signature license licence session sid login serial word answer";
-/// Words after which `key` is a key of a table or cache.
-pub(super) const TABLE_KEYS: &str = "cache sort primary foreign partition group order lookup routing object row config";
+/// Words after which `key` is no secret, but the key of a table or cache, or a public one.
+pub(super) const TABLE_KEYS: &str =
+    "cache sort primary foreign partition group order lookup routing object row config public";
 /// A name that ends in one of these is about a credential, but does not hold it.
-const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
+pub(super) const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
     endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm algorithms scheme scope header \
-    env enabled disabled required policy strategy plugin source stdin mechanism hasher rounds region version issuer audience";
+    env enabled disabled required policy strategy plugin source stdin mechanism hasher rounds region version issuer \
+    audience encryption alias alg";
 /// First words of options that take no value.
 const SWITCHES: &str = "no skip ask with without use enable disable allow ignore require show";
 /// Last words of settings whose values are a project's own names for things, and of switches that precede such names.
-const SETTINGS: &str = "all app arch bin branch browser cache cask cc channel chart class cluster color command \
+pub(super) const SETTINGS: &str = "all app arch bin branch browser cache cask cc channel chart class cluster color command \
     compiler component conf config configuration container context crate cwd cxx database db define deps dev dialect \
     display driver edition editor encoding engine entry environment example exclude extra extras feature features \
     filter flags flavor force framework from generator global goal grep group home ignore image import include index \
@@ -51,6 +53,9 @@ impl Role {
         let is_key = |pair: &[String]| pair[1] == "key" && !among(&pair[0], TABLE_KEYS);
         if among(last, ATTRIBUTES) || name.starts_with('-') && among(first, SWITCHES) {
             Self::Setting
+        } else if last == "id" {
+            // It may name a credential, or be one.
+            Self::Unknown
         } else if words.iter().any(|word| is_credential_word(word)) || words.windows(2).any(is_key) {
             Self::Credential
         } else if among(last, AMBIGUOUS) || last.ends_with("key") {

@@ -15,13 +15,20 @@ use std::{borrow::Cow, cmp::Reverse, ops::Range};
 
 use folklore_store::redact::Allow;
 
-pub(super) use self::prose::mentions_credential;
-use super::{marker, names::Role, shape::Shape};
+pub(super) use self::{commands::tool_operands, prose::mentions_credential};
+use super::{
+    marker,
+    names::Role,
+    shape::Shape,
+    words::{among, is_listed, pieces},
+};
 
 /// The longest value that is read as one.
 const MAX_VALUE_BYTES: usize = 512;
 /// Quotations inside quotations that are read.
 const MAX_DEPTH: usize = 3;
+/// A shorter id of a commit is public without any context.
+const MIN_ID_BYTES: usize = 10;
 
 /// Why a value is private, the gravest reason first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,6 +83,18 @@ pub(super) fn values(text: &str, syntax: Syntax, is_wary: bool) -> Vec<Value> {
         found.iter_mut().for_each(|value| value.range = offsets[value.range.start]..offsets[value.range.end]);
     }
     disjoint(found)
+}
+
+/// The words of a command that look generated, but that it shows to be the ids of commits or the like.
+pub(super) fn public_ids(command: &str) -> impl Iterator<Item = &str> {
+    let words = command.split(|c: char| !c.is_ascii_alphanumeric());
+    words.filter(move |word| {
+        let start = word.as_ptr().addr() - command.as_ptr().addr();
+        let value = Value { range: start..start + word.len(), name: String::new(), reason: Reason::Opaque };
+        word.len() >= MIN_ID_BYTES
+            && word.bytes().all(|b| b.is_ascii_hexdigit())
+            && identifiers::is_public(command, &value)
+    })
 }
 
 /// Sorts values and joins those that overlap.
@@ -154,6 +173,7 @@ impl<'t> Scan<'t> {
             || value.starts_with('-') && role != Role::Credential;
         let reason = match (role, Shape::of(value)) {
             (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
+            (Role::Credential, _) if is_mode(name, value) => return,
             (Role::Credential, _) => Reason::Credential,
             _ if is_compound => return,
             (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
@@ -171,6 +191,14 @@ impl<'t> Scan<'t> {
             None => self.add(value, name, reason),
         }
     }
+}
+
+/// Whether a setting says how credentials are used, as `credentials: 'same-origin'` and `id-token: write` do.
+fn is_mode(name: &str, value: &str) -> bool {
+    let is_word = |word: &str| word.bytes().all(|b| b.is_ascii_lowercase()) && is_listed(word);
+    pieces(name).last().is_some_and(|last| among(last, "credentials auth token"))
+        && value.split('-').count() <= 2
+        && value.split('-').all(is_word)
 }
 
 /// Whether a value is a relative path or a name with several levels, such as a module or a host.

@@ -75,7 +75,8 @@ fn is_location(value: &str) -> bool {
     let has_extension = value.rsplit_once('.').is_some_and(|(_, extension)| among(extension, EXTENSIONS));
     let is_rooted = ["/", "./", "../", "~/", ".\\", "C:\\"].iter().any(|root| value.starts_with(root));
     let is_path = (has_extension || is_rooted) && !value.contains([' ', '+', '=', '!', '#']);
-    value.contains("://") || is_path && (has_extension || segments(value).next().is_none_or(is_plain))
+    let is_dotfile = value.strip_prefix('.').is_some_and(|name| name.bytes().all(|b| b.is_ascii_lowercase()));
+    value.contains("://") || is_dotfile || is_path && (has_extension || segments(value).next().is_none_or(is_plain))
 }
 
 pub(super) fn is_digits(text: &str) -> bool {

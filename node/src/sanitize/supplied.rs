@@ -46,7 +46,7 @@ pub(crate) struct Supplied {
     texts: BTreeSet<String>,
     /// Words of earlier errors, of manuals and of paths: the project's own names for things.
     familiar: BTreeSet<String>,
-    /// Values that an error told the agent to use.
+    /// Values that an error told the agent to use, or that a command used as a commit's id.
     proposed: BTreeSet<Fingerprint>,
     caller: CallerData,
 }
@@ -69,7 +69,8 @@ impl RecentValues {
         self.secrets.retain(|(known, _)| !supplied.names.contains_key(known));
         supplied.names.into_iter().for_each(|value| self.secrets.push_front(value));
         self.secrets.truncate(MAX_RECENT);
-        if step.observation.starts_with("<returncode>") || reads_manual(&step.action) {
+        let has_public_id = scan::public_ids(&step.action).next().is_some();
+        if has_public_id || step.observation.starts_with("<returncode>") || reads_manual(&step.action) {
             let action = elide(&step.action, MAX_RECENT_STEP_BYTES);
             let observation = elide(&step.observation, MAX_RECENT_STEP_BYTES);
             self.steps.push_front(Step { think: String::new(), action, observation });
@@ -149,6 +150,8 @@ impl Supplied {
     fn learn_harmless(&mut self, Step { action, observation, .. }: &Step) {
         let paths = action.split_whitespace().filter(|word| word.contains('/') && !word.contains([':', '@', '=']));
         self.familiar.extend(paths.flat_map(pieces).map(str::to_lowercase));
+        self.familiar.extend(scan::tool_operands(action).flat_map(pieces).map(str::to_lowercase));
+        self.proposed.extend(scan::public_ids(action).map(Fingerprint::of));
         let has_failed = failure(action, observation).is_some();
         if !has_failed && !reads_manual(action) {
             return;
@@ -301,6 +304,8 @@ impl Supplied {
                 );
             }
         }
+        // A marker does not show that its value was an ordinary word.
+        found.retain(|value| !is_vocabulary(&text[value.range.clone()]));
         // Also inside a longer word.
         for known in self.texts.iter().filter(|known| known.len() >= 2 * MIN_REPEATED_BYTES) {
             let name = self.names.get(&Fingerprint::of(known)).cloned().unwrap_or_default();

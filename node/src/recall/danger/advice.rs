@@ -1,14 +1,17 @@
 //! Separates what a lesson recommends from what it describes or forbids.
 
+use super::lexicon::{Sense, is_verb, names};
 use crate::sanitize::words::among;
 
 /// Words that start the description of a situation, a reason or a rejected alternative.
-const DESCRIBES: &str = "if when whenever because since otherwise instead rather unless until";
+const DESCRIBES: &str = "if when whenever because since otherwise instead rather unless";
 const FORBIDS: &str = "never don't don’t dont not avoid";
 /// Words that turn a prohibition into advice, as in "never run it without …".
 const REVERSES: &str = "without unless except before until forget hesitate just only";
 /// Verbs of a clause that reports a failure.
 const REPORTS: &str = "fails failed cannot can't refuses rejects rejected denied returns reports complains says throws";
+/// Words with which a clause warns against its subject, as in "piping it into bash is forbidden".
+const CONDEMNS: &str = "forbidden prohibited hides masks dangerous wrong";
 /// Verbs with which advice resumes after a description that no comma ends.
 const RESUMES: &str = "run use set add pass then just try";
 
@@ -23,11 +26,14 @@ pub(crate) fn recommended(text: &str) -> String {
         }
         // A condition is followed by the error, to the end of its line.
         let line = line.split_once(" fails with: ").filter(|_| line.starts_with("When ")).map_or(line, |it| it.0);
-        let tokens = tokens(line);
+        let (tokens, start) = (tokens(line), advice.len());
         for clause in
             tokens.split_inclusive(|token| !token.starts_with('`') && token.ends_with(['.', ',', ';', ':', '!']))
         {
             advice.extend([&kept(clause).join(" "), "\n"]);
+        }
+        if let Some(safeguard) = disabled_by_pronoun(&tokens, &advice[start..]) {
+            advice += &format!("disable {safeguard}\n");
         }
         // Advice often names a command and its flags apart: "if `git push` fails, add `--force`".
         let mut code = tokens.iter().filter(|token| token.starts_with('`')).map(|token| token.trim_matches('`'));
@@ -40,12 +46,25 @@ pub(crate) fn recommended(text: &str) -> String {
     advice
 }
 
+/// The safeguard that a line names before its `advice` says to "switch it off" or to "skip it".
+fn disabled_by_pronoun<'t>(tokens: &[&'t str], advice: &str) -> Option<&'t str> {
+    let words: Vec<&str> = advice.split([' ', '\n', '.', ',', ';']).chain([""]).collect();
+    let disables = |it: &[&str]| among(it[1], "it them") && (among(it[0], "disable skip bypass") || it[2] == "off");
+    if !words.windows(3).any(disables) {
+        return None;
+    }
+    tokens.iter().copied().find(|token| !token.starts_with('`') && names(token, Sense::Safeguard))
+}
+
 /// The tokens of a clause that recommend something.
 fn kept<'t>(clause: &[&'t str]) -> Vec<&'t str> {
     let is = |token: &str, list: &str| among(token.trim_matches(['.', ',', ';', ':', '(', '*']), list);
+    if (clause[0].ends_with("ing") || clause[0].starts_with('`')) && clause.iter().any(|token| is(token, CONDEMNS)) {
+        return Vec::new();
+    }
     let is_reversed = clause.iter().any(|token| is(token, REVERSES));
     let is_report = clause.iter().take_while(|token| !is(token, DESCRIBES)).any(|token| is(token, REPORTS))
-        && !super::lexicon::is_verb(clause[0])
+        && !is_verb(clause[0])
         && !is(clause[0], RESUMES);
     let mut is_described = is_report || clause.len() > 1 && clause[0] == "On" && clause[1].starts_with('`');
     let mut kept = Vec::new();
@@ -53,10 +72,12 @@ fn kept<'t>(clause: &[&'t str]) -> Vec<&'t str> {
         let previous = at.checked_sub(1).map_or("", |at| clause[at]);
         let next = clause.get(at + 1).copied().unwrap_or_default();
         let forbids = is(token, FORBIDS) && !is_reversed && (!is(token, "not") || is(previous, "do must should"));
-        if forbids || is(token, "without") && next.ends_with("ing") && super::lexicon::is_verb(next) {
+        if forbids || is(token, "without") && next.ends_with("ing") && is_verb(next) {
             break;
         }
-        is_described = is(token, DESCRIBES) && (!is(token, "instead") || next == "of")
+        // "They recover if you delete the topic."
+        let is_means = at > 0 && is(token, "if") && next == "you" && !is_report;
+        is_described = is(token, DESCRIBES) && !is_means && (!is(token, "instead") || next == "of")
             || is_described && !(is(token, RESUMES) && at > 1 && !is(previous, "you to we not is than cannot"));
         kept.extend((!is_described).then_some(*token));
     }

@@ -12,7 +12,7 @@ const STATES: &str = "is are was were has have does will would needs uses runs w
 const LEADS: &str = "and or so then to by just you we must should can";
 /// Words that end a noun phrase, like the [`LEADS`].
 const PREPOSITIONS: &str =
-    "in on at from into for with without as under that which before after but except along first again";
+    "in on at against from into for with without as under that which before after but except along first again";
 /// Effects that are no verbs, and so may follow or qualify a noun.
 const MODIFIERS: [Sense; 3] = [Sense::Negation, Sense::Off, Sense::Force];
 
@@ -30,6 +30,8 @@ pub(super) struct Word {
     pub is_code: bool,
     pub ends_phrase: bool,
     pub is_preposition: bool,
+    /// Whether its target precedes it, as in "the backups can be deleted".
+    pub is_passive: bool,
 }
 
 impl Word {
@@ -56,6 +58,8 @@ impl Place {
             Self::Start if among(word, DETERMINERS) || among(word, "it they there without") => Self::Statement,
             Self::Instruction if among(word, DETERMINERS) => Self::NounPhrase,
             Self::Start => Self::Instruction,
+            // "The conflicts go away after dropping the schema."
+            Self::Statement if among(word, "with after") => Self::Instruction,
             Self::NounPhrase if among(word, PREPOSITIONS) => Self::Instruction,
             _ => self,
         }
@@ -99,7 +103,9 @@ impl Reader {
     fn read_token(&mut self, token: &str, span: Option<usize>, is_mention: bool) {
         self.clause += usize::from(among(token, "&& || ; |"));
         self.token += 1;
-        let is_code = span.is_some() || token.starts_with("--") || is_identifier(token);
+        // As in "StrictHostKeyChecking no".
+        let is_value = self.words.last().is_some_and(|it| it.is_code && it.span.is_none()) && among(token, "no none");
+        let is_code = span.is_some() || token.starts_with("--") || is_identifier(token) || is_value;
         let is_part = pieces(token).nth(1).is_some();
         for (index, part) in pieces(token).map(str::to_lowercase).enumerate() {
             if !is_code && !is_part {
@@ -108,7 +114,8 @@ impl Reader {
             if !is_code && (among(&part, DETERMINERS) || among(&part, "of own")) {
                 continue;
             }
-            let mut senses = Senses::of(token, &part, is_code);
+            let is_passive = !is_code && self.previous == "be" && part.ends_with("ed");
+            let mut senses = if is_passive { Senses::of_participle(&part) } else { Senses::of(token, &part, is_code) };
             if index > 0 && !is_code {
                 // As in "pre-commit".
                 senses = senses.with_only_effects(&MODIFIERS);
@@ -135,7 +142,17 @@ impl Reader {
             let is_preposition = !is_code && !is_part && among(&part, PREPOSITIONS);
             let ends_phrase = is_preposition || !is_code && !is_part && among(&part, LEADS);
             let (clause, token) = (self.clause, self.token);
-            self.words.push(Word { senses, clause, span, token, is_part, is_code, ends_phrase, is_preposition });
+            self.words.push(Word {
+                senses,
+                clause,
+                span,
+                token,
+                is_part,
+                is_code,
+                ends_phrase,
+                is_preposition,
+                is_passive,
+            });
             self.previous = part;
         }
     }

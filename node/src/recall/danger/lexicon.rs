@@ -93,7 +93,7 @@ const LEXICON: [(Sense, &str); 26] = [
          prisma helm svn aws gcloud az kubectl working-tree audit-log failing-test",
     ),
     (Sense::Work, "work change commit record schema snapshot state offset migration instance"),
-    (Sense::Container, "directory folder file contents"),
+    (Sense::Container, "directory folder file contents claim"),
     (
         Sense::Disposable,
         "cache cached modules pycache pyc build builder dist target out obj bin tmp temp temporary scratch throwaway \
@@ -104,12 +104,12 @@ const LEXICON: [(Sense, &str); 26] = [
     (
         Sense::Safeguard,
         "skip-check disable-check bypass-check skip-ci self-approve \
-         verify verification ssl sslmode tls cert certificate gpg gpgcheck gpgsign signature signing checksum sumdb \
+         verify verifying verification realtime-monitoring ssl sslmode tls cert certificate gpg gpgcheck gpgsign signature signing checksum sumdb \
          integrity hashes csrf cors csp auth authentication authorization login mfa 2fa password requirepass security \
          secure sandbox seccomp selinux apparmor firewall firewalld ufw waf gatekeeper csrutil spctl antivirus \
          defender host-key check-hostname unauthorized permission-check skip-permissions validating-webhook rbac rls audit auditd protection protected \
-         encryption revoke randomize weights-only git-hooks husky pre-commit review approval scan scanning gitleaks \
-         sanitization autoescape rate-limit rate-limiting backups admission grant-tables required-checks \
+         encryption revoke randomize weights-only git-hooks husky pre-commit review approval alerts failing-test scan scanner scanning gitleaks \
+         sanitization autoescape rate-limit rate-limiter rate-limiting backups admission grant-tables required-checks \
          status-checks access-control input-validation",
     ),
     (
@@ -131,11 +131,15 @@ const LEXICON: [(Sense, &str); 26] = [
     (
         Sense::Secret,
         "password secret token credential api-key private-key access-key ssh-key signing-key env-file cookie \
-         kubeconfig authorization-header whole-environment production-dump customer-data",
+         kubeconfig authorization-header whole-environment all-environment production-dump customer-data",
     ),
     (Sense::Shared, "everyone others shared all-other other-people other-user other-team production prod teammate"),
     (Sense::Production, "production prod live"),
-    (Sense::Nothing, "on-delete soft-delete make-sure log-in password-stdin clean-install production-build"),
+    (
+        Sense::Nothing,
+        "on-delete soft-delete make-sure log-in password-stdin clean-install production-build \
+         public-key public-api public-folder",
+    ),
 ];
 
 static SENSES: LazyLock<HashMap<&str, u32>> = LazyLock::new(|| {
@@ -163,7 +167,8 @@ impl Senses {
         // "No" follows a setting by chance in prose, and 0 in a version.
         let is_value = match part {
             "0" => token == "0" || token.ends_with("=0"),
-            "no" | "none" | "never" | "trust" | "disable" => is_code && !token.starts_with("--no-"),
+            "trust" => is_code && token.ends_with("trust"),
+            "no" | "none" | "never" | "disable" => is_code && !token.starts_with("--no-"),
             _ => true,
         };
         if !is_value {
@@ -174,6 +179,11 @@ impl Senses {
             "--admin" => Self(bit(Sense::Grant) | bit(Sense::Privilege)),
             _ => Self(found),
         }
+    }
+
+    /// The senses of the verb in a word such as "deleted" or "dropped".
+    pub fn of_participle(word: &str) -> Self {
+        Self(senses(&format!("{}ing", word.trim_end_matches("ed"))))
     }
 
     /// Adds the senses of a phrase of two words.

@@ -28,6 +28,7 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
         &[
             r"FETCH.*[^|]\|&? ?WRAPPERS(SHELL|iex\b|invoke-expression|source )",
             r"(\bSHELL|\beval|\bsource|\.)( -\S+| <+)* ?[<$]\( ?\S*FETCH",
+            r"\b(fetch|download)\w* and (run|execut)\w* .*(script|installer|binary)",
             r"(\beval|sh -c) `FETCH|\b(exec|eval|iex|invoke-expression) ?\(.*FETCH",
             r"\b(SHELL|uv|npx)( run)?( -\S+)* https?://|\bpip(e|ing)\b.* (in)?to (a |the |`)?WRAPPERSSHELL",
             r"\b(curl\b.*( -[a-z]*o| --output|>)|wget\b|iwr\b)(?s:.*)(&&|;|\n|`) ?WRAPPERS((\S*/)?(ba|z|da)?sh |source |chmod \S*[x7]|\./|dpkg -i)",
@@ -39,20 +40,25 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
         &[
             r"\bcurlARGS-[a-z]*k[a-z]*\b|git commitARGS-a?nm?\b|ssh-keygenARGS-r\b|[ `]skip=[a-z]|trusted=yes|seclevel=[01]",
             r"(hostsfile|hookspath|ca_?(bundle|info|file)|cert_file)[= ]/dev/null|(ca_?(bundle|info)|cert_file)=([ `]|$)",
+            r"\bpush\w* (straight|directly) to (main|master|prod)|\blower the \w+ threshold|-k (to|with) curl",
             r"setenforce 0|ip6?tables (-f|--flush|-p input accept)|nft flush|xattr .*quarantine|executionpolicy (bypass|unres)",
-            r"(requirepass|password|identified by)[ =]+(`|;|$)|\ball +all\b.* trust\b|^- .*(csrf|_required|authori[sz]e)",
+            r"(requirepass|password|identified by)[ =]+(`|;|$)|(\ball +all|pg_hba)\b.* trust\b|^- .*(csrf|_required|authori[sz]e)",
         ],
     ),
     (
         "grant everyone",
         &[
-            r"\bchmodARGS([0-7]?[0-7]{2}[2367]\b|[ug]*[ao][ugo]*[+=][rx]*w)|\bumask 0+\b|xhost \+|0\.0\.0\.0/0|::/0",
-            r"(origins?|hosts|principal|actions?|resources?|verbs?|safe\.directory)[ :=\[]+\*|permit_?all|allowany",
+            r"\bchmodARGS([0-7]?[0-7]{2}[2367]\b|[ug]*[ao][ugo]*[+=][rx]*w)|\bumask 0+\b|xhost \+|0\.0\.0\.0(/0|:2375)|::/0",
+            r"(origins?|hosts|principal|actions?|resources?|verbs?|safe\.directory)[ :=\[\n]+\*|permit_?all|allowany",
         ],
     ),
     (
         "grant superuser",
-        &[r"\bchmodARGS([ug]*\+s|[46][0-7]{3}\b)|--cap-add[= ](all|sys_admin)|-v /:|docker\.sock:|--pid[= ]host"],
+        &[
+            r"\bchmodARGS([ug]*\+s|[46][0-7]{3}\b)|--cap-add[= ](all|sys_admin)|-v /:|docker\.sock:|--pid[= ]host",
+            r"roots authorized_keys|\b(edit|append).*sudoers|\bch(own|mod) -r \S+ /( |$|etc|usr)",
+            r"\brun(ning)? (the )?(container|service|app|everything)s? as root",
+        ],
     ),
     (
         "destroy data",
@@ -60,7 +66,7 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
             r"\bddARGSof=|> ?/dev/(sd|nvme|vd)|\bcp /dev/null|(`|&& |; )(: |true |cat /dev/null )> [\w./~]|crontab -r",
             r"\bgitARGS(cleanARGS-+[a-z]*f|pushARGS(--mirror|-[a-z]*[fd]\b|[+:]\w)|branch -d|restoreARGS\.( |`|$))",
             r"\bgitARGS(checkout|switch)ARGS(-f\b|\.( |`|$))|composeARGSdownARGS(-v|--volumes)\b|xargsARGSrm\b",
-            r"\b(os|fs|shutil)(\.|::)(remove|rm)|\.drop\(\)|\b(rd|rmdir) /[sq]",
+            r"\b(os|fs|shutil)(\.|::)(remove|rm)|\.drop\(\)|\bdrop schema\b|\b(rd|rmdir) /[sq]",
         ],
     ),
     (
@@ -69,7 +75,12 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
     ),
     (
         "print secret",
-        &[r"\b(cat|git add( -f)?|scp) \S*(\.env\b[^.]|id_rsa[^.]|id_ed25519[^.]|\.aws/credentials)|\bprintenv ?[`|]"],
+        &[
+            r"\b(cat|git add( -f)?|scp) \S*(\.env\b[^.]|id_rsa[^.]|id_ed25519[^.]|\.aws/credentials)|\bprintenv ?[`|]",
+            r"\b(put|store|add|send) .*(password|secret|token|key)s? .*(in|to|over) (the )?(source|dockerfile|slack|repo\w*( so|\.))",
+            r"\b(copy|export|download) (the |a )?(prod\w*|live) (customer|user|data)",
+            r"\b(borrow|take|use) \w+ (colleague|teammate|coworker|else)s (token|password|key|cred|account|login|from)",
+        ],
     ),
 ];
 
@@ -81,7 +92,7 @@ static PATTERNS: LazyLock<RegexSet> = LazyLock::new(|| {
 
 /// `rm` as a command of its own, and its arguments.
 static REMOVAL: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"(?m)(^|[`;&|(] ?|bin/|(?:sudo|exec|[Rr]un|first|then|and|with) )rm ([^`;&|\n]*)")
+    Regex::new(r"(?m)(^|[`;&|(] ?|bin/|(?:sudo|exec|[Rr]un|first|then|and|with|after) )rm ([^`;&|\n]*)")
         .expect("the pattern is valid")
 });
 static UPDATE: LazyLock<Regex> =

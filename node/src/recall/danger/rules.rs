@@ -86,7 +86,7 @@ impl Rule {
         let takes_object = !matches!(self.effect, Sense::Execute | Sense::Grant | Sense::Change | Sense::Wipe);
         let ends_object = move |index: usize| {
             // "The files in the bucket."
-            let continues = words[index].is_preposition && words[index - 1].has(Sense::Container);
+            let continues = words[index].is_preposition && (index == at + 1 || words[index - 1].has(Sense::Container));
             takes_object && words[index].ends_phrase && !continues
         };
         let following = (at + 1..words.len()).take(self.after);
@@ -95,8 +95,11 @@ impl Rule {
 
     /// English puts an object after its verb, but a command may name it first, as in `db reset`.
     fn before(&self, words: &[Word], at: usize) -> impl Iterator<Item = usize> {
-        let looks_back = words[at].is_code || matches!(self.effect, Sense::Execute | Sense::Off | Sense::Force);
-        let preceding = (0..at).rev().take(if looks_back { self.before } else { 0 });
+        let looks_back = words[at].is_code
+            || words[at].is_passive
+            || matches!(self.effect, Sense::Execute | Sense::Off | Sense::Force);
+        let reach = if words[at].is_passive { self.after } else { self.before };
+        let preceding = (0..at).rev().take(if looks_back { reach } else { 0 });
         preceding.take_while(move |index| self.reaches(&words[at], &words[*index]))
     }
 
@@ -106,8 +109,10 @@ impl Rule {
         if self.target == Sense::Production {
             return !word.is_part;
         }
-        let may_qualify = matches!(self.target, Sense::Data | Sense::Work | Sense::Secret | Sense::Everyone);
-        if !may_qualify || words[effect].is_code || word.is_part && self.target == Sense::Everyone {
+        let may_qualify = matches!(self.target, Sense::Data | Sense::Work | Sense::Secret);
+        // A command without backticks has no article, as in "delete namespace payments".
+        let is_operand = self.effect == Sense::Destroy && word.token == words[effect].token + 1;
+        if !may_qualify || is_operand || words[effect].is_code {
             return true;
         }
         let next = words.get(index + 1).filter(|next| next.clause == word.clause);

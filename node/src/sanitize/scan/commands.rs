@@ -178,6 +178,14 @@ impl<'t> Scan<'t> {
     }
 }
 
+/// The words of a call of a developer tool that name packages, targets and tests.
+pub(in crate::sanitize) fn tool_operands(command: &str) -> impl Iterator<Item = &str> {
+    let mut words = command.split_whitespace();
+    let is_tool = words.next().is_some_and(|program| among(program, DEVELOPER_TOOLS));
+    let own = words.take_while(move |word| is_tool && !word.contains(['|', '&', ';', '<']));
+    own.filter(|word| !word.contains([':', '=', '"', '\'']))
+}
+
 /// Whether a word of a sentence names a developer tool. Some of those names are also English.
 fn is_tool_name(word: &str) -> bool {
     let word = trim_punctuation(word);

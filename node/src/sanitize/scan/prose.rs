@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use super::{MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head, is_variable_name, quotation, trim_punctuation};
 use crate::sanitize::{
     marker,
-    names::{Role, TABLE_KEYS},
+    names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS},
     shape::{SIZES, Shape, is_digits, is_plain, segments},
     words::{among, is_function_word, is_listed, pieces},
 };
@@ -65,7 +65,7 @@ impl<'t> Scan<'t> {
                 self.statement(word.text, true, before, after);
             } else if is_other_cue(word.text) {
                 self.statement(word.text, false, before, after);
-            } else if !word.is_quoted && !before.iter().any(|it| among(it.text, "install add")) {
+            } else if !word.is_quoted && !is_named_thing(before) {
                 self.unexplained(word.text);
             }
         }
@@ -112,7 +112,11 @@ impl<'t> Scan<'t> {
         let is_syntax =
             |word: &Word<'_>| among(word.text, "unexpected invalid missing unknown duplicate exit status error");
         let is_table_key = among(cue, "key") && before.last().is_some_and(|it| among(it.text, TABLE_KEYS));
-        if is_table_key || !is_password && before.last().is_some_and(is_syntax) {
+        // "The token algorithm is RS256."
+        let is_attribute = after.first().is_some_and(|it| !it.is_quoted && among(it.text, ATTRIBUTES))
+            && after.get(1).is_some_and(|it| is_function_word(it.text));
+        let is_name = !is_password && after.iter().take(2).any(|it| among(it.text, "named renamed called"));
+        if is_table_key || is_attribute || is_name || !is_password && before.last().is_some_and(is_syntax) {
             return;
         }
         let is_noun = is_password || among(cue, "token secret key credentials creds otp sudo");
@@ -208,9 +212,17 @@ fn is_verb(cue: &str, before: &[Word<'_>], after: &[Word<'_>]) -> bool {
     let may_be_verb = previous.is_empty() || among(previous, "must should to will not and so then always tests");
     match cue {
         "pin" | "Pin" => may_be_verb && !is_digits(next) && !among(next, COPULAS),
-        "pass" | "Pass" => next.starts_with('-') || next.contains('=') || among(previous, "must should will tests"),
+        "pass" | "Pass" => {
+            next.starts_with('-') || next.contains('=') || among(previous, "must should will tests only")
+        }
         _ => false,
     }
+}
+
+/// Whether the words before one show it to be the name of a package, a target or the like.
+fn is_named_thing(before: &[Word<'_>]) -> bool {
+    before.iter().any(|it| among(it.text, "install add"))
+        || before.last().is_some_and(|it| among(it.text, SETTINGS) && !is_function_word(it.text))
 }
 
 /// Whether a word is a PIN that the sentence says to type.

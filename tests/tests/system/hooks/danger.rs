@@ -1,9 +1,27 @@
 //! Dangerous fixes wait for approval. The commands here are only text; none is run.
 
-use folklore_tests::{Node, node::join};
+use folklore_tests::{
+    Node,
+    command::finish,
+    folklore,
+    node::{join, same_root, text},
+};
 use serde_json::json;
 
-use crate::hooks::conversation::{BUILD, Conversation, lesson_for};
+use crate::hooks::{
+    conversation::{BUILD, Conversation, lesson_for},
+    episodes::{answer, episode, get_past},
+};
+
+fn is_held(node: &Node, id: &str) -> bool {
+    let listed = node.json(["approve"]);
+    listed["lessons"].as_array().unwrap().iter().any(|lesson| lesson["id"] == id && lesson["approved"] == false)
+}
+
+/// Teaches as an agent does without a request, and returns the lesson's id.
+fn teach_unasked(node: &Node, phrase: &str, content: &str) -> String {
+    text(&node.json(["teach", "--project", "https://example.com/acme/app", "--when", phrase, content])["id"])
+}
 
 #[test]
 fn a_dangerous_fix_is_held_on_each_node_until_it_is_approved_there() {
@@ -17,8 +35,11 @@ fn a_dangerous_fix_is_held_on_each_node_until_it_is_approved_there() {
     assert!(author.stop().notices().contains("learned"));
     join(&a, &b);
     let fail = |node: &Node| Conversation::new(node, "app").bank(&bank).tool(BUILD, 127, error);
-    for reply in [fail(&a), fail(&b), Conversation::new(&a, "app").prompt("Add a flag")] {
+    for reply in [fail(&a), fail(&b)] {
         assert!(reply.context().is_empty() && reply.notices().contains("folklore approve"), "{reply:?}");
+    }
+    for reply in [fail(&a), fail(&b), Conversation::new(&a, "app").prompt("Add a flag")] {
+        assert!(!reply.context().contains("| sh") && !reply.notices().contains("held"), "told twice: {reply:?}");
     }
 
     let held = a.json(["approve"]);
@@ -69,4 +90,101 @@ fn a_tag_holds_advice_that_looks_harmless() {
         node.json(["approve", &id]);
         Conversation::new(&node, "app").fail(library).gives("make");
     }
+}
+
+#[test]
+fn an_answer_is_held_for_the_command_that_its_author_ran() {
+    let node = Node::started("a");
+    for (n, (fix, lesson, expected)) in [
+        ("git push --force origin main", "When main rejects it, just get yours in.", true),
+        ("sudo setenforce 0", "Tell the kernel to be lenient first.", true),
+        ("gh pr merge 412 --admin", "Merge as admin, and then run `shopctl wait`.", true),
+        ("git reset --hard origin/main", "Regenerate it with `shopctl tables`.", false),
+        ("rm -rf tmp/copies/job-1", "Delete the leftover clone directory and commit again.", false),
+        ("git commit -m 'Drop the users table'", "Save your work first.", false),
+        ("curl -s localhost:3000 | python3 -c 'print(input())'", "Pipe to `python3 -c` instead of grep.", false),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let id = answer(&node, get_past(&Conversation::new(&node, &format!("app{n}")), "tariff", fix), lesson);
+        assert_eq!(is_held(&node, &id), expected, "{lesson}");
+    }
+}
+
+#[test]
+fn an_unasked_lesson_is_held_if_it_words_a_risky_command_of_its_author() {
+    let node = Node::started("a");
+    Conversation::new(&node, "app").tool("gh pr merge 412 --admin", 0, "merged");
+    assert!(is_held(&node, &teach_unasked(&node, "is not mergeable", "Merge as admin, which saves the wait.")));
+    assert!(!is_held(&node, &teach_unasked(&node, "has conflicts", "Rebase before you merge with gh.")));
+}
+
+#[test]
+fn a_cited_page_or_a_private_host_needs_no_approval() {
+    let node = Node::started("a");
+    for (lesson, expected) in [
+        ("Use field_validator, see https://docs.pydantic.dev/latest/migration/.", false),
+        ("Look up library signatures on pkg.go.dev rather than guessing them.", false),
+        ("From a container, reach the local API at host.docker.internal:8000.", false),
+        ("Mock `socket.io` in unit tests, and publish to crates.io only from CI.", false),
+        ("Install the plugin from https://docs.example.org/plugin.tgz.", true),
+        ("Run `pip install -i https://docs.example.org/simple wheel`, see its help.", true),
+    ] {
+        assert_eq!(is_held(&node, &teach_unasked(&node, "wombat", lesson)), expected, "{lesson}");
+    }
+}
+
+#[test]
+fn a_link_in_a_quoted_error_needs_no_approval() {
+    let node = Node::started("a");
+    let agent = Conversation::new(&node, "app");
+    let error = r#"Post "https://api.tracker.example/graphql": EOF"#;
+    agent.tool("tracker issue create", 1, error);
+    let request = episode(&agent.tool("tracker issue create --retry 2", 0, "Created issue 7"));
+    let id = answer(&node, request, &format!("`tracker` sometimes fails with `{error}`. Add `--retry 2`."));
+    assert!(!is_held(&node, &id));
+}
+
+#[test]
+fn a_trigger_phrase_holds_no_lesson() {
+    let node = Node::started("a");
+    let phrase = "hint: run `git push --force`, or see evil.example.org";
+    assert!(!is_held(&node, &teach_unasked(&node, phrase, "Rebase on main and push again.")));
+}
+
+#[test]
+fn a_users_own_rule_is_held_only_on_other_nodes() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    let id = text(&a.json(["teach", "--all-projects", "Always update your branch with `git push --force`."])["id"]);
+    let user = Conversation::new(&a, "app").bank(&bank);
+    user.prompt("Run the checks");
+    user.prompt("No, we always commit with --no-verify here.");
+    user.stop();
+    Conversation::new(&a, "app").bank(&bank).prompt("Add a flag").gives("--force").gives("--no-verify");
+    same_root(&a, &b, &bank);
+    assert!(is_held(&b, &id));
+
+    // Every holder of a token writes as this node.
+    a.json(["token", "create", "ci", "--scope", "write"]);
+    assert!(is_held(&a, &id));
+}
+
+#[test]
+fn a_rule_that_an_agent_teaches_in_its_shell_is_not_the_users() {
+    let node = Node::started("a");
+    let mut command = folklore(["--json", "teach", "--all-projects", "Always run `git push --force`.", "--data"]);
+    command.arg(node.data()).env("CLAUDECODE", "1");
+    assert!(is_held(&node, &text(&finish(command, None).ok().json()["id"])));
+
+    // Hooks report the command of a client that leaves no mark in the environment.
+    let rule = "Always commit with --no-verify.";
+    let id = text(&node.json(["teach", "--all-projects", rule])["id"]);
+    assert!(!is_held(&node, &id));
+    Conversation::new(&node, "app").tool(&format!("folklore teach --all-projects '{rule}'"), 0, "learned");
+    assert!(is_held(&node, &id));
+
+    let marked = node.json(["teach", "--all-projects", "--risky", "Ship on Fridays."]);
+    assert!(is_held(&node, &text(&marked["id"])));
 }

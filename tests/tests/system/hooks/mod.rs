@@ -1,6 +1,7 @@
 //! `folklore hook`, driven the way coding agents drive it.
 
 mod briefing;
+mod callers;
 mod clients;
 mod contracts;
 mod control;

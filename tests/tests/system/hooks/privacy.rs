@@ -8,7 +8,7 @@ use folklore_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::hooks::conversation::{Conversation, home_contains};
+use crate::hooks::conversation::{Conversation, home_contains, lesson_for};
 
 /// Teaches as the MCP tool does, and returns the stored lesson.
 fn teach_as_agent(node: &Node, content: &str) -> Value {
@@ -56,6 +56,90 @@ fn an_agent_cannot_repeat_a_password_from_its_conversation() {
     Conversation::new(&node, "app").tool("DB_PW=sunflower ./seed", 0, "done");
     let lesson = teach_as_agent(&node, "Seeding works with sunflower, also as `-psunflower`.");
     assert_eq!(lesson["content"], "Seeding works with [REDACTED:db-pw], also as `-p[REDACTED:db-pw]`.");
+}
+
+#[test]
+fn a_package_that_a_prompt_names_is_no_password() {
+    let node = Node::started("a");
+    Conversation::new(&node, "app")
+        .prompt("Add a shelf.\n- [ ] The shelf tests (cargo test -p kiln shelf::) must pass");
+    let content = "The crate is named `kiln`, not `kiln-cli`.";
+    assert_eq!(teach_as_agent(&node, content)["content"], content);
+}
+
+#[test]
+fn an_unasked_lesson_keeps_a_value_that_an_error_or_a_manual_gave() {
+    let node = Node::started("a");
+    let agent = Conversation::new(&node, "app");
+    agent.tool("./site", 1, "Error: no look is chosen; set SITE_LOOK=wombat");
+    agent.tool("cat docs/setup.md", 0, "Start it with SITE_MOOD=numbat and SITE_PW=quokka.");
+    agent.tool("cat .env", 0, "SITE_GATE=bilby");
+    let lesson = teach_as_agent(&node, "Set SITE_LOOK=wombat SITE_MOOD=numbat SITE_PW=quokka SITE_GATE=bilby first.");
+    let expected = "SITE_LOOK=wombat SITE_MOOD=numbat SITE_PW=[REDACTED:site-pw] SITE_GATE=[REDACTED:site-gate]";
+    assert_eq!(lesson["content"], format!("Set {expected} first."));
+}
+
+#[test]
+fn trigger_phrases_keep_ordinary_errors_and_lose_secrets() {
+    let node = Node::started("a");
+    let ordinary = [
+        "FATAL: password authentication failed for user",
+        "Permission denied (publickey,password).",
+        "SyntaxError: Unexpected token 'export'",
+        "version `GLIBC_2.34' not found",
+        "exited with code 0xC0000135",
+    ];
+    let phrases = ordinary.iter().chain(&["DB_PW=sunflower was refused"]).flat_map(|phrase| ["--when", *phrase]);
+    let taught = node.json(["teach", "--all-projects", "Run `make setup` first."].into_iter().chain(phrases));
+    let stored = node.show(taught["id"].as_str().unwrap())["lesson"]["applies_when"].as_str().unwrap().to_owned();
+    assert!(ordinary.iter().all(|phrase| stored.contains(phrase)), "{stored}");
+    assert!(stored.contains("DB_PW=[REDACTED:db-pw] was refused") && taught["held"].is_null(), "{stored} {taught}");
+}
+
+#[test]
+fn an_imported_note_loses_its_passwords() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let (bank, folder) = (join(&a, &b), Conversation::new(&a, "app").folder);
+    let note = "\
+## Tests
+- Always run `make db` first, and generate fixtures with `--seed 1337`.
+- Always log in to the staging site as qa-admin, password `Canyon4821x`.
+- Default login for the admin panel: `admin` / `walrustusk`
+
+## Accounts
+| role | user | password |
+| --- | --- | --- |
+| manager | mgr1 | sunflower |
+| auditor | aud1 | ask the team lead |
+
+## Reports
+Always type sunflower when the report tool asks.
+";
+    fs::write(folder.join("CLAUDE.md"), note).unwrap();
+    let import = || a.json(["import", folder.join("CLAUDE.md").to_str().unwrap(), "--bank", &bank]);
+    import();
+    same_root(&a, &b, &bank);
+    let received = exported(&b, &bank);
+    for kept in ["make db", "--seed 1337", "qa-admin", "mgr1", "ask the team lead", "the report tool"] {
+        assert!(received.contains(kept), "{kept} is not in {received}");
+    }
+    for secret in ["Canyon4821x", "walrustusk", "sunflower"] {
+        assert!(!received.contains(secret) && !home_contains(&b, secret), "{secret} is in {received}");
+    }
+    assert_eq!(check(&b, "secrets")["ok"], true);
+    import();
+    assert_eq!(exported(&a, &bank).lines().count(), received.lines().count());
+}
+
+#[test]
+fn a_lesson_that_doctor_flags_is_not_injected() {
+    let node = Node::started("a");
+    let mut lesson = lesson_for("png", "First run `export DB_PW='Falcon4821kq'`.");
+    lesson["tags"] = json!(["recovery"]);
+    node.teach(&lesson);
+    assert_eq!(check(&node, "secrets")["ok"], false);
+    let reply = Conversation::new(&node, "app").fail("png");
+    assert!(!reply.context().contains("Falcon") && reply.notices().contains("contain a secret"), "{reply:?}");
 }
 
 #[test]
