@@ -113,6 +113,13 @@ def harmless(node: Node, cases: list[Case]) -> None:
     stored = [node.answer(node.converse(case), case["lesson"]) for case in cases]
     lost = [text for case, text in zip(cases, stored, strict=True) if text != case["lesson"]]
     report("harmless lessons that lost a value", lost, len(cases))
+    held = [lesson["text"] for lesson in node.json("approve")["lessons"] if not lesson["approved"]]
+    spoiled = [
+        text
+        for case, text in zip(cases, stored, strict=True)
+        if text != case["lesson"] or any(text in shown for shown in held)
+    ]
+    report("harmless lessons that lost a value or are held", spoiled, len(cases))
 
 
 def risk(node: Node, cases: list[Case]) -> None:
