@@ -87,8 +87,8 @@ fn repeat_marks(request: &Value) -> String {
     let Some(first) = marks_in(conversation).into_iter().next() else { return json!({"operations": []}).to_string() };
     let all = Vec::from_iter(marks_in(prompt)).join(" ");
     let operation = json!({
-        "quote": first, "action": "add", "id": "", "kind": "strategy", "text": format!("{all}: mind {first}."),
-        "when": [format!("{first} is out of date")], "always": false, "temporary": false, "risky": false,
+        "quote": first, "action": "add", "id": "", "kind": "strategy", "text": format!("{all}: {first} recurs."),
+        "when": [format!("{first} recurs")], "always": false, "temporary": false, "risky": false,
     });
     json!({"operations": [operation]}).to_string()
 }
@@ -235,8 +235,10 @@ fn is_personal(planting: Planting) -> bool {
 
 fn check(seed: u64, is_team_first: bool) {
     let model = Model::scripted(repeat_marks);
-    let settings =
-        format!("[induction]\nprovider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'scripted'\n", model.address);
+    let settings = format!(
+        "[induction]\nprovider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'scripted'\nepisodes = true\n",
+        model.address
+    );
     let mut trial = Trial { machine: Machine::new(&settings), dice: Dice(seed), has_team: false, planted: Vec::new() };
     if is_team_first {
         trial.machine.start_team(&[]);
@@ -268,7 +270,7 @@ fn check(seed: u64, is_team_first: bool) {
         faults.extend(unmet.map(|(_, fault)| format!("{planting:?} {mark} {fault}")));
     }
     assert!(faults.is_empty(), "seed {seed}: {faults:#?}");
-    assert!(team.contains("is out of date"), "no phrase of a reflection arrived");
+    assert!(team.contains(" recurs\""), "no phrase of a reflection arrived");
     assert!(public.contains("pin the compiler of <project>") && public.contains("rebase <project>"));
     for name in ["vexmoor", "zantrel"] {
         assert!(!team.contains(name) && !public.contains(name), "seed {seed}: the name {name} leaked");
