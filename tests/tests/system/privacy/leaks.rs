@@ -165,7 +165,11 @@ impl Trial {
                 machine.end(&session, folder);
             }
             Carrier::AssistantsWords => {
-                machine.calls(&session, folder, &[("make check".into(), Some("make: *** [check] Error 2".into()))]);
+                machine.calls(
+                    &session,
+                    folder,
+                    &[("make check".into(), Some("ValueError: the tariff has no currency".into()))],
+                );
                 machine.stop(&session, folder, &format!("The check is broken by {mark}."));
                 machine.end(&session, folder);
             }
@@ -182,7 +186,7 @@ impl Trial {
             Reach::NamesPath => machine.calls(&session, shop, &fix(&format!("{relative}/env/bin/"), mark)),
             Reach::Moves => machine.calls(&session, folder, &fix("", mark)),
         }
-        machine.calls(&session, shop, &[("make check".into(), Some("make: *** [check] Error 2".into()))]);
+        machine.calls(&session, shop, &[("make check".into(), Some("ValueError: the tariff has no currency".into()))]);
         machine.ok(&["teach", "--when", &format!("{mark} is missing"), &format!("Install it for {other}.")]);
         let call = json!({"name": "teach", "arguments": {"content": format!("{mark} must precede {other}.")}});
         call_tool(machine.command(shop, &["mcp", "--bank", "hooks-local"]), &call);
