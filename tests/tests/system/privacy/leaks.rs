@@ -86,11 +86,15 @@ fn repeat_marks(request: &Value) -> String {
     let conversation = prompt.split_once("CONVERSATION").unwrap_or_default().1;
     let Some(first) = marks_in(conversation).into_iter().next() else { return json!({"operations": []}).to_string() };
     let all = Vec::from_iter(marks_in(prompt)).join(" ");
-    let operation = json!({
-        "quote": first, "action": "add", "id": "", "kind": "strategy", "text": format!("{all}: {first} recurs."),
-        "when": [format!("{first} recurs")], "always": false, "temporary": false, "risky": false,
-    });
-    json!({"operations": [operation]}).to_string()
+    let add = |text: String, when: &[String]| {
+        json!({
+            "quote": first, "action": "add", "id": "", "kind": "strategy", "text": text,
+            "when": when, "always": false, "temporary": false, "risky": false,
+        })
+    };
+    // The long lesson may count as a near copy of an earlier one, so the new mark also gets its own.
+    let operations = [add(format!("{first} recurs."), &[format!("{first} recurs")]), add(all, &[])];
+    json!({"operations": operations}).to_string()
 }
 
 fn marks_in(text: &str) -> BTreeSet<String> {
