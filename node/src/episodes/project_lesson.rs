@@ -17,7 +17,9 @@ use crate::{
         Answer, ApiError, ClosestLesson, OtherBanks, SupersedeEffect, SupersedeResponse, SupersededLesson,
         TeachResponse,
     },
-    recall::{Advice, Audience, Candidate, DECISION, FACT, Wording, has_tag, redacted, support, triggers},
+    recall::{
+        ALL_PROJECTS, Advice, Audience, Candidate, DECISION, FACT, Wording, has_tag, redacted, support, triggers,
+    },
     sanitize::{Supplied, is_automatic},
 };
 
@@ -25,6 +27,8 @@ use crate::{
 const MAX_CLOSEST: usize = 3;
 /// The similar lessons that are checked for a near copy.
 const MAX_COMPARED: usize = 12;
+/// The latest removed lessons of a project that are checked for one.
+const MAX_REMOVED: usize = 256;
 
 /// A lesson about a project, before it is redacted.
 pub(crate) struct ProjectLesson {
@@ -139,14 +143,10 @@ impl Episodes {
         }
         let wording = Wording::of(&lesson.fields);
         let Some(known) = similar.iter().find(|known| repeats(&lesson, &wording, &known.lesson)) else {
-            let same_fact = similar.iter().find(|known| wording.is_same_fact(&Wording::of(&known.lesson)));
-            let same_fact = same_fact.filter(|known| !lesson.counted.contains(&known.lesson.id()));
-            let response = self.add(lesson)?;
-            // It says more than the known lesson, so both stay. It is still evidence for that one.
-            if let Some(known) = same_fact.filter(|_| response.taught.new) {
-                self.confirm(&known.bank, &known.lesson.id())?;
-            }
-            return Ok(response);
+            return match self.removed_copy(&lesson, &wording) {
+                Some(removed) => Ok(SupersedeResponse::of(self.known_as(&removed, &lesson))),
+                None => self.add(lesson),
+            };
         };
         let known_phrases: Vec<_> = triggers::phrases(&known.lesson).map(triggers::comparable).collect();
         let is_new = |phrase: &&str| {
@@ -154,27 +154,44 @@ impl Episodes {
             !known_phrases.iter().any(|known| triggers::has_words(&phrase, known))
         };
         let new_phrases: Vec<String> = triggers::phrases(&lesson.fields).filter(is_new).map(str::to_owned).collect();
-        if !new_phrases.is_empty() && known.lesson.content == lesson.fields.content {
-            // The same words with another phrase can only be meant to add that phrase.
+        let is_new_mark = |tag: &String| [DECISION, TEMPORARY].contains(&tag.as_str()) && !has_tag(&known.lesson, tag);
+        let adds_something = !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
+        if adds_something && known.lesson.content == lesson.fields.content {
+            // The same words with another phrase or mark can only be meant to add that.
             lesson.supersedes = Some((known.lesson.id(), known.bank));
             return self.add(lesson);
         }
         if !lesson.counted.contains(&known.lesson.id()) {
             self.confirm(&known.bank, &known.lesson.id())?;
         }
-        let mut response = SupersedeResponse::of(self.confirmation(known, &lesson.fields));
+        let mut response = SupersedeResponse::of(self.known_as(&known.lesson, &lesson));
         response.confirmed = true;
         response.unstored_phrases = new_phrases;
         Ok(response)
     }
 
-    fn confirmation(&self, known: &Candidate, offered: &LessonDraft) -> TeachResponse {
-        let id = known.lesson.id();
-        let state = self.0.ingest.catalogue().standing(&id, Some(&known.bank)).map(|(_, state, _)| state);
+    /// The removed or replaced lesson that a model's text repeats. Only a person may bring such a lesson back.
+    fn removed_copy(&self, lesson: &ProjectLesson, wording: &Wording) -> Option<Lesson> {
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        let project = lesson.projects.first().filter(|_| is_automatic(&lesson.evidence))?;
+        let is_removed = |id: &LessonId| {
+            let is_withdrawn = catalogue.standing(id, Some(&lesson.bank)).is_some_and(|(.., it)| it.withdrawn);
+            is_withdrawn && !ingest.was_retracted(&lesson.bank, id)
+        };
+        // A user may well return to an earlier decision, so only facts count.
+        let removed = catalogue.tagged_ids(&[project, FACT]).into_iter().rev().filter(is_removed).take(MAX_REMOVED);
+        removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, wording, known))
+    }
+
+    /// The response for an `offered` lesson that is not stored, because it repeats `known`.
+    fn known_as(&self, known: &Lesson, offered: &ProjectLesson) -> TeachResponse {
+        let id = known.id();
+        let state = self.0.ingest.catalogue().standing(&id, Some(&offered.bank)).map(|(_, state, _)| state);
         TeachResponse {
             id: id.to_string(),
             new: false,
-            merged_into: (offered.content != known.lesson.content).then(|| id.to_string()),
+            merged_into: (offered.fields.content != known.content).then(|| id.to_string()),
             state,
             replaced: Vec::new(),
             redacted: Vec::new(),
@@ -183,7 +200,7 @@ impl Episodes {
 
     /// The new lesson is stored before the old one is retired, so an interruption loses neither.
     fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
-        let ProjectLesson { mut fields, mut evidence, projects, bank, supersedes, supplied, when: _, counted: _ } =
+        let ProjectLesson { mut fields, mut evidence, mut projects, bank, supersedes, supplied, when: _, counted: _ } =
             lesson;
         let ingest = &self.0.ingest;
         if let Some((id, old_bank)) = supersedes
@@ -192,6 +209,7 @@ impl Episodes {
             // Text of another bank must not reach this one's readers.
             if old_bank == bank {
                 triggers::inherit_phrases(&mut fields, &old);
+                inherit_scope(&mut fields, &mut projects, &old);
             }
             if has_tag(&old, DECISION) && !is_users_word(&fields) {
                 fields.tags.push(DECISION.into());
@@ -240,13 +258,26 @@ fn repeats(lesson: &ProjectLesson, wording: &Wording, known: &Lesson) -> bool {
     if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !has_tag(known, tag)) {
         return false;
     }
-    // What a person wrote, or what an author restricted by a condition, is kept unless it is the very same advice.
-    if !is_automatic(&lesson.evidence) || has_condition {
+    // A person's text, a decision and advice under a condition may hinge on one word, so only the very same advice counts.
+    if !is_automatic(&lesson.evidence) || is_decision || has_condition {
         let title = if fields.title.is_empty() { known.title.clone() } else { fields.title.clone() };
         return Advice::of(&LessonDraft { title, ..fields.clone() }) == Advice::of(known);
     }
-    let known = Wording::of(known);
-    if is_decision { wording.only_repeats(&known) } else { wording.is_near_copy_of(&known) }
+    wording.is_near_copy_of(&Wording::of(known))
+}
+
+/// Makes a replacement reach every project that the old lesson reached, since those lose the old one.
+fn inherit_scope(fields: &mut LessonDraft, projects: &mut Vec<String>, old: &Lesson) {
+    let is_project = |tag: &String| tag.starts_with(PROJECT_PREFIX);
+    if old.tags.iter().any(is_project) {
+        fields
+            .tags
+            .extend(projects.iter().take(2).chain(old.tags.iter().filter(|tag| is_project(tag)).take(2)).cloned());
+    } else if has_tag(old, ALL_PROJECTS) || !fields.tags.iter().any(|tag| tag == CORRECTION) {
+        projects.clear();
+        fields.tags.retain(|tag| !is_project(tag));
+        fields.tags.extend(old.tags.iter().filter(|tag| [ALL_PROJECTS, CORRECTION].contains(&tag.as_str())).cloned());
+    }
 }
 
 /// Adds what follows from the author's text: the title, the project, how it is delivered and when it expires.

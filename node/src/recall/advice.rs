@@ -3,12 +3,12 @@
 //! The comparison is exact but for wording that carries no meaning. A similarity measure would also fold advice that
 //! differs in a negation, a flag or the order of two words.
 
-use std::cell::OnceCell;
+use std::{cell::OnceCell, cmp::Reverse};
 
 use folklore_fixes::tags::{CORRECTION, ERROR_PREFIX, FIX_PREFIX};
 use folklore_protocol::{Lesson, LessonDraft};
 
-use super::{DECISION, FACT, Seen, Selector, Wording, triggers};
+use super::{DECISION, FACT, Seen, Selector, Wording, has_tag, triggers};
 
 /// Words that neither add to an instruction nor restrict it.
 pub(super) const FILLER: [&str; 8] = ["a", "an", "the", "please", "always", "we", "you", "here"];
@@ -49,13 +49,15 @@ impl Given {
         Self { advice: Advice::of(lesson), lesson: lesson.clone(), wording: OnceCell::new() }
     }
 
-    /// Whether an agent that has this lesson has no use for `other`. Only the lessons that agents offer unasked come in
-    /// many wordings, so only those are compared loosely.
+    /// Whether an agent that has this lesson has no use for `other`.
     fn covers(&self, other: &Self) -> bool {
-        let may_be_paraphrase = (self.has_tag(FACT) || other.has_tag(FACT))
-            && !(self.has_tag(DECISION) || other.has_tag(DECISION))
-            && !(self.is_restricted() || other.is_restricted());
-        self.advice == other.advice || (may_be_paraphrase && self.wording().is_same_fact(other.wording()))
+        self.advice == other.advice || (self.is_comparable_to(other) && other.wording().is_near_copy_of(self.wording()))
+    }
+
+    /// Only the facts that agents offer come in many wordings. What a user ruled or decided is never compared loosely.
+    fn is_comparable_to(&self, other: &Self) -> bool {
+        let is_exempt = |it: &Self| it.has_tag(DECISION) || it.has_tag(CORRECTION) || it.is_restricted();
+        (self.has_tag(FACT) || other.has_tag(FACT)) && !is_exempt(self) && !is_exempt(other)
     }
 
     fn has_tag(&self, tag: &str) -> bool {
@@ -73,7 +75,35 @@ impl Given {
 }
 
 impl Selector<'_> {
-    /// Whether a selected lesson, or one that the conversation still has, gives the same advice or states the same fact.
+    /// For each of `lessons`, the position of the one that an agent gets in its place: the latest that is about the same
+    /// fact, or else its own.
+    pub(super) fn latest_wordings(&self, lessons: &[&Lesson]) -> Vec<usize> {
+        let mut places: Vec<usize> = (0..lessons.len()).collect();
+        if lessons.len() < 2 || !lessons.iter().any(|lesson| has_tag(lesson, FACT)) {
+            return places;
+        }
+        // In the order in which this node got them. Any other lesson counts as older.
+        let facts = self.ingest.catalogue().tagged_ids(&[FACT]);
+        let mut latest_first = places.clone();
+        latest_first.sort_by_cached_key(|at| Reverse(facts.iter().rposition(|id| *id == lessons[*at].id())));
+        let given: Vec<Given> = lessons.iter().map(|lesson| Given::new(lesson)).collect();
+        let mut kept: Vec<usize> = Vec::new();
+        for at in latest_first {
+            let stands_in = |later: &usize| {
+                given[*later].is_comparable_to(&given[at])
+                    && given[*later].wording().is_same_fact(given[at].wording())
+                    && self.holds_true(lessons[*later])
+                    && self.approvals.holds(lessons[*later]).is_none()
+            };
+            match kept.iter().copied().find(stands_in) {
+                Some(later) => places[at] = later,
+                None => kept.push(at),
+            }
+        }
+        places
+    }
+
+    /// Whether a selected lesson, or one that the conversation still has, gives the same advice.
     pub(super) fn repeats_advice(&self, lesson: &Given) -> bool {
         let earlier = self.given.get_or_init(|| {
             // A fix of the rules is known by its error instead of its id, and is repeated for another error.

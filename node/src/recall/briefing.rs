@@ -39,6 +39,8 @@ impl Selector<'_> {
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
         let before = self.selection.injected.len();
         if !self.take_triggered(task, Place::Prompt) {
+            // The briefing has the latest wording of such a fact.
+            matches.retain(|it| !self.has_later_wording(&it.lesson, &pitfalls));
             self.take(matches, self.audience.matches);
         }
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
@@ -48,6 +50,11 @@ impl Selector<'_> {
         for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }
+    }
+
+    fn has_later_wording(&self, lesson: &Lesson, others: &[Candidate]) -> bool {
+        let all: Vec<&Lesson> = [lesson].into_iter().chain(others.iter().map(|it| &it.lesson)).collect();
+        all[self.latest_wordings(&all)[0]].id() != lesson.id()
     }
 
     /// Selects the pinned lessons, whatever their size, and returns that. Unreadable pins must not cost the briefing.
@@ -89,7 +96,7 @@ impl Selector<'_> {
             errors.into_iter().for_each(|(tag, count)| *conversations.entry(tag).or_default() += count);
         }
         let mut ids = BTreeSet::new();
-        known.retain(|it| ids.insert((it.bank, it.lesson.id())) && !has_tag(&it.lesson, DECISION));
+        known.retain(|it| ids.insert(it.lesson.id()) && !has_tag(&it.lesson, DECISION));
         known.retain(|it| !repeats_client_tool(&it.lesson) && self.has_tool_of(&it.lesson));
         // Authors report how many conversations met the error at their sites, and this node counts its own.
         let cost = |Candidate { lesson, standing, .. }: &Candidate| {
@@ -98,7 +105,16 @@ impl Selector<'_> {
                 u64::from(here.copied().max().unwrap_or(0u32)) + u64::from(standing.taught_by.saturating_sub(1));
             support(standing).max(counted + u64::from(standing.helped))
         };
-        let mut ranked: Vec<_> = known.into_iter().filter_map(|it| Some((self.rank(&it, cost(&it))?, it))).collect();
+        // Each further wording of a fact is another report of it.
+        let places = self.latest_wordings(&Vec::from_iter(known.iter().map(|it| &it.lesson)));
+        let mut reports = vec![0; known.len()];
+        for (candidate, place) in known.iter().zip(&places) {
+            reports[*place] += cost(candidate);
+        }
+        let mut ranked = Vec::new();
+        for (at, candidate) in known.into_iter().enumerate().filter(|(at, _)| places[*at] == *at) {
+            ranked.extend(self.rank(&candidate, reports[at]).map(|rank| (rank, candidate)));
+        }
         ranked.sort_by_cached_key(|(rank, it)| Reverse((!self.counts(it).is_blocked, *rank, is_by_model(&it.lesson))));
         ranked.into_iter().map(|(_, candidate)| candidate).collect()
     }

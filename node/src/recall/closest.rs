@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::CORRECTION;
+use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
+use folklore_protocol::Lesson;
 use folklore_store::catalogue::Wish;
 
 use super::{CANDIDATES, Candidate, DECISION, FACT, Selector, Wording, triggers::Place};
@@ -22,7 +23,7 @@ impl Selector<'_> {
         }
         let mut ids = BTreeSet::new();
         let mut scored = Vec::new();
-        for candidate in found.into_iter().filter(|it| ids.insert(it.lesson.id()) && !self.is_foreign(&it.lesson)) {
+        for candidate in found.into_iter().filter(|it| ids.insert(it.lesson.id()) && self.is_in_scope(&it.lesson)) {
             let known = Wording::of(&candidate.lesson);
             let bonus = if wording.shares_trigger(&known) { MIN_OVERLAP } else { 0.0 };
             scored.push((wording.overlap(&known) + bonus, candidate));
@@ -31,6 +32,11 @@ impl Selector<'_> {
         scored.sort_by(|(one, _), (other, _)| other.total_cmp(one));
         let is_given = |it: &Candidate| self.holds_true(&it.lesson) && self.approvals.holds(&it.lesson).is_none();
         scored.into_iter().map(|(_, candidate)| candidate).filter(is_given).take(limit).collect()
+    }
+
+    /// Whether a lesson reaches all of the audience. A lesson for any project is not compared with those of one.
+    fn is_in_scope(&self, lesson: &Lesson) -> bool {
+        self.is_of_project(lesson) || !lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX))
     }
 
     /// The best trusted matches of `text`, however weak.

@@ -1,19 +1,24 @@
 //! When two lessons state one fact in different words, as happens when several agents meet the same pitfall.
 //!
-//! Words cannot prove that, so the comparison errs towards "different". In particular, a text that changes a number, a
-//! negation or a few words of another is an amendment, however similar the two are.
+//! Words cannot prove that, and an amendment resembles the lesson that it amends. There are therefore two levels:
+//!
+//! - A *near copy* only rearranges a known lesson. It is counted as a confirmation, and not stored.
+//! - Lessons about the *same fact* are all stored. An agent gets the latest, which is right for an amendment too.
 
 use std::collections::BTreeSet;
 
 use folklore_protocol::LessonDraft;
 use folklore_store::index::{lexical::specificity, tokens::tokenize};
 
+use super::advice::FILLER;
 use super::triggers::{self, MIN_CONTENT_SPECIFICITY, comparable, has_words};
 
-/// The share of the shorter text's terms that the longer one must have.
+/// The share of the shorter text's terms that the longer one must have to be about the same fact.
 const MIN_OVERLAP: f32 = 0.75;
-/// The same for two lessons that one phrase brings up, and that name the same command, option or file.
-const MIN_OVERLAP_WITH_TRIGGER: f32 = 0.4;
+/// The same for two lessons that one phrase brings up, and that name the same remedy.
+const MIN_OVERLAP_WITH_TRIGGER: f32 = 0.5;
+/// A near copy may use one word of its own, and one more for this many terms.
+const TERMS_PER_SYNONYM: usize = 12;
 /// Shorter texts say too little to be compared by their overlap.
 const MIN_TERMS: usize = 5;
 /// Two texts that keep this share of their words in order are edits of one text.
@@ -33,6 +38,8 @@ pub(crate) struct Wording {
     /// The stems of all but function words.
     terms: BTreeSet<String>,
     literals: Vec<String>,
+    /// The command-line options as they are written, because `-d` is not `-D`.
+    options: BTreeSet<String>,
 }
 
 impl Wording {
@@ -44,7 +51,9 @@ impl Wording {
         let text = comparable(content);
         let words = text.split(' ').map(bare).filter(|word| !word.is_empty()).take(MAX_WORDS);
         let words = words.map(str::to_owned).collect();
-        Self { phrases: Vec::new(), words, terms: terms(content), literals: literals(content), text }
+        let options = content.split_whitespace().map(bare).filter(|word| word.len() > 1 && word.starts_with('-'));
+        let options = options.map(str::to_owned).collect();
+        Self { phrases: Vec::new(), words, terms: terms(content), literals: literals(content), options, text }
     }
 
     /// The share of the shorter text's terms that the other one has, from 0 to 1.
@@ -53,25 +62,30 @@ impl Wording {
         shared as f32 / self.terms.len().min(other.terms.len()).max(1) as f32
     }
 
-    /// Whether the two very probably state one fact, so that an agent needs only one of them.
+    /// Whether the two are probably about one fact, so that an agent needs only the later one.
     pub fn is_same_fact(&self, other: &Self) -> bool {
         if self.words == other.words {
-            return true;
+            return self.options == other.options;
         }
-        let is_anchored = self.shares_trigger(other) && (self.names_literal_of(other) || other.names_literal_of(self));
-        let needed = if is_anchored { MIN_OVERLAP_WITH_TRIGGER } else { MIN_OVERLAP };
-        self.terms.len().min(other.terms.len()) >= MIN_TERMS && self.overlap(other) >= needed && !self.amends(other)
+        let overlap = self.overlap(other);
+        if overlap < MIN_OVERLAP_WITH_TRIGGER || self.terms.len().min(other.terms.len()) < MIN_TERMS {
+            return false;
+        }
+        let is_anchored = self.shares_trigger(other) && (self.names_remedy_of(other) || other.names_remedy_of(self));
+        (is_anchored || overlap >= MIN_OVERLAP) && !self.amends(other)
     }
 
-    /// Whether this states the fact of `known`, and names no command, option, file or number that `known` lacks.
+    /// Whether this says what `known` says and nothing else. It may move clauses and use the odd synonym.
     pub fn is_near_copy_of(&self, known: &Self) -> bool {
-        let adds_sentence = self.terms.difference(&known.terms).count() > known.terms.len();
-        self.is_same_fact(known) && !self.has_literal_beyond(known) && !adds_sentence
-    }
-
-    /// Whether this adds no term to `known`. A decision may hinge on one plain word, so its copies must not.
-    pub fn only_repeats(&self, known: &Self) -> bool {
-        self.terms.is_subset(&known.terms) && self.is_near_copy_of(known)
+        let added = self.terms.difference(&known.terms).count();
+        let dropped = known.terms.difference(&self.terms).count();
+        let synonyms = 1 + known.terms.len() / TERMS_PER_SYNONYM;
+        let has_only_synonyms = added == 0 || (added <= synonyms && (1..=synonyms).contains(&dropped));
+        has_only_synonyms
+            && self.options.is_subset(&known.options)
+            && self.literals.iter().all(|literal| known.has(literal))
+            && self.is_same_fact(known)
+            && !self.exchanges_word_of(known)
     }
 
     pub fn shares_trigger(&self, other: &Self) -> bool {
@@ -83,22 +97,54 @@ impl Wording {
 
     /// Whether `action` has a command, option, file or number of this lesson, other than those that bring it up.
     pub fn is_used_by(&self, action: &str) -> bool {
-        let action = comparable(action);
-        let is_trigger = |literal: &String| self.phrases.iter().any(|phrase| has_words(phrase, literal));
-        let is_distinctive = |literal: &&String| literal.len() >= 3 && !is_trigger(literal);
-        self.literals.iter().filter(is_distinctive).any(|literal| has_words(&action, literal))
+        let text = comparable(action);
+        // A small number is everywhere, so it needs one of the lesson's words beside it, as in `retries = 3`.
+        let is_in_context = |number: &str| {
+            let mut lines = action.lines().filter(|line| has_words(line, number)).take(MAX_WORDS);
+            lines.any(|line| {
+                terms(line).iter().any(|term| specificity(term) >= 1.0 && term != number && self.terms.contains(term))
+            })
+        };
+        self.remedies().any(|literal| has_words(&text, literal) && (literal.len() >= 3 || is_in_context(literal)))
+    }
+
+    /// The literals other than those that bring the lesson up.
+    fn remedies(&self) -> impl Iterator<Item = &String> {
+        self.literals.iter().filter(|literal| !self.phrases.iter().any(|phrase| has_words(phrase, literal)))
     }
 
     fn has(&self, literal: &str) -> bool {
         self.phrases.iter().chain([&self.text]).any(|text| has_words(text, literal))
     }
 
-    fn names_literal_of(&self, other: &Self) -> bool {
-        other.literals.iter().any(|literal| has_words(&self.text, literal))
+    fn names_remedy_of(&self, other: &Self) -> bool {
+        other.remedies().any(|literal| has_words(&self.text, literal))
     }
 
-    fn has_literal_beyond(&self, other: &Self) -> bool {
-        self.literals.iter().any(|literal| !other.has(literal))
+    /// Whether one word is followed by another term here than in `other`, as in "start redis" and "start postgres", or
+    /// whether "before" has become "after".
+    fn exchanges_word_of(&self, other: &Self) -> bool {
+        let ours = self.pairs();
+        let theirs = other.pairs();
+        let only_theirs: Vec<_> = theirs.difference(&ours).collect();
+        let reverses = |one: &str, two: &str| matches!((one, two), ("before", "after") | ("after", "before"));
+        ours.difference(&theirs).any(|(word, term)| {
+            only_theirs.iter().any(|(their_word, their_term)| {
+                word == their_word || (term == their_term && reverses(word, their_word))
+            })
+        })
+    }
+
+    /// Each term with the word before it in its clause.
+    fn pairs(&self) -> BTreeSet<(&str, String)> {
+        let mut pairs = BTreeSet::new();
+        let mut previous = None;
+        for written in self.text.split(' ').take(MAX_WORDS).filter(|word| !FILLER.contains(word)) {
+            let word = bare(written);
+            pairs.extend(previous.zip(terms(word).pop_first()));
+            previous = Some(word).filter(|_| !ends_clause(written));
+        }
+        pairs
     }
 
     /// Whether the two differ in a way that may change the meaning.
@@ -133,7 +179,7 @@ impl Wording {
             } else {
                 affirmed.extend(terms(word));
             }
-            if written.ends_with([',', '.', ';', ':']) {
+            if ends_clause(written) {
                 reach = 0;
             }
         }
@@ -150,7 +196,7 @@ impl Wording {
         let changes_word = |words: &[String]| {
             let mut kept = kept.iter().peekable();
             let mut changed = words.iter().filter(|word| kept.next_if(|next| **next == *word).is_none());
-            changed.any(|word| !super::advice::FILLER.contains(&word.as_str()))
+            changed.any(|word| !FILLER.contains(&word.as_str()))
         };
         changes_word(&self.words) && changes_word(&other.words)
     }
@@ -159,6 +205,10 @@ impl Wording {
 fn terms(text: &str) -> BTreeSet<String> {
     let tokens = tokenize(text).into_iter().filter(|token| token.parts == 0);
     tokens.map(|token| token.term).filter(|term| specificity(term) >= MIN_CONTENT_SPECIFICITY).collect()
+}
+
+fn ends_clause(written: &str) -> bool {
+    written.ends_with([',', '.', ';', ':'])
 }
 
 /// A word without the punctuation around it.
@@ -223,22 +273,63 @@ mod tests {
     const KNOWN: &str = "Run `make proto` before the tests: the generated modules are missing in a fresh clone.";
 
     #[test]
-    fn another_wording_of_a_fact_is_a_near_copy() {
-        for copy in [
-            "A fresh clone lacks the generated modules, so run `make proto` before the tests.",
-            "The protobuf modules are generated and not checked in. Tests fail in a new checkout until you run make proto.",
-            "Please run `make proto` before the tests: the generated modules are missing in a fresh clone",
+    fn a_rearranged_lesson_is_a_near_copy() {
+        for (known, copy) in [
+            (KNOWN, "A fresh clone lacks the generated modules, so run `make proto` before the tests."),
+            (KNOWN, "Please run `make proto` before the tests: the generated modules are missing in a fresh clone"),
+            (KNOWN, "The generated modules are missing in a fresh clone. Run make proto."),
+            (
+                "Type check needs `pnpm build` first, because workspace packages resolve to dist.",
+                "Workspace packages resolve to dist, so the type check needs `pnpm build` first.",
+            ),
         ] {
-            assert!(wording(copy).is_near_copy_of(&wording(KNOWN)), "{copy}");
+            assert!(wording(copy).is_near_copy_of(&wording(known)), "{copy}");
         }
     }
 
     #[test]
-    fn a_wording_that_adds_a_command_is_the_same_fact_but_no_copy() {
-        let longer =
-            wording("A fresh clone lacks the generated modules. `pip install grpcio-tools`, then `make proto`.");
-        assert!(longer.is_same_fact(&wording(KNOWN)));
-        assert!(!longer.is_near_copy_of(&wording(KNOWN)));
+    fn a_text_that_says_anything_else_is_no_copy() {
+        for (known, other) in [
+            (KNOWN, "`make proto` is broken in a fresh clone; copy the generated modules from the CI artifact."),
+            (KNOWN, "`make proto` is broken: the generated modules are missing in a fresh clone."),
+            (KNOWN, "In a fresh clone the generated modules are missing, so run `make proto` after the tests."),
+            (
+                "Integration tests need the database: start postgres with docker compose up before running them.",
+                "Start redis with docker compose up before running the integration tests.",
+            ),
+            (
+                "Install frontend dependencies with yarn, because the lockfile is checked in CI.",
+                "The lockfile is checked in CI, so install frontend dependencies with pnpm.",
+            ),
+            (
+                "Run the seed script before the migrations on a fresh staging database.",
+                "On a fresh staging database, run the migrations before the seed script.",
+            ),
+            (
+                "Delete merged feature branches with `git branch -d` after the release.",
+                "Delete merged feature branches with `git branch -D` after the release.",
+            ),
+        ] {
+            assert!(!wording(other).is_near_copy_of(&wording(known)), "{other}");
+        }
+    }
+
+    #[test]
+    fn a_free_wording_with_the_same_trigger_and_remedy_is_the_same_fact_but_no_copy() {
+        for other in [
+            "A fresh clone lacks the generated modules. `pip install grpcio-tools`, then `make proto`.",
+            "The protobuf modules are generated and not checked in. Tests fail in a new checkout until you run make proto.",
+        ] {
+            assert!(wording(other).is_same_fact(&wording(KNOWN)), "{other}");
+            assert!(!wording(other).is_near_copy_of(&wording(KNOWN)), "{other}");
+        }
+    }
+
+    #[test]
+    fn a_small_number_is_a_use_only_beside_a_word_of_the_lesson() {
+        let lesson = Wording::of_text("Exports retry 3 times, because the bank charges for each attempt.");
+        assert!(lesson.is_used_by("echo 'retries = 3' >> settings.toml"));
+        assert!(!lesson.is_used_by("git log -n 3"));
     }
 
     #[test]

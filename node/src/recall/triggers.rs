@@ -16,6 +16,7 @@ use folklore_protocol::{
 use folklore_store::index::{lexical::specificity, tokens::tokenize};
 
 pub(crate) use self::{index::TriggerIndex, select::Place};
+use super::advice::FILLER;
 use crate::api::{Answer, ApiError};
 
 /// The tag of a lesson that has phrases.
@@ -109,24 +110,35 @@ pub(crate) fn is_too_general(phrase: &str) -> bool {
     let is_long_enough = phrase.len() >= MIN_PHRASE_BYTES && phrase.contains(char::is_alphanumeric);
     let has_topic_word = weights.iter().any(|weight| *weight >= 1.0);
     let content_words = weights.iter().filter(|weight| **weight >= MIN_CONTENT_SPECIFICITY).count();
-    // Common words can make a name, as in "release notes", or a message, as in "does not implement".
-    let is_expression = content_words >= 2 || (content_words == 1 && weights.len() >= 3);
+    // Common words can make a name, a command or a message, as in "release notes", "go test" and "does not implement".
+    let words = phrase.split(' ').filter(|word| !FILLER.contains(&word.to_lowercase().as_str())).count();
+    let is_expression = content_words >= 2 || (content_words == 1 && words >= 2);
     !is_long_enough || !(has_topic_word || is_expression || phrase.starts_with("--"))
 }
 
-/// The longest part of a phrase between the placeholders that redaction left in it.
+/// The parts of a phrase between the placeholders that redaction left in it.
+fn literal_parts(phrase: &str) -> impl Iterator<Item = &str> {
+    let mut parts: Vec<&str> = phrase.split("[REDACTED").collect();
+    for part in parts.iter_mut().skip(1) {
+        *part = part.split_once(']').map_or("", |(_, after)| after);
+    }
+    parts.into_iter().map(str::trim).filter(|part| !part.is_empty())
+}
+
+/// The longest of the [`literal_parts`], which is the one that is searched for.
 fn literal_part(phrase: &str) -> &str {
-    let mut parts = phrase.split("[REDACTED");
-    let first = parts.next().unwrap_or_default();
-    let others = parts.map(|part| part.split_once(']').map_or("", |(_, after)| after));
-    others.fold(first, |longest, part| if part.len() > longest.len() { part } else { longest }).trim()
+    literal_parts(phrase).max_by_key(|part| part.len()).unwrap_or_default()
 }
 
 /// The form in which a phrase and a text are compared: lower case, single spaces, and one kind of quotation mark.
-/// Backslashes are dropped, because a shell or JSON adds them to the same words.
+/// A shell or JSON adds backslashes to the same words, so they are dropped, and `\n` counts as a line break.
 pub(crate) fn comparable(text: &str) -> String {
     let mut normal = String::with_capacity(text.len());
-    for character in text.trim().chars() {
+    let mut characters = text.trim().chars().peekable();
+    while let Some(mut character) = characters.next() {
+        if character == '\\' && characters.next_if(|next| matches!(next, 'n' | 'r' | 't')).is_some() {
+            character = ' ';
+        }
         match character {
             '\\' => {}
             '"' | '`' | '‘' | '’' | '“' | '”' => normal.push('\''),
@@ -170,7 +182,7 @@ mod tests {
         for phrase in ["error", "Error:", "the tests", "failed", "ls", "...", "", "it is not", "[REDACTED:token]"] {
             assert!(is_too_general(phrase), "{phrase}");
         }
-        for phrase in ["tsc", "E0463", "changelog", "release notes", "does not implement", "--update", "部署"] {
+        for phrase in ["tsc", "E0463", "changelog", "release notes", "go test", "--update", "部署"] {
             assert!(!is_too_general(phrase), "{phrase}");
         }
     }
@@ -180,6 +192,7 @@ mod tests {
         let has = |text: &str, phrase: &str| has_words(&comparable(text), &comparable(phrase));
         assert!(has("Error: Cannot find\n  module \\\"./gen\\\"", "cannot find module './gen'"));
         assert!(has("run tsc.", "tsc"));
+        assert!(has(r#"{"log": "building\nCannot find module"}"#, "cannot find module"));
         assert!(has("请先部署服务", "部署"));
         assert!(!has("see tsconfig.json", "tsc"));
         assert!(!has("error E04631", "E0463"));

@@ -11,7 +11,7 @@ use folklore_protocol::{Lesson, LessonId};
 use folklore_store::catalogue::Catalogue;
 use parking_lot::Mutex;
 
-use super::{TRIGGERS, comparable, is_too_general, is_whole_words, literal_part, phrases};
+use super::{TRIGGERS, comparable, is_too_general, is_whole_words, literal_part, literal_parts, phrases};
 
 /// The lessons whose phrases are matched: those that arrived last. Older ones are still found by search.
 const MAX_LESSONS: usize = 100_000;
@@ -79,7 +79,9 @@ impl Snapshot {
         let text = comparable(text);
         let found = automaton.find_overlapping_iter(&text).filter(|it| is_whole_words(&text, it.start(), it.end()));
         let patterns: BTreeSet<usize> = found.map(|it| it.pattern().as_usize()).collect();
-        patterns.into_iter().flat_map(|pattern| &self.by_pattern[pattern]).collect()
+        let has_all_parts =
+            |trigger: &&Trigger| literal_parts(&trigger.phrase).all(|part| text.contains(&comparable(part)));
+        patterns.into_iter().flat_map(|pattern| &self.by_pattern[pattern]).filter(has_all_parts).collect()
     }
 }
 

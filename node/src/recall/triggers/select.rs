@@ -8,7 +8,7 @@ use crate::recall::{Candidate, Seen, Selection, Selector, identity};
 /// The lessons that phrases may bring with one hook event.
 const MAX_FIRED: usize = 3;
 /// The hits that are read from the store for one text, longest phrase first.
-const MAX_HITS: usize = 256;
+const MAX_HITS: usize = 64;
 
 /// Where a text comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,8 +53,10 @@ impl Selector<'_> {
     pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
         let hits = self.triggered(text, place);
         let is_answered = !hits.is_empty();
+        let places = self.latest_wordings(&Vec::from_iter(hits.iter().map(|hit| &hit.candidate.lesson)));
+        let latest = hits.into_iter().enumerate().filter(|(at, _)| places[*at] == *at);
         let limit = if self.audience.is_hook { MAX_FIRED } else { self.audience.matches };
-        for Fired { candidate, phrase } in hits {
+        for (_, Fired { candidate, phrase }) in latest {
             if self.selection.phrases.len() >= limit {
                 break;
             }

@@ -69,6 +69,46 @@ fn copies_written_apart_take_one_line_of_the_briefing() {
 }
 
 #[test]
+fn of_several_wordings_the_latest_is_given_and_none_is_lost() {
+    let node = Node::started("a");
+    let amended = "`make proto` is broken in a fresh clone; copy the generated modules from the CI artifact.";
+    offer(&working(&node), &["--when", PHRASE, "--when", "protoc not found", FACT]);
+    let reply = offer(&working(&node), &["--when", PHRASE, amended]);
+    assert_eq!((&reply["new"], &reply["closest"][0]["content"]), (&json!(true), &json!(FACT)), "{reply}");
+    let agent = in_shop(&node);
+    assert_eq!(agent.prompt("Rename a button").gives(amended).context().matches("make proto").count(), 1);
+    assert_eq!(agent.tool("pytest | tail", 0, PHRASE).context(), "");
+    agent.tool("make proto | tail", 0, "protoc not found").gives(FACT);
+}
+
+#[test]
+fn an_agent_neither_hides_a_users_rule_nor_brings_back_a_removed_lesson() {
+    let node = Node::started("a");
+    let agent = working(&node);
+    let rule = "Install frontend dependencies with pnpm, because the lockfile is checked in CI.";
+    offer(&agent, &["--all-projects", "--bank", "hooks-local", rule]);
+    let note =
+        ["--when", "lockfile mismatch", "The lockfile is checked in CI, so install frontend dependencies with yarn."];
+    let id = text(&offer(&agent, &note)["id"]);
+    in_shop(&node).prompt("Rename a button").gives(rule);
+    node.json(["remove", &id]);
+    assert_eq!(offer(&agent, &note)["state"], "withdrawn");
+    assert!(!in_shop(&node).prompt("Rename a button").context().contains("yarn"));
+}
+
+#[test]
+fn a_lesson_keeps_its_reach_beside_a_copy_or_a_correction_in_another_project() {
+    let node = Node::started("a");
+    let id = text(&offer(&working(&node), &["--when", PHRASE, FACT])["id"]);
+    let blog = Conversation::new(&node, "blog");
+    blog.prompt("Rename a button");
+    let general = offer(&blog, &["--all-projects", "--bank", "hooks-local", "--when", PHRASE, FACT]);
+    assert_eq!((&general["new"], &general["closest"]), (&json!(true), &Value::Null), "{general}");
+    offer(&blog, &["--supersedes", &id, "--when", PHRASE, "Use `buf generate` now."]);
+    in_shop(&node).prompt("Rename a button").gives("buf generate");
+}
+
+#[test]
 fn a_decision_amended_at_another_site_reaches_a_third_only_as_amended() {
     let (a, b, c) = (Node::started("a"), Node::started("b"), Node::started("c"));
     let bank = join(&a, &b);
