@@ -2,7 +2,9 @@
 //!
 //! The operations are committed before the job is removed. Each can be repeated without counting twice.
 
-use folklore_fixes::tags::TEMPORARY;
+use std::collections::BTreeSet;
+
+use folklore_fixes::{Analysis, tags::TEMPORARY};
 use folklore_protocol::{Evidence, LessonId, LessonKind, Outcome};
 use folklore_store::jobs::{JobId, Settings};
 
@@ -27,6 +29,7 @@ use crate::{
 
 /// The lessons that a new one may turn out to repeat.
 const MAX_COMPARED: usize = 24;
+const MAX_ERROR_TAGS: usize = 3;
 
 impl Reflections {
     /// What a job reflects on. `None` for an episode that is gone or was answered meanwhile.
@@ -163,6 +166,7 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
     let evidence = Evidence {
         judged_by: "a reflection on the conversation".into(),
         agent: source.agent.clone(),
+        attempts: 1,
         ..Evidence::told(author)
     };
     let mut lesson = ProjectLesson::new(source.bank, source.projects.clone(), &note.text, evidence);
@@ -183,6 +187,10 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
     if source.is_private {
         lesson.fields.tags.push(PRIVATE_TAG.into());
     }
+    // An error that is hashed with a caller's data could be guessed, and would not occur again.
+    if note.kind == NoteKind::Pitfall && !note.temporary && !source.serves_callers {
+        lesson.fields.tags.extend(error_tags(transcript, &note.when));
+    }
     lesson.when = note.when.clone();
     lesson.supplied = if source.serves_callers {
         Supplied::of_agent(GATEWAY_AGENT, &transcript.task, &transcript.steps)
@@ -190,6 +198,24 @@ fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &
         Supplied::of(&transcript.task, &transcript.steps)
     };
     lesson
+}
+
+/// The tags of the errors whose lines have one of the phrases. `scan` and `cure` know an error only by its tag.
+fn error_tags(transcript: &Transcript, phrases: &[String]) -> Vec<String> {
+    let mut tags = BTreeSet::new();
+    for step in &transcript.steps {
+        let is_named = |line: &&str| phrases.iter().any(|phrase| line.contains(phrase.as_str()));
+        let lines: Vec<&str> = step.observation.lines().filter(is_named).collect();
+        if lines.is_empty() {
+            continue;
+        }
+        for cause in Analysis::of(&step.action, &step.observation).causes {
+            if lines.iter().any(|line| line.contains(&cause.line)) {
+                tags.insert(cause.exact_tag);
+            }
+        }
+    }
+    tags.into_iter().take(MAX_ERROR_TAGS).collect()
 }
 
 /// Release 624cd1d queued a job for each episode. Such a job reflects on the episode's steps.

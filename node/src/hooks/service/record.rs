@@ -114,7 +114,7 @@ impl Hooks {
         entries.extend(logged("record an episode", request).map(|request| Entry::Request { note: request.note }));
         append(journal, event, entries)?;
         let steps = journal.session().steps;
-        if steps > 0 && steps % PART_STEPS == 0 && self.reflections.plan().is_some() {
+        if steps > 0 && steps.is_multiple_of(PART_STEPS) && self.reflections.plan().is_some() {
             return Ok(Some(Learning::Part));
         }
         Ok(if learns_now {
