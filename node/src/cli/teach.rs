@@ -100,18 +100,26 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     context.show(&answer, |response| outcome(response, str::to_owned))
 }
 
-/// Sends a lesson in JSON that is taught in a team's checkout to that team, as a lesson about the project.
+/// Sends a lesson in JSON that is taught in a team's checkout to that team, as a lesson about the project. One that
+/// names another project is not the team's.
 fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> Answer<()> {
     let Some(bank) = super::team::current_bank(context).filter(|_| !lesson.contains_key("project")) else {
         return Ok(());
     };
+    let here = project(".")?;
+    let own = crate::project::tags(&here.name, &here.aliases);
+    let tags = lesson.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+    let projects: Vec<_> = tags.filter(|tag| tag.starts_with(PROJECT_PREFIX)).map(str::to_owned).collect();
+    if !projects.is_empty() && !projects.iter().any(|tag| own.contains(tag)) {
+        return Ok(());
+    }
     lesson.insert("bank".into(), bank.into());
     let is_scope = |tag: &Value| tag.as_str().is_some_and(|tag| tag.starts_with(PROJECT_PREFIX) || tag == ALL_PROJECTS);
     if let Value::Array(tags) = lesson.entry("tags").or_insert(json!([]))
         && !tags.iter().any(is_scope)
         && tags.len() < MAX_TAGS - DERIVED_TAGS
     {
-        tags.push(project(".")?.tag().into());
+        tags.push(here.tag().into());
         if !tags.contains(&json!(CORRECTION)) {
             tags.push(FACT.into());
         }

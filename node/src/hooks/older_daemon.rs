@@ -43,6 +43,10 @@ pub(super) fn is_in_first_format(event: &Event) -> bool {
 }
 
 fn in_first_format(event: &Event) -> Option<Value> {
+    // Without its mark, a step in another project would be shared as that project's own.
+    if json!(event.origin).get("visit").is_some() {
+        return None;
+    }
     let mut reduced = json!(event);
     reduced.as_object_mut()?.retain(|field, _| EVENT_FIELDS.contains(&field.as_str()));
     reduced["origin"].as_object_mut()?.retain(|field, _| ORIGIN_FIELDS.contains(&field.as_str()));

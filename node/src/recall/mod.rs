@@ -455,7 +455,11 @@ impl<'a> Selector<'a> {
         let is_exact =
             |found: &Candidate| errors.is_some_and(|errors| errors.covered_by(found.lesson.fields()).is_some());
         let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
-        exact.sort_by_cached_key(|found| (self.is_foreign(&found.lesson), self.counts(found).is_blocked));
+        // A fix that could not be run yields to any other.
+        if exact.iter().any(|found| !self.counts(found).is_blocked) {
+            exact.retain(|found| !self.counts(found).is_blocked);
+        }
+        exact.sort_by_key(|found| self.is_foreign(&found.lesson));
         Matches { exact, similar }
     }
 

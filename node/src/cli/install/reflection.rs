@@ -72,7 +72,7 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<
     }
     let home = context.data()?;
     let cost = format!(
-        "one call for each conversation that is not trivial, and one more for each 128 steps of a long one; \
+        "one call for each conversation that is not trivial, and more for a long or resumed one; an estimated \
          2,000 to 20,000 tokens a call, and at most {CALLS_AN_HOUR} calls an hour"
     );
     let mut report = Report { enabled: None, configured: has_model(&home), cost };
@@ -83,7 +83,8 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<
     let Some(author) = author.map(Client::name) else { return Ok(Some(report)) };
     let terms = format!(
         "\nReflection: {author} can read a redacted digest of each finished conversation, with the project's \
-         instruction files, and write the lessons that the agent did not.\nCost, on your own login: {}.",
+         instruction files, and write the lessons that the agent did not. This covers every client and project on this \
+         machine, the gateway and the SDK.\nCost, on your own login: {}.",
         report.cost
     );
     say(context, &terms);
@@ -100,7 +101,13 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<
         format!("provider = \"{author}\"\nepisodes = true\nended = false\ncalls_an_hour = {CALLS_AN_HOUR}\n");
     let path = config::add_section(&home, "induction", &settings)?;
     report.enabled = Some(author);
-    say(context, &format!("Reflection is on. To turn it off, set 'episodes = false' in {}.", path.display()));
+    say(
+        context,
+        &format!(
+            "Reflection is on. To turn it off, set 'episodes = false' in {}, and drop what is queued with 'folklore jobs'.",
+            path.display()
+        ),
+    );
     if detach::is_active(&home).unwrap_or(false) {
         context.out.note("folklore: the running daemon reflects once it has restarted: run 'folklore down'");
     }

@@ -187,7 +187,10 @@ fn what_is_confirmed_leads_the_briefing_and_what_nobody_uses_sinks_out_of_it() {
     let first = brief();
     assert!(first.lines().nth(2).unwrap().contains("make proto") && first.contains("barcode font"), "{first}");
     sharing(&a, &bank).tool("kilnctl preheat", 0, "warm");
-    let later = (0..12).map(|_| brief()).last().unwrap();
+    for _ in 0..11 {
+        brief();
+    }
+    let later = brief();
     assert!(later.contains("make proto") && later.contains("kilnctl") && !later.contains("barcode font"), "{later}");
     sharing(&a, &bank).tool("sh labels.sh", 0, "the font is missing").gives("barcode font");
 }
