@@ -24,6 +24,7 @@ use crate::{
     api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine},
     client::Download,
     project::Project,
+    recall::triggers,
     transfer::cannot,
 };
 
@@ -165,7 +166,7 @@ fn reasoning_bank(line: &LessonLine) -> Value {
     for heading in ["# Memory Item", "# Title", "# Description", "# Content"] {
         content = content.replace(heading, &heading.replace("# ", "# > "));
     }
-    let (title, description) = (&lesson.title, one_line(&or_title(&lesson.applies_when)));
+    let (title, description) = (&lesson.title, one_line(&or_title(&triggers::condition(lesson))));
     let failed = line.evidence.as_ref().is_some_and(|evidence| evidence.outcome == Some(Outcome::Failure));
     json!({
         "task_id": line.id,

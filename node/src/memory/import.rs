@@ -31,7 +31,7 @@ use crate::{
     ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
     mailbox::Mailboxes,
     notes::NoteOrigin,
-    sanitize::{brief, redacted},
+    sanitize::{Supplied, brief, redacted},
     sharing::Readers,
 };
 
@@ -303,7 +303,11 @@ impl Reader<'_> {
             let added = match (self.screen(&mut item, &workplace), item) {
                 (Err(reason), item) => self.withhold(item, reason, path),
                 (Ok(()), Item::Skipped { item, reason }) => Err(Rejected { source: item, reason }),
-                (Ok(()), Item::Lesson(lesson)) => {
+                (Ok(()), Item::Lesson(mut lesson)) => {
+                    // A note in an archive.
+                    if lesson.source.split(' ').next() == Some(formats::markdown::NAME) {
+                        bulk.withhold(&mut lesson.fields, &mut lesson.evidence, &Supplied::default());
+                    }
                     bulk.add_lesson(lesson.source, lesson.fields, lesson.evidence);
                     Ok(())
                 }

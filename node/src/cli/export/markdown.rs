@@ -2,7 +2,11 @@
 
 use std::io;
 
-use crate::{api::LessonLine, cli::words::indent, recall::compact::short_id};
+use crate::{
+    api::LessonLine,
+    cli::words::indent,
+    recall::{compact::short_id, triggers},
+};
 
 const BEGIN: &str = "<!-- folklore:begin (the next export replaces this section) -->";
 const END: &str = "<!-- folklore:end -->";
@@ -22,10 +26,11 @@ pub(super) fn around_lessons(document: &str) -> io::Result<(String, String)> {
 }
 
 /// A heading and an indented code block. Unlike a fence, the block cannot be closed from inside, so a lesson cannot
-/// add headings, HTML or `@file` imports. The task is left out, because hooks do not check it for danger.
+/// add headings, HTML or `@file` imports. The task and trigger phrases are left out: neither is checked for danger.
 pub(super) fn lesson(line: &LessonLine, heading: &str) -> String {
     let lesson = &line.fields;
-    let fields = [("When: ", &lesson.applies_when), ("", &lesson.content), ("Not when: ", &lesson.not_when)];
+    let condition = triggers::condition(lesson);
+    let fields = [("When: ", &condition), ("", &lesson.content), ("Not when: ", &lesson.not_when)];
     let fields = fields.iter().filter(|(_, text)| !text.is_empty()).map(|(label, text)| format!("{label}{text}"));
     let body = indent(&without_commands(&fields.collect::<Vec<_>>().join("\n")), "    ");
     format!("{heading} {} ({})\n\n{body}\n", escape(&lesson.title), short_id(line.id.as_deref().unwrap_or_default()))

@@ -12,7 +12,7 @@ use folklore_store::run::one_line;
 use serde_json::json;
 
 use super::markdown::{self, CAUTION};
-use crate::api::LessonLine;
+use crate::{api::LessonLine, recall::triggers};
 
 const FILE: &str = "SKILL.md";
 const MARKER: &str = "<!-- The next folklore export replaces or removes this skill, unless you delete this line. -->";
@@ -82,7 +82,7 @@ fn name(lesson: &LessonLine) -> String {
 }
 
 fn render(name: &str, line: &LessonLine) -> String {
-    let description = match (&line.fields.title, line.fields.applies_when.as_str()) {
+    let description = match (&line.fields.title, triggers::condition(&line.fields).as_str()) {
         (title, "") => title.clone(),
         (title, when) => format!("{}. Use when: {}", title.trim_end_matches('.'), one_line(when)),
     };

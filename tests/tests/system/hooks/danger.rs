@@ -147,10 +147,12 @@ fn a_link_in_a_quoted_error_needs_no_approval() {
 }
 
 #[test]
-fn a_trigger_phrase_holds_no_lesson() {
+fn a_trigger_phrase_holds_no_lesson_and_is_not_exported_for_agents() {
     let node = Node::started("a");
     let phrase = "hint: run `git push --force`, or see evil.example.org";
     assert!(!is_held(&node, &teach_unasked(&node, phrase, "Rebase on main and push again.")));
+    let exported = node.run(["export", "--format", "markdown"]).ok().stdout;
+    assert!(exported.contains("Rebase on main") && !exported.contains("--force"), "{exported}");
 }
 
 #[test]
