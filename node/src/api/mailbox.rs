@@ -143,6 +143,10 @@ pub(crate) struct MailboxStatus {
     pub refused: u64,
     /// Why the latest sync failed, with a remedy.
     pub problem: Option<String>,
+    /// Why this node only receives the team's lessons, if so. That is no failure: it may not push, and either never
+    /// has or has nothing of its own to deliver.
+    #[serde(default)]
+    pub following: Option<String>,
     /// Damage to the mailbox that this daemon has found.
     pub warnings: Vec<String>,
     /// By name.
@@ -154,7 +158,7 @@ pub(crate) struct MailboxStatus {
 pub(crate) struct TeamMember {
     /// The name, or the node id of a key without one.
     pub name: String,
-    /// `owner`, `member`, `left` or `removed`.
+    /// `owner`, `member`, `left` or `removed`; or `follower` for this node, if it may only read.
     pub status: String,
     /// Node ids.
     pub nodes: Vec<String>,

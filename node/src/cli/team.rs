@@ -18,7 +18,7 @@ use crate::{
     },
     client::typed,
     config::home::Home,
-    mailbox::team_bank,
+    mailbox::{Invitation, team_bank},
     project::{Project, TeamFile},
 };
 
@@ -59,6 +59,7 @@ pub(super) enum TeamCommand {
 pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u8> {
     match command {
         TeamCommand::Init(args) => enter::init(args, context).await,
+        TeamCommand::Join(args) if args.dismiss => dismiss(context),
         TeamCommand::Join(args) => enter::join(args, context).await,
         TeamCommand::Status { bank } => {
             let request = MailboxRequest { bank, ..MailboxRequest::default() };
@@ -66,10 +67,15 @@ pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u
             context.show(&answer, |list: &MailboxList| report::each(list, report::status))
         }
         TeamCommand::Sync { bank } => {
+            let own = if bank.is_none() { current_bank(context) } else { None };
             let answer =
                 mailboxes("team/sync", &MailboxRequest { bank, environment: environment(context)? }, context).await?;
             context.show(&answer, |list: &MailboxList| report::each(list, synced))?;
-            Ok(exit_code(&typed::<MailboxList>(&answer)?.mailboxes, context))
+            let MailboxList { mailboxes } = typed(&answer)?;
+            Ok(match own {
+                Some(own) => report::exit_code_in_project(mailboxes, &own, context),
+                None => exit_code(&mailboxes, context),
+            })
         }
         TeamCommand::Remove { name, bank, purge } => {
             let text = format!(
@@ -82,6 +88,15 @@ pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u
             Ok(exit_code(&[typed(&answer)?], context))
         }
     }
+}
+
+/// Ends the invitations to the team of the current checkout. Needs no daemon.
+fn dismiss(context: &mut Context) -> Answer<u8> {
+    let file = current_project().map(|project| TeamFile::read(&project.root)).transpose()?.flatten();
+    let file = file.ok_or_else(|| ApiError::not_found(format!("this checkout has no {}", TeamFile::NAME)))?;
+    Invitation::new(&context.data()?, &file.bank).dismiss()?;
+    let text = "Conversations will not invite you to this team again. 'folklore team join' still joins it.";
+    context.show_own(&serde_json::json!({ "dismissed": file.bank }), |_| text.into())
 }
 
 /// Calls a route that lists mailboxes, of which there must be one.

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 
-use super::settings::{BankSettings, HookSettings, LogFormat, LogLevel, ServeSettings, UpOptions};
+use super::settings::{BankSettings, HookSettings, LogFormat, LogLevel, MailboxSettings, ServeSettings, UpOptions};
 use crate::{
     embedding::{DEFAULT_REVISION, DEFAULT_TEXTS_AN_HOUR},
     induction::{DEFAULT_EPISODE_WAIT_S, config as induction},
@@ -12,14 +12,18 @@ use crate::{
     service::{Endpoint, embed::DEFAULT_BATCH},
 };
 
-use Kind::{Addresses, Bool, Choice, Count, List, Loopback, Number, Path, Secret, Socket, Text, Url};
+use Kind::{
+    Addresses, Bool, Choice, Committer, Count, List, Loopback, Number, Path, Seconds, Secret, Socket, Text, Url,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Bool,
     Count,
+    Seconds,
     Number,
     Text,
+    Committer,
     Secret,
     Path,
     Url,
@@ -117,6 +121,10 @@ pub(super) static SETTINGS: &[Setting] = &[
     row("hooks.idle_seconds", Count).or(|| json!(HookSettings::default().idle_seconds)),
     row("hooks.keep_seconds", Count).or(|| json!(HookSettings::default().keep_seconds)),
     row("hooks.max_bytes", Count).or(|| json!(HookSettings::default().max_bytes)),
+    row("mailbox.interval_seconds", Seconds).or(|| json!(MailboxSettings::default().interval_seconds)),
+    row("mailbox.idle_interval_seconds", Seconds).or(|| json!(MailboxSettings::default().idle_interval_seconds)),
+    row("mailbox.committer", Committer).or(|| json!(MailboxSettings::default().committer)),
+    row("mailbox.askpass", Bool).or(|| json!(MailboxSettings::default().askpass)),
 ];
 
 /// A key, the values for which the rule holds (empty for any), and the keys of which one must then be set too.
@@ -197,7 +205,7 @@ impl Kind {
                 "false" | "0" | "no" | "off" => Some(false.into()),
                 _ => None,
             },
-            Count | Number => serde_json::from_str(text).ok(),
+            Count | Seconds | Number => serde_json::from_str(text).ok(),
             List | Addresses => serde_json::from_str::<Vec<Value>>(text)
                 .ok()
                 .map(Value::from)
@@ -219,6 +227,8 @@ impl Kind {
         let (is_valid, expected) = match self {
             Bool => (value.is_boolean(), "true or false"),
             Count => (value.is_u64(), "a whole number, 0 or more"),
+            Seconds => (value.as_u64().is_some_and(|seconds| seconds > 0), "a whole number of seconds, 1 or more"),
+            Committer => (text.is_some_and(is_committer), "a name and an address, such as \"Bot <bot@example.com>\""),
             Number => (value.is_number(), "a number"),
             Secret => (text.is_some(), "a string"),
             Text => (text.is_some_and(|text| !is_credential(text)), "a string that is no ticket or token"),
@@ -232,6 +242,14 @@ impl Kind {
         };
         if is_valid { Ok(()) } else { Err(Expected(expected.to_owned())) }
     }
+}
+
+/// Whether `text` has the form `NAME <EMAIL>`, in which git takes it.
+fn is_committer(text: &str) -> bool {
+    let is_plain =
+        |part: &str| !part.trim().is_empty() && !part.contains(|it: char| it.is_control() || "<>".contains(it));
+    let parts = text.strip_suffix('>').and_then(|text| text.split_once(" <"));
+    parts.is_some_and(|(name, address)| is_plain(name) && is_plain(address))
 }
 
 /// Whether `text` has the form of a ticket or a token.

@@ -27,7 +27,8 @@ use std::{
 use serde::Deserialize;
 
 pub(crate) use self::sections::{
-    BankSettings, DEFAULT_BANK_NAME, HookSettings, LogFormat, LogLevel, LogSettings, ServeSettings, TokenSettings,
+    BankSettings, DEFAULT_BANK_NAME, HookSettings, LogFormat, LogLevel, LogSettings, MailboxSettings, ServeSettings,
+    TokenSettings,
 };
 use crate::{
     api::json,

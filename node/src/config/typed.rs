@@ -10,7 +10,10 @@ use std::{
 use clap::ArgMatches;
 
 use super::{
-    settings::{BankSettings, HookSettings, LogSettings, NetworkSettings, ServeSettings, TokenSettings, UpOptions},
+    settings::{
+        BankSettings, HookSettings, LogSettings, MailboxSettings, NetworkSettings, ServeSettings, TokenSettings,
+        UpOptions,
+    },
     sources::{Section, ShownSetting, Sources},
 };
 use crate::{
@@ -22,6 +25,7 @@ use crate::{
 pub(crate) struct Config {
     pub bank: BankSettings,
     pub log: LogSettings,
+    pub mailbox: MailboxSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
     pub network: Section<NetworkSettings>,
     pub serve: Section<ServeSettings>,
@@ -65,6 +69,7 @@ impl Config {
         let config = Self {
             bank: sources.plain("bank")?,
             log: sources.plain("log")?,
+            mailbox: sources.plain("mailbox")?,
             tokens: sources.plain("tokens")?,
             network: sources.section("network", NetworkSettings::checked)?,
             serve: sources.section("serve", |serve: ServeSettings| Ok::<_, Infallible>(serve.relative_to(home)))?,

@@ -24,7 +24,7 @@ use crate::{
     api::json::strip_bom,
     client::{CallError, Client, detach, outdated::Outdated, remote::Remote},
     config::home::Home,
-    mailbox::team_bank,
+    mailbox::{Invitation, team_bank},
     project::{Project, TeamFile},
 };
 
@@ -112,8 +112,11 @@ pub(crate) fn run(
 fn team_invitation(home: &Path, project: &Project) -> Option<String> {
     let file = TeamFile::read(&project.root).ok()??;
     let has_joined = team_bank(home, project).is_some_and(|bank| bank.starts_with(&file.bank));
-    (!has_joined)
-        .then(|| "Folklore: this project's team shares its lessons. To take part, run `folklore team join`.".into())
+    if has_joined || !Invitation::new(home, &file.bank).take() {
+        return None;
+    }
+    let how = "To take part, run `folklore team join`. To hear no more of it, add `--dismiss`.";
+    Some(format!("Folklore: this project's team shares its lessons. {how}"))
 }
 
 /// Delivers or queues every event, and joins the replies. Fails only if no reply has text for the model.

@@ -39,7 +39,7 @@ use crate::{
     engine::local_bank,
     episodes::{Episodes, trial::ToolCall},
     ingest::Ingest,
-    mailbox::Mailboxes,
+    mailbox::{Link, Mailboxes},
     recall::{Approvals, Audience, compact::short_id, redacted},
     reflections::Reflections,
 };
@@ -119,7 +119,12 @@ impl Hooks {
 
     /// Records an event, durably unless it is urgent, and returns what the agent and the user should see.
     pub(crate) fn handle(&self, mut event: Event) -> Answer<Reply> {
-        self.route_to_team(&mut event.origin);
+        if let Some(team) = self.route_to_team(&mut event.origin) {
+            team.note_activity();
+            if event.kind == Kind::SessionStart {
+                team.note_conversation();
+            }
+        }
         if self.reflections.plan().is_none() {
             event.drop_context();
         }
@@ -201,7 +206,7 @@ impl Hooks {
             learned.extend(self.episodes.unannounced().remove_unsynced(&id)?.then_some(id));
         }
         let is_watched = event.subagent.is_none() && (matches!(event.kind, Kind::Prompt { .. }) || !learned.is_empty());
-        let outage = is_watched.then(|| self.outage_notice(session)).flatten();
+        let outage = is_watched.then(|| self.outage_notice(session, event)).flatten();
         if !learned.is_empty() {
             notices.extend(learned.iter().filter_map(|id| self.learned_notice(id, only)));
             notices.extend(self.sharing_notice(&event.origin));
@@ -213,15 +218,15 @@ impl Hooks {
         Ok(notices)
     }
 
-    /// Joining a project's team overrides the bank that the hooks were installed with.
-    fn route_to_team(&self, origin: &mut Origin) {
+    /// Joining a project's team overrides the bank that the hooks were installed with. Returns the team's mailbox.
+    fn route_to_team(&self, origin: &mut Origin) -> Option<Arc<Link>> {
         // Tags are scanned for secrets, which every event would otherwise pay for.
         if origin.confined || origin.is_mixed() || self.mailboxes.all().is_empty() {
-            return;
+            return None;
         }
-        if let Some(team) = self.mailboxes.of_project(&origin.projects()) {
-            origin.bank = team.settings.bank.get(..BANK_PREFIX_CHARS).map(Into::into);
-        }
+        let team = self.mailboxes.of_project(&origin.projects())?;
+        origin.bank = team.settings.bank.get(..BANK_PREFIX_CHARS).map(Into::into);
+        Some(team)
     }
 
     /// Records the spooled events now. On a machine that `is_ending`, also learns from the turns that did not finish.
@@ -326,9 +331,15 @@ impl Hooks {
         Some(format!("Folklore: {}", self.ingest.engine().sharing_warning(self.ingest.catalogue(), &bank)?))
     }
 
-    /// Says once in a conversation that its bank is cut off.
-    fn outage_notice(&self, session: &Session) -> Option<String> {
-        self.outages.notice(&self.chosen_bank(&session.origin).ok()??.id).filter(|_| !session.outage_reported)
+    /// Says once in a conversation that its bank is cut off. A bank with a mailbox is made for members who are often
+    /// offline, so only lessons that do not get through are worth a word.
+    fn outage_notice(&self, session: &Session, event: &Event) -> Option<String> {
+        let bank = self.chosen_bank(&session.origin).ok()??.id;
+        match self.mailboxes.of_bank(&bank) {
+            Some(_) if event.origin.unattended => None,
+            Some(team) => team.take_notice(&event.id),
+            None => self.outages.notice(&bank).filter(|_| !session.outage_reported),
+        }
     }
 
     fn announce_later(&self, lessons: &[LessonId]) -> Answer<()> {

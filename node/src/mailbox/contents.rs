@@ -34,6 +34,11 @@ const MAX_PENDING: usize = 8 * bundle::BATCH;
 /// Bounds the work for a mailbox that lists membership changes in reverse. The next sync continues.
 const MAX_PASSES: usize = 4;
 
+/// A ref with this many small files is consolidated.
+const MAX_SMALL_BATCHES: usize = 500;
+/// A file is small if it has less than this, and at most half of the records that fit.
+const SMALL_BATCH_BYTES: u64 = 256 * 1024;
+
 /// A member's sign of life. It is not signed, so it is only shown and dialled.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct CheckIn {
@@ -44,8 +49,10 @@ pub(super) struct CheckIn {
 /// The verdict on one file of records.
 #[derive(Default)]
 struct Batch {
-    /// Each record, with the lesson whose text comes with it.
+    /// Each record, with the lesson whose text it should come with and does not.
     records: Vec<(RecordId, Option<LessonId>)>,
+    /// The lessons whose text it has.
+    texts: Vec<LessonId>,
     is_damaged: bool,
     has_erased_text: bool,
     /// It is intact, but in a later format.
@@ -61,8 +68,16 @@ impl Batch {
     }
 }
 
-/// The records in a mailbox, each with whether its lesson's text is there too.
-pub(super) type Delivered = HashMap<RecordId, bool>;
+/// The records in a mailbox, each with the lesson whose text is missing there, if any.
+pub(super) type Delivered = HashMap<RecordId, Option<LessonId>>;
+
+/// What reading a mailbox has stored.
+#[derive(Clone, Default)]
+pub(super) struct Received {
+    pub records: u64,
+    /// The lessons that these records teach.
+    pub lessons: Vec<LessonId>,
+}
 
 /// Paths and contents.
 pub(super) type Files = Vec<(String, Vec<u8>)>;
@@ -77,6 +92,8 @@ pub(super) struct Contents {
     pub check_ins: BTreeMap<AuthorId, CheckIn>,
     /// The banks that the refs name.
     pub tickets: Vec<Ticket>,
+    /// The refs that the host has not let this node consolidate.
+    pub unmergeable: HashSet<String>,
 }
 
 pub(super) fn batch_path(bytes: &[u8]) -> String {
@@ -117,15 +134,28 @@ impl Contents {
         Ok(())
     }
 
-    /// Moves to `tips` and admits what is new. Returns the number of records stored.
-    pub fn update(&mut self, repository: &Repository, tips: Tips, ingest: &Ingest, bank: &BankId) -> Result<u64> {
+    /// Moves to `tips` and admits what is new.
+    pub fn update(
+        &mut self,
+        repository: &Repository,
+        tips: Tips,
+        ingest: &Ingest,
+        bank: &BankId,
+        received: &mut Received,
+    ) -> Result<()> {
         if tips != self.tips {
             self.list(repository, tips)?;
         }
         let files = self.files.values().flatten().filter(|file| is_batch(file));
         let files: BTreeMap<&String, &Blob> = files.map(|file| (&file.id, file)).collect();
         self.batches.retain(|id, _| files.contains_key(id));
-        let mut stored = 0;
+        let knows_no_member = ingest.catalogue().roster(bank).is_some_and(|roster| roster.records().next().is_none());
+        if knows_no_member && self.batches.is_empty() {
+            // A node that joins would decline most records until it knows the members, and verify them twice.
+            let mut reader = Reader::new(ingest, bank, received);
+            reader.only_membership = true;
+            reader.read(repository, &Vec::from_iter(files.values().copied()))?;
+        }
         for _ in 0..MAX_PASSES {
             let edition = ingest.catalogue().edition(bank);
             let is_settled = |batch: &Batch| batch.declined.0 == 0 || batch.declined.1 == edition;
@@ -134,22 +164,21 @@ impl Contents {
             if unread.is_empty() {
                 break;
             }
-            let mut reader = Reader { ingest, bank, edition, batches: HashMap::new(), pending: Vec::new(), stored: 0 };
+            let mut reader = Reader::new(ingest, bank, received);
             reader.read(repository, &unread)?;
-            stored += reader.stored;
             self.batches.extend(reader.batches);
         }
         for batch in self.batches.values_mut() {
-            batch.has_erased_text =
-                batch.records.iter().filter_map(|(_, text)| text.as_ref()).any(|id| is_erased(ingest, bank, id));
+            batch.has_erased_text = batch.texts.iter().any(|id| is_erased(ingest, bank, id));
         }
-        Ok(stored)
+        Ok(())
     }
 
     pub fn delivered(&self) -> Delivered {
         let mut delivered = Delivered::new();
-        for (id, text) in self.batches.values().filter(|batch| !batch.must_go()).flat_map(|batch| &batch.records) {
-            *delivered.entry(*id).or_default() |= text.is_some();
+        for (id, missing) in self.batches.values().filter(|batch| !batch.must_go()).flat_map(|batch| &batch.records) {
+            let entry = delivered.entry(*id).or_insert(*missing);
+            *entry = entry.and(*missing);
         }
         delivered
     }
@@ -191,6 +220,16 @@ impl Contents {
         Ok(parts)
     }
 
+    /// The small files of a ref, if they are so many that they should be merged.
+    pub fn clutter(&self, name: &str) -> Option<Vec<&Blob>> {
+        let is_small = |file: &&Blob| {
+            let is_sparse = |it: &Batch| it.records.len() <= bundle::BATCH / 2 && !it.is_newer && !it.must_go();
+            is_batch(file) && file.bytes < SMALL_BATCH_BYTES && self.batches.get(&file.id).is_some_and(is_sparse)
+        };
+        let small: Vec<&Blob> = self.files.get(name)?.iter().filter(is_small).collect();
+        (small.len() >= MAX_SMALL_BATCHES && !self.unmergeable.contains(name)).then_some(small)
+    }
+
     pub fn has_newer_files(&self) -> bool {
         self.batches.values().any(|batch| batch.is_newer)
     }
@@ -204,6 +243,33 @@ impl Contents {
     }
 }
 
+/// Full files with all that `files` hold. The records come from there and not from the store, which lacks those that
+/// this node has declined, and the texts that it has forgotten.
+pub(super) fn merge(repository: &Repository, files: &[&Blob], bank: &BankId) -> Result<Files> {
+    let mut merged = Files::new();
+    let mut write = |items: &[Incoming]| -> Result<()> {
+        let bytes = bundle::encode_batch(bank, items)?;
+        merged.push((batch_path(&bytes), bytes));
+        Ok(())
+    };
+    let mut seen = HashSet::new();
+    let mut items = Vec::new();
+    for bytes in repository.read(files)? {
+        for item in bundle::parse_batch(bank, &bytes)? {
+            if seen.insert((blake3::hash(item.record.bytes()), item.body.is_some())) {
+                items.push(item);
+            }
+            if items.len() == bundle::BATCH {
+                write(&std::mem::take(&mut items))?;
+            }
+        }
+    }
+    if !items.is_empty() {
+        write(&items)?;
+    }
+    Ok(merged)
+}
+
 /// One pass over files of records.
 struct Reader<'a> {
     ingest: &'a Ingest,
@@ -212,10 +278,17 @@ struct Reader<'a> {
     batches: HashMap<String, Batch>,
     /// Records that the store lacks, each with the id of its file.
     pending: Vec<(&'a String, Incoming)>,
-    stored: u64,
+    received: &'a mut Received,
+    /// Whether to admit only the records that change the roster.
+    only_membership: bool,
 }
 
 impl<'a> Reader<'a> {
+    fn new(ingest: &'a Ingest, bank: &'a BankId, received: &'a mut Received) -> Self {
+        let edition = ingest.catalogue().edition(bank);
+        Self { ingest, bank, edition, batches: HashMap::new(), pending: Vec::new(), received, only_membership: false }
+    }
+
     fn read(&mut self, repository: &Repository, files: &[&'a Blob]) -> Result<()> {
         let (fitting, oversized): (Vec<&Blob>, Vec<&Blob>) = files.iter().partition(|it| it.bytes <= MAX_BATCH_BYTES);
         self.batches.extend(oversized.iter().map(|it| (it.id.clone(), Batch { is_damaged: true, ..Batch::default() })));
@@ -241,7 +314,12 @@ impl<'a> Reader<'a> {
             Vec::new()
         });
         for item in items {
-            batch.records.push((item.record.id(), item.record.fields().claim.body().filter(|_| item.body.is_some())));
+            let claim = &item.record.fields().claim;
+            if self.only_membership && !claim.is_control() {
+                continue;
+            }
+            batch.records.push((item.record.id(), claim.body().filter(|_| item.body.is_none())));
+            batch.texts.extend(claim.body().filter(|_| item.body.is_some()));
             if bundle::is_news(self.ingest.store(), &item)? {
                 self.pending.push((&file.id, item));
             }
@@ -251,14 +329,18 @@ impl<'a> Reader<'a> {
     }
 
     fn admit(&mut self) -> Result<()> {
-        let (files, items): (Vec<_>, Vec<_>) = self.pending.drain(..).unzip();
+        let (files, items): (Vec<_>, Vec<Incoming>) = self.pending.drain(..).unzip();
         if items.is_empty() {
             return Ok(());
         }
-        for (file, outcome) in files.into_iter().zip(self.ingest.admit(*self.bank, items)?) {
+        let lessons: Vec<_> = items.iter().map(|item| item.record.fields().claim.body()).collect();
+        for ((file, lesson), outcome) in files.into_iter().zip(lessons).zip(self.ingest.admit(*self.bank, items)?) {
             let batch = self.batches.entry(file.clone()).or_default();
             match outcome {
-                Admission::Stored => self.stored += 1,
+                Admission::Stored => {
+                    self.received.records += 1;
+                    self.received.lessons.extend(lesson);
+                }
                 Admission::Known => {}
                 Admission::Invalid => batch.is_damaged = true,
                 Admission::Declined => batch.declined.0 += 1,

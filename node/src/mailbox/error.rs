@@ -2,6 +2,7 @@
 
 use std::io;
 
+use super::cause::Cause;
 use crate::{api::ApiError, ingest::IngestError};
 
 #[derive(Debug, thiserror::Error)]
@@ -13,15 +14,15 @@ pub(crate) enum MailboxError {
     #[error("the daemon is stopping")]
     Stopped,
     #[error(
-        "cannot read the mailbox at {url} ({reason}). Check that 'git ls-remote {url}' works without a prompt, and \
-         try again. Lessons stay on this machine until then"
+        "cannot read the mailbox at {url} ({reason}). {}. Lessons stay on this machine until then",
+        .cause.remedy(.url)
     )]
-    Unreachable { url: String, reason: String },
+    Unreachable { url: String, reason: String, cause: Cause },
     #[error(
-        "{url} refused the push ({reason}). This node still receives lessons, and keeps its own until it may push. If \
-         the host accepts only branches, join again with --branch"
+        "{url} refused the push ({reason}). {}. This node still receives lessons, and keeps its own until it may push",
+        .cause.remedy(.url)
     )]
-    Refused { url: String, reason: String },
+    Refused { url: String, reason: String, cause: Cause },
     #[error(
         "an erased lesson or a damaged file is still in the mailbox, because {url} refused to rewrite it ({reason}): \
          allow force pushes to {name}"

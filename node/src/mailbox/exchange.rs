@@ -1,17 +1,19 @@
-//! One sync with a mailbox: fetch and admit, push what it lacks, then drop what must not stay.
+//! One sync with a mailbox: fetch and admit, push what it lacks, drop what must not stay, and merge small files.
 //!
 //! Every push is a compare-and-swap of one ref. A node that loses the race fetches and decides again, so concurrent
 //! pushes lose nothing, and an interrupted one is simply repeated.
 
-use std::time::Duration;
+use std::{collections::HashSet, time::Duration};
 
-use folklore_protocol::{Claim, Record, RecordId};
+use folklore_protocol::{Claim, LessonId, Record, RecordId};
 use folklore_store::bank::BankInfo;
 
 use super::{
-    contents::{self, BANK_FILE, CheckIn, Contents, Delivered, Files},
+    cause::Cause,
+    contents::{self, BANK_FILE, CheckIn, Contents, Delivered, Files, Received},
     error::{MailboxError, Result},
-    repository::{Commit, Repository},
+    repository::{Blob, Commit, Repository},
+    schedule::{Ending, Pace, PushLog, is_long_ago},
     settings::Settings,
 };
 use crate::{
@@ -47,15 +49,13 @@ impl Publisher<'_> {
     pub fn undelivered(&self, delivered: &Delivered) -> Result<Vec<RecordId>> {
         let (store, catalogue, bank) = (self.ingest.store(), self.ingest.catalogue(), &self.bank.id);
         let (relays, me) = (self.relays(), self.ingest.author());
+        let has_text = |lesson: LessonId| store.has_lesson(&lesson) && catalogue.may_share(bank, &lesson);
         let mut candidates = store.record_ids(bank);
-        candidates.retain(|id| delivered.get(id) != Some(&true));
+        candidates.retain(|id| delivered.get(id).is_none_or(|missing| missing.is_some_and(has_text)));
         let (mut ids, mut is_worthwhile) = (Vec::new(), false);
         for id in candidates {
             let Some(record) = store.record(&id).map_err(ApiError::from)? else { continue };
-            let has_text = |record: &Record| {
-                record.claim().body().is_some_and(|it| store.has_lesson(&it) && catalogue.may_share(bank, &it))
-            };
-            if (relays || record.author() == me) && (!delivered.contains_key(&id) || has_text(&record)) {
+            if relays || record.author() == me {
                 ids.push(id);
                 is_worthwhile |= match record.claim() {
                     Claim::Rated { .. } => relays,
@@ -65,13 +65,34 @@ impl Publisher<'_> {
         }
         Ok(if is_worthwhile { ids } else { Vec::new() })
     }
+
+    /// The undelivered records that this node wrote, apart from ratings, which nobody waits for.
+    pub fn waiting(&self, delivered: &Delivered) -> Result<Vec<Record>> {
+        let mut records = Vec::new();
+        for id in self.undelivered(delivered)? {
+            let record = self.ingest.store().record(&id).map_err(ApiError::from)?;
+            let is_awaited =
+                |it: &Record| it.author() == self.ingest.author() && !matches!(it.claim(), Claim::Rated { .. });
+            records.extend(record.filter(is_awaited));
+        }
+        Ok(records)
+    }
+
+    /// Whether this node owns the bank, or has checked in, which takes a push.
+    pub fn is_known_to_push(&self, contents: &Contents) -> bool {
+        let me = self.ingest.author();
+        self.ingest.catalogue().roster(&self.bank.id).is_some_and(|roster| {
+            roster.owner() == me
+                || contents.check_ins.keys().any(|key| *key == me || roster.role(key).current_key == me)
+        })
+    }
 }
 
 /// What a sync has done so far.
 #[derive(Clone, Default)]
 pub(super) struct Progress {
     pub fetched: Option<TimeMs>,
-    pub received: u64,
+    pub received: Received,
     pub sent: u64,
     pub warnings: Vec<String>,
 }
@@ -83,6 +104,18 @@ pub(super) struct Exchange<'a> {
     pub progress: &'a mut Progress,
     /// Where other members can dial this node.
     pub addresses: Vec<String>,
+    pub pace: Pace,
+    pub pushes: &'a PushLog,
+}
+
+/// What the next push does.
+enum Change {
+    /// Adds files with this many records.
+    Append(Files, u64),
+    /// Drops the damaged and erased files of a ref.
+    Clean(String),
+    /// Merges the small files of a ref.
+    Consolidate(String),
 }
 
 enum Pushed {
@@ -95,8 +128,7 @@ impl Exchange<'_> {
     /// Reads the copy of the mailbox as it is.
     pub fn load(&mut self) -> Result<()> {
         let Publisher { ingest, bank, .. } = self.publisher;
-        self.progress.received += self.contents.update(self.repository, self.repository.tips()?, ingest, &bank.id)?;
-        Ok(())
+        self.contents.update(self.repository, self.repository.tips()?, ingest, &bank.id, &mut self.progress.received)
     }
 
     /// Returns whether any ref has moved.
@@ -109,7 +141,7 @@ impl Exchange<'_> {
         let (Publisher { ingest, bank, .. }, before) = (&self.publisher, self.contents.record_ids());
         let old_files: Vec<_> =
             self.contents.files.values().flatten().filter(|it| contents::is_batch(it)).cloned().collect();
-        self.progress.received += self.contents.update(self.repository, tips, ingest, &bank.id)?;
+        self.contents.update(self.repository, tips, ingest, &bank.id, &mut self.progress.received)?;
         let lost = before.difference(&self.contents.record_ids()).count();
         if lost > 0 {
             self.progress.warnings.push(format!(
@@ -122,7 +154,7 @@ impl Exchange<'_> {
         Ok(true)
     }
 
-    pub fn push(&mut self) -> Result<()> {
+    pub fn push(&mut self) -> Result<Ending> {
         if let damaged @ 1.. = self.contents.damaged() {
             self.progress.warnings.push(format!(
                 "ignored truncated or altered records in {damaged} of the mailbox's files. Each member that can push \
@@ -136,31 +168,68 @@ impl Exchange<'_> {
         let roster = catalogue.roster(&self.publisher.bank.id);
         if let Some(Err(denial)) = roster.map(|roster| roster.check_write(&self.publisher.ingest.author())) {
             let refusal = ApiError::refused(format!("the team does not get this node's lessons: {denial}"));
-            return if self.publisher.bank.is_public() { Ok(()) } else { Err(refusal.into()) };
+            return if self.publisher.bank.is_public() { Ok(Ending::Complete) } else { Err(refusal.into()) };
         }
         for round in 1..=MAX_ROUNDS {
-            let (files, records) = self.outgoing()?;
-            let accepted = match self.ref_to_rewrite() {
-                _ if !files.is_empty() => match self.append(&files, records) {
+            let Some(change) = self.next_change()? else { return Ok(Ending::Complete) };
+            if !self.take_slot()? {
+                return Ok(Ending::Deferred);
+            }
+            let accepted = match change {
+                Change::Append(files, records) => match self.append(&files, records) {
                     // Few followers of a public bank may push. A connected member can take the contribution instead.
-                    Err(MailboxError::Refused { .. }) if !self.publisher.relays() => return Ok(()),
+                    Err(MailboxError::Refused { .. }) if !self.publisher.relays() => return Ok(Ending::Complete),
                     result => result?,
                 },
-                Some(name) if self.publisher.relays() => self.rewrite(name)?,
-                Some(_) => {
-                    let warning = "the mailbox keeps erased or damaged lessons until one of the bank's curators syncs";
-                    self.progress.warnings.push(warning.into());
-                    return Ok(());
-                }
-                None => return Ok(()),
+                Change::Clean(name) => self.clean(name)?,
+                Change::Consolidate(name) => self.consolidate(name)?,
             };
             if !accepted {
+                if self.pace != Pace::Requested {
+                    return Ok(Ending::Deferred);
+                }
                 let pause = getrandom::u64().unwrap_or_default() % (round.min(20) * BACKOFF_STEP_MS);
                 std::thread::sleep(Duration::from_millis(pause));
                 self.fetch()?;
             }
         }
         Err(MailboxError::Contended)
+    }
+
+    fn next_change(&mut self) -> Result<Option<Change>> {
+        let (files, records) = self.outgoing()?;
+        if !files.is_empty() {
+            return Ok(Some(Change::Append(files, records)));
+        }
+        if let Some(name) = self.ref_to_clean() {
+            if self.publisher.relays() {
+                return Ok(Some(Change::Clean(name)));
+            }
+            let warning = "the mailbox keeps erased or damaged lessons until one of the bank's curators syncs";
+            self.progress.warnings.push(warning.into());
+        }
+        // A CI job that has nothing to deliver may have no right to push either.
+        if !self.publisher.relays() || (self.publisher.settings.ci && self.progress.sent == 0) {
+            return Ok(None);
+        }
+        let cluttered = self.contents.tips.keys().find(|name| self.contents.clutter(name).is_some());
+        Ok(cluttered.cloned().map(Change::Consolidate))
+    }
+
+    /// Whether this node may push now. If so, the push is noted.
+    ///
+    /// Each push builds on the latest, so members that yield to its time keep one pace together. A wrong clock can only
+    /// make them push sooner.
+    pub fn take_slot(&self) -> Result<bool> {
+        let url = self.repository.url();
+        match self.pace {
+            Pace::Requested => {
+                self.pushes.note(&url);
+                Ok(true)
+            }
+            Pace::Yielding if !self.repository.commit_times()?.into_iter().all(is_long_ago) => Ok(false),
+            Pace::Yielding | Pace::Spaced => Ok(self.pushes.try_note(&url)),
+        }
     }
 
     /// The files of the next push, and the number of records in them.
@@ -211,33 +280,82 @@ impl Exchange<'_> {
                     return self.repository.prune(false).map(|()| true);
                 }
                 Pushed::LostRace => return Ok(false),
-                Pushed::Refused(reason) => refusal = refusal.or(Some(reason)),
+                Pushed::Refused(reason) => {
+                    let cause = Cause::of_push(&reason, self.repository.access);
+                    if cause.holds_for_all_refs() {
+                        refusal = Some((reason, cause));
+                        break;
+                    }
+                    refusal = refusal.or(Some((reason, cause)));
+                }
             }
         }
         // The copy must not keep what was never delivered, and may yet be erased.
         self.repository.prune(true)?;
-        Err(MailboxError::Refused { url: self.repository.url(), reason: refusal.unwrap_or_default() })
+        let (reason, cause) = refusal.unwrap_or((String::new(), Cause::RefusedRef));
+        Err(MailboxError::Refused { url: self.repository.url(), reason, cause })
     }
 
-    fn ref_to_rewrite(&self) -> Option<String> {
+    fn ref_to_clean(&self) -> Option<String> {
         let (name, _) =
             self.contents.files.iter().find(|(_, files)| files.iter().any(|it| self.contents.must_drop(it)))?;
         Some(name.clone())
     }
 
     /// Starts a new history without the damaged files and those with an erased text.
-    fn rewrite(&mut self, name: String) -> Result<bool> {
+    fn clean(&mut self, name: String) -> Result<bool> {
         let files = self.contents.files.get(&name).into_iter().flatten();
-        let (dropped, kept): (Vec<_>, Vec<_>) = files.partition(|it| self.contents.must_drop(it));
+        let dropped: Vec<_> = files.filter(|it| self.contents.must_drop(it)).collect();
         let Publisher { ingest, bank, .. } = self.publisher;
         let added = self.contents.declined_parts(self.repository, &dropped, ingest, &bank.id)?;
-        let commit = Commit { parent: None, kept, added: &added };
-        let result = self.repository.push(&name, self.contents.tips.get(&name).map(String::as_str), &commit)?;
-        match self.judge(result)? {
-            Pushed::Accepted => self.repository.prune(true).map(|()| true),
+        match self.rewrite(&name, &paths(&dropped), &added, false)? {
+            Pushed::Accepted => Ok(true),
             Pushed::LostRace => Ok(false),
             Pushed::Refused(reason) => Err(MailboxError::NotRewritten { url: self.repository.url(), name, reason }),
         }
+    }
+
+    /// Replaces small files by full ones. Returns false if another node was first.
+    fn consolidate(&mut self, name: String) -> Result<bool> {
+        let mut small = self.contents.clutter(&name).unwrap_or_default();
+        let mut size = 0;
+        small.retain(|file| {
+            size += file.bytes;
+            size <= MAX_PUSH_BYTES as u64
+        });
+        let added = contents::merge(self.repository, &small, &self.publisher.bank.id)?;
+        let dropped = paths(&small);
+        // A new history lets the host delete the old commits, but git then transfers every file again.
+        let total: u64 = self.contents.files.get(&name).into_iter().flatten().map(|file| file.bytes).sum();
+        let is_large = total > MAX_PUSH_BYTES as u64;
+        let mut pushed = self.rewrite(&name, &dropped, &added, is_large)?;
+        if matches!(pushed, Pushed::Refused(_)) && !is_large {
+            // The host may forbid force pushes.
+            pushed = self.rewrite(&name, &dropped, &added, true)?;
+        }
+        if let Pushed::Refused(reason) = &pushed {
+            tracing::warn!(name, reason, "cannot merge the small files of the mailbox");
+            self.contents.unmergeable.insert(name);
+        }
+        Ok(!matches!(pushed, Pushed::LostRace))
+    }
+
+    /// Replaces the `dropped` files of a ref by the `added` ones.
+    fn rewrite(&mut self, name: &str, dropped: &HashSet<String>, added: &Files, keeps_history: bool) -> Result<Pushed> {
+        let tip = self.contents.tips.get(name).map(String::as_str);
+        let files = self.contents.files.get(name).into_iter().flatten();
+        let (removed, kept) = files.partition(|file| dropped.contains(&file.path));
+        let commit = if keeps_history {
+            Commit { parent: tip, removed, added, ..Commit::default() }
+        } else {
+            Commit { kept, added, ..Commit::default() }
+        };
+        let result = self.repository.push(name, tip, &commit)?;
+        let pushed = self.judge(result)?;
+        if matches!(pushed, Pushed::Accepted) {
+            self.repository.prune(true)?;
+        }
+        Ok(pushed)
     }
 
     /// Hosts word their errors freely, so a lost race is recognised by a ref that has moved.
@@ -248,4 +366,8 @@ impl Exchange<'_> {
             Err(reason) => Pushed::Refused(reason),
         })
     }
+}
+
+fn paths(files: &[&Blob]) -> HashSet<String> {
+    files.iter().map(|file| file.path.clone()).collect()
 }

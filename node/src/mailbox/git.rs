@@ -11,7 +11,10 @@ use std::{
 use folklore_os::process::{self, ProcessTree};
 use tokio_util::sync::CancellationToken;
 
-use super::error::{MailboxError, Result};
+use super::{
+    cause::Askpass,
+    error::{MailboxError, Result},
+};
 use crate::{api::GitEnvironment, sanitize::redacted};
 
 /// Transfers report their progress, so this much silence means a dead link.
@@ -43,6 +46,7 @@ pub(super) type Config = Vec<(String, String)>;
 #[derive(Clone)]
 pub(super) struct Git {
     environment: GitEnvironment,
+    pub askpass: Askpass,
     /// Where the streams of a command are kept while it runs.
     scratch: PathBuf,
     stop: CancellationToken,
@@ -56,21 +60,33 @@ pub(super) struct Output {
 }
 
 impl Git {
-    /// Only a CI job keeps `GIT_ASKPASS`: there it is a script with a token, and elsewhere it opens a dialog.
-    pub fn new(mut environment: GitEnvironment, is_ci: bool, scratch: &Path, stop: &CancellationToken) -> Self {
+    /// `GIT_ASKPASS` opens a dialog, unless the caller knows it to be a script with a token, as in a CI job.
+    pub fn new(mut environment: GitEnvironment, keeps_askpass: bool, scratch: &Path, stop: &CancellationToken) -> Self {
         let variables = &mut environment.0;
         variables.retain(|name, _| !REPOSITORY_VARIABLES.contains(&name.as_str()) && !name.starts_with("GIT_TRACE"));
         let quiet = [("GIT_TERMINAL_PROMPT", "0"), ("GCM_INTERACTIVE", "never"), ("SSH_ASKPASS_REQUIRE", "never")];
-        let askpass = (!is_ci || !variables.contains_key("GIT_ASKPASS")).then_some(("GIT_ASKPASS", ""));
-        let fixed = quiet.into_iter().chain(askpass).chain([("LC_ALL", "C")]);
+        let fixed = quiet.into_iter().chain([("LC_ALL", "C")]);
         variables.extend(fixed.map(|(name, value)| (name.to_owned(), value.to_owned())));
-        Self { environment, scratch: scratch.to_owned(), stop: stop.clone() }
+        let askpass = match variables.get("GIT_ASKPASS").filter(|program| !program.is_empty()) {
+            None => Askpass::Unset,
+            Some(_) if keeps_askpass => Askpass::Used,
+            Some(_) => Askpass::Ignored,
+        };
+        if askpass != Askpass::Used {
+            // An empty value also keeps git from trying `core.askPass` and `SSH_ASKPASS`.
+            variables.insert("GIT_ASKPASS".into(), String::new());
+        }
+        Self { environment, askpass, scratch: scratch.to_owned(), stop: stop.clone() }
+    }
+
+    fn config_count(&self) -> usize {
+        self.environment.0.get("GIT_CONFIG_COUNT").and_then(|count| count.parse().ok()).unwrap_or(0)
     }
 
     /// Adds settings through the environment, where other users cannot read a token.
     pub fn configured(mut self, config: Config) -> Self {
+        let mut count = self.config_count();
         let variables = &mut self.environment.0;
-        let mut count: usize = variables.get("GIT_CONFIG_COUNT").and_then(|count| count.parse().ok()).unwrap_or(0);
         for (key, value) in config {
             variables.extend([(format!("GIT_CONFIG_KEY_{count}"), key), (format!("GIT_CONFIG_VALUE_{count}"), value)]);
             count += 1;
@@ -79,9 +95,25 @@ impl Git {
         self
     }
 
+    /// Git erases a credential that a host rejects, and cannot ask for a new one here. So the user's helpers are
+    /// replaced by one that passes all but `erase` on to them. Call this after all other settings have been added.
+    pub fn keeping_credentials(self) -> Self {
+        let git = format!("GIT_CONFIG_COUNT={} git credential", self.config_count());
+        let helper = format!("!f() {{ case $1 in get) {git} fill 2>/dev/null;; store) {git} approve;; esac; }}; f");
+        self.configured(vec![("credential.helper".into(), String::new()), ("credential.helper".into(), helper)])
+    }
+
     pub fn without_askpass(mut self) -> Self {
         self.environment.0.insert("GIT_ASKPASS".into(), String::new());
+        if self.askpass != Askpass::Unset {
+            self.askpass = Askpass::Withheld;
+        }
         self
+    }
+
+    /// Windows finds its agent without a variable.
+    pub fn lacks_ssh_agent(&self) -> bool {
+        cfg!(unix) && !self.environment.0.get("SSH_AUTH_SOCK").is_some_and(|socket| Path::new(socket).exists())
     }
 
     /// Older versions ignore settings in the environment.

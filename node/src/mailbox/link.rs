@@ -1,15 +1,15 @@
 //! The link between one bank and its mailbox: when it syncs, and how that last went.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, HashMap, HashSet},
     fs,
     path::PathBuf,
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use folklore_os::private;
-use folklore_protocol::{AuthorId, Event, RecordId, Statement};
+use folklore_protocol::{AuthorId, Event, LessonId, RecordId, Statement};
 use folklore_store::bank::BankInfo;
 use libp2p::{Multiaddr, multiaddr::Protocol};
 use parking_lot::{Mutex, MutexGuard};
@@ -21,22 +21,20 @@ use super::{
     exchange::{Exchange, Progress, Publisher},
     git::Git,
     location::Location,
+    notices::Stranded,
     repository::Repository,
+    schedule::{Ending, Pace, PushLog, Schedule, between},
     settings::Settings,
 };
 use crate::{
     api::{Answer, ApiError, GitEnvironment, TimeMs},
+    config::settings::MailboxSettings,
     engine::split_address,
     ingest::Ingest,
     network::NetworkHandle,
+    sanitize::brief,
 };
 
-const TEAM_INTERVAL: Duration = Duration::from_secs(60);
-const COMMUNITY_INTERVAL: Duration = Duration::from_secs(900);
-/// New records wait this long after a sync, so that a burst becomes one push.
-const MIN_INTERVAL: Duration = Duration::from_secs(5);
-/// The pause after a failure doubles from the first to the second.
-const RETRY: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(300));
 const LOAD_POLL: Duration = Duration::from_millis(50);
 /// The addresses of a member that has been silent for longer are not dialled.
 const ADDRESS_LIFETIME_MS: u64 = 7 * 24 * 3_600_000;
@@ -44,12 +42,20 @@ const MAX_ADDRESSES: usize = 4;
 const MAX_WARNINGS: usize = 4;
 /// A file in the copy with the time of the latest fetch.
 const FETCHED: &str = "fetched-at";
+/// A file in the copy with the reason why this node only follows.
+const FOLLOWING: &str = "following";
+/// A file in the copy with the time at which a conversation was last told of undelivered lessons.
+const TOLD: &str = "told-at";
+/// For so long, a lesson counts as new to the conversations that began before it arrived.
+const ARRIVAL_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 /// What all links share.
 pub(super) struct Context {
     pub dir: PathBuf,
     pub ingest: Ingest,
     pub network: NetworkHandle,
+    pub options: MailboxSettings,
+    pub pushes: PushLog,
     pub stop: CancellationToken,
 }
 
@@ -57,11 +63,11 @@ impl Context {
     pub fn git(&self, environment: &GitEnvironment, is_ci: bool) -> Result<Git> {
         private::create_dir(&self.dir)?;
         let environment = if environment.0.is_empty() { GitEnvironment::current() } else { environment.clone() };
-        Ok(Git::new(environment, is_ci, &self.dir, &self.stop))
+        Ok(Git::new(environment, is_ci || self.options.askpass, &self.dir, &self.stop))
     }
 
     pub fn open(&self, location: &Location, git: Git) -> Result<Repository> {
-        Repository::open(git, &self.dir.join(location.key()), location)
+        Repository::open(git, &self.dir.join(location.key()), location, &self.options.committer)
     }
 }
 
@@ -74,20 +80,13 @@ pub(crate) struct Report {
     pub refused: u64,
     pub refs: Vec<String>,
     pub problem: Option<String>,
+    /// Why this node only receives the team's lessons, if so.
+    pub following: Option<String>,
     pub warnings: Vec<String>,
     pub check_ins: BTreeMap<AuthorId, TimeMs>,
     /// `None` until the copy has been read.
     delivered: Option<Arc<Delivered>>,
-}
-
-#[derive(Default)]
-struct Schedule {
-    is_running: bool,
-    ended: Option<Instant>,
-    failures: u32,
-    /// This node's own records when the latest sync began to push. Those from peers wait for the next regular sync,
-    /// because their authors usually push them.
-    records: u64,
+    stranded: Option<Stranded>,
 }
 
 pub(crate) struct Link {
@@ -98,21 +97,43 @@ pub(crate) struct Link {
     contents: Mutex<Option<Contents>>,
     report: Mutex<Report>,
     schedule: Mutex<Schedule>,
+    /// When each recent lesson was received.
+    arrivals: Mutex<HashMap<LessonId, TimeMs>>,
+    /// The hook event whose reply last told of undelivered lessons.
+    told_by: Mutex<String>,
 }
 
 impl Link {
     pub(super) fn new(context: Arc<Context>, settings: Settings) -> Self {
-        let saved = fs::read_to_string(context.dir.join(settings.location.key()).join(FETCHED));
-        let report = Report { fetched: saved.ok().and_then(|ms| ms.parse().ok()).map(TimeMs), ..Report::default() };
-        let (environment, schedule) = Default::default();
-        Self {
+        let options = &context.options;
+        let idle_interval = Duration::from_secs(options.idle_interval_seconds);
+        let mut interval = Duration::from_secs(options.interval_seconds);
+        // A public bank has many followers, and seldom changes.
+        if settings.name.is_none() {
+            interval = interval.max(idle_interval);
+        }
+        let link = Self {
             settings,
             context,
-            environment,
+            environment: Mutex::default(),
             contents: Mutex::new(Some(Contents::default())),
-            report: report.into(),
-            schedule,
-        }
+            report: Mutex::default(),
+            schedule: Mutex::new(Schedule::new(interval, idle_interval, TimeMs::now())),
+            arrivals: Mutex::default(),
+            told_by: Mutex::default(),
+        };
+        let following = fs::read_to_string(link.file(FOLLOWING)).ok();
+        *link.report.lock() = Report { fetched: link.saved_time(FETCHED), following, ..Report::default() };
+        link
+    }
+
+    /// A file in the copy. These only decide what is shown, so losing one does no harm.
+    fn file(&self, name: &str) -> PathBuf {
+        self.context.dir.join(self.settings.location.key()).join(name)
+    }
+
+    fn saved_time(&self, name: &str) -> Option<TimeMs> {
+        fs::read_to_string(self.file(name)).ok()?.parse().ok().map(TimeMs)
     }
 
     pub fn bank(&self) -> Option<BankInfo> {
@@ -131,6 +152,39 @@ impl Link {
         self.report.lock().clone()
     }
 
+    /// Ends the backoff, because an agent works in the project.
+    pub fn note_activity(&self) {
+        self.schedule.lock().note_activity(TimeMs::now());
+    }
+
+    /// Brings the next sync forward, because a conversation is about to be briefed.
+    pub fn note_conversation(&self) {
+        self.schedule.lock().note_conversation();
+    }
+
+    /// The lessons that have come through the mailbox since `time`, within the last day.
+    pub fn arrived_since(&self, time: TimeMs) -> HashSet<LessonId> {
+        self.arrivals.lock().iter().filter(|(_, arrival)| **arrival >= time).map(|(id, _)| *id).collect()
+    }
+
+    /// The line for the user, if it is time to say that lessons are not getting through. A hook that repeats its
+    /// `event` gets it again.
+    pub fn take_notice(&self, event: &str) -> Option<String> {
+        let stranded = self.report.lock().stranded?;
+        let mut told_by = self.told_by.lock();
+        if *told_by != event {
+            let now = TimeMs::now();
+            if !stranded.is_due(self.saved_time(TOLD), now) {
+                return None;
+            }
+            // A notice that cannot be noted would come with every prompt.
+            fs::write(self.file(TOLD), now.0.to_string()).ok()?;
+            event.clone_into(&mut told_by);
+        }
+        let name = brief(&self.bank()?.name);
+        Some(format!("Folklore: your latest lessons have not reached team '{name}'. `folklore team status` says why."))
+    }
+
     /// Waits for a sync in progress, and holds back the next.
     pub(super) fn pause(&self) -> MutexGuard<'_, Option<Contents>> {
         self.contents.lock()
@@ -143,16 +197,12 @@ impl Link {
     /// Whether a sync is due. If so, the caller must start one.
     pub(super) fn take_turn(&self) -> bool {
         let Some(bank) = self.bank() else { return false };
-        let (records, mut schedule) = (self.own_records(&bank), self.schedule.lock());
-        let wait = match schedule.failures {
-            0 if records != schedule.records => MIN_INTERVAL,
-            0 if bank.is_public() => COMMUNITY_INTERVAL,
-            0 => TEAM_INTERVAL,
-            failures => RETRY.0.saturating_mul(1 << (failures - 1).min(8)).min(RETRY.1),
-        };
-        let is_due = !schedule.is_running && schedule.ended.is_none_or(|ended| ended.elapsed() >= wait);
-        schedule.is_running |= is_due;
-        is_due
+        let records = self.own_records(&bank);
+        let is_free = self.context.pushes.is_free(&self.settings.location.url);
+        let mut schedule = self.schedule.lock();
+        let has_news = records != schedule.records;
+        // A sync that could not push them would only have to be repeated.
+        (is_free || !has_news) && schedule.take_turn(TimeMs::now(), has_news)
     }
 
     fn own_records(&self, bank: &BankInfo) -> u64 {
@@ -162,16 +212,27 @@ impl Link {
 
     /// Syncs now. The [report](Self::report) has the result.
     pub fn sync(&self) {
-        self.schedule.lock().is_running = true;
+        self.sync_at(Pace::Requested);
+    }
+
+    pub(super) fn sync_in_background(&self) {
+        let pace = self.schedule.lock().pace();
+        self.sync_at(pace);
+    }
+
+    fn sync_at(&self, pace: Pace) {
+        self.schedule.lock().begin();
         let (mut contents, mut progress) = (self.pause(), Progress::default());
         let Some(contents) = contents.as_mut() else { return };
         let _span = tracing::info_span!("mailbox", url = self.settings.location.url).entered();
-        let mut attempt = || self.with_exchange(contents, &mut progress, |exchange| self.exchange(exchange));
+        let mut attempt = || self.with_exchange(contents, &mut progress, pace, |exchange| self.exchange(exchange));
         let result = match attempt() {
             // The damaged copy has been deleted.
             Err(MailboxError::Cache(_)) => attempt(),
             result => result,
         };
+        let ending = *result.as_ref().unwrap_or(&Ending::Failed);
+        let stranded = result.as_ref().err().and_then(|error| self.stranded(contents, error));
         let problem = result.err().map(|error| error.to_string());
         let (mut report, mut schedule) = (self.report.lock(), self.schedule.lock());
         if let Some(problem) =
@@ -179,9 +240,12 @@ impl Link {
         {
             tracing::warn!("{problem}");
         }
-        (schedule.is_running, schedule.ended) = (false, Some(Instant::now()));
-        schedule.failures = if problem.is_some() { schedule.failures.saturating_add(1) } else { 0 };
-        (report.received, report.sent, report.problem) = (progress.received, progress.sent, problem);
+        schedule.end(TimeMs::now(), ending);
+        if progress.received.records + progress.sent > 0 {
+            schedule.note_activity(TimeMs::now());
+        }
+        (report.received, report.sent, report.problem) = (progress.received.records, progress.sent, problem);
+        report.stranded = stranded;
         for warning in progress.warnings {
             if !report.warnings.contains(&warning) {
                 tracing::warn!("{warning}");
@@ -191,29 +255,102 @@ impl Link {
         report.warnings.truncate(MAX_WARNINGS);
     }
 
-    fn exchange(&self, exchange: &mut Exchange<'_>) -> Result<()> {
+    /// The lessons that `error` has left waiting. A follower's are meant to stay.
+    fn stranded(&self, contents: &Contents, error: &MailboxError) -> Option<Stranded> {
+        let bank = self.bank()?;
+        let report = self.report();
+        let publisher = Publisher { ingest: &self.context.ingest, bank: &bank, settings: &self.settings };
+        if bank.is_public() || (report.following.is_some() && !publisher.is_known_to_push(contents)) {
+            return None;
+        }
+        // If not even the copy can be read, the lessons from before the latest fetch are taken as delivered.
+        let earliest = if report.delivered.is_some() { 0 } else { report.fetched?.0 };
+        let waiting = publisher.waiting(&report.delivered.unwrap_or_default()).ok()?;
+        let times = waiting.iter().filter(|record| record.claim().body().is_some()).map(|record| record.fields().at_ms);
+        Some(Stranded::new(TimeMs(times.filter(|time| *time >= earliest).min()?), error))
+    }
+
+    fn exchange(&self, exchange: &mut Exchange<'_>) -> Result<Ending> {
         exchange.fetch()?;
         self.publish(exchange);
-        self.enrol(exchange.publisher.bank)?;
-        self.introduce(exchange.publisher.bank, exchange.contents)?;
-        self.schedule.lock().records = self.own_records(exchange.publisher.bank);
-        exchange.push()
+        let bank = exchange.publisher.bank;
+        self.enrol(bank)?;
+        self.schedule.lock().records = self.own_records(bank);
+        let pushed = self.deliver(exchange);
+        // Whoever cannot push is no member, and must not hand its lessons to one directly either.
+        if bank.is_public() || self.settings.ci || exchange.publisher.is_known_to_push(exchange.contents) {
+            self.introduce(bank, exchange.contents)?;
+        }
+        pushed
+    }
+
+    /// Pushes, or finds that this node only follows.
+    fn deliver(&self, exchange: &mut Exchange<'_>) -> Result<Ending> {
+        let is_settled = exchange.pace != Pace::Requested && self.schedule.lock().was_just_refused(TimeMs::now());
+        if is_settled && self.report().following.is_some() && self.may_follow(exchange)? {
+            return Ok(Ending::Complete);
+        }
+        match exchange.push() {
+            Err(MailboxError::Refused { url, reason, cause }) if cause.suggests_reader() => {
+                if !self.may_follow(exchange)? {
+                    self.set_following(None);
+                    return Err(MailboxError::Refused { url, reason, cause });
+                }
+                self.schedule.lock().note_refusal(TimeMs::now());
+                self.set_following(Some(format!("{url} takes no push from it ({reason}). {}", cause.remedy(&url))));
+                Ok(Ending::Complete)
+            }
+            pushed => {
+                if exchange.progress.sent > 0 || matches!(pushed, Ok(Ending::Complete)) {
+                    self.set_following(None);
+                }
+                pushed
+            }
+        }
+    }
+
+    /// Whether a refused push is no fault: this node has never pushed, or has nothing of its own to deliver.
+    fn may_follow(&self, Exchange { publisher, contents, .. }: &Exchange<'_>) -> Result<bool> {
+        if publisher.bank.is_public() || self.settings.ci {
+            return Ok(false);
+        }
+        // Check-ins are lost with the mailbox, so it then tells nothing about who has pushed.
+        if contents.tips.is_empty() {
+            return Ok(self.report().following.is_some());
+        }
+        Ok(!publisher.is_known_to_push(contents) || publisher.waiting(&contents.delivered())?.is_empty())
+    }
+
+    fn set_following(&self, reason: Option<String>) {
+        let _ = match &reason {
+            Some(reason) => fs::write(self.file(FOLLOWING), reason),
+            None => fs::remove_file(self.file(FOLLOWING)),
+        };
+        self.report.lock().following = reason;
     }
 
     /// Reads the copy, calls `work`, and publishes the mailbox's state before and after.
-    fn with_exchange(
+    fn with_exchange<T>(
         &self,
         contents: &mut Contents,
         progress: &mut Progress,
-        work: impl FnOnce(&mut Exchange<'_>) -> Result<()>,
-    ) -> Result<()> {
+        pace: Pace,
+        work: impl FnOnce(&mut Exchange<'_>) -> Result<T>,
+    ) -> Result<T> {
         let bank =
             self.bank().ok_or_else(|| ApiError::not_found("this node lacks the mailbox's bank: join it again"))?;
         let git = self.context.git(&self.environment.lock(), self.settings.ci)?;
         let repository = self.context.open(&self.settings.location, git)?;
         let publisher = Publisher { ingest: &self.context.ingest, bank: &bank, settings: &self.settings };
-        let mut exchange =
-            Exchange { publisher, repository: &repository, contents, progress, addresses: self.addresses() };
+        let mut exchange = Exchange {
+            publisher,
+            repository: &repository,
+            contents,
+            progress,
+            addresses: self.addresses(),
+            pace,
+            pushes: &self.context.pushes,
+        };
         match exchange.load() {
             // The mailbox may have shrunk since.
             Err(MailboxError::TooLarge) => {}
@@ -223,13 +360,13 @@ impl Link {
         let result = work(&mut exchange);
         self.publish(&exchange);
         if let Some(time) = exchange.progress.fetched {
-            // Only shown, so losing it does no harm.
-            let _ = fs::write(self.context.dir.join(self.settings.location.key()).join(FETCHED), time.0.to_string());
+            let _ = fs::write(self.file(FETCHED), time.0.to_string());
         }
         result
     }
 
     fn publish(&self, Exchange { contents, progress, .. }: &Exchange<'_>) {
+        self.note_arrivals(&progress.received.lessons);
         let delivered = Some(Arc::new(contents.delivered()));
         let mut report = self.report.lock();
         report.fetched = progress.fetched.or(report.fetched);
@@ -238,12 +375,22 @@ impl Link {
             (contents.tips.keys().cloned().collect(), contents.refused(), delivered);
     }
 
+    fn note_arrivals(&self, lessons: &[LessonId]) {
+        let now = TimeMs::now();
+        let mut arrivals = self.arrivals.lock();
+        arrivals.retain(|_, arrival| between(*arrival, now) < ARRIVAL_LIFETIME);
+        for lesson in lessons {
+            arrivals.entry(*lesson).or_insert(now);
+        }
+    }
+
     /// The records that this node has yet to push.
     pub fn undelivered(&self, bank: &BankInfo) -> Answer<Vec<RecordId>> {
         // A sync reads the copy before it uses the network, so this wait is short.
         while self.report.lock().delivered.is_none() {
             if let Some(mut contents) = self.contents.try_lock_for(LOAD_POLL) {
-                let loaded = contents.as_mut().map(|it| self.with_exchange(it, &mut Progress::default(), |_| Ok(())));
+                let load = |it| self.with_exchange(it, &mut Progress::default(), Pace::Requested, |_| Ok(()));
+                let loaded = contents.as_mut().map(load);
                 if let Some(Err(error)) = loaded {
                     self.report.lock().problem = Some(error.to_string());
                 }

@@ -42,8 +42,12 @@ impl Location {
 
     /// Whether the checkout's tokens may go there. The team file can name any host.
     pub(super) fn is_on_known_host(&self, checkout: &Config) -> bool {
-        let host = |url: &str| Some(remote::address(url)?.split_once('/')?.0.to_owned());
         remotes(checkout).any(|(_, url)| host(url) == host(&self.url))
+    }
+
+    /// Whether one of the checkout's remotes reaches the mailbox's host by SSH.
+    pub(super) fn is_on_ssh_host(&self, checkout: &Config) -> bool {
+        remotes(checkout).any(|(_, url)| !url.starts_with("http") && host(url) == host(&self.url))
     }
 
     /// Defines the remote `mailbox`, with the connection settings that the `checkout` has beyond the `user`'s.
@@ -72,6 +76,10 @@ impl Location {
         }
         settings
     }
+}
+
+fn host(url: &str) -> Option<String> {
+    Some(remote::address(url)?.split_once('/')?.0.to_owned())
 }
 
 /// The name and URL of each remote.

@@ -4,13 +4,16 @@
 //! pushes those that the mailbox lacks. It keeps no cursor: what to push follows from comparing the store with the
 //! mailbox, so any member repairs any loss.
 
+mod cause;
 mod contents;
 mod error;
 mod exchange;
 mod git;
 mod link;
 mod location;
+mod notices;
 mod repository;
+mod schedule;
 mod settings;
 
 use std::{path::Path, sync::Arc, time::Duration};
@@ -21,10 +24,11 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use self::{error::MailboxError, link::Context};
+use self::{error::MailboxError, link::Context, schedule::PushLog};
 pub(crate) use self::{
     link::Link,
     location::{Location, PUBLIC_SLOT},
+    notices::Invitation,
     settings::{Settings, team_bank},
 };
 use crate::{
@@ -52,7 +56,14 @@ pub(crate) struct Mailboxes {
 impl Mailboxes {
     pub fn new(home: &Home, ingest: Ingest, network: NetworkHandle) -> Self {
         let dir = std::path::absolute(home.dir()).unwrap_or_else(|_| home.dir().to_owned()).join(DIR);
-        let context = Arc::new(Context { dir, ingest, network, stop: CancellationToken::new() });
+        let context = Arc::new(Context {
+            dir,
+            ingest,
+            network,
+            options: home.config().mailbox.clone(),
+            pushes: PushLog::default(),
+            stop: CancellationToken::new(),
+        });
         Self { home: home.clone(), context, links: Mutex::default(), changing: Mutex::default() }
     }
 
@@ -141,6 +152,11 @@ impl Mailboxes {
         let (leaving, staying): (Vec<_>, Vec<_>) = self.all().into_iter().partition(|link| link.settings.bank == bank);
         let Some(link) = leaving.first() else { return Ok(None) };
         link.sync();
+        if link.settings.name.is_some()
+            && let Err(error) = Invitation::new(self.home.dir(), bank).dismiss()
+        {
+            tracing::warn!(%error, "conversations may invite the user to the team again");
+        }
         self.replace(staying).map(|()| link.report().problem)
     }
 
@@ -171,7 +187,7 @@ impl Mailboxes {
         loop {
             while running.try_join_next().is_some() {}
             for link in self.all().into_iter().filter(|link| link.take_turn()) {
-                running.spawn_blocking(move || link.sync());
+                running.spawn_blocking(move || link.sync_in_background());
             }
             if tokio::time::timeout(TICK, stop.cancelled()).await.is_ok() {
                 break;

@@ -11,6 +11,7 @@ use std::{
 use walkdir::WalkDir;
 
 use super::{
+    cause::{Access, Askpass, Cause},
     error::{MailboxError, Result},
     git::{Config, Git, Output},
     location::Location,
@@ -27,8 +28,7 @@ const MAX_TOTAL_BYTES: u64 = 512 * 1024 * 1024;
 const MAX_DOWNLOAD_BYTES: u64 = 2 * MAX_TOTAL_BYTES;
 
 /// Settings of the user that would sign, prompt, run hooks or leave work behind are overridden.
-const OWN_SETTINGS: [(&str, &str); 11] = [
-    ("credential.interactive", "false"),
+const OWN_SETTINGS: [(&str, &str); 10] = [
     ("push.gpgSign", "false"),
     ("push.followTags", "false"),
     ("push.pushOption", ""),
@@ -58,6 +58,8 @@ pub(super) struct Commit<'a> {
     /// Without a parent, the commit starts a new history.
     pub parent: Option<&'a str>,
     pub kept: Vec<&'a Blob>,
+    /// Files of the parent.
+    pub removed: Vec<&'a Blob>,
     pub added: &'a [(String, Vec<u8>)],
 }
 
@@ -65,11 +67,14 @@ pub(super) struct Repository {
     git: Git,
     dir: PathBuf,
     location: Location,
+    /// A name and an address in angle brackets.
+    committer: String,
+    pub access: Access,
 }
 
 impl Repository {
     /// Creates the repository if necessary. The caller must be its only user.
-    pub fn open(git: Git, dir: &Path, location: &Location) -> Result<Self> {
+    pub fn open(git: Git, dir: &Path, location: &Location, committer: &str) -> Result<Self> {
         let checkout = location.checkout.as_deref().map(|dir| git.config(dir)).transpose()?.unwrap_or_default();
         if dir.exists() {
             remove_leftovers(dir);
@@ -86,7 +91,16 @@ impl Repository {
         let git = git.with_batch_ssh(last(&checkout, "core.sshcommand").or(last(&user, "core.sshcommand")));
         let own = OWN_SETTINGS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
         let git = git.configured(location.settings(&checkout, user).into_iter().chain(own).collect());
-        Ok(Self { git, dir: dir.to_owned(), location: location.clone() })
+        // Git counts a script that prints a token as interactive too.
+        let interactive = (git.askpass == Askpass::Used).to_string();
+        let git = git.configured(vec![("credential.interactive".into(), interactive)]);
+        let access = Access {
+            askpass: git.askpass,
+            lacks_ssh_agent: git.lacks_ssh_agent(),
+            checkout_uses_ssh: location.is_on_ssh_host(&checkout),
+        };
+        let git = git.keeping_credentials();
+        Ok(Self { git, dir: dir.to_owned(), location: location.clone(), committer: committer.into(), access })
     }
 
     pub fn url(&self) -> String {
@@ -113,6 +127,14 @@ impl Repository {
         Ok(tips.filter(|(name, _)| names.contains(name)).collect())
     }
 
+    /// When the latest commit of each ref was made, by its committer's clock.
+    pub fn commit_times(&self) -> Result<Vec<TimeMs>> {
+        let listed = self.local(&["for-each-ref", "--format=%(committerdate:unix)"], &[])?;
+        let listed = String::from_utf8_lossy(&listed);
+        let seconds = listed.lines().filter_map(|line| line.parse::<u64>().ok());
+        Ok(seconds.map(|seconds| TimeMs(seconds.saturating_mul(1000))).collect())
+    }
+
     /// The first fetch leaves out the history. With patterns, the host lists only these refs, and may have none.
     pub fn fetch(&self, is_first: bool) -> Result<Tips> {
         let patterns = self.refs().map(|name| format!("+{0}*:{0}*", name.trim_end_matches("mailbox")));
@@ -137,7 +159,8 @@ impl Repository {
         }
         // The fault may be on this side, after a power cut.
         self.local(&["rev-list", "--objects", "--quiet", "--max-count=1", "--all"], &[])?;
-        Err(MailboxError::Unreachable { url: self.url(), reason: fetched.reason() })
+        let reason = fetched.reason();
+        Err(MailboxError::Unreachable { url: self.url(), cause: Cause::of_fetch(&reason, self.access), reason })
     }
 
     /// The files of a commit. Those with a name that this node would never write are left out.
@@ -177,7 +200,7 @@ impl Repository {
         expected: Option<&str>,
         commit: &Commit<'_>,
     ) -> Result<std::result::Result<(), String>> {
-        self.local(&["fast-import", "--quiet", "--force"], &commit.to_stream())?;
+        self.local(&["fast-import", "--quiet", "--force"], &commit.to_stream(&self.committer))?;
         let lease = format!("--force-with-lease={name}:{}", expected.unwrap_or_default());
         let pushed =
             self.run(&["push", "--progress", "--no-verify", &lease, "mailbox", &format!("{OUTGOING}:{name}")], &[])?;
@@ -209,13 +232,14 @@ impl Repository {
 }
 
 impl Commit<'_> {
-    /// The input of `git fast-import`. It names no person, and asks hosts not to start a pipeline.
-    fn to_stream(&self) -> Vec<u8> {
+    /// The input of `git fast-import`. It asks hosts not to start a pipeline.
+    fn to_stream(&self, committer: &str) -> Vec<u8> {
         let (message, seconds) = ("Update the Folklore mailbox [skip ci]\n", TimeMs::now().0 / 1000);
-        let mut text = format!("commit {OUTGOING}\ncommitter Folklore <mailbox@folklore.invalid> {seconds} +0000\n");
+        let mut text = format!("commit {OUTGOING}\ncommitter {committer} {seconds} +0000\n");
         text += &format!("data {}\n{message}", message.len());
         text.extend(self.parent.map(|parent| format!("from {parent}\n")));
         text.extend(self.kept.iter().map(|file| format!("M 100644 {} {}\n", file.id, file.path)));
+        text.extend(self.removed.iter().map(|file| format!("D {}\n", file.path)));
         let mut stream = text.into_bytes();
         for (path, contents) in self.added {
             stream.extend(format!("M 100644 inline {path}\ndata {}\n", contents.len()).bytes());

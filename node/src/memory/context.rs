@@ -36,6 +36,9 @@ impl Contexts {
         let projects =
             request.project.as_ref().map(|name| project::tags(name, &request.project_aliases)).unwrap_or_default();
         let team = self.mailboxes.of_project(&projects).filter(|_| self.banks.view.bank.is_none());
+        if let Some(team) = &team {
+            team.note_activity();
+        }
         let bank = match &request.run {
             Some(run) => self.banks.of_run(run)?,
             None => {

@@ -35,6 +35,9 @@ pub(in crate::cli) struct JoinArgs {
     /// For a CI job or a sandbox: ask nothing, share one vote as "ci", and push only what was learned or rated
     #[arg(long)]
     ci: bool,
+    /// Join nothing, and stop conversations from inviting you to this team
+    #[arg(long, conflicts_with = "ci")]
+    pub(super) dismiss: bool,
     #[command(flatten)]
     member: MemberArgs,
 }
@@ -90,7 +93,7 @@ pub(super) async fn init(InitArgs { remote, member }: InitArgs, context: &mut Co
     enter(true, &project, request, member, context).await
 }
 
-pub(super) async fn join(JoinArgs { ci, member }: JoinArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn join(JoinArgs { ci, member, .. }: JoinArgs, context: &mut Context) -> Answer<u8> {
     let project = checkout(context)?;
     let Some(TeamFile { bank, remote }) = TeamFile::read(&project.root)? else {
         let remedy = "pull the latest commits, or start one with 'folklore team init'";
@@ -225,6 +228,7 @@ fn text(Report { team, connected, team_file }: &Report, is_new: bool) -> String 
     let members = mailbox.members.iter().filter(|member| ["owner", "member"].contains(&member.status.as_str())).count();
     let size = format!("{}, {}", count(mailbox.lessons, "lesson"), count(members as u64, "member"));
     let mut lines = vec![format!("{verb} team {bank}{name}: {size}.")];
+    lines.extend(mailbox.following.as_ref().map(|reason| format!("{}\n{reason}.", super::report::FOLLOWS)));
     lines.extend(
         me.filter(|me| me.nodes.len() > 1)
             .map(|me| format!("The {} machines with that name share one vote.", me.nodes.len())),

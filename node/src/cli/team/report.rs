@@ -8,6 +8,8 @@ use crate::{
     },
 };
 
+pub(super) const FOLLOWS: &str = "This machine follows: it gets the team's lessons, and its own stay here.";
+
 pub(super) fn each(list: &MailboxList, text: fn(&MailboxStatus) -> String) -> String {
     list.mailboxes.iter().map(text).collect::<Vec<_>>().join("\n")
 }
@@ -17,6 +19,10 @@ fn title(mailbox: &MailboxStatus) -> String {
 }
 
 pub(in crate::cli) fn synced(mailbox: &MailboxStatus) -> String {
+    if mailbox.following.is_some() {
+        let received = count(mailbox.received, "record");
+        return format!("{}: {received} received. {FOLLOWS}", title(mailbox));
+    }
     let moved = format!("{} received, {} sent", count(mailbox.received, "record"), mailbox.sent);
     let left = (mailbox.undelivered > 0).then(|| format!(", {} not delivered", mailbox.undelivered));
     format!("{}: {moved}{}", title(mailbox), left.unwrap_or_default())
@@ -31,17 +37,30 @@ pub(in crate::cli) fn exit_code(mailboxes: &[MailboxStatus], context: &mut Conte
     if mailboxes.iter().any(|mailbox| mailbox.problem.is_some()) { ErrorCode::Failed.exit_code() } else { 0 }
 }
 
+/// Like [`exit_code`], in a project whose team has the bank `own`. Another bank's problem is only a warning there.
+pub(super) fn exit_code_in_project(mut mailboxes: Vec<MailboxStatus>, own: &str, context: &mut Context) -> u8 {
+    for other in mailboxes.iter_mut().filter(|mailbox| mailbox.bank.bank != own) {
+        if let Some(problem) = other.problem.take() {
+            other.warnings.push(format!("{} did not sync: {problem}", title(other)));
+        }
+    }
+    exit_code(&mailboxes, context)
+}
+
 pub(super) fn status(mailbox: &MailboxStatus) -> String {
     let undelivered = match (mailbox.undelivered, &mailbox.undelivered_lessons[..]) {
         (0, _) => "nothing".to_owned(),
+        (_, []) if mailbox.following.is_some() => "no lessons".to_owned(),
         (records, []) => count(records, "record"),
         (records, titles) => format!("{}, with these lessons:\n{}", count(records, "record"), titles.join("\n")),
     };
     let refused = (mailbox.refused > 0)
         .then(|| format!("{} from removed members or strangers", count(mailbox.refused, "record")));
+    let following = mailbox.following.as_ref().map(|reason| format!("{FOLLOWS}\n{reason}"));
     let about = fields(&[
         ("mailbox", &[mailbox.remote.clone()].into_iter().chain(mailbox.refs.clone()).collect::<Vec<_>>().join("\n")),
         ("fetched", &ago(mailbox.fetched)),
+        ("role", &following.unwrap_or_default()),
         ("not delivered", &undelivered),
         ("refused", &refused.unwrap_or_default()),
         ("problem", mailbox.problem.as_deref().unwrap_or_default()),

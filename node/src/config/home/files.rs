@@ -82,6 +82,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/clients"], "what one hook call remembers for the next").expires("after 7 days"),
     copied(&["hooks/approved", "hooks/pins.json", "hooks/unannounced"], "ids of approved, pinned and new lessons"),
     copied(&["hooks/taught-by-agent", "hooks/announced-held"], "ids of agents' lessons, and of reported held ones"),
+    copied(&["hooks/team-invitations"], "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], "the control group's counts").expires("the oldest rows, when full"),
     copied(&["hooks/failure-*", "hooks/stopped"], "a hook's last failure, and the mark that `down` leaves")
         .expires("when they no longer hold"),

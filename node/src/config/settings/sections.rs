@@ -58,6 +58,31 @@ pub(crate) struct TokenSettings {
     pub bank: Option<String>,
 }
 
+/// How git mailboxes are synced.
+#[derive(Clone, Deserialize)]
+#[serde(default)]
+pub(crate) struct MailboxSettings {
+    /// The time between fetches while agents work in a team's project.
+    pub interval_seconds: u64,
+    /// What that time grows to while nothing happens.
+    pub idle_interval_seconds: u64,
+    /// A name and an address in angle brackets. The default names no person.
+    pub committer: String,
+    /// Whether `GIT_ASKPASS` is a script that never opens a dialog.
+    pub askpass: bool,
+}
+
+impl Default for MailboxSettings {
+    fn default() -> Self {
+        Self {
+            interval_seconds: 60,
+            idle_interval_seconds: 900,
+            committer: "Folklore <mailbox@folklore.invalid>".into(),
+            askpass: false,
+        }
+    }
+}
+
 /// The remote HTTP listener.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]

@@ -1,8 +1,10 @@
 //! Builds the reply to an event: a briefing, the lessons for a phrase or a failure, and a request or an invitation.
 
+use std::collections::BTreeMap;
+
 use super::{Hooks, notice, uses};
 use crate::{
-    api::Answer,
+    api::{Answer, TimeMs},
     episodes::trial::{ToolCall, Trial},
     hooks::{
         event::{Event, Kind, Reply},
@@ -48,6 +50,8 @@ impl Hooks {
         } else if let Kind::Prompt { text } = &event.kind
             && !session.is_control()
         {
+            let late = self.brief_on_arrivals(&mut draft, &audience);
+            audience.seen.extend(late.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
             let selection = self.episodes.selector(audience).for_later_prompt(text);
             self.give_unless_own(&mut draft, selection, None);
         }
@@ -79,6 +83,23 @@ impl Hooks {
         let selection = self.episodes.selector(audience).for_task(task, self.episodes.history());
         let selection = self.give(draft, selection, None);
         self.count_deliveries(session, event, &selection, true);
+    }
+
+    /// Gives what the briefing would have had if the team's latest lessons had been here, as they are not just after
+    /// a start.
+    fn brief_on_arrivals(&self, draft: &mut Draft<'_>, audience: &Audience<'_>) -> Selection {
+        let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
+        let arrived = team.map(|team| team.arrived_since(TimeMs(draft.session.began_ms))).unwrap_or_default();
+        if arrived.is_empty() {
+            return Selection::default();
+        }
+        let newcomer = Audience { seen: BTreeMap::new(), ..audience.clone() };
+        let mut selection = self.episodes.selector(newcomer).for_task("", self.episodes.history());
+        let is_missed =
+            |it: &Candidate| arrived.contains(&it.lesson.id()) && !audience.seen.contains_key(&identity(&it.lesson));
+        selection.injected.retain(is_missed);
+        selection.held.retain(|(candidate, _)| is_missed(candidate));
+        self.give_unless_own(draft, selection, None)
     }
 
     /// Gives the lessons for a tool call: those for its failure, and those that have a phrase in it.

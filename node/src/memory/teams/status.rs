@@ -20,6 +20,7 @@ pub(in crate::memory) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -
     let (undelivered, report) = (link.undelivered(bank)?, link.report());
     let recent = banks.store.records(&undelivered[undelivered.len().saturating_sub(RECENT_RECORDS)..])?;
     let titles = recent.iter().rev().filter_map(|(_, lesson)| Some(redacted(&lesson.as_ref()?.title)));
+    let is_following = report.following.is_some();
     Ok(MailboxStatus {
         bank: bank.into(),
         public: bank.is_public(),
@@ -33,12 +34,20 @@ pub(in crate::memory) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -
         undelivered_lessons: titles.take(MAX_TITLES).collect(),
         refused: report.refused,
         problem: report.problem,
+        following: report.following,
         warnings: report.warnings,
-        members: if bank.is_public() { Vec::new() } else { members(banks, bank, report.check_ins)? },
+        members: if bank.is_public() { Vec::new() } else { members(banks, bank, report.check_ins, is_following)? },
     })
 }
 
-fn members(banks: &Banks, bank: &BankInfo, mut heard: BTreeMap<AuthorId, TimeMs>) -> Answer<Vec<TeamMember>> {
+fn members(
+    banks: &Banks,
+    bank: &BankInfo,
+    mut heard: BTreeMap<AuthorId, TimeMs>,
+    is_following: bool,
+) -> Answer<Vec<TeamMember>> {
+    // The team does not know a node that has never checked in.
+    let is_follower = is_following && !heard.contains_key(&banks.me);
     let (roster, ids) = (banks.roster(bank), banks.store.record_ids(&bank.id));
     let recent = ids.iter().rev().take(RECENT_RECORDS).map(|id| banks.store.record(id));
     let recent: Vec<_> = recent.filter_map(Result::transpose).collect::<Result<_, _>>()?;
@@ -47,10 +56,11 @@ fn members(banks: &Banks, bank: &BankInfo, mut heard: BTreeMap<AuthorId, TimeMs>
         *time = TimeMs(record.fields().at_ms).max(*time);
     }
     // A name has the best status among its keys.
-    let ranks = ["owner", "member", "left", "removed"];
+    let ranks = ["owner", "member", "left", "removed", "follower"];
     let mut by_name: BTreeMap<String, Vec<(usize, AuthorId)>> = BTreeMap::new();
     for (key, role) in roster.roles().filter(|(key, role)| role.current_key == **key) {
         let rank = match role.status {
+            _ if is_follower && *key == banks.me => 4,
             Status::Owner => 0,
             Status::Member => 1 + usize::from(role.left),
             Status::Removed => 3,

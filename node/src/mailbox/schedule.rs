@@ -1,0 +1,174 @@
+//! When a link syncs in the background: soon while there is work, and ever more seldom while nothing happens.
+//!
+//! Times are the wall clock's, because a monotonic clock may stand still while a laptop sleeps.
+
+use std::{collections::HashMap, time::Duration};
+
+use parking_lot::Mutex;
+
+use crate::{api::TimeMs, project::remote};
+
+/// The time between two pushes to a repository. It keeps them within six a minute, which GitHub recommends.
+pub(super) const PUSH_SPACING: Duration = Duration::from_secs(12);
+/// New records wait this long after a sync, so that a burst becomes one push.
+const GATHERING: Duration = Duration::from_secs(5);
+/// The pause after a failure doubles from the first to the second.
+const RETRY: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(300));
+/// A node that has yielded to others this often pushes anyway, because earlier releases never yield.
+const MAX_DEFERRALS: u32 = 20;
+/// A node that may only read tries this often whether that has changed.
+const FOLLOWER_RETRY: Duration = Duration::from_secs(3600);
+/// A conversation that starts waits for this part of the interval at most.
+const START_DIVISOR: u32 = 4;
+
+/// A clock that was set back counts like one that went on, so that nothing waits for it to catch up.
+pub(super) fn between(one: TimeMs, other: TimeMs) -> Duration {
+    Duration::from_millis(one.0.abs_diff(other.0))
+}
+
+/// When this node last pushed to each repository. Several mailboxes can share one.
+#[derive(Default)]
+pub(super) struct PushLog(Mutex<HashMap<String, TimeMs>>);
+
+impl PushLog {
+    pub fn is_free(&self, url: &str) -> bool {
+        self.0.lock().get(&key(url)).is_none_or(|last| is_long_ago(*last))
+    }
+
+    /// Notes a push, unless the last one was too recent. Returns whether it did.
+    pub fn try_note(&self, url: &str) -> bool {
+        let mut pushes = self.0.lock();
+        let is_free = pushes.get(&key(url)).is_none_or(|last| is_long_ago(*last));
+        if is_free {
+            pushes.insert(key(url), TimeMs::now());
+        }
+        is_free
+    }
+
+    pub fn note(&self, url: &str) {
+        self.0.lock().insert(key(url), TimeMs::now());
+    }
+}
+
+fn key(url: &str) -> String {
+    remote::address(url).unwrap_or_else(|| url.into())
+}
+
+/// Whether a push at `time` leaves room for another now.
+pub(super) fn is_long_ago(time: TimeMs) -> bool {
+    between(time, TimeMs::now()) >= PUSH_SPACING
+}
+
+/// How freely a sync may push.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// Someone waits for it, so it pushes all at once.
+    Requested,
+    /// It pushes once, and keeps its distance from this node's last push.
+    Spaced,
+    /// It also keeps its distance from the last push of any member.
+    Yielding,
+}
+
+/// How a sync ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    Complete,
+    /// Something is left to push.
+    Deferred,
+    Failed,
+}
+
+pub(super) struct Schedule {
+    interval: Duration,
+    idle_interval: Duration,
+    is_running: bool,
+    ended: Option<TimeMs>,
+    /// When an agent last worked in the project, or records last came or went.
+    active: TimeMs,
+    /// A conversation has started since the latest sync began.
+    is_awaited: bool,
+    failures: u32,
+    deferrals: u32,
+    /// Keeps the nodes that yielded to one push from returning together.
+    jitter: Duration,
+    refused: Option<TimeMs>,
+    /// This node's own records when the latest sync began to push. Those from peers wait for the next regular sync,
+    /// because their authors usually push them.
+    pub records: u64,
+}
+
+impl Schedule {
+    pub fn new(interval: Duration, idle_interval: Duration, now: TimeMs) -> Self {
+        Self {
+            interval,
+            idle_interval: idle_interval.max(interval),
+            is_running: false,
+            ended: None,
+            active: now,
+            is_awaited: false,
+            failures: 0,
+            deferrals: 0,
+            jitter: Duration::ZERO,
+            refused: None,
+            records: 0,
+        }
+    }
+
+    pub fn note_activity(&mut self, now: TimeMs) {
+        self.active = now;
+    }
+
+    pub fn note_conversation(&mut self) {
+        self.is_awaited = true;
+    }
+
+    pub fn note_refusal(&mut self, now: TimeMs) {
+        self.refused = Some(now);
+    }
+
+    pub fn was_just_refused(&self, now: TimeMs) -> bool {
+        self.refused.is_some_and(|time| between(time, now) < FOLLOWER_RETRY)
+    }
+
+    /// Whether a sync is due. If so, the caller must start one. `has_news` says that there are records to push.
+    pub fn take_turn(&mut self, now: TimeMs, has_news: bool) -> bool {
+        let is_due = !self.is_running && self.ended.is_none_or(|it| between(it, now) >= self.pause(it, has_news));
+        self.is_running |= is_due;
+        is_due
+    }
+
+    fn pause(&self, ended: TimeMs, has_news: bool) -> Duration {
+        // Waiting for as long as it has been quiet doubles the pause each time.
+        let quiet = Duration::from_millis(ended.0.saturating_sub(self.active.0));
+        let regular = quiet.clamp(self.interval, self.idle_interval);
+        let pause = if self.failures > 0 {
+            RETRY.0.saturating_mul(1 << (self.failures - 1).min(16)).min(regular.max(RETRY.1))
+        } else if self.deferrals > 0 {
+            PUSH_SPACING + self.jitter
+        } else if has_news {
+            GATHERING.min(regular)
+        } else {
+            regular
+        };
+        if self.is_awaited { pause.min(self.interval / START_DIVISOR) } else { pause }
+    }
+
+    /// The pace of a sync that nobody asked for. A retry does not yield, which would hide whether the failure lasts.
+    pub fn pace(&self) -> Pace {
+        if self.failures > 0 || self.deferrals >= MAX_DEFERRALS { Pace::Spaced } else { Pace::Yielding }
+    }
+
+    pub fn begin(&mut self) {
+        self.is_running = true;
+        self.is_awaited = false;
+    }
+
+    pub fn end(&mut self, now: TimeMs, ending: Ending) {
+        self.is_running = false;
+        self.ended = Some(now);
+        self.failures = if ending == Ending::Failed { self.failures.saturating_add(1) } else { 0 };
+        self.deferrals = if ending == Ending::Deferred { self.deferrals.saturating_add(1) } else { 0 };
+        self.jitter = PUSH_SPACING * (getrandom::u32().unwrap_or_default() % 1_000) / 1_000;
+    }
+}
