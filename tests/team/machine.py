@@ -87,6 +87,12 @@ class Machine:
     def mailbox(self) -> Any:
         return self.json("team", "status")["mailboxes"][0]
 
+    def configure(self, mailbox_settings: str) -> None:
+        """The next command starts a daemon with these settings."""
+        self.stop()
+        self.data.mkdir(parents=True, exist_ok=True)
+        (self.data / "folklore.toml").write_text(f"[mailbox]\n{mailbox_settings}\n")
+
     def stop(self) -> None:
         self.run(self.program, "down")
 
