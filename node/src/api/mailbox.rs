@@ -107,7 +107,19 @@ pub(crate) struct CommunityRequest {
     pub bank: Option<String>,
     /// Use a branch if the host refuses other refs.
     pub branch: bool,
+    /// For `publish`, whether to create the branch with the bank's page. By default, only if the repository has no branch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub page: Option<bool>,
     pub environment: GitEnvironment,
+}
+
+/// Response of `bank publish`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct PublishedBank {
+    #[serde(flatten)]
+    pub mailbox: MailboxStatus,
+    /// The branch whose `README.md` lists the bank's lessons, if there is one and it is current.
+    pub page_branch: Option<String>,
 }
 
 /// Response of `team status` and `team sync`.
@@ -191,4 +203,8 @@ pub(crate) struct Contribution {
     pub lesson: LessonView,
     /// Whether it was written to the bank.
     pub shared: bool,
+    /// Once it is written, Markdown for an issue or a pull request. `folklore bundle read` takes it in.
+    pub text: Option<String>,
+    /// The URL of the bank's repository, if it has one.
+    pub remote: Option<String>,
 }

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankCreateRequest, BankInfo, BankRequest, DefaultChange, DetailedBankList, JoinRequest,
-        Joined, LeftBank, NamedBankRequest, ResolvedBank,
+        Answer, ApiError, BankCreateRequest, BankInfo, BankRequest, CommunityRequest, DefaultChange, DetailedBankList,
+        JoinRequest, Joined, LeftBank, NamedBankRequest, ResolvedBank,
     },
     client::{Client, typed},
 };
@@ -60,6 +60,12 @@ pub(super) enum BankCommand {
         /// Use a branch of Folklore's own if the host refuses other refs
         #[arg(long)]
         branch: bool,
+        /// Add the branch folklore-lessons, whose README.md shows the lessons [default: if the repository has no branch]
+        #[arg(long)]
+        page: bool,
+        /// Do not add that branch, even to an empty repository
+        #[arg(long, conflicts_with = "page")]
+        no_page: bool,
     },
     /// Pin the default bank, which receives writes that name no bank
     Use {
@@ -91,10 +97,14 @@ pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u
             let answer = team::post("bank/leave", &NamedBankRequest { bank }, context).await?;
             context.show_with_warnings(&answer, left)
         }
-        BankCommand::Publish { bank, remote, branch } => team::community(remote, Some(bank), branch, context).await,
+        BankCommand::Publish { bank, remote, branch, page, no_page } => {
+            let page = (page || no_page).then_some(page);
+            let request = CommunityRequest { remote, bank: Some(bank), branch, page, ..CommunityRequest::default() };
+            team::community(request, context).await
+        }
         BankCommand::Join { ticket, query_only, .. } if is_repository(&ticket) => match query_only {
             true => Err(ApiError::bad_request("a git repository answers no queries: leave out --query-only")),
-            false => team::community(ticket, None, false, context).await,
+            false => team::community(CommunityRequest { remote: ticket, ..CommunityRequest::default() }, context).await,
         },
         BankCommand::Join { ticket, keep_default, query_only, hook_queries, cache_lessons } => {
             let request =

@@ -1,7 +1,10 @@
 //! `folklore bundle`: carry a bank's records between sites in a file.
 
+mod contribution;
+
 use std::{
-    io::{self, Seek},
+    fs::File,
+    io::{self, Read, Seek},
     path::{Path, PathBuf},
 };
 
@@ -14,11 +17,12 @@ use super::{
     words::{bytes, count, short_hash},
 };
 use crate::{
-    api::{Answer, BundleReport, BundleRequest},
+    api::{Answer, ApiError, BundleReport, BundleRequest},
     client::typed,
     transfer::{
         bundle, cannot,
         container::{Container, Kind},
+        contribution::{MAX_TEXT_BYTES, SignedLesson},
     },
 };
 
@@ -32,18 +36,53 @@ pub(super) enum BundleCommand {
         #[arg(long)]
         bank: Option<String>,
     },
-    /// Check and store the records of a bundle, as if a peer had sent them
+    /// Check and store the records of a bundle, as if a peer had sent them, or take in a contribution
     Read {
-        /// The bundle, or - for stdin
+        /// A bundle, a text that holds a contribution from 'folklore share', or - for stdin
         file: PathBuf,
+        /// Endorse the contribution without asking, so that the bank's followers get it
+        #[arg(long)]
+        endorse: bool,
     },
 }
 
 pub(super) async fn run(command: BundleCommand, context: &mut Context) -> Answer<u8> {
     match command {
         BundleCommand::Write { file, bank } => write(&file, bank, context).await,
-        BundleCommand::Read { file } => read(&file, context).await,
+        BundleCommand::Read { file, endorse } => match open(&file, &mut context.input)? {
+            Input::Contribution(signed) => contribution::take_in(&signed, endorse, context).await,
+            Input::Bundle(_) if endorse => {
+                Err(ApiError::bad_request("--endorse is for a contribution from 'folklore share', not for a bundle"))
+            }
+            Input::Bundle(opened) => read(&file, opened, context).await,
+        },
     }
+}
+
+enum Input {
+    Bundle(File),
+    Contribution(Box<SignedLesson>),
+}
+
+/// Reads no more of an input that is no bundle than a contribution can have.
+fn open(path: &Path, stdin: &mut dyn Read) -> Answer<Input> {
+    let failed = cannot(format!("read {}", path.display()));
+    let mut file;
+    let input: &mut dyn Read = if is_stdio(path) {
+        stdin
+    } else {
+        file = File::open(path).map_err(&failed)?;
+        &mut file
+    };
+    let mut head = Vec::new();
+    (&mut *input).take(MAX_TEXT_BYTES as u64 + 1).read_to_end(&mut head).map_err(&failed)?;
+    // An issue may well begin with this command, whose first words are also those of a bundle.
+    if !Kind::Bundle.starts(&head) || head.starts_with(b"folklore bundle read") {
+        return Ok(Input::Contribution(Box::new(SignedLesson::from_text(&head).map_err(&failed)?)));
+    }
+    // A pipe cannot be opened again.
+    let source = if !is_stdio(path) && path.is_file() { path } else { Path::new("-") };
+    open_seekable(source, &mut head.as_slice().chain(input)).map(Input::Bundle)
 }
 
 async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answer<u8> {
@@ -65,8 +104,8 @@ async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answ
     })
 }
 
-async fn read(path: &Path, context: &mut Context) -> Answer<u8> {
-    let (mut file, failed) = (open_seekable(path, &mut context.input)?, cannot(format!("read {}", path.display())));
+async fn read(path: &Path, mut file: File, context: &mut Context) -> Answer<u8> {
+    let failed = cannot(format!("read {}", path.display()));
     // The daemon checks again. This keeps a mistaken file, such as a backup, from leaving the machine.
     Container::verify(Kind::Bundle, &file).map_err(&failed)?;
     file.rewind().map_err(&failed)?;

@@ -1,6 +1,5 @@
 //! `folklore export`: write lessons for `import`, for agents or for ReasoningBank.
 
-mod markdown;
 mod skills;
 
 use std::{
@@ -25,7 +24,7 @@ use crate::{
     client::Download,
     project::Project,
     recall::triggers,
-    transfer::cannot,
+    transfer::{cannot, markdown},
 };
 
 #[derive(Debug, Args)]

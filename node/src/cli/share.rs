@@ -1,16 +1,26 @@
 //! `folklore share`: contribute a lesson to a public bank.
 
+use std::{
+    io::Write,
+    path::{Path, PathBuf},
+};
+
 use clap::Args;
 use serde::Serialize;
 
 use super::{
-    Context, prompt, team,
+    Context,
+    files::{is_stdio, replacement},
+    prompt, team,
     words::{fields, indent, short_id},
 };
 use crate::{
-    api::{Answer, Contribution, MailboxList, MailboxRequest, ShareRequest},
+    api::{Answer, ApiError, Contribution, MailboxList, MailboxRequest, ShareRequest},
     client::typed,
+    transfer::cannot,
 };
+
+const OLD_DAEMON: &str = "Upgrade the daemon to get a text for an issue or a pull request";
 
 #[derive(Debug, Args)]
 pub(super) struct ShareArgs {
@@ -22,6 +32,9 @@ pub(super) struct ShareArgs {
     /// Do not ask
     #[arg(long, short)]
     yes: bool,
+    /// Write the text for an issue or a pull request to this file, or only that text to stdout for -
+    #[arg(short, long, value_name = "FILE")]
+    out: Option<PathBuf>,
 }
 
 #[derive(Serialize)]
@@ -32,7 +45,10 @@ struct Report {
     delivered: bool,
 }
 
-pub(super) async fn run(ShareArgs { id, bank, yes }: ShareArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(ShareArgs { id, bank, yes, out }: ShareArgs, context: &mut Context) -> Answer<u8> {
+    // A file that cannot be written must fail before anything is shared.
+    let failed = cannot(format!("write {}", out.as_deref().unwrap_or(Path::new("-")).display()));
+    let file = out.as_deref().filter(|path| !is_stdio(path)).map(replacement).transpose().map_err(&failed)?;
     let project = team::current_project().filter(|it| it.root.join(".git").exists()).map(|it| it.name);
     let mut request = ShareRequest { id, bank, project, confirm: None };
     let preview: Contribution = typed(&team::call("share", &request, context).await?)?;
@@ -42,11 +58,21 @@ pub(super) async fn run(ShareArgs { id, bank, yes }: ShareArgs, context: &mut Co
     }
     request.confirm = Some(preview.lesson.id);
     let contribution: Contribution = typed(&team::call("share", &request, context).await?)?;
+    let sendable = || contribution.text.as_deref().ok_or_else(|| ApiError::failed(OLD_DAEMON));
+    if let Some(file) = file {
+        file.file().write_all(sendable()?.as_bytes()).map_err(&failed)?;
+        file.commit().map_err(&failed)?;
+    }
     let sync = MailboxRequest { bank: Some(contribution.bank.bank.clone()), environment: team::environment(context)? };
     // The lesson is stored, so a mailbox that does not take it is no failure.
     let synced = team::call("team/sync", &sync, context).await.and_then(|answer| typed::<MailboxList>(&answer));
     let delivered = synced.is_ok_and(|list| list.mailboxes.first().is_some_and(|mailbox| mailbox.undelivered == 0));
-    context.show_own(&Report { contribution, delivered }, text)
+    if out.as_deref().is_some_and(is_stdio) && !context.out.is_json() {
+        context.out.text(sendable()?);
+        context.out.note(&text(&Report { contribution, delivered }, Some(Path::new("this text"))));
+        return Ok(0);
+    }
+    context.show_own(&Report { contribution, delivered }, |report| text(report, out.as_deref()))
 }
 
 fn exact_text(Contribution { bank, lesson, .. }: &Contribution) -> String {
@@ -68,15 +94,20 @@ fn exact_text(Contribution { bank, lesson, .. }: &Contribution) -> String {
     )
 }
 
-fn text(Report { contribution: Contribution { bank, lesson, .. }, delivered }: &Report) -> String {
+fn text(Report { contribution, delivered }: &Report, out: Option<&Path>) -> String {
+    let Contribution { bank, lesson, text, remote, .. } = contribution;
     let shared = format!("Shared as {} in bank {}", short_id(&lesson.id), bank.bank_name);
-    match delivered {
-        true => format!("{shared}. Its curators will find it in 'folklore review'."),
-        false => format!(
-            "{shared}, but no mailbox has taken it: this node may be offline or unable to push.\n\
-             It reaches the curators once a mailbox or a connected member takes it. You can also send them the file \
-             from\n  folklore bundle write FILE --bank {}",
-            super::words::short_hash(&bank.bank)
-        ),
+    if *delivered {
+        return format!("{shared}. Its curators will find it in 'folklore review'.");
+    }
+    let shared = format!("{shared}, but no mailbox has taken it: this node may be offline or unable to push.");
+    let send = |what: &str| match remote {
+        Some(remote) => format!("Paste {what} into an issue, or add it as a file in a pull request, at\n  {remote}"),
+        None => format!("Send {what} to a curator of the bank."),
+    };
+    match (text, out) {
+        (Some(_), Some(path)) => format!("{shared}\n{}", send(&path.display().to_string())),
+        (Some(text), None) => format!("{shared}\n{}\n\n{text}", send("the text below")),
+        (None, _) => format!("{shared}\n{OLD_DAEMON}."),
     }
 }

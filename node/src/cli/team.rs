@@ -13,7 +13,7 @@ pub(super) use self::report::{exit_code, synced};
 use super::{Context, background::ensure_running, words::count};
 use crate::{
     api::{
-        Answer, ApiError, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus,
+        Answer, ApiError, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus, PublishedBank,
         TeamRemoveRequest,
     },
     client::typed,
@@ -128,7 +128,8 @@ pub(super) async fn sync_all(context: &Context) -> Answer<Vec<MailboxStatus>> {
 }
 
 /// `bank join GIT_URL`, or with a bank `bank publish`.
-pub(super) async fn community(remote: String, bank: Option<String>, branch: bool, context: &mut Context) -> Answer<u8> {
+pub(super) async fn community(request: CommunityRequest, context: &mut Context) -> Answer<u8> {
+    let CommunityRequest { remote, bank, branch, page, .. } = request;
     let path = folklore_os::dirs::canonicalize(&remote).ok();
     let remote = path.map_or(remote, |path| path.display().to_string());
     let (publishes, environment) = (bank.is_some(), environment(context)?);
@@ -139,13 +140,18 @@ pub(super) async fn community(remote: String, bank: Option<String>, branch: bool
         super::list::preview_bank(bank.clone(), &crate::project::remote::without_credentials(&remote), context).await;
     }
     let route = if publishes { "bank/publish" } else { "bank/follow" };
-    let answer = call(route, &CommunityRequest { remote, bank, branch, environment }, context).await?;
-    context.show(&answer, |status @ MailboxStatus { bank, remote, .. }: &MailboxStatus| {
+    let answer = call(route, &CommunityRequest { remote, bank, branch, page, environment }, context).await?;
+    context.show(&answer, |PublishedBank { mailbox: status, page_branch }: &PublishedBank| {
+        let MailboxStatus { bank, remote, .. } = status;
         let (name, lessons) = (&bank.bank_name, count(status.lessons, "lesson"));
         match (publishes, &status.problem) {
             (_, Some(_)) => synced(status),
             (true, None) => {
-                format!("Published bank {name} ({lessons}). Anyone can follow it with:\n  folklore bank join {remote}")
+                let page = match page_branch {
+                    Some(branch) => format!("Visitors can read its lessons in README.md on the branch {branch}."),
+                    None => "To show its lessons to visitors on a branch of their own, publish with --page.".into(),
+                };
+                format!("Published bank {name} ({lessons}). {page}\nAnyone can follow it with:\n  folklore bank join {remote}")
             }
             (false, None) => format!(
                 "Following the public bank {name} ({lessons}) at {remote}\n\

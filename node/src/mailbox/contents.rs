@@ -105,7 +105,7 @@ pub(super) fn check_in_path(node: &AuthorId) -> String {
     format!("{MEMBERS}{node}")
 }
 
-fn is_erased(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool {
+pub(super) fn is_erased(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool {
     let catalogue = ingest.catalogue();
     !catalogue.may_share(bank, id) && catalogue.assess(bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased)
 }

@@ -22,6 +22,7 @@ use super::{
     git::Git,
     location::Location,
     notices::Stranded,
+    page::{self, PageState},
     repository::Repository,
     schedule::{Ending, Pace, PushLog, Schedule, between},
     settings::Settings,
@@ -32,6 +33,7 @@ use crate::{
     engine::split_address,
     ingest::Ingest,
     network::NetworkHandle,
+    recall::Approvals,
     sanitize::brief,
 };
 
@@ -53,6 +55,7 @@ const ARRIVAL_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 pub(super) struct Context {
     pub dir: PathBuf,
     pub ingest: Ingest,
+    pub approvals: Approvals,
     pub network: NetworkHandle,
     pub options: MailboxSettings,
     pub pushes: PushLog,
@@ -281,7 +284,17 @@ impl Link {
         if bank.is_public() || self.settings.ci || exchange.publisher.is_known_to_push(exchange.contents) {
             self.introduce(bank, exchange.contents)?;
         }
-        pushed
+        // An erased lesson must leave the page even if the mailbox takes no push.
+        let page = page::refresh(&self.context, exchange);
+        let ending = pushed?;
+        match page? {
+            PageState::Deferred => return Ok(Ending::Deferred),
+            PageState::Troubled(warning) => exchange.progress.warnings.push(warning),
+            PageState::Absent | PageState::Current => {
+                self.report.lock().warnings.retain(|warning| !page::is_warning(warning));
+            }
+        }
+        Ok(ending)
     }
 
     /// Pushes, or finds that this node only follows.

@@ -12,6 +12,7 @@ mod git;
 mod link;
 mod location;
 mod notices;
+mod page;
 mod repository;
 mod schedule;
 mod settings;
@@ -29,6 +30,7 @@ pub(crate) use self::{
     link::Link,
     location::{Location, PUBLIC_SLOT},
     notices::Invitation,
+    page::PageState,
     settings::{Settings, team_bank},
 };
 use crate::{
@@ -37,6 +39,7 @@ use crate::{
     engine::local_bank,
     ingest::Ingest,
     network::NetworkHandle,
+    recall::Approvals,
     sharing::Readers,
 };
 
@@ -58,6 +61,7 @@ impl Mailboxes {
         let dir = std::path::absolute(home.dir()).unwrap_or_else(|_| home.dir().to_owned()).join(DIR);
         let context = Arc::new(Context {
             dir,
+            approvals: Approvals::new(home.dir(), ingest.clone()),
             ingest,
             network,
             options: home.config().mailbox.clone(),

@@ -61,6 +61,8 @@ pub(super) struct Commit<'a> {
     /// Files of the parent.
     pub removed: Vec<&'a Blob>,
     pub added: &'a [(String, Vec<u8>)],
+    /// Replaces the subject of a mailbox's commits.
+    pub subject: Option<&'a str>,
 }
 
 pub(super) struct Repository {
@@ -217,12 +219,12 @@ impl Repository {
         self.local(&gc, &[]).map(drop)
     }
 
-    fn run(&self, args: &[&str], input: &[u8]) -> Result<Output> {
+    pub fn run(&self, args: &[&str], input: &[u8]) -> Result<Output> {
         self.git.run(&[&["--git-dir", &*self.dir.to_string_lossy()], args].concat(), input)
     }
 
     /// Runs a command that needs no network, and so fails only if the copy or the disk is at fault.
-    fn local(&self, args: &[&str], input: &[u8]) -> Result<Vec<u8>> {
+    pub fn local(&self, args: &[&str], input: &[u8]) -> Result<Vec<u8>> {
         self.checked(self.run(args, input)?)
     }
 
@@ -234,7 +236,8 @@ impl Repository {
 impl Commit<'_> {
     /// The input of `git fast-import`. It asks hosts not to start a pipeline.
     fn to_stream(&self, committer: &str) -> Vec<u8> {
-        let (message, seconds) = ("Update the Folklore mailbox [skip ci]\n", TimeMs::now().0 / 1000);
+        let message = format!("{}\n", self.subject.unwrap_or("Update the Folklore mailbox [skip ci]"));
+        let seconds = TimeMs::now().0 / 1000;
         let mut text = format!("commit {OUTGOING}\ncommitter {committer} {seconds} +0000\n");
         text += &format!("data {}\n{message}", message.len());
         text.extend(self.parent.map(|parent| format!("from {parent}\n")));

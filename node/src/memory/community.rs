@@ -3,22 +3,23 @@
 use std::sync::Arc;
 
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
-use folklore_protocol::{Evidence, LessonDraft, LessonId, State};
+use folklore_protocol::{BankId, Claim, Evidence, LessonDraft, LessonId, State};
 use folklore_store::bank::BankInfo;
 
 use super::{banks::Banks, joining::Joining, teams::describe, views::to_view};
 use crate::{
     api::{self, Answer, ApiError, CommunityRequest, ErrorCode},
     ingest::{Ingest, IngestError},
-    mailbox::{Location, Mailboxes, PUBLIC_SLOT, Settings},
+    mailbox::{Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
     notes::NAME_PREFIX,
     project::remote,
     sanitize::Redactions,
     sharing::{Readers, Source, public},
+    transfer::{
+        bundle, cannot,
+        contribution::{CONTRIBUTION_TAG, SignedLesson},
+    },
 };
-
-/// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
-pub(super) const CONTRIBUTION_TAG: &str = "contribution";
 
 pub(crate) struct Community {
     pub(super) banks: Arc<Banks>,
@@ -41,8 +42,8 @@ impl Community {
         self.attach(&bank, location, request)
     }
 
-    /// Keeps a public bank in a repository from now on.
-    pub fn publish(&self, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+    /// Keeps a public bank in a repository from now on, and writes its page.
+    pub fn publish(&self, request: &CommunityRequest) -> Answer<api::PublishedBank> {
         let (_changing, bank) = (self.mailboxes.changing.lock(), self.public_bank(request.bank.as_deref())?);
         if !self.banks.roster(&bank).role(&self.banks.me).curator {
             return Err(ApiError::refused("only the bank's owner or a curator can publish it"));
@@ -53,8 +54,33 @@ impl Community {
                 let message = format!("{} already holds another public bank: use another repository", location.url);
                 Err(ApiError::new(ErrorCode::Conflict, message))
             }
-            (location, _) => self.attach(&bank, location, request),
+            (location, _) => self.add_page(&bank, self.attach(&bank, location, request)?, request),
         }
+    }
+
+    /// A page invites followers, so it waits until the mailbox works.
+    fn add_page(
+        &self,
+        bank: &BankInfo,
+        mut mailbox: api::MailboxStatus,
+        request: &CommunityRequest,
+    ) -> Answer<api::PublishedBank> {
+        let mut page_branch = None;
+        if let Some(link) = self.mailboxes.of_bank(&bank.id).filter(|_| mailbox.problem.is_none()) {
+            match self.mailboxes.publish_page(&link, bank, request.page, &request.environment)? {
+                PageState::Absent | PageState::Deferred => {}
+                PageState::Current => page_branch = Some(PageState::BRANCH.to_owned()),
+                PageState::Troubled(reason) => {
+                    mailbox.warnings.retain(|warning| *warning != reason);
+                    if request.page == Some(true) {
+                        mailbox.problem = Some(reason);
+                    } else {
+                        mailbox.warnings.push(reason);
+                    }
+                }
+            }
+        }
+        Ok(api::PublishedBank { mailbox, page_branch })
     }
 
     fn look_up(&self, request: &CommunityRequest) -> Answer<(Location, Option<BankInfo>)> {
@@ -100,10 +126,29 @@ impl Community {
                 "the copy is not the one that was confirmed: review it again",
             ));
         }
+        let mut text = None;
         if shared {
+            let id = copy.id();
             self.ingest.teach_stored(&bank.id, vec![(copy, Evidence::told("person"))])?;
+            text = Some(self.contribution_text(&bank.id, &id)?);
         }
-        Ok(api::Contribution { bank: (&bank).into(), lesson, shared })
+        let remote = self.mailboxes.of_bank(&bank.id).map(|link| link.settings.location.url.clone());
+        Ok(api::Contribution { bank: (&bank).into(), lesson, shared, text, remote })
+    }
+
+    /// The text that carries this node's latest teaching of a lesson.
+    fn contribution_text(&self, bank: &BankId, id: &LessonId) -> Answer<String> {
+        let catalogue = &self.banks.catalogue;
+        if !catalogue.may_share(bank, id) {
+            return Err(ApiError::refused("the bank's curators have withdrawn this lesson"));
+        }
+        let claims = catalogue.claims(bank, id)?;
+        let own = claims.iter().rfind(|it| it.author() == self.banks.me && matches!(it.claim(), Claim::Taught { .. }));
+        let own = own.ok_or_else(|| ApiError::failed("the lesson's record cannot be read: run 'folklore doctor'"))?;
+        let failed = cannot("write the contribution");
+        let mut bytes = Vec::new();
+        bundle::write_records(&self.ingest, bank, &[own.id()], &mut bytes).map_err(&failed)?;
+        Ok(SignedLesson::from_bundle(bytes).map_err(&failed)?.to_text())
     }
 
     /// The named bank if it is public, or else the only public one.

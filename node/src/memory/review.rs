@@ -11,12 +11,12 @@ use folklore_store::bank::BankInfo;
 
 use super::{
     banks::Banks,
-    community::CONTRIBUTION_TAG,
     views::{to_claim, voice_name},
 };
 use crate::{
     api::{self, Answer, ApiError},
     recall::{Approvals, shown_text},
+    transfer::contribution::CONTRIBUTION_TAG,
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);

@@ -115,7 +115,7 @@ impl Approvals {
         self.inherent_danger(lesson).filter(|_| !self.is_users_rule(lesson))
     }
 
-    fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
+    pub(super) fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = Danger::of(&text(lesson.fields()), &lesson.tags);
         danger.or_else(|| self.has_secret(lesson).then_some(Danger::ContainsSecret))
     }

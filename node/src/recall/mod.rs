@@ -10,6 +10,7 @@ mod counts_file;
 mod danger;
 pub(crate) mod error_history;
 mod errors;
+mod followers;
 mod guidance;
 mod lesson_use;
 pub(crate) mod network_recall;
@@ -31,6 +32,7 @@ pub(crate) use self::{
     approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
     danger::{ran, recommended},
     errors::{Errors, error_tags},
+    followers::FollowerView,
     guidance::teach_guidance,
     lesson_use::{LessonUse, support},
     paraphrase::Wording,

@@ -66,12 +66,19 @@ pub(crate) fn inspect(file: &File) -> io::Result<(Container<'_>, BankId, u64)> {
 
 /// The records of a bundle in memory, which must be of `bank` and have at most [`BATCH`]. Signatures are not checked.
 pub(crate) fn parse_batch(bank: &BankId, bytes: &[u8]) -> io::Result<Vec<Incoming>> {
+    let (own, items) = parse_small(bytes)?;
+    if own == *bank { Ok(items) } else { Err(invalid("it belongs to another bank")) }
+}
+
+/// Like [`parse_batch`], for a bundle of any bank.
+pub(super) fn parse_small(bytes: &[u8]) -> io::Result<(BankId, Vec<Incoming>)> {
     let mut reader = Reader::new(Entries::of_bytes(Kind::Bundle, bytes)?)?;
-    if reader.bank != *bank {
-        return Err(invalid("it belongs to another bank"));
-    }
     let items: Vec<_> = std::iter::from_fn(|| reader.read().transpose()).take(BATCH + 1).collect::<Result<_, _>>()?;
-    if items.len() > BATCH { Err(invalid(format!("it has more than {BATCH} records"))) } else { Ok(items) }
+    if items.len() > BATCH {
+        Err(invalid(format!("it has more than {BATCH} records")))
+    } else {
+        Ok((reader.bank, items))
+    }
 }
 
 /// The inverse of [`parse_batch`].

@@ -32,6 +32,11 @@ impl Kind {
         }
     }
 
+    /// Whether a file that starts with these bytes claims to be of this kind, in any version.
+    pub fn starts(self, head: &[u8]) -> bool {
+        head.starts_with(self.name().as_bytes())
+    }
+
     fn header(self) -> String {
         format!("{} {VERSION}\n", self.name())
     }

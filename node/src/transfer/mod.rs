@@ -5,7 +5,9 @@
 pub(crate) mod backup;
 pub(crate) mod bundle;
 pub(crate) mod container;
+pub(crate) mod contribution;
 pub(crate) mod export;
+pub(crate) mod markdown;
 
 use crate::api::ApiError;
 

@@ -11,8 +11,11 @@ use folklore_protocol::canonical::shorten;
 use folklore_store::run::one_line;
 use serde_json::json;
 
-use super::markdown::{self, CAUTION};
-use crate::{api::LessonLine, recall::triggers};
+use crate::{
+    api::LessonLine,
+    recall::triggers,
+    transfer::markdown::{self, CAUTION},
+};
 
 const FILE: &str = "SKILL.md";
 const MARKER: &str = "<!-- The next folklore export replaces or removes this skill, unless you delete this line. -->";

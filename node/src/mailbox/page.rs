@@ -1,0 +1,192 @@
+//! The page that shows a public bank to the visitors of its repository. See `docs/community.md`.
+//!
+//! It is a section of `README.md` on a branch of Folklore's own. No node stores whether a bank has a page: only
+//! `bank publish` creates the branch, and while it exists, every curator's sync keeps it current.
+
+mod branch;
+mod text;
+
+use folklore_protocol::LessonId;
+use folklore_store::bank::BankInfo;
+
+use self::{
+    branch::{Branch, FILE, NAME},
+    text::Listing,
+};
+use super::{Link, Mailboxes, contents::is_erased, error::Result, exchange::Exchange, link::Context};
+use crate::{
+    api::{Answer, ApiError, GitEnvironment},
+    recall::FollowerView,
+};
+
+/// The pushes that are tried while other curators keep moving the branch.
+const MAX_ROUNDS: usize = 3;
+
+/// What a repository has after an update of its page.
+pub(crate) enum PageState {
+    /// It has no page's branch.
+    Absent,
+    Current,
+    /// The update waits, so that the repository gets no more pushes than hosts allow.
+    Deferred,
+    /// The page needs a person's attention, for this reason.
+    Troubled(String),
+}
+
+impl PageState {
+    pub const BRANCH: &'static str = NAME;
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Mode {
+    /// Writes only if the lessons differ, because curators may spell the repository's URL differently.
+    Refresh,
+    /// Also writes a changed URL.
+    Rewrite,
+    /// Also creates the branch.
+    Create,
+}
+
+impl Mailboxes {
+    /// Writes the page for `bank publish`. Without a `wish`, only a repository without branches gets a new page.
+    pub fn publish_page(
+        &self,
+        link: &Link,
+        bank: &BankInfo,
+        wish: Option<bool>,
+        environment: &GitEnvironment,
+    ) -> Answer<PageState> {
+        let _paused = link.pause();
+        let repository = self.context.open(&link.settings.location, self.context.git(environment, false)?)?;
+        let page = Page { context: &self.context, branch: Branch(&repository), bank, take_slot: &|| Ok(true) };
+        let may_create = match wish {
+            Some(wish) => wish,
+            None => !page.branch.host_has_branches()?,
+        };
+        Ok(page.update(if may_create { Mode::Create } else { Mode::Rewrite })?)
+    }
+}
+
+/// Updates the bank's page, if it has one and this node curates it.
+pub(super) fn refresh(context: &Context, exchange: &Exchange<'_>) -> Result<PageState> {
+    let bank = exchange.publisher.bank;
+    let roster = context.ingest.catalogue().roster(&bank.id);
+    if !bank.is_public() || !roster.is_some_and(|roster| roster.role(&context.ingest.author()).curator) {
+        return Ok(PageState::Absent);
+    }
+    Page { context, branch: Branch(exchange.repository), bank, take_slot: &|| exchange.take_slot() }
+        .update(Mode::Refresh)
+}
+
+/// Whether a sync's warning is about the page, and so ends once the page is in order.
+pub(super) fn is_warning(warning: &str) -> bool {
+    warning.contains(&format!("the branch {NAME}"))
+}
+
+struct Page<'a> {
+    context: &'a Context,
+    branch: Branch<'a>,
+    bank: &'a BankInfo,
+    /// Whether a push may start now. An erasure does not ask.
+    take_slot: &'a dyn Fn() -> Result<bool>,
+}
+
+/// The outcome of one attempt at an update.
+enum Attempt {
+    Done(PageState),
+    /// The push failed with this reason, and the page may still show an erased lesson.
+    Refused {
+        reason: String,
+        shows_erased: bool,
+    },
+}
+
+impl Page<'_> {
+    fn update(&self, mode: Mode) -> Result<PageState> {
+        let mut tip = self.branch.fetch()?;
+        let mut round = 1;
+        loop {
+            let attempt = match &tip {
+                Some(tip) => self.replace(tip, mode)?,
+                None if mode == Mode::Create => self.create()?,
+                None => Attempt::Done(PageState::Absent),
+            };
+            let (reason, shows_erased) = match attempt {
+                Attempt::Done(state) => return Ok(state),
+                Attempt::Refused { reason, shows_erased } => (reason, shows_erased),
+            };
+            // Hosts word their errors freely, so a lost race is recognised by a branch that has moved.
+            let latest = self.branch.fetch()?;
+            if latest == tip || round == MAX_ROUNDS {
+                let refusal = format!("the host refused the push ({reason}): allow pushes to the branch {NAME}");
+                if shows_erased {
+                    return Err(ApiError::failed(format!("the page shows an erased lesson, because {refusal}")).into());
+                }
+                return Ok(PageState::Troubled(format!("the page of lessons was not written, because {refusal}")));
+            }
+            tip = latest;
+            round += 1;
+        }
+    }
+
+    fn create(&self) -> Result<Attempt> {
+        Ok(match self.branch.push(None, None, &self.render(&self.listing()?))? {
+            Ok(()) => Attempt::Done(PageState::Current),
+            Err(reason) => Attempt::Refused { reason, shows_erased: false },
+        })
+    }
+
+    /// Adds a commit, so that pull requests keep their base. Only an erasure starts a new history.
+    fn replace(&self, tip: &str, mode: Mode) -> Result<Attempt> {
+        let old = self.branch.document(tip)?.unwrap_or_default();
+        let Some((before, after)) = text::around_section(&old) else {
+            return Ok(Attempt::Done(PageState::Troubled(format!(
+                "{FILE} on the branch {NAME} lacks Folklore's markers, so it is left as it is and may show erased \
+                 lessons: delete or rename the branch, and run 'folklore bank publish' with --page"
+            ))));
+        };
+        let listing = self.listing()?;
+        let new = format!("{before}{}{after}", self.render(&listing));
+        let mut state = PageState::Current;
+        if self.branch.ever_listed(tip)?.iter().any(|id| self.is_erased(id)) {
+            let obstacle = if before.is_empty() && after.is_empty() && self.branch.is_all_generated(tip)? {
+                match self.branch.push(Some(tip), None, &new)? {
+                    Ok(()) => return Ok(Attempt::Done(PageState::Current)),
+                    Err(reason) => format!("the host refused to replace it ({reason}): allow force pushes to it"),
+                }
+            } else {
+                "it has changes that Folklore did not make: save those, delete the branch, and run 'folklore bank \
+                 publish' with --page"
+                    .to_owned()
+            };
+            state = PageState::Troubled(format!(
+                "an erased lesson is still in the history of the branch {NAME}, because {obstacle}"
+            ));
+        }
+        let shown = text::listed_ids(old.lines());
+        if new == old || (mode == Mode::Refresh && shown == listing.ids()) {
+            return Ok(Attempt::Done(state));
+        }
+        let shows_erased = shown.iter().any(|id| self.is_erased(id));
+        if !shows_erased && !(self.take_slot)()? {
+            return Ok(Attempt::Done(PageState::Deferred));
+        }
+        Ok(match self.branch.push(Some(tip), Some(tip), &new)? {
+            Ok(()) => Attempt::Done(state),
+            Err(reason) => Attempt::Refused { reason, shows_erased },
+        })
+    }
+
+    fn listing(&self) -> Answer<Listing> {
+        let Context { ingest, approvals, .. } = self.context;
+        Listing::new(&FollowerView::new(ingest, approvals, self.bank), ingest.store().lesson_ids())
+    }
+
+    fn render(&self, listing: &Listing) -> String {
+        listing.render(self.bank, &self.branch.0.url())
+    }
+
+    fn is_erased(&self, id: &LessonId) -> bool {
+        is_erased(&self.context.ingest, &self.bank.id, id)
+    }
+}

@@ -1,0 +1,53 @@
+//! The lessons of a public bank that a new follower's agents may be given.
+
+use folklore_protocol::{AuthorId, Lesson, LessonId, State, Tally, Viewer};
+use folklore_store::bank::BankInfo;
+
+use super::{Approvals, Audience, Selector};
+use crate::{
+    api::{Answer, OtherBanks},
+    ingest::Ingest,
+};
+
+/// A key that has made no claim.
+const NEWCOMER: AuthorId = AuthorId([0; 32]);
+
+/// Judges lessons without this node's privileges: its own verdicts are ordinary votes, and its approvals do not count.
+pub(crate) struct FollowerView<'a> {
+    selector: Selector<'a>,
+    bank: &'a BankInfo,
+    /// The bank's control records.
+    policy: Tally,
+}
+
+impl<'a> FollowerView<'a> {
+    pub fn new(ingest: &'a Ingest, approvals: &'a Approvals, bank: &'a BankInfo) -> Self {
+        let mut policy = Tally::new(bank.owner);
+        if let Some(roster) = ingest.catalogue().roster(&bank.id) {
+            for record in roster.records() {
+                policy.apply(record);
+            }
+        }
+        let selector = Selector::new(ingest, approvals, Audience::new(Some(bank.id), OtherBanks::None));
+        Self { selector, bank, policy }
+    }
+
+    /// The lesson, unless it is unreviewed, disputed, withdrawn, held, expired or replaced.
+    pub fn given(&self, id: &LessonId) -> Answer<Option<Lesson>> {
+        let catalogue = self.selector.ingest.catalogue();
+        let state = catalogue.standing(id, Some(&self.bank.id)).map(|(_, state, _)| state);
+        if matches!(state, None | Some(State::Withdrawn | State::Quarantined)) || catalogue.kept_back_by(id).is_some() {
+            return Ok(None);
+        }
+        let mut claims = Tally::new(self.bank.owner);
+        for record in catalogue.claims(&self.bank.id, id)? {
+            claims.apply(&record);
+        }
+        let assessment = self.policy.assess_in(&claims, id, &Viewer::new(NEWCOMER));
+        if !assessment.is_some_and(|it| it.injectable(true)) {
+            return Ok(None);
+        }
+        let is_harmless = |lesson: &Lesson| self.selector.approvals.inherent_danger(lesson).is_none();
+        Ok(catalogue.lesson(id)?.filter(|lesson| is_harmless(lesson) && self.selector.holds_true(lesson)))
+    }
+}
