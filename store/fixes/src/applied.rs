@@ -33,7 +33,9 @@ pub fn applies_fix(advice: &str, action: &str) -> bool {
             acts.map(|command| command.text.as_str()).collect::<Vec<_>>().join(" && ") + " " + &written
         }
     };
-    let code = regex!(r"(instead of |without |leave out |such as |with )?`([^`]+)`");
+    // "Fails with `x`" quotes an error, whereas "install it with `x`" quotes the fix.
+    let code =
+        regex!(r"(instead of |without |leave out |such as |(?:fail|exit|err|crash|abort|stop|die)\w* with )?`([^`]+)`");
     let (mut wanted, mut unwanted) = (Vec::new(), Vec::new());
     let replacement = fix.split('`').nth(1);
     for span in code.captures_iter(fix.lines().next().unwrap_or_default()) {

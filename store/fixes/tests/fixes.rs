@@ -139,6 +139,7 @@ fn a_fix_is_applied_by_doing_it_not_by_retrying_or_reading() {
         ("first run `pip install pyyaml`.", "python -m pip install -q pyyaml", "grep 'pip install pyyaml' README"),
         ("use `git show` without `--no-stat`.", "git show HEAD", "git show --no-stat"),
         ("use `bun test` instead of `wrap bun test`.", "bun test", "wrap bun test"),
+        ("install it with `npm ci`, or it exits with `no tool`.", "npm ci", "echo no tool | sh"),
         ("run it without `sudo`.", "tool --all", "sudo tool --all"),
         ("leave out `fold`.", r#"tool {"text":"a"}"#, r#"tool {"fold":true,"text":"a"}"#),
         ("leave out `fold`.", r#"tool {"text":"a"}"#, r#"other {"text":"a"}"#),
