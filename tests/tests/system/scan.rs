@@ -112,7 +112,7 @@ fn repeated_errors_are_counted_once_per_call_without_a_home() {
     assert_eq!(figures(project), json!([["lint rule errcheck", 3, 2, 3, false], [MISSING, 2, 2, 6, true]]));
     let totals = [&report["transcripts"], &report["opted_out"], &project["conversations"], &project["calls"]];
     assert_eq!(totals, [7, 1, 3, 12]);
-    assert_eq!(report["author_cost"]["calls"], 1);
+    assert_eq!(report["author_cost"]["calls"], 3, "one for each conversation");
 
     let shown = run(&node, &["scan"]).ok().stdout;
     assert!(shown.contains(&format!("6  seen  {MISSING}")) && shown.contains("--learn"), "{shown}");

@@ -24,7 +24,7 @@ fn every_client_learns_and_is_answered_in_its_own_dialect() {
         assert_eq!((&first.run()["task"], &first.run()["outcome"]), (&json!("Build the program"), &json!("unknown")));
 
         for (name, reply) in [(prompts[at], new().prompt("Add a flag")), (failures[at], new().fail("zip"))] {
-            let (context, notice) = (reply.gives("-lzip").gives("BEGIN FOLKLORE").context(), reply.notices());
+            let (context, notice) = (reply.gives("-lzip").gives("BEGIN FOLKLORE").full_context(), reply.notices());
             assert!(notice.starts_with("Folklore recalled") && notice.lines().count() == 1, "{reply:?}");
             let specific = json!({"hookEventName": name, "additionalContext": context});
             let expected = match name {

@@ -58,7 +58,10 @@ fn a_control_conversation_gets_and_rates_no_lesson_but_teaches() {
 
     crash_and_restart(&mut node, "1");
     let agent = named(&node, "control");
-    assert_eq!([agent.prompt("Build the archiver").0, agent.fail("zip").0], [Value::Null, Value::Null]);
+    let first = agent.prompt("Build the archiver");
+    assert_eq!((first.context(), first.notices()), ("", ""));
+    assert_ne!(first.invitation(), "", "lessons must be the groups' only difference");
+    assert_eq!(agent.fail("zip").0, Value::Null);
 
     crash_and_restart(&mut node, "0");
     let agent = named(&node, "control");
@@ -71,7 +74,8 @@ fn a_control_conversation_gets_and_rates_no_lesson_but_teaches() {
         agent.tool_event(&format!("{BUILD} -lzip"), 0, ""),
         agent.tool_event("folklore recall 'linking fails'", 0, ""),
     ] {
-        assert_eq!(agent.send(&event).0, Value::Null, "{event}");
+        let reply = agent.send(&event);
+        assert_eq!((reply.context(), reply.notices()), ("", ""), "{event}");
     }
     agent.fail("png");
     agent.fix("png");

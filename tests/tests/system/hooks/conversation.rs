@@ -37,7 +37,7 @@ impl Reply {
         self.full_context().find(INVITATION).map_or("", |at| &self.full_context()[at..])
     }
 
-    fn full_context(&self) -> &str {
+    pub fn full_context(&self) -> &str {
         let nested = self.0["hookSpecificOutput"]["additionalContext"].as_str();
         nested.or(self.0["additional_context"].as_str()).unwrap_or_default()
     }

@@ -48,9 +48,11 @@ fn a_dangerous_fix_is_held_on_each_node_until_it_is_approved_there() {
     a.kill();
     a.up();
     fail(&a).gives("| sh");
-    assert_eq!(fail(&b).context(), "");
+    // An error that keeps recurring without a usable lesson is asked about, so the reply need not be empty.
+    let is_given = |node: &Node| fail(node).context().contains("BEGIN FOLKLORE");
+    assert!(!is_given(&b));
     a.json(["approve", id, "--revoke"]);
-    assert_eq!(fail(&a).context(), "");
+    assert!(!is_given(&a));
     a.run(["approve", "no-such-lesson"]).code(4);
 }
 

@@ -132,6 +132,8 @@ fn a_reopened_conversation_is_neither_paid_for_nor_counted_twice() {
     let confirm = json!({"quote": STALE, "action": "confirm"});
     for (calls, operation) in [(2, confirm.clone()), (3, add_refresh())] {
         site.answer_about("refresh-theme", operation);
+        // Without an edit, the error's return would show that the lesson's fix does not work.
+        agent.tool("sed -i s/light/dark/ theme.toml", 0, "");
         meet_stale_theme(&agent);
         agent.end();
         assert!(!site.reflected(calls).contains("first-half"));
