@@ -185,6 +185,7 @@ impl<'a> Meter<'a> {
         let quota = u64::from(self.roster.policy().records_per_author);
         let (per_author, per_voice) = match (self.class, role.voice) {
             (_, Voice::Owner) => return Ok(()),
+            (Class::Control, _) if self.roster.has_been_owner(author) => (CONTROLS_PER_NAME, u64::MAX),
             (Class::Control, Voice::Name(_)) => (CONTROLS_PER_AUTHOR, CONTROLS_PER_NAME),
             (Class::Control, _) => (CONTROLS_PER_AUTHOR, CONTROLS_PER_VOICE),
             (_, Voice::Unvouched) => (quota, self.roster.unvouched_quota(self.public).map_or(u64::MAX, u64::from)),

@@ -7,6 +7,7 @@ mod change;
 mod credentials;
 mod digest;
 mod log;
+mod owners;
 mod role;
 mod rules;
 
@@ -26,7 +27,7 @@ use super::{
     claim::Claim,
     extension::Extension,
     identity::AuthorId,
-    record::Record,
+    record::{Record, RecordId},
     statement::{InvitationId, Statement},
 };
 
@@ -76,9 +77,24 @@ impl Roster {
         self.log.iter().map(|control| &control.record)
     }
 
-    /// The owner's current key.
+    /// The current key of the most senior owner. That is the founder until it hands the bank over.
     pub fn owner(&self) -> AuthorId {
-        self.rules.owner
+        self.owners().first().copied().unwrap_or(self.rules.founder)
+    }
+
+    /// The current keys of all owners, the most senior first. An owner can remove only those after it.
+    pub fn owners(&self) -> &[AuthorId] {
+        &self.rules.owners.sitting
+    }
+
+    /// Whether the member that has `key` is or was an owner.
+    pub(crate) fn has_been_owner(&self, key: &AuthorId) -> bool {
+        self.rules.owners.all.contains(&self.chains.current_key(*key))
+    }
+
+    /// Whether two members enrolled under one name, and so are taken for one person's machines.
+    pub fn share_name(&self, one: &AuthorId, other: &AuthorId) -> bool {
+        self.name(one).is_some_and(|name| self.name(other) == Some(name))
     }
 
     /// The owner's latest policy, or the default.
@@ -147,7 +163,7 @@ impl Roster {
 
     /// Checks that `author` may make `claim` now.
     pub fn check_claim(&self, author: &AuthorId, claim: &Claim) -> Result<(), Denial> {
-        self.check(author, u64::MAX, claim)
+        self.check(author, u64::MAX, None, claim)
     }
 
     /// Checks that the bank accepts a record, quotas aside.
@@ -157,22 +173,23 @@ impl Roster {
         if !self.log.contains(record) && Statement::of(record.claim()).is_some_and(is_forged) {
             return Err(Denial::UnknownInvitation);
         }
-        self.check(&author, record.seq(), record.claim())
+        self.check(&author, record.seq(), Some(record.id()), record.claim())
     }
 
-    fn check(&self, author: &AuthorId, seq: u64, claim: &Claim) -> Result<(), Denial> {
+    fn check(&self, author: &AuthorId, seq: u64, id: Option<RecordId>, claim: &Claim) -> Result<(), Denial> {
         let role = self.role(author);
         let counts = if seq <= role.counts_through { Ok(()) } else { role.writes };
         match (Statement::of(claim), claim) {
             // These determine their author's role, so accepting them must not depend on that role.
-            (Some(Statement::Left | Statement::Returned), _) | (_, Claim::Rotated { .. } | Claim::Succeeds { .. }) => {
-                Ok(())
-            }
+            (Some(Statement::Left | Statement::Returned | Statement::Resigned), _)
+            | (_, Claim::Rotated { .. } | Claim::Succeeds { .. }) => Ok(()),
             (Some(Statement::Joined { invitation, .. }), _) => {
                 self.invitation(&invitation).map(drop).ok_or(Denial::UnknownInvitation)
             }
             (Some(Statement::Enrolled { .. }), _) => self.rules.enrols.then_some(()).ok_or(Denial::NotMember),
-            _ if claim.is_control() && role.voice != Voice::Owner => Err(Denial::NotOwner),
+            // A decision outlasts its author's term.
+            _ if id.is_some_and(|id| self.rules.owners.decided(&id)) => Ok(()),
+            _ if claim.is_control() && !self.owners().contains(&role.current_key) => Err(Denial::NotOwner),
             (None, _) if Extension::of(claim).is_some_and(|unknown| unknown.critical) => Err(Denial::Unsupported),
             _ => counts,
         }

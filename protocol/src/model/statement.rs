@@ -101,6 +101,18 @@ pub enum Statement {
         /// One line of 1 to 64 bytes.
         name: String,
     },
+    /// An owner makes a member an owner too.
+    OwnerNamed {
+        /// The member's key.
+        member: AuthorId,
+        /// How often the member has [resigned](Self::Resigned). Its next resignation ends this term.
+        term: u32,
+    },
+    /// The author stops being an owner. Its earlier decisions stay in force.
+    Resigned,
+    /// An owner's following decisions override those of all lower rounds. This is a logical clock, because sequence
+    /// numbers order only one author's records.
+    Round(u64),
 }
 
 impl Statement {

@@ -7,6 +7,7 @@ mod disclosure;
 mod fixture;
 mod introductions;
 mod node;
+mod owners;
 mod roster;
 mod routing;
 mod runs;

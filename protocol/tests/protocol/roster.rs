@@ -169,6 +169,12 @@ fn history(steps: Vec<(u8, u32, u32)>) -> Vec<Record> {
             7 => drop(bank.change(|roster| roster.remove(&id(a), "", |_| now / 2, Some(&[id(b)])))),
             8 => drop(bank.change(|roster| roster.admit(&id(a)))),
             9 => drop(bank.rotate(a, b)),
+            10 | 11 => drop(bank.say(a / 2, Statement::OwnerNamed { member: id(b), term: a % 2 * (b % 2) }.to_claim())),
+            12 => drop(bank.say(a / 2, Statement::Resigned.to_claim())),
+            13 => drop(bank.say(a / 2, Statement::Round(b.into()).to_claim())),
+            14 | 15 => {
+                drop(bank.say(a, Claim::Revoked { author: id(b), keep_through_seq: now / 2, reason: String::new() }))
+            }
             _ => drop(bank.say(a, taught(n))),
         }
     }
@@ -195,7 +201,7 @@ fn receive(mut queue: Vec<Record>) -> Tally {
 proptest! {
     #[test]
     fn any_arrival_order_gives_the_same_visible_bank(
-        records in prop::collection::vec((0u8..13, 0u32..6, 0u32..6), 1..30).prop_map(history).prop_shuffle(),
+        records in prop::collection::vec((0u8..19, 0u32..6, 0u32..6), 1..40).prop_map(history).prop_shuffle(),
     ) {
         let visible = |tally: Tally| {
             let shown = |n| tally.assess(&lesson(n), &Viewer::new(id(2))).filter(|it| it.state != State::Withdrawn);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Roster, Status, rules::REINSTATED};
+use super::{Roster, Status, owners::resignations, rules::REINSTATED};
 use crate::model::{
     canonical::{Lines, normalise, shorten},
     claim::{Claim, MAX_REASON_BYTES},
@@ -33,7 +33,7 @@ impl Roster {
         self.end_tickets(&[*id].into(), None, None)
     }
 
-    /// Removes the member that has `key` and revokes the invitations that it redeemed. The owner cannot be removed.
+    /// Removes the member that has `key` and revokes the invitations that it redeemed. The most senior owner cannot be removed.
     ///
     /// `keep_through` gives the last sequence number that still counts for each of the member's keys. With `close`, the
     /// bank is also [closed](Roster::close), without which the member can return under a new key.
@@ -67,6 +67,22 @@ impl Roster {
         let undo = revoked.map(|author| Claim::Revoked { author, keep_through_seq: REINSTATED, reason: String::new() });
         let admitted = Statement::Admitted { member: *key, invitation: self.role(key).invitation };
         Change { claims: undo.chain([admitted.to_claim()]).collect(), ..Change::default() }
+    }
+
+    /// Makes the members with these keys owners too.
+    pub fn name_owners(&self, keys: &[AuthorId]) -> Change {
+        let named = |key: &AuthorId| {
+            Statement::OwnerNamed { member: *key, term: resignations(&self.log, &self.chains.of(*key)) }.to_claim()
+        };
+        let new = keys.iter().filter(|key| self.role(key).status != Status::Owner);
+        Change { claims: new.map(named).collect(), ..Change::default() }
+    }
+
+    /// The claim to sign before a change, so that it overrides the other owners' decisions that this roster has. `None`
+    /// while the bank has only ever had its founder.
+    pub fn next_round(&self) -> Option<Claim> {
+        let owners = &self.rules.owners;
+        (owners.all.len() > 1).then(|| Statement::Round(owners.round.saturating_add(1)).to_claim())
     }
 
     /// Revokes `invitations` and optionally closes the bank, keeping everyone but `except`.

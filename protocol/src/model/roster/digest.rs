@@ -1,6 +1,6 @@
 //! Hashes by which a query-only member compares its control records with a holder's.
 
-use super::{Roster, Voice};
+use super::Roster;
 use crate::model::{claim::Claim, record::Record};
 
 /// Control records are compared in this many groups, so that a change transfers only its group.
@@ -34,7 +34,7 @@ impl Roster {
         let mut records: Vec<&Record> = self.records().filter(|record| differs(bucket_of(record))).collect();
         records.sort_by_cached_key(|record| {
             let is_rotation = matches!(record.claim(), Claim::Rotated { .. } | Claim::Succeeds { .. });
-            (self.role(&record.author()).voice != Voice::Owner, !is_rotation)
+            (!self.has_been_owner(&record.author()), !is_rotation)
         });
         records
     }

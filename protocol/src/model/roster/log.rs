@@ -57,8 +57,8 @@ impl ControlLog {
     }
 
     /// A member's records, oldest first, without those that a key signed after its rotation.
-    pub(super) fn of<'a>(&'a self, chain: &'a [Link]) -> impl Iterator<Item = &'a Control> {
-        chain.iter().flat_map(|link| self.by(link.key, link.last_seq))
+    pub(super) fn of<'a>(&'a self, chain: &[Link]) -> impl Iterator<Item = &'a Control> {
+        chain.iter().flat_map(move |link| self.by(link.key, link.last_seq))
     }
 
     /// The first rotation of `key` that the new key confirmed, with its sequence number. Later ones do not count, so

@@ -11,7 +11,7 @@ use crate::model::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Voice {
-    /// The bank's owner.
+    /// The bank's founder, while it is an owner.
     Owner,
     /// A principal, by its index in the policy.
     Principal(u16),
@@ -29,7 +29,7 @@ pub enum Voice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {
-    /// The owner's current key.
+    /// An owner's current key.
     Owner,
     /// Invited, admitted, enrolled or named in the policy.
     Member,

@@ -1,9 +1,10 @@
-//! Evaluates a control log: first the owner's decisions, then the joins, then each key's role.
+//! Evaluates a control log: first the owners' decisions, then the joins, then each key's role.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     log::{Chains, Control, ControlLog, Link},
+    owners::Owners,
     role::{Denial, InvitationState, Role, Status, Voice},
 };
 use crate::model::{
@@ -26,7 +27,9 @@ struct Grant {
 /// The decisions in force. Members are identified by their current key.
 #[derive(Debug, Clone)]
 pub(super) struct Rules {
-    pub owner: AuthorId,
+    /// The founder's current key.
+    pub founder: AuthorId,
+    pub owners: Owners,
     pub policy: Policy,
     pub closed: bool,
     pub unvouched_quota: Option<u32>,
@@ -45,8 +48,10 @@ pub(super) struct Rules {
 
 impl Rules {
     pub fn new(log: &ControlLog, chains: &Chains, founder: AuthorId) -> Self {
+        let (owners, decisions) = Owners::new(log, chains, founder);
         let mut rules = Self {
-            owner: chains.current_key(founder),
+            founder: chains.current_key(founder),
+            owners,
             policy: Policy::default(),
             closed: false,
             unvouched_quota: None,
@@ -59,10 +64,13 @@ impl Rules {
             refusals: BTreeMap::new(),
             left: BTreeSet::new(),
         };
-        let owner = chains.of(founder);
-        log.of(&owner).for_each(|control| rules.define(control));
+        decisions.iter().for_each(|control| rules.define(control));
         // These statements refer to the definitions, whose sequence numbers may be higher after a restore.
-        log.of(&owner).filter_map(|control| control.statement.as_ref()).for_each(|it| rules.decide(it, chains));
+        decisions.iter().filter_map(|control| control.statement.as_ref()).for_each(|it| rules.decide(it, chains));
+        // A former owner stays a member.
+        for member in rules.owners.all.clone() {
+            rules.grant(member, None);
+        }
         rules.apply_member_statements(log, chains);
         rules
     }
@@ -145,14 +153,14 @@ impl Rules {
 
     /// The keys that the owner's decisions name.
     pub fn named_keys(&self) -> impl Iterator<Item = &AuthorId> {
-        policy_keys(&self.policy).flatten().chain(self.revoked.keys()).chain(self.grants.keys()).chain([&self.owner])
+        policy_keys(&self.policy).flatten().chain(self.revoked.keys()).chain(self.grants.keys())
     }
 
     /// The role of a member's current key, before removals. `chain` has all its keys.
     pub fn member_role(&self, key: AuthorId, chain: &[Link]) -> Role {
         let policy = &self.policy;
         let among = |keys: &[AuthorId]| chain.iter().any(|link| keys.binary_search(&link.key).is_ok());
-        let is_owner = key == self.owner;
+        let is_owner = self.owners.sitting.contains(&key);
         let allowed = |access: &Access| is_owner || *access == Access::Anyone || among(listed(access));
         let grant = self.grants.get(&key).and_then(BTreeSet::last);
         let is_named = policy_keys(policy).any(among);
@@ -167,13 +175,16 @@ impl Rules {
         let curator = is_owner || among(&policy.curators);
         let is_listed_writer = among(listed(&policy.writers));
         let voice = match (policy.principals.iter().position(|it| among(&it.authors)), invitation) {
-            _ if is_owner => Voice::Owner,
+            _ if is_owner && key == self.founder => Voice::Owner,
             (Some(index), _) => Voice::Principal(index as u16),
             (None, Some(id)) if !curator => Voice::Invitation(id),
-            _ if curator || is_listed_writer => Voice::Key(first_key),
-            _ => {
-                self.names.get(&key).map_or(Voice::Unvouched, |name| Voice::Name(blake3::hash(name.as_bytes()).into()))
-            }
+            _ if among(&policy.curators) || is_listed_writer => Voice::Key(first_key),
+            // The machines of a further owner still share a vote.
+            _ => match self.names.get(&key) {
+                Some(name) => Voice::Name(blake3::hash(name.as_bytes()).into()),
+                None if is_owner => Voice::Key(first_key),
+                None => Voice::Unvouched,
+            },
         };
         let writes = status.check().and(match grant {
             _ if !allowed(&policy.writers) => Err(Denial::NotWriter),
@@ -198,7 +209,7 @@ impl Rules {
     /// The role of each key of a member. Revoking any of them removes the member.
     pub fn key_roles<'a>(&'a self, current: AuthorId, chain: &'a [Link]) -> impl Iterator<Item = (AuthorId, Role)> {
         let member = self.member_role(current, chain);
-        let removed = current != self.owner && chain.iter().any(|link| self.revoked.contains_key(&link.key));
+        let removed = member.status != Status::Owner && chain.iter().any(|link| self.revoked.contains_key(&link.key));
         let is_writer = chain.iter().any(|link| self.policy.writers.allows(&link.key));
         chain.iter().enumerate().map(move |(generation, link)| {
             let ended = |status: Status, through: u64| {

@@ -142,6 +142,12 @@ impl LessonClaims {
                 }
             }
         }
+        // A person may withdraw on one machine what they taught on another.
+        let withdrawals = latest.iter().filter(|(_, (entry, _))| entry.kind == VoteKind::Withdrew);
+        let proxies: Vec<_> = withdrawals.map(|((key, _), _)| *key).filter(|key| !teachers.contains(key)).collect();
+        latest.retain(|(key, _), (entry, _)| {
+            entry.kind != VoteKind::Taught || !proxies.iter().any(|proxy| roster.share_name(proxy, key))
+        });
         let ballots = latest.into_values().map(|(entry, role)| {
             let (author, own) = (role.current_key, role.current_key == viewer.me);
             let discount = match entry.kind {
