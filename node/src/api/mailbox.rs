@@ -47,6 +47,12 @@ pub(crate) struct TeamRequest {
     pub branch: bool,
     /// Copy the lessons that this node has already taught about the project into the bank.
     pub share_existing: bool,
+    /// For `init`: start a team although the project or its repository has one.
+    pub new: bool,
+    /// For `init`: like `new`, but only if this node is in the project's team and is no owner of it.
+    pub take_over: bool,
+    /// For `join` by a member: the project has moved, so push the team's records to its remote if that lacks them.
+    pub moved: bool,
     pub environment: GitEnvironment,
 }
 
@@ -62,6 +68,9 @@ pub(crate) struct TeamJoined {
     /// The earlier lessons under the project's name that stay private even with `share_existing`.
     #[serde(default)]
     pub withheld: Vec<WithheldLesson>,
+    /// Whether this request created the team.
+    #[serde(default)]
+    pub started: bool,
 }
 
 /// A lesson that is kept from a bank's readers.
@@ -93,6 +102,21 @@ pub(crate) struct TeamRemoveRequest {
     /// Also hide the member's lessons.
     #[serde(default)]
     pub purge: bool,
+    #[serde(default)]
+    pub environment: GitEnvironment,
+}
+
+/// Request body of `team owner`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TeamOwnerRequest {
+    /// The member's name. Every key that now has that name becomes an owner.
+    pub name: String,
+    /// Bank name or id. May be omitted if the name is in only one team.
+    pub bank: Option<String>,
+    /// This node stops being an owner.
+    #[serde(default)]
+    pub hand_over: bool,
     #[serde(default)]
     pub environment: GitEnvironment,
 }
@@ -178,6 +202,12 @@ pub(crate) struct TeamMember {
     pub last_heard: Option<TimeMs>,
     /// Whether it includes the node that answers.
     pub this_node: bool,
+    /// Those of `nodes` that are owners.
+    #[serde(default)]
+    pub owner_nodes: Vec<String>,
+    /// Whether the node that answers is among `owner_nodes`.
+    #[serde(default)]
+    pub owns_here: bool,
 }
 
 /// Request body of `share`.

@@ -406,6 +406,9 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
         {
             context.out.note(&format!("folklore: warning: cannot start the daemon: {error}"));
         }
+        if matches!(matches.subcommand_name(), Some("teach" | "team" | "pin" | "import" | "cure")) {
+            team::observe_checkout(context);
+        }
         dispatch(cli.command, cli.global.verbose, launch, context)
     });
     let code = result.unwrap_or_else(|error| report(&error, context));

@@ -100,7 +100,11 @@ fn claim_text(claim: &ClaimView, members: &[Author]) -> String {
         // A directly taught lesson has no run.
         let runs = (evidence.attempts > 0).then(|| count(evidence.attempts.into(), "run"));
         let mut parts = Vec::from_iter(runs.map(|runs| format!("{} of {runs}", evidence.outcome)));
-        let names = [("by", &evidence.agent), ("judged by", &evidence.judged_by), ("drawn by", &evidence.induced_by)];
+        let judge = match crate::sharing::credited_name(&evidence.judged_by) {
+            Some(author) => ("first taught by", author),
+            None => ("judged by", evidence.judged_by.as_str()),
+        };
+        let names = [("by", evidence.agent.as_str()), judge, ("drawn by", &evidence.induced_by)];
         parts.extend(names.iter().filter(|(_, name)| !name.is_empty()).map(|(role, name)| format!("{role} {name}")));
         lines.extend((!parts.is_empty()).then(|| indent(&parts.join(", "), "      ")));
     }

@@ -1,6 +1,7 @@
 //! `folklore team`: share a project's lessons through its git remote.
 
 mod enter;
+mod moved;
 mod report;
 
 use std::time::Duration;
@@ -9,12 +10,15 @@ use clap::Subcommand;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-pub(super) use self::report::{exit_code, synced};
+pub(super) use self::{
+    moved::{changed_remote, observe_checkout, warn_of_changed_remote},
+    report::{exit_code, synced},
+};
 use super::{Context, background::ensure_running, words::count};
 use crate::{
     api::{
         Answer, ApiError, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus, PublishedBank,
-        TeamRemoveRequest,
+        TeamOwnerRequest, TeamRemoveRequest,
     },
     client::typed,
     config::home::Home,
@@ -43,7 +47,18 @@ pub(super) enum TeamCommand {
         #[arg(long)]
         bank: Option<String>,
     },
-    /// Remove a member, as the team's owner
+    /// Make a member, or your other machines, an owner too
+    Owner {
+        /// The member's name in 'folklore team status'. All machines that now have it become owners
+        name: String,
+        /// Name or id of the bank, if several teams have that name
+        #[arg(long)]
+        bank: Option<String>,
+        /// Stop being an owner on this machine, which stays a member
+        #[arg(long)]
+        hand_over: bool,
+    },
+    /// Remove a member, as an owner of the team
     Remove {
         /// The member's name in 'folklore team status'
         name: String,
@@ -57,6 +72,9 @@ pub(super) enum TeamCommand {
 }
 
 pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u8> {
+    if matches!(command, TeamCommand::Status { .. } | TeamCommand::Sync { .. }) {
+        warn_of_changed_remote(context);
+    }
     match command {
         TeamCommand::Init(args) => enter::init(args, context).await,
         TeamCommand::Join(args) if args.dismiss => dismiss(context),
@@ -76,6 +94,12 @@ pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u
                 Some(own) => report::exit_code_in_project(mailboxes, &own, context),
                 None => exit_code(&mailboxes, context),
             })
+        }
+        TeamCommand::Owner { name, bank, hand_over } => {
+            let request = TeamOwnerRequest { name, bank, hand_over, environment: environment(context)? };
+            let answer = call("team/owner", &request, context).await?;
+            context.show(&answer, report::owners)?;
+            Ok(exit_code(&[typed(&answer)?], context))
         }
         TeamCommand::Remove { name, bank, purge } => {
             let text = format!(

@@ -41,6 +41,7 @@ use crate::{
     api::{Answer, OtherBanks, Reason, UsageCounts},
     config::private_files::{self, HOOKS_DIR, LessonSet},
     ingest::Ingest,
+    project::ProjectHistory,
     recall::{
         Approvals, Audience, LessonUse, SelectionState, Selector,
         error_history::ErrorHistory,
@@ -60,6 +61,7 @@ pub(crate) struct Episodes(Arc<Inner>);
 struct Inner {
     ingest: Ingest,
     approvals: Approvals,
+    projects: ProjectHistory,
     history: ErrorHistory,
     selection: SelectionState,
     archive: Archive,
@@ -100,6 +102,7 @@ impl Episodes {
         Self(Arc::new(Inner {
             ingest,
             approvals,
+            projects: ProjectHistory::new(home),
             history: ErrorHistory::open(home.join(DIR).join("errors.json")),
             selection: SelectionState::open(&home.join(DIR)),
             archive: Archive(home.join(DIR).join("records")),
@@ -113,6 +116,7 @@ impl Episodes {
         Selector::new(&self.0.ingest, &self.0.approvals, audience)
             .with_history(&self.0.history)
             .with_state(&self.0.selection)
+            .with_other_names(&self.0.projects)
     }
 
     pub fn lesson_use(&self) -> &LessonUse {

@@ -83,6 +83,9 @@ pub(crate) fn run(
     if events.is_empty() {
         return Ok(None);
     }
+    if remote.is_none() && events.iter().any(|(it, _)| matches!(it.kind, Kind::SessionStart | Kind::Prompt { .. })) {
+        crate::project::ProjectHistory::new(home).observe(&project);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let deliver = |event: Event| {
         if let Some(remote) = remote {

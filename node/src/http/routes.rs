@@ -172,6 +172,7 @@ fn mailboxes() -> Vec<Route> {
         post("/v1/team/join", RunGit, "Join a checkout's team", |s, q| s.teams.join(&q)),
         post("/v1/team/status", InspectNode, "Show the banks that sync through git", |s, q| s.teams.status(&q)),
         post("/v1/team/sync", Action::Sync, "Sync with git remotes now", sync_mailboxes),
+        post("/v1/team/owner", RunGit, "Make a team's member an owner", |s, q| s.teams.name_owner(&q)),
         post("/v1/team/remove", RunGit, "Remove a team's member by name", |s, q| s.teams.remove(&q)),
         post("/v1/bank/follow", RunGit, "Join the public bank in a git repository", |s, q| s.community.follow(&q)),
         post("/v1/bank/publish", RunGit, "Keep a public bank in a git repository", |s, q| s.community.publish(&q)),

@@ -3,7 +3,7 @@
 //! ```text
 //! bank              a plain ticket without addresses
 //! records/a/b/HASH  a bundle of up to 512 records
-//! members/NODE      a member's check-in: a time and its addresses, as JSON
+//! members/NODE      a member's check-in: a time, its addresses and its projects, as JSON
 //! ```
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -39,11 +39,14 @@ const MAX_SMALL_BATCHES: usize = 500;
 /// A file is small if it has less than this, and at most half of the records that fit.
 const SMALL_BATCH_BYTES: u64 = 256 * 1024;
 
-/// A member's sign of life. It is not signed, so it is only shown and dialled.
+/// A member's sign of life. It is not signed, so it gives no rights.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct CheckIn {
     pub time: TimeMs,
     pub addresses: Vec<String>,
+    /// How the member knows each of its projects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub projects: Vec<super::project_names::Marks>,
 }
 
 /// The verdict on one file of records.

@@ -104,6 +104,8 @@ pub(super) struct Exchange<'a> {
     pub progress: &'a mut Progress,
     /// Where other members can dial this node.
     pub addresses: Vec<String>,
+    /// How this node knows each of its projects.
+    pub projects: Vec<super::project_names::Marks>,
     pub pace: Pace,
     pub pushes: &'a PushLog,
 }
@@ -259,13 +261,19 @@ impl Exchange<'_> {
     /// A curator checks in only to be dialled: its working hours are none of the public's business.
     fn check_in(&self) -> Option<(String, Vec<u8>)> {
         let (me, time, addresses) = (self.publisher.ingest.author(), TimeMs::now(), self.addresses.clone());
-        let is_current =
-            |last: &CheckIn| last.addresses == addresses && time.0.saturating_sub(last.time.0) < CHECK_IN_MS;
+        let is_current = |last: &CheckIn| {
+            last.addresses == addresses
+                && last.projects == self.projects
+                && time.0.saturating_sub(last.time.0) < CHECK_IN_MS
+        };
         let is_needless = self.publisher.settings.ci || (self.publisher.bank.is_public() && addresses.is_empty());
         if is_needless || self.contents.check_ins.get(&me).is_some_and(is_current) {
             return None;
         }
-        Some((contents::check_in_path(&me), serde_json::to_vec(&CheckIn { time, addresses }).ok()?))
+        Some((
+            contents::check_in_path(&me),
+            serde_json::to_vec(&CheckIn { time, addresses, projects: self.projects.clone() }).ok()?,
+        ))
     }
 
     /// Adds files to the first ref that the host accepts. Returns false if another node was first.

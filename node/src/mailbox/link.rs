@@ -23,6 +23,7 @@ use super::{
     location::Location,
     notices::Stranded,
     page::{self, PageState},
+    project_names::ProjectNames,
     repository::Repository,
     schedule::{Ending, Pace, PushLog, Schedule, between},
     settings::Settings,
@@ -33,6 +34,7 @@ use crate::{
     engine::split_address,
     ingest::Ingest,
     network::NetworkHandle,
+    project::ProjectHistory,
     recall::Approvals,
     sanitize::brief,
 };
@@ -60,6 +62,7 @@ pub(super) struct Context {
     pub options: MailboxSettings,
     pub pushes: PushLog,
     pub stop: CancellationToken,
+    pub history: ProjectHistory,
 }
 
 impl Context {
@@ -278,6 +281,7 @@ impl Link {
         self.publish(exchange);
         let bank = exchange.publisher.bank;
         self.enrol(bank)?;
+        self.learn_project_names(exchange)?;
         self.schedule.lock().records = self.own_records(bank);
         let pushed = self.deliver(exchange);
         // Whoever cannot push is no member, and must not hand its lessons to one directly either.
@@ -353,7 +357,7 @@ impl Link {
         let bank =
             self.bank().ok_or_else(|| ApiError::not_found("this node lacks the mailbox's bank: join it again"))?;
         let git = self.context.git(&self.environment.lock(), self.settings.ci)?;
-        let repository = self.context.open(&self.settings.location, git)?;
+        let repository = self.context.open(&self.location(), git)?;
         let publisher = Publisher { ingest: &self.context.ingest, bank: &bank, settings: &self.settings };
         let mut exchange = Exchange {
             publisher,
@@ -363,6 +367,7 @@ impl Link {
             addresses: self.addresses(),
             pace,
             pushes: &self.context.pushes,
+            projects: Vec::new(),
         };
         match exchange.load() {
             // The mailbox may have shrunk since.
@@ -412,6 +417,24 @@ impl Link {
         }
         let publisher = Publisher { ingest: &self.context.ingest, bank, settings: &self.settings };
         Ok(publisher.undelivered(&self.report().delivered.unwrap_or_default())?)
+    }
+
+    /// If the checkout that joined is gone, the git settings are those of the project's latest one.
+    fn location(&self) -> Location {
+        let mut location = self.settings.location.clone();
+        if location.checkout.as_ref().is_some_and(|checkout| !checkout.join(".git").exists()) {
+            let moved = self.settings.projects.iter().rev().find_map(|tags| self.context.history.folder(tags));
+            location.checkout = moved.or(location.checkout);
+        }
+        location
+    }
+
+    fn learn_project_names(&self, exchange: &mut Exchange<'_>) -> Result<()> {
+        let git = self.context.git(&self.environment.lock(), self.settings.ci)?;
+        let Publisher { ingest, bank, settings } = exchange.publisher;
+        let names = ProjectNames { history: &self.context.history, ingest, git: &git, bank, settings };
+        exchange.projects = names.update(exchange.contents)?;
+        Ok(())
     }
 
     /// Makes this node a member of a team under its name, also after it has got a new key.

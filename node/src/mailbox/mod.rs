@@ -13,6 +13,7 @@ mod link;
 mod location;
 mod notices;
 mod page;
+mod project_names;
 mod repository;
 mod schedule;
 mod settings;
@@ -39,6 +40,7 @@ use crate::{
     engine::local_bank,
     ingest::Ingest,
     network::NetworkHandle,
+    project::{ProjectHistory, TeamFile},
     recall::Approvals,
     sharing::Readers,
 };
@@ -66,6 +68,7 @@ impl Mailboxes {
             network,
             options: home.config().mailbox.clone(),
             pushes: PushLog::default(),
+            history: ProjectHistory::new(home.dir()),
             stop: CancellationToken::new(),
         });
         Self { home: home.clone(), context, links: Mutex::default(), changing: Mutex::default() }
@@ -94,8 +97,20 @@ impl Mailboxes {
         } else if bank.is_public() {
             Readers::Public
         } else {
-            self.of_bank(&bank.id).map_or(Readers::Members, |link| link.settings.readers())
+            self.of_bank(&bank.id).map_or(Readers::Members, |link| self.with_team_names(link.settings.readers()))
         }
+    }
+
+    /// A team may get the revision of a lesson that it has under another of the project's names.
+    fn with_team_names(&self, readers: Readers) -> Readers {
+        let Readers::Team(mut projects) = readers else { return readers };
+        let names = projects.iter().filter_map(|tags| self.history().team_names(tags)).flat_map(|names| names.tags);
+        projects.extend(names.map(|tag| vec![tag]).collect::<Vec<_>>());
+        Readers::Team(projects)
+    }
+
+    pub fn history(&self) -> &ProjectHistory {
+        &self.context.history
     }
 
     /// The mailbox of the team that gets the lessons of a project with these tags. Does not block.
@@ -131,6 +146,12 @@ impl Mailboxes {
             Ok((!contents.tips.is_empty()).then_some(contents.tickets))
         };
         Ok(look()?)
+    }
+
+    /// The ids of the teams that have a mailbox in the repository of `location`, whose slot must be unused.
+    pub fn teams_at(&self, location: &Location, environment: &GitEnvironment, is_ci: bool) -> Answer<Vec<String>> {
+        let slots = self.context.open(location, self.context.git(environment, is_ci)?)?.slots()?;
+        Ok(slots.into_iter().filter(|slot| TeamFile::is_id(slot)).collect())
     }
 
     /// Starts syncing a bank with a mailbox, in place of any earlier one. A project belongs to one team only.

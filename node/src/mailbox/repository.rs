@@ -165,6 +165,24 @@ impl Repository {
         Err(MailboxError::Unreachable { url: self.url(), cause: Cause::of_fetch(&reason, self.access), reason })
     }
 
+    /// The slots of all mailboxes in the remote.
+    pub fn slots(&self) -> Result<Vec<String>> {
+        let listed = self.run(&["ls-remote", "--refs", "mailbox", "folklore/*/mailbox"], &[])?;
+        if !listed.succeeded() {
+            let reason = listed.reason();
+            return Err(MailboxError::Unreachable {
+                url: self.url(),
+                cause: Cause::of_fetch(&reason, self.access),
+                reason,
+            });
+        }
+        Ok(String::from_utf8_lossy(&listed.stdout)
+            .lines()
+            .filter_map(|it| it.rsplit('/').nth(1))
+            .map(Into::into)
+            .collect())
+    }
+
     /// The files of a commit. Those with a name that this node would never write are left out.
     pub fn files(&self, commit: &str) -> Result<Vec<Blob>> {
         let listed = self.run(&["ls-tree", "-r", "-l", commit], &[])?;

@@ -27,6 +27,9 @@ pub(crate) struct Settings {
     pub ci: bool,
     /// The node may create a branch if the host refuses other refs.
     pub branch: bool,
+    /// The id of the team bank that this one replaced for a project.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub predecessor: Option<String>,
 }
 
 impl Settings {

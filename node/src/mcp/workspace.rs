@@ -75,7 +75,11 @@ impl Workspace {
         if let Some(answer) = answer {
             *roots = answer.roots.iter().filter_map(|root| folder_of(&root.uri)).collect();
         }
-        Ok(locate(self.configured.iter().chain(roots.iter()).cloned().chain(variable_folders())))
+        let location = locate(self.configured.iter().chain(roots.iter()).cloned().chain(variable_folders()));
+        if let (Some(home), Some(project)) = (&self.home, location.project.as_ref().filter(|_| !location.opted_out)) {
+            crate::project::ProjectHistory::new(home).observe(project);
+        }
+        Ok(location)
     }
 }
 

@@ -45,9 +45,9 @@ impl Banks {
         self.catalogue.roster(&bank.id).unwrap_or_else(|| Arc::new(Roster::new(bank.owner)))
     }
 
-    /// Unlike `bank.owner`, follows key rotations.
+    /// Unlike `bank.owner`, follows key rotations, handovers and further owners.
     pub fn owns(&self, bank: &BankInfo) -> bool {
-        self.roster(bank).owner() == self.me
+        self.roster(bank).owners().contains(&self.me)
     }
 
     /// Resolves a bank name, id or id prefix; `None` gives the default bank.

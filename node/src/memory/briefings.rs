@@ -77,7 +77,7 @@ impl Briefings {
             let id =
                 request.id.parse().ok().filter(|_| request.remove).map_or_else(|| lessons.resolve(&request.id), Ok)?;
             let id = selector.latest_version(id);
-            self.approvals.pins().update(&audience.projects, |pins| {
+            self.approvals.pins().update(selector.projects(), |pins| {
                 let mut pins: Vec<_> = pins.into_iter().map(|pin| selector.latest_version(pin)).collect();
                 if request.remove {
                     pins.retain(|pin| *pin != id);
@@ -111,7 +111,7 @@ impl Briefings {
 
     fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> Answer<api::Briefing> {
         let selector = self.episodes.selector(audience.clone());
-        let pins = self.approvals.pins().of(&audience.projects)?;
+        let pins = self.approvals.pins().of(selector.projects())?;
         let pins: Vec<_> = pins.into_iter().map(|id| selector.latest_version(id)).collect();
         let mut selection = selector.for_task(task, self.episodes.history());
         let text = selection.render(BUDGET).unwrap_or_default();

@@ -95,7 +95,8 @@ impl Community {
 
     fn attach(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
         let (id, branch) = (bank.id.to_string(), request.branch);
-        let settings = Settings { bank: id, location, projects: Vec::new(), name: None, ci: false, branch };
+        let settings =
+            Settings { bank: id, location, projects: Vec::new(), name: None, ci: false, branch, predecessor: None };
         let link = self.mailboxes.attach(settings, &request.environment)?;
         link.sync();
         describe(&self.banks, &link, bank)

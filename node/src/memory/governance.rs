@@ -6,6 +6,7 @@ use folklore_protocol::{
     AuthorId, Change, Claim, InvitationId, LessonId, Policy, Statement,
     bank::{Access, MAX_POLICY_KEYS},
 };
+use folklore_store::bank::BankInfo;
 use parking_lot::Mutex;
 
 use super::{
@@ -18,6 +19,7 @@ use crate::{
     api::{self, Answer, ApiError, BankChange, PolicyUpdate, ticket::Ticket},
     engine::local_bank,
     ingest::Ingest,
+    sanitize::brief,
 };
 
 pub(crate) struct Governance {
@@ -68,6 +70,13 @@ impl Governance {
         if members.roster.role(&node).current_key == self.banks.me {
             return Err(ApiError::refused("the owner cannot be removed"));
         }
+        let member = members.roster.role(&node).current_key;
+        if members.roster.owners().iter().take_while(|owner| **owner != self.banks.me).any(|owner| *owner == member) {
+            return Err(ApiError::refused(
+                "an owner cannot remove a more senior one: ask that owner to hand over, or start a new team with \
+                 'folklore team init --new --share-existing'",
+            ));
+        }
         let keep_through = |key: &AuthorId| match members.authors.get(key) {
             Some(usage) if !request.purge => usage.highest_seq,
             _ => 0,
@@ -90,6 +99,17 @@ impl Governance {
         Ok(result)
     }
 
+    /// With `resigns`, this node stops being an owner in the same commit.
+    pub fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> Answer<()> {
+        let _deciding = self.deciding.lock();
+        let members = self.owned(Some(&bank.id.to_string()))?;
+        let mut change = members.roster.name_owners(keys);
+        if resigns {
+            change.claims.push(Statement::Resigned.to_claim());
+        }
+        self.commit(&members, change).map(drop)
+    }
+
     pub fn revoke(&self, request: &api::RevokeRequest) -> Answer<BankChange> {
         let _deciding = self.deciding.lock();
         let name = match request.invitation.parse::<Ticket>().as_ref().map(Ticket::credential) {
@@ -108,7 +128,10 @@ impl Governance {
         Ok(result)
     }
 
-    fn commit(&self, before: &Members, change: Change) -> Answer<BankChange> {
+    fn commit(&self, before: &Members, mut change: Change) -> Answer<BankChange> {
+        if !change.claims.is_empty() {
+            change.claims.splice(..0, before.roster.next_round());
+        }
         let (catalogue, bank) = (&self.banks.catalogue, &before.bank.id);
         let awaited = catalogue.awaited_bodies(bank);
         self.ingest.claim(bank, change.claims)?;
@@ -123,10 +146,25 @@ impl Governance {
         let bank = self.banks.resolve(name)?;
         local_bank::check_shareable(&bank)?;
         if !self.banks.owns(&bank) {
-            let owner = self.banks.roster(&bank).owner();
-            return Err(ApiError::refused(format!("only the owner of bank '{}' can do that: ask {owner}", bank.name)));
+            let remedy = self.way_to_an_owner(&bank);
+            return Err(ApiError::refused(format!("only the owner of bank '{}' can do that: {remedy}", bank.name)));
         }
         Members::of(&self.banks, bank)
+    }
+
+    fn way_to_an_owner(&self, bank: &BankInfo) -> String {
+        let (roster, me) = (self.banks.roster(bank), &self.banks.me);
+        let is_person_an_owner = roster.owners().iter().any(|owner| roster.share_name(owner, me));
+        match (roster.name(me), roster.name(&roster.owner())) {
+            (Some(name), _) if is_person_an_owner => {
+                format!("run 'folklore team owner \"{}\"' once on your other machine", brief(name))
+            }
+            (_, Some(owner)) => format!(
+                "ask {}. If no owner is left, 'folklore team init --new --share-existing' carries on with the lessons",
+                brief(owner)
+            ),
+            _ => format!("ask {}", roster.owner()),
+        }
     }
 
     /// The named bank, or else the only one of this node's that `has` the request's `subject`.

@@ -204,7 +204,12 @@ impl Joining {
     pub fn leave(&self, request: &api::NamedBankRequest) -> Answer<api::LeftBank> {
         let (bank, Banks { home, lock, store, engine, .. }) = (self.resolve_joined(&request.bank)?, &*self.banks);
         if self.banks.owns(&bank) {
-            return Err(ApiError::refused("the owner cannot leave a bank; 'folklore bank remove' removes members"));
+            let remedy = if self.banks.roster(&bank).allows_enrolment() {
+                "first run 'folklore team owner NAME --hand-over'"
+            } else {
+                "'folklore bank remove' removes members"
+            };
+            return Err(ApiError::refused(format!("the owner cannot leave a bank; {remedy}")));
         }
         let mut open_runs = store.runs_here().into_iter().filter(|run| run.ended.is_none() && run.copy_of.is_none());
         if let Some(run) = open_runs.find(|run| run.bank == bank.id) {

@@ -111,7 +111,8 @@ impl Lessons {
         let is_author = standing.authors.contains(&self.banks.me);
         // A lesson retracted by relabelling could be learned again; an explicit withdrawal prevents that.
         let retracted = self.ingest.was_retracted(&bank.id, &id);
-        let allowed = retracted || is_author || roster.role(&self.banks.me).curator;
+        let is_curator = roster.role(&self.banks.me).curator;
+        let allowed = retracted || is_author || is_curator || self.is_from_other_machine(&id, &bank, &standing);
         if standing.withdrawn && !is_author && !retracted {
             // A former writer's lesson only looks withdrawn, and returns with the right to write.
             self.ingest.check_may_write(&bank.id)?;

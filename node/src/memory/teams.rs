@@ -1,12 +1,15 @@
 //! The team service: private banks whose members are those who can push to a git remote.
 
+mod earlier;
+mod owners;
 mod status;
 
 use std::sync::Arc;
 
-use folklore_protocol::{Evidence, Lesson, State, Statement, Status};
+use folklore_protocol::Statement;
 use folklore_store::bank::BankInfo;
 
+use self::earlier::Earlier;
 pub(super) use self::status::describe;
 use super::{banks::Banks, governance::Governance, joining::Joining};
 use crate::{
@@ -15,8 +18,7 @@ use crate::{
     ingest::Ingest,
     mailbox::{Link, Location, Mailboxes, Settings},
     project::{self, TeamFile, remote},
-    sanitize::{brief, redacted},
-    sharing::Source,
+    sanitize::redacted,
 };
 
 const CI_NAME: &str = "ci";
@@ -37,17 +39,10 @@ struct Checkout {
     locations: Vec<Location>,
 }
 
-/// The lessons about a project that its team lacks.
-#[derive(Default)]
-struct Earlier {
-    shareable: Vec<(Lesson, Evidence)>,
-    withheld: Vec<api::WithheldLesson>,
-}
-
 impl Teams {
     /// Creates the bank and its mailbox. Repeating it for the same project returns the same team.
     pub fn init(&self, request: &TeamRequest) -> Answer<api::TeamJoined> {
-        let _changing = self.mailboxes.changing.lock();
+        let changing = self.mailboxes.changing.lock();
         let Checkout { tags, user, mut locations } = self.checkout(request, "new")?;
         let (mut location, earlier) = (locations.remove(0), self.mailboxes.of_project(&tags));
         let name = member_name(request, earlier.as_deref(), user)?;
@@ -58,16 +53,61 @@ impl Teams {
                 "this project's team keeps its lessons at {url}: give that, or their new place, as --remote"
             )));
         }
+        let current = earlier.as_deref().and_then(Link::bank);
         // Before anything is created.
-        let reached = self.mailboxes.look_up(&location, &request.environment, request.ci);
+        let checked = self.check_no_rival(&location, request, request.new || current.is_some());
         self.mailboxes.remove_unused_copies();
-        reached?;
-        let bank = match earlier.and_then(|link| link.bank()) {
-            Some(bank) => bank,
-            None => self.create_bank(&request.bank)?,
+        checked?;
+        let is_replaced = |bank: &BankInfo| request.new || (request.take_over && !self.banks.owns(bank));
+        let (bank, started) = match current.filter(|bank| !is_replaced(bank)) {
+            Some(bank) => (bank, false),
+            None => (self.create_bank(&request.bank)?, true),
         };
         location.slot = Location::slot_of(&bank);
-        self.enter(&bank, location, tags, name, request)
+        let joined = self.enter(&bank, location, tags, name, request)?;
+        drop(changing);
+        self.leave_replaced_teams()?;
+        Ok(api::TeamJoined { started, ..joined })
+    }
+
+    /// Checks that the repository can be reached, and unless `is_wanted`, that no teammate has started a team there.
+    fn check_no_rival(&self, location: &Location, request: &TeamRequest, is_wanted: bool) -> Answer<()> {
+        let teams = self.mailboxes.teams_at(location, &request.environment, request.ci)?;
+        for id in teams.into_iter().filter(|_| !is_wanted) {
+            // A repository that is given as `--remote` may serve the teams of several projects.
+            if request.remote.is_some() {
+                let mailbox = Location { slot: id.clone(), ..location.clone() };
+                let tickets = self.mailboxes.look_up(&mailbox, &request.environment, request.ci)?.unwrap_or_default();
+                if !tickets.iter().any(|ticket| ticket.bank().name == request.bank) {
+                    continue;
+                }
+            }
+            return Err(ApiError::new(
+                api::ErrorCode::Conflict,
+                format!(
+                    "{} already has a team's mailbox: pull the latest commits, and run 'folklore team join'. If {} is \
+                     lost, its line is: bank = \"{id}\". 'folklore team init --new' starts a separate team",
+                    location.url,
+                    TeamFile::NAME
+                ),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Ends the syncing of teams whose projects have all gone to other teams. Their records stay on disk.
+    fn leave_replaced_teams(&self) -> Answer<()> {
+        for link in self.mailboxes.all() {
+            if link.settings.name.is_some() && link.settings.projects.is_empty() {
+                let bank = link.settings.bank.clone();
+                // An owner cannot leave, and keeps the bank without its mailbox.
+                if let Err(error) = self.joining.leave(&api::NamedBankRequest { bank: bank.clone() }) {
+                    tracing::info!(%error, "keeping the bank of a replaced team");
+                }
+                self.mailboxes.detach(&bank)?;
+            }
+        }
+        Ok(())
     }
 
     /// Never adopts an existing bank, whose lessons were not written for this team.
@@ -86,18 +126,21 @@ impl Teams {
         if !TeamFile::is_id(&request.bank) {
             return Err(ApiError::bad_request(format!("bank must be the id in {}", TeamFile::NAME)));
         }
-        let _changing = self.mailboxes.changing.lock();
+        let changing = self.mailboxes.changing.lock();
         let Checkout { tags, user, locations } = self.checkout(request, &request.bank)?;
         let earlier = self.mailboxes.all().into_iter().find(|link| link.settings.location.slot == request.bank);
         let name = member_name(request, earlier.as_deref(), user)?;
         let found = self.find(locations, request, earlier.as_deref());
         let (bank, location) = found.inspect_err(|_| self.mailboxes.remove_unused_copies())?;
         self.joining.join_mailbox(&bank)?;
-        self.enter(&bank, location, tags, name, request)
+        let joined = self.enter(&bank, location, tags, name, request)?;
+        drop(changing);
+        self.leave_replaced_teams().map(|()| joined)
     }
 
     /// The first location with the team's mailbox. A member can return to its own although that has lost the bank's
-    /// file. Any other must name the bank, or a changed team file could draw the lessons there.
+    /// file. Any other must name the bank, or a changed team file or a fork could draw the lessons there. Only the
+    /// user can say that the project has moved.
     fn find(
         &self,
         locations: Vec<Location>,
@@ -106,7 +149,8 @@ impl Teams {
     ) -> Answer<(BankInfo, Location)> {
         let (urls, mut failure) = (locations.iter().map(|it| it.url.as_str()).collect::<Vec<_>>().join(", "), None);
         for location in &locations {
-            let known = earlier.filter(|link| link.settings.location.url == location.url).and_then(Link::bank);
+            let known = earlier.filter(|link| request.moved || link.settings.location.url == location.url);
+            let known = known.and_then(Link::bank);
             match self.mailboxes.look_up(location, &request.environment, request.ci) {
                 Ok(Some(tickets)) => {
                     let mut banks = tickets.iter().map(|ticket| ticket.bank()).chain(known);
@@ -124,13 +168,23 @@ impl Teams {
                         return Ok((bank, location.clone()));
                     }
                 }
+                Err(error) if request.moved => return Err(error),
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
         Err(failure.unwrap_or_else(|| {
+            let remedy = match earlier {
+                Some(link) => format!(
+                    "you know it at {}. If the project has moved, 'folklore team join --move' pushes all the team's \
+                     lessons to its new place",
+                    link.settings.location.url
+                ),
+                None => "ask a member to run 'folklore team sync', or 'folklore team join --move' if the project has \
+                         moved"
+                    .to_owned(),
+            };
             ApiError::not_found(format!(
-                "the team's mailbox is not in {urls}: ask a member to run 'folklore team sync'. In a fork, add the \
-                 original repository as a remote"
+                "the team's mailbox is not in {urls}: {remedy}. In a fork, add the original repository as a remote"
             ))
         }))
     }
@@ -143,6 +197,10 @@ impl Teams {
         let (user, mut locations) = self.mailboxes.inspect(&request.checkout, slot, &request.environment)?;
         if let Some(url) = request.remote.clone() {
             locations = vec![Location { url, slot: slot.into(), checkout: Some(request.checkout.clone()) }];
+        }
+        // A linked worktree is removed sooner than its repository, whose settings it shares.
+        for location in &mut locations {
+            location.checkout = Some(project::main_tree(&request.checkout));
         }
         if locations.is_empty() {
             return Err(ApiError::bad_request("the checkout has no remote: add one with 'git remote add origin URL'"));
@@ -161,50 +219,34 @@ impl Teams {
     ) -> Answer<api::TeamJoined> {
         let earlier = self.mailboxes.of_bank(&bank.id).map(|link| link.settings.clone());
         let branch = request.branch || earlier.as_ref().is_some_and(|earlier| earlier.branch);
+        let replaced = self.mailboxes.of_project(&tags).map(|link| link.settings.bank.clone());
+        let replaced = replaced.filter(|id| *id != bank.id.to_string());
+        let predecessor = replaced.or_else(|| earlier.as_ref()?.predecessor.clone());
         let mut projects = earlier.map(|earlier| earlier.projects).unwrap_or_default();
         projects.extend((!projects.contains(&tags)).then(|| tags.clone()));
-        let settings =
-            Settings { bank: bank.id.to_string(), location, projects, name: Some(name), ci: request.ci, branch };
+        let settings = Settings {
+            bank: bank.id.to_string(),
+            location,
+            projects,
+            name: Some(name),
+            ci: request.ci,
+            branch,
+            predecessor,
+        };
         let link = self.mailboxes.attach(settings, &request.environment)?;
         link.sync();
-        let Earlier { mut shareable, withheld } = self.earlier_lessons(bank, &tags)?;
+        let Earlier { mut shareable, withheld, mut carried } = self.earlier_lessons(bank, &link.settings, &tags)?;
         let mut shared = 0;
-        if request.share_existing && !shareable.is_empty() {
+        if request.share_existing {
             shared = shareable.len() as u64;
-            self.ingest.teach_stored(&bank.id, std::mem::take(&mut shareable))?;
+            carried.append(&mut shareable);
+        }
+        if !carried.is_empty() {
+            self.ingest.teach_stored(&bank.id, carried)?;
             link.sync();
         }
         let unshared = shareable.iter().map(|(lesson, _)| redacted(&lesson.title)).collect();
-        Ok(api::TeamJoined { mailbox: describe(&self.banks, &link, bank)?, shared, unshared, withheld })
-    }
-
-    /// The project's live lessons that this node has taught in other banks, and that the team has never had.
-    fn earlier_lessons(&self, team: &BankInfo, tags: &[String]) -> Answer<Earlier> {
-        let (catalogue, banks) = (&self.banks.catalogue, self.banks.all());
-        let readers = self.mailboxes.readers(team);
-        let mut ids: Vec<_> = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        let mut earlier = Earlier::default();
-        for id in ids.into_iter().filter(|id| catalogue.standing(id, Some(&team.id)).is_none()) {
-            let Some(lesson) = catalogue.lesson(&id)? else { continue };
-            let taught_in = |bank: &BankInfo| {
-                let (_, state, standing) = catalogue.standing(&id, Some(&bank.id))?;
-                let at = standing.authors.iter().position(|author| *author == self.banks.me)?;
-                let evidence = standing.evidence.into_iter().nth(at).filter(|_| state == State::Trusted)?;
-                Some((readers.admit(&Source::of_stored(&lesson.tags, &self.mailboxes.readers(bank))), evidence))
-            };
-            // One bank from which it may be shared is enough.
-            match banks.iter().filter_map(taught_in).min_by_key(|(verdict, _)| *verdict) {
-                Some((Ok(()), evidence)) => earlier.shareable.push((lesson, evidence)),
-                Some((Err(reason), _)) => {
-                    let source = reason.to_string();
-                    earlier.withheld.push(api::WithheldLesson { title: redacted(&lesson.title), source });
-                }
-                None => {}
-            }
-        }
-        Ok(earlier)
+        Ok(api::TeamJoined { mailbox: describe(&self.banks, &link, bank)?, shared, unshared, withheld, started: false })
     }
 
     pub fn status(&self, request: &api::MailboxRequest) -> Answer<api::MailboxList> {
@@ -221,44 +263,6 @@ impl Teams {
     pub fn sync(&self, request: &api::MailboxRequest) -> Answer<api::MailboxList> {
         self.links(request.bank.as_deref())?.iter().for_each(|(link, _)| sync(link, &request.environment));
         self.status(request)
-    }
-
-    /// Removes every key of a name. The sync before it lets the member's lessons so far count.
-    pub fn remove(&self, request: &api::TeamRemoveRequest) -> Answer<api::MailboxStatus> {
-        let keys = |bank: &BankInfo| {
-            let roster = self.banks.roster(bank);
-            let named = roster
-                .roles()
-                .filter(|(key, role)| role.current_key == **key && roster.name(key) == Some(&request.name));
-            named.map(|(key, role)| (*key, role.status)).collect::<Vec<_>>()
-        };
-        let mut teams = self.links(request.bank.as_deref())?;
-        teams.iter().for_each(|(link, _)| sync(link, &request.environment));
-        teams.retain(|(_, bank)| !keys(bank).is_empty());
-        let (link, bank) = match &teams[..] {
-            [only] => only,
-            [] => {
-                return Err(ApiError::not_found(format!(
-                    "no member is called '{}': see 'folklore team status'",
-                    brief(&request.name)
-                )));
-            }
-            _ => return Err(ApiError::bad_request("several teams have a member of that name: give --bank")),
-        };
-        if let Some(problem) = link.report().problem {
-            return Err(ApiError::failed(format!("no member was removed: {problem}")));
-        }
-        let mut keys = keys(bank);
-        // The owner stays, but may remove another machine that uses its name.
-        if keys.len() > 1 {
-            keys.retain(|(_, status)| *status != Status::Owner);
-        }
-        for (key, _) in keys.iter().filter(|(_, status)| request.purge || *status != Status::Removed) {
-            let (node, bank) = (key.to_string(), Some(bank.id.to_string()));
-            self.governance.remove(&api::RemoveRequest { node, bank, purge: request.purge })?;
-        }
-        link.sync();
-        describe(&self.banks, link, bank)
     }
 
     /// Leaves any bank. One with a mailbox is told so through it.

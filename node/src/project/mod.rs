@@ -3,6 +3,7 @@
 //! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed.
 
 mod files;
+mod history;
 mod opt_out;
 mod paths;
 pub(crate) mod remote;
@@ -23,6 +24,7 @@ use folklore_protocol::{
 use folklore_store::redact::{Classes, fires};
 
 pub(crate) use self::{
+    history::{MAX_OTHER_NAMES, ProjectHistory, TeamNames},
     opt_out::touches_excluded_folder,
     paths::{Platform, native},
     team_file::TeamFile,

@@ -135,7 +135,8 @@ impl Approvals {
             return false;
         }
         let is_users = |evidence: &Evidence| {
-            evidence.induced_by == INDUCED_BY || evidence.induced_by == "person" && evidence.agent.is_empty()
+            let is_typed = evidence.induced_by == "person" && evidence.agent.is_empty();
+            (is_typed || evidence.induced_by == INDUCED_BY) && crate::sharing::credited_author(evidence).is_none()
         };
         let (catalogue, me) = (self.ingest.catalogue(), self.ingest.author());
         let standings =

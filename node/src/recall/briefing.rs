@@ -45,8 +45,7 @@ impl Selector<'_> {
         }
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
         used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
-        let notes =
-            self.audience.projects.iter().flat_map(|it| self.tagged(&[it, crate::notes::STANDING], &[])).collect();
+        let notes = self.projects.iter().flat_map(|it| self.tagged(&[it, crate::notes::STANDING], &[])).collect();
         for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }
@@ -59,7 +58,7 @@ impl Selector<'_> {
 
     /// Selects the pinned lessons, whatever their size, and returns that. Unreadable pins must not cost the briefing.
     fn take_pinned(&mut self) -> usize {
-        let pins = self.approvals.pins().of(&self.audience.projects);
+        let pins = self.approvals.pins().of(&self.projects);
         let pins = pins.inspect_err(|error| tracing::warn!(%error, "cannot read the pins")).unwrap_or_default();
         let pinned: Vec<_> = pins.into_iter().filter_map(|id| self.load(&self.latest_version(id))).collect();
         let count = pinned.len();
@@ -84,7 +83,7 @@ impl Selector<'_> {
     /// The project's rules, facts and pitfalls, in the order of their rank.
     fn of_project(&self, history: &ErrorHistory) -> Vec<Candidate> {
         let (mut known, mut sightings, mut conversations) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        for project in &self.audience.projects {
+        for project in &self.projects {
             let (errors, seen) = (history.ranking(project), self.ingest.most_seen(project));
             let seen = [history.bound_in(project), seen].concat();
             known.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));

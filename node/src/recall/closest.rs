@@ -18,7 +18,7 @@ impl Selector<'_> {
             self.triggered(text, Place::Prompt).into_iter().map(|it| it.candidate).collect();
         found.extend(self.ranked(text));
         // In a bank of many projects, the best matches may all be other projects' lessons.
-        for project in &self.audience.projects {
+        for project in &self.projects {
             found.extend([FACT, DECISION, CORRECTION].into_iter().flat_map(|tag| self.tagged(&[project, tag], &[])));
         }
         let mut ids = BTreeSet::new();

@@ -184,6 +184,10 @@ pub(crate) struct Selector<'a> {
     ingest: &'a Ingest,
     approvals: &'a Approvals,
     audience: Audience<'a>,
+    /// The project's tags, the main one first, and then those that it had before or has at other sites.
+    projects: Vec<String>,
+    /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
+    team_names: Vec<String>,
     /// The banks to search, the audience's first.
     banks: Vec<BankId>,
     /// The banks whose members are trusted.
@@ -218,6 +222,8 @@ impl<'a> Selector<'a> {
         Self {
             ingest,
             approvals,
+            projects: audience.projects.clone(),
+            team_names: Vec::new(),
             audience,
             banks,
             trusted,
@@ -229,6 +235,22 @@ impl<'a> Selector<'a> {
             taken: Vec::new(),
             given: OnceCell::new(),
         }
+    }
+
+    /// Adds the project's other names, so that its lessons survive a rename.
+    pub fn with_other_names(mut self, history: &crate::project::ProjectHistory) -> Self {
+        let own = &self.audience.projects;
+        if !own.is_empty() {
+            self.projects.extend(history.former_tags(own));
+            self.team_names = history.team_names(own).unwrap_or_default().tags;
+            self.team_names.retain(|tag| !self.projects.contains(tag));
+            self.projects.extend(self.team_names.iter().cloned());
+        }
+        self
+    }
+
+    pub fn projects(&self) -> &[String] {
+        &self.projects
     }
 
     pub fn with_state(self, state: &'a SelectionState) -> Self {
@@ -250,7 +272,7 @@ impl<'a> Selector<'a> {
     }
 
     fn bound_to(&self, tags: &[String]) -> Vec<LessonId> {
-        self.history.map(|history| history.bound_to(&self.audience.projects, tags)).unwrap_or_default()
+        self.history.map(|history| history.bound_to(&self.projects, tags)).unwrap_or_default()
     }
 
     /// The project's briefing, and the best matches for the task, which may be empty.
@@ -268,7 +290,7 @@ impl<'a> Selector<'a> {
         let catalogue = self.ingest.catalogue();
         let has_any =
             |project: &String| [FACT, DECISION].iter().any(|tag| !catalogue.tagged_ids(&[project, tag]).is_empty());
-        if !self.take_triggered(prompt, Place::Prompt) && self.audience.projects.iter().any(has_any) {
+        if !self.take_triggered(prompt, Place::Prompt) && self.projects.iter().any(has_any) {
             let mut matches = self.task_matches(prompt, false);
             matches.retain(|it| self.is_of_project(&it.lesson) && is_project_lesson(&it.lesson));
             self.take(matches, 1);
@@ -382,7 +404,7 @@ impl<'a> Selector<'a> {
 
     /// The trusted lessons with a tag, apart from those of other projects. A model's come first.
     pub fn in_project(&self, tag: &str) -> Vec<Candidate> {
-        let of_project = self.audience.projects.iter().flat_map(|project| self.tagged(&[project, tag], &[]));
+        let of_project = self.projects.iter().flat_map(|project| self.tagged(&[project, tag], &[]));
         let mut found: Vec<_> =
             if self.audience.projects.is_empty() { self.tagged(&[tag], &[]) } else { of_project.collect() };
         found.sort_by_key(|it| !is_by_model(&it.lesson));
@@ -494,7 +516,8 @@ impl<'a> Selector<'a> {
     }
 
     fn is_of_project(&self, lesson: &Lesson) -> bool {
-        self.audience.projects.iter().any(|tag| has_tag(lesson, tag))
+        let is_teams = || self.audience.bank.is_some_and(|bank| self.ingest.catalogue().teaches(&bank, &lesson.id()));
+        self.projects.iter().any(|tag| has_tag(lesson, tag) && (!self.team_names.contains(tag) || is_teams()))
     }
 
     fn is_foreign(&self, lesson: &Lesson) -> bool {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-use super::{call, current_bank, current_project, exit_code};
+use super::{call, current_project, exit_code, moved, report};
 use crate::{
     api::{Answer, ApiError, ErrorCode, GitEnvironment, TeamJoined, TeamRequest},
     cli::{
@@ -26,6 +26,10 @@ pub(in crate::cli) struct InitArgs {
     /// Keep the lessons in this repository instead of the project's own, for example if that one is public
     #[arg(long, value_name = "URL")]
     remote: Option<String>,
+    /// Start another team although the project has one. With --share-existing it carries on with that team's lessons,
+    /// for example if the owner is gone
+    #[arg(long)]
+    new: bool,
     #[command(flatten)]
     member: MemberArgs,
 }
@@ -38,6 +42,9 @@ pub(in crate::cli) struct JoinArgs {
     /// Join nothing, and stop conversations from inviting you to this team
     #[arg(long, conflicts_with = "ci")]
     pub(super) dismiss: bool,
+    /// The repository has moved without the team's mailbox: push all the team's lessons to its new place
+    #[arg(long = "move", conflicts_with_all = ["ci", "dismiss"])]
+    moved: bool,
     #[command(flatten)]
     member: MemberArgs,
 }
@@ -65,6 +72,14 @@ struct MemberArgs {
     branch: bool,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Entry {
+    Start,
+    Join,
+    /// Join again with the mailbox in another repository, which the team file then names.
+    Relocate,
+}
+
 #[derive(Serialize)]
 struct Report {
     #[serde(flatten)]
@@ -74,26 +89,34 @@ struct Report {
     team_file: String,
 }
 
-pub(super) async fn init(InitArgs { remote, member }: InitArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &mut Context) -> Answer<u8> {
     let project = checkout(context)?;
-    let file = TeamFile::read(&project.root)?;
-    if file.as_ref().is_some_and(|file| !is_member(file, context)) {
-        let message = format!("this project has a team, in {}: run 'folklore team join'", TeamFile::NAME);
-        return Err(ApiError::new(ErrorCode::Conflict, message));
-    }
-    // Repeating the command must not move a private mailbox into the project's own repository.
-    if let Some(TeamFile { bank, remote }) = file.filter(|_| remote.is_none()) {
-        return enter(false, &project, TeamRequest { bank, remote, ..TeamRequest::default() }, member, context).await;
-    }
     remote.as_deref().map(remote::check_shared).transpose().map_err(ApiError::bad_request)?;
+    let file = TeamFile::read(&project.root)?;
+    // Repeating the command must not move a private mailbox into the project's own repository.
+    let is_given = remote.is_some();
+    let remote = remote.or_else(|| file.as_ref()?.remote.clone());
+    if let Some(file) = file.filter(|_| !new) {
+        if !moved::membership(&file, context).is_some_and(|team| moved::has_joined(&team, &project, context)) {
+            let message = format!(
+                "this project has a team, in {}: run 'folklore team join'. If that file came with a fork or a \
+                 template, --new starts a separate team",
+                TeamFile::NAME
+            );
+            return Err(ApiError::new(ErrorCode::Conflict, message));
+        }
+        let request = TeamRequest { bank: file.bank, remote, moved: is_given, ..TeamRequest::default() };
+        let entry = if is_given { Entry::Relocate } else { Entry::Join };
+        return enter(entry, &project, request, member, context).await;
+    }
     let folder = project.root.file_name().unwrap_or_default().to_string_lossy();
     let name = project.name.rsplit_once('/').map_or(&*folder, |(_, name)| name);
-    let request =
-        TeamRequest { bank: folklore_store::run::shorten(name, BANK_NAME_BYTES), remote, ..TeamRequest::default() };
-    enter(true, &project, request, member, context).await
+    let bank = folklore_store::run::shorten(name, BANK_NAME_BYTES);
+    let request = TeamRequest { bank, remote, new, take_over: member.share_existing, ..TeamRequest::default() };
+    enter(Entry::Start, &project, request, member, context).await
 }
 
-pub(super) async fn join(JoinArgs { ci, member, .. }: JoinArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn join(JoinArgs { ci, moved, member, .. }: JoinArgs, context: &mut Context) -> Answer<u8> {
     let project = checkout(context)?;
     let Some(TeamFile { bank, remote }) = TeamFile::read(&project.root)? else {
         let remedy = "pull the latest commits, or start one with 'folklore team init'";
@@ -102,12 +125,8 @@ pub(super) async fn join(JoinArgs { ci, member, .. }: JoinArgs, context: &mut Co
             TeamFile::NAME
         )));
     };
-    let request = TeamRequest { bank, remote, ci, ..TeamRequest::default() };
-    enter(false, &project, request, MemberArgs { yes: member.yes || ci, ..member }, context).await
-}
-
-fn is_member(file: &TeamFile, context: &Context) -> bool {
-    current_bank(context).is_some_and(|bank| bank.starts_with(&file.bank))
+    let request = TeamRequest { bank, remote, ci, moved, ..TeamRequest::default() };
+    enter(Entry::Join, &project, request, MemberArgs { yes: member.yes || ci, ..member }, context).await
 }
 
 fn checkout(context: &Context) -> Answer<Project> {
@@ -126,7 +145,7 @@ fn checkout(context: &Context) -> Answer<Project> {
 }
 
 async fn enter(
-    is_new: bool,
+    entry: Entry,
     project: &Project,
     request: TeamRequest,
     args: MemberArgs,
@@ -140,14 +159,16 @@ async fn enter(
         environment: GitEnvironment::current(),
         ..request
     };
-    let clients = clients_to_connect(&args);
+    let (clients, is_new) = (clients_to_connect(&args), entry == Entry::Start);
     context.out.note(&terms(is_new, &request, &clients));
     if !args.yes && !prompt::confirm(context, "Continue?")? {
         return Err(prompt::declined(context, "nothing was joined or sent"));
     }
     let route = if is_new { "team/init" } else { "team/join" };
     let mut team: TeamJoined = typed(&call(route, &request, context).await?)?;
-    if is_new {
+    // A second request must not start a second team.
+    (request.new, request.take_over) = (false, false);
+    if entry != Entry::Join {
         let bank = TeamFile::id_of(&team.mailbox.bank.bank).to_owned();
         TeamFile { bank, remote: request.remote.clone() }.write(&project.root)?;
     }
@@ -155,7 +176,7 @@ async fn enter(
         context.out.note(&preview(&team));
         if args.yes || prompt::confirm(context, "Share them with the team?")? {
             request.share_existing = true;
-            team = typed(&call(route, &request, context).await?)?;
+            team = TeamJoined { started: team.started, ..typed(&call(route, &request, context).await?)? };
         }
     }
     for &client in &clients {
@@ -165,7 +186,7 @@ async fn enter(
     }
     let (connected, team_file) = (clients.iter().map(|it| it.name()).collect(), TeamFile::NAME.into());
     let report = Report { team, connected, team_file };
-    context.show_own(&report, |report| text(report, is_new))?;
+    context.show_own(&report, |report| text(report, entry))?;
     Ok(exit_code(&[report.team.mailbox], context))
 }
 
@@ -192,6 +213,9 @@ fn terms(is_new: bool, request: &TeamRequest, clients: &[Agent]) -> String {
          Anyone who can push to it can teach your agents. Conversations stay on this machine.",
         request.projects[0]
     );
+    if request.moved {
+        text += "\nAll lessons that the team already has will be pushed there too.";
+    }
     if is_new && request.remote.is_none() {
         text += "\nIf the repository is public, put the lessons in a private one with --remote URL.";
     }
@@ -220,11 +244,11 @@ fn preview(TeamJoined { mailbox, unshared, withheld, .. }: &TeamJoined) -> Strin
     text
 }
 
-fn text(Report { team, connected, team_file }: &Report, is_new: bool) -> String {
-    let TeamJoined { mailbox, shared, unshared, withheld } = team;
+fn text(Report { team, connected, team_file }: &Report, entry: Entry) -> String {
+    let TeamJoined { mailbox, shared, unshared, withheld, started } = team;
     let me = mailbox.members.iter().find(|member| member.this_node);
     let name = me.map(|me| format!(" as {}", me.name)).unwrap_or_default();
-    let (verb, bank) = (if is_new { "Started" } else { "Joined" }, &mailbox.bank.bank_name);
+    let (verb, bank) = (if *started { "Started" } else { "Joined" }, &mailbox.bank.bank_name);
     let members = mailbox.members.iter().filter(|member| ["owner", "member"].contains(&member.status.as_str())).count();
     let size = format!("{}, {}", count(mailbox.lessons, "lesson"), count(members as u64, "member"));
     let mut lines = vec![format!("{verb} team {bank}{name}: {size}.")];
@@ -233,6 +257,15 @@ fn text(Report { team, connected, team_file }: &Report, is_new: bool) -> String 
         me.filter(|me| me.nodes.len() > 1)
             .map(|me| format!("The {} machines with that name share one vote.", me.nodes.len())),
     );
+    if let Some(me) = me.filter(|me| report::is_owner_elsewhere(me)) {
+        lines.push(format!(
+            "To be an owner here too, run this on your other machine: folklore team owner {:?}",
+            me.name
+        ));
+    }
+    if entry == Entry::Start && !started && !me.is_some_and(|me| me.owns_here) {
+        lines.push("The project already had this team. If its owner is gone, add --new --share-existing.".into());
+    }
     lines.extend((*shared > 0).then(|| format!("Shared {}.", count(*shared, "earlier lesson"))));
     if !unshared.is_empty() {
         let lessons = count(len(unshared), "earlier lesson");
@@ -248,7 +281,11 @@ fn text(Report { team, connected, team_file }: &Report, is_new: bool) -> String 
     } else if !has_connected_agent() {
         lines.push("No coding agent is connected yet: run 'folklore install claude-code', or name another.".into());
     }
-    if is_new {
+    if *started {
+        lines
+            .push("So that the team outlives this machine, name a second owner later: folklore team owner NAME".into());
+    }
+    if entry != Entry::Join {
         lines.push(format!(
             "Next: commit and push {team_file}. Teammates then run 'folklore team join' in their clones."
         ));

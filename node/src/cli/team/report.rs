@@ -70,11 +70,32 @@ pub(super) fn status(mailbox: &MailboxStatus) -> String {
     format!("{}: {}\n{}", title(mailbox), count(mailbox.lessons, "lesson"), indent(&about, "  "))
 }
 
+/// The result of `team owner`.
+pub(super) fn owners(mailbox: &MailboxStatus) -> String {
+    let owner = |member: &TeamMember| {
+        let here = if member.owns_here { ", including this one" } else { "" };
+        vec![member.name.clone(), format!("{}{here}", count(len(&member.owner_nodes), "machine"))]
+    };
+    let owners = mailbox.members.iter().filter(|member| !member.owner_nodes.is_empty());
+    format!(
+        "The owners of {} are now:\n{}\n\
+         Members with an earlier release keep syncing, but heed only the team's first owner until they upgrade.",
+        title(mailbox),
+        indent(&table(owners.map(owner)), "  ")
+    )
+}
+
+/// Whether the person at this machine is an owner, but only on another.
+pub(super) fn is_owner_elsewhere(member: &TeamMember) -> bool {
+    member.this_node && !member.owns_here && !member.owner_nodes.is_empty()
+}
+
 fn member(member: &TeamMember) -> Vec<String> {
     let heard =
         if member.this_node { "this machine".to_owned() } else { format!("last heard {}", ago(member.last_heard)) };
     let machines = (member.nodes.len() > 1).then(|| count(len(&member.nodes), "machine"));
-    vec![member.name.clone(), member.status.clone(), heard, machines.unwrap_or_default()]
+    let status = if is_owner_elsewhere(member) { "owner on another machine" } else { &member.status };
+    vec![member.name.clone(), status.to_owned(), heard, machines.unwrap_or_default()]
 }
 
 fn ago(time: Option<TimeMs>) -> String {

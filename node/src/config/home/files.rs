@@ -72,6 +72,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["tokens.json"], "hashes of lasting tokens").erased_by("`token revoke`"),
     copied(&["mailboxes.json"], "the git remotes that banks sync with, and each team's projects")
         .erased_by("`bank leave`"),
+    copied(&["projects"], "the folders and former names of projects"),
     copied(&["stats.json"], "usage counts, and the lines of frequent errors").expires("the oldest rows, when full"),
     HomeFile::new(&["store"], Backup::Dumped, "lessons, records, runs, jobs and search indexes")
         .erased_by("`forget`, `runs drop`, `import --undo`")

@@ -81,7 +81,7 @@ impl Lessons {
     }
 
     /// The claims about a lesson by this node's current and earlier keys.
-    fn own_claims(&self, bank: &BankInfo, id: &LessonId) -> Answer<Vec<Record>> {
+    pub(super) fn own_claims(&self, bank: &BankInfo, id: &LessonId) -> Answer<Vec<Record>> {
         let roster = self.banks.roster(bank);
         let mut claims = self.banks.catalogue.claims(&bank.id, id)?;
         claims.retain(|record| roster.role(&record.author()).current_key == self.banks.me);

@@ -19,6 +19,7 @@ use crate::{
     project,
     recall::{Advice, Audience},
     sanitize::redacted,
+    sharing::credited_author,
 };
 
 /// Lessons that are read under one hold of the catalogue's lock.
@@ -157,14 +158,18 @@ impl Lessons {
                 && listed.standing.authors.contains(&roster.role(&taught.author()).current_key)
                 && !records.iter().any(takes_back)
         };
-        let origin = |record: &Record| -> (u64, AuthorId) { (record.fields().at_ms, record.author()) };
+        let credit = |record: &Record| match record.claim() {
+            Claim::Taught { evidence, .. } => credited_author(evidence).map(redacted),
+            _ => None,
+        };
+        // The author's own record comes before that of a member who brought the lesson along from an earlier team.
+        let origin = |record: &Record| (credit(record), record.fields().at_ms, record.author());
         let first = records.iter().filter(is_in_force).map(origin).min();
         let first = first.or_else(|| catalogue.teaching(&id, Some(&bank.id)).as_ref().map(origin));
-        Ok(first.map(|(at_ms, key)| Row {
-            listed,
-            bank,
-            date: TimeMs(at_ms),
-            author: to_author(&roster, &key, &self.banks.me),
+        Ok(first.map(|(credited, at_ms, key)| {
+            let signer = to_author(&roster, &key, &self.banks.me);
+            let author = if credited.is_some() { api::Author { name: credited, own: false, ..signer } } else { signer };
+            Row { listed, bank, date: TimeMs(at_ms), author }
         }))
     }
 
@@ -172,7 +177,17 @@ impl Lessons {
         let Listed { lesson, state, standing } = &row.listed;
         let is_by = |wanted: &str| {
             let roster = self.banks.roster(row.bank);
-            standing.authors.iter().any(|key| is_called(&to_author(&roster, key, &self.banks.me), wanted))
+            let me = &self.banks.me;
+            let is_author = |(key, evidence): (&AuthorId, _)| match credited_author(evidence) {
+                Some(name) => {
+                    is_called(&api::Author { name: Some(name.into()), node: String::new(), own: false }, wanted)
+                }
+                None => {
+                    let own = key == me || roster.share_name(key, me);
+                    is_called(&api::Author { own, ..to_author(&roster, key, me) }, wanted)
+                }
+            };
+            standing.authors.iter().zip(&standing.evidence).any(is_author)
         };
         let has_words = |words: &str| {
             let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.task];

@@ -149,7 +149,7 @@ impl Lessons {
                 RemovalEffect::AlreadyRemoved
             } else if only_own && !(is_own && may_write) {
                 RemovalEffect::Kept
-            } else if may_write && (is_own || curates) {
+            } else if may_write && (is_own || curates || self.is_from_other_machine(id, bank, standing)) {
                 RemovalEffect::Withdrawn
             } else if banks.store.is_forgotten(id) {
                 RemovalEffect::AlreadyRemoved
@@ -165,6 +165,13 @@ impl Lessons {
             self.check_forgettable(&target.id, &targets)?;
         }
         Ok(targets.into_iter().zip(effects).collect())
+    }
+
+    /// Whether only this person's other machines teach the lesson, so that a withdrawal by this node ends it.
+    pub(super) fn is_from_other_machine(&self, id: &LessonId, bank: &BankInfo, standing: &Standing) -> bool {
+        let (roster, me) = (self.banks.roster(bank), &self.banks.me);
+        let has_taught = || self.own_claims(bank, id).is_ok_and(|all| all.iter().any(|it| it.claim().body().is_some()));
+        standing.authors.iter().all(|author| roster.share_name(author, me)) && !has_taught()
     }
 
     /// Erasing a lesson from this node takes it from every bank, so all banks that teach it must be among `targets`.

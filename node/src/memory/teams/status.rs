@@ -74,6 +74,8 @@ fn members(
         nodes: keys.iter().map(|(_, key)| key.to_string()).collect(),
         last_heard: keys.iter().filter_map(|(_, key)| heard.get(key)).max().copied(),
         this_node: keys.iter().any(|(_, key)| *key == banks.me),
+        owner_nodes: keys.iter().filter(|(rank, _)| *rank == 0).map(|(_, key)| key.to_string()).collect(),
+        owns_here: keys.contains(&(0, banks.me)),
     };
     Ok(by_name.into_iter().map(member).collect())
 }

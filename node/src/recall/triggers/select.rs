@@ -89,7 +89,7 @@ impl Selector<'_> {
     }
 
     fn is_own_project(&self, trigger: &Trigger) -> bool {
-        let projects = &self.audience.projects;
+        let projects = &self.projects;
         projects.is_empty() || trigger.projects.is_empty() || trigger.projects.iter().any(|tag| projects.contains(tag))
     }
 }

@@ -198,7 +198,7 @@ impl Fixture {
             "team/init" | "team/join" => vec![json!({"checkout": self.node.scratch(), "projects": ["plant"]})],
             "team/status" => in_bank(&[json!({})]),
             "team/sync" => in_bank(&[json!({}), json!({"environment": {"GIT_SSH_COMMAND": "false"}})]),
-            "team/remove" => in_bank(&[json!({"name": "ci"})]),
+            "team/remove" | "team/owner" => in_bank(&[json!({"name": "ci"})]),
             "bank/follow" | "bank/publish" => in_bank(&[json!({"remote": self.node.scratch()})]),
             "share" => in_bank(&[json!({"id": taught})]),
             "bank/create" | "token/create" => vec![json!({"name": "extra"})],
