@@ -346,6 +346,12 @@ impl<'a> Selector<'a> {
         if self.take_triggered(output, Place::Failure) {
             matches.similar.clear();
         }
+        // Search also weighs a part of a phrase, such as "unknown flag", which its author did not mean.
+        matches.similar.retain(|it| {
+            let without_phrases = || triggers::without_phrases(it.lesson.fields());
+            triggers::phrases(it.lesson.fields()).next().is_none()
+                || query.failure().is_none_or(|failure| failure.is_described_by(&without_phrases()))
+        });
         let room = if self.audience.is_hook {
             self.audience.matches
         } else {

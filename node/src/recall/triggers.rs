@@ -34,6 +34,10 @@ pub(crate) fn phrases(lesson: &LessonDraft) -> impl Iterator<Item = &str> {
     text.lines().filter_map(as_phrase).take(MAX_PHRASES)
 }
 
+pub(crate) fn without_phrases(lesson: &LessonDraft) -> LessonDraft {
+    LessonDraft { applies_when: condition(lesson), ..lesson.clone() }
+}
+
 /// A lesson's `applies_when` without its phrases.
 pub(crate) fn condition(lesson: &LessonDraft) -> String {
     if !has_phrases(lesson) {
