@@ -8,7 +8,8 @@ async function converse(daemon: Daemon, session: number): Promise<boolean> {
   const origin = { agent: "fleet", session: String(session), project: "calculator" };
   const send = (id: string, kind: object, outcome?: string) =>
     daemon.post<{ context: string | null }>("hook", { id, origin, kind, outcome });
-  const isWarned = (await send("task", { type: "prompt", text: "Build the calculator" })).context !== null;
+  const { context } = await send("task", { type: "prompt", text: "Build the calculator" });
+  const isWarned = context?.includes("BEGIN FOLKLORE") ?? false;
   for (const [action, observation] of RECOVERY.slice(Number(isWarned))) {
     await send(action, { type: "tool", action, observation });
   }

@@ -69,14 +69,14 @@ export class Daemon {
     return run;
   }
 
-  /** Sends the hook events of one turn of a coding agent, and returns its briefing. */
+  /** Sends the hook events of one turn of a coding agent, and returns its briefing without the invitation. */
   async converse(text: string, steps: Step[], fields: object = {}): Promise<string | undefined> {
     const origin = { agent: "codex", session: randomUUID(), project: randomUUID(), bank: "home", ...fields };
     const tools = steps.map(([action, observation]) => ({ type: "tool", action, observation }));
     const send = (kind: object) => this.post<{ context?: string }>("hook", { id: randomUUID(), origin, kind });
     const { context } = await send({ type: "prompt", text });
     for (const kind of [...tools, { type: "turn-end" }]) await send(kind);
-    return context;
+    return context?.split("Folklore invites")[0]?.trimEnd();
   }
 
   /** Restarts the daemon with this `folklore.toml`. */
