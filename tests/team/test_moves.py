@@ -66,7 +66,8 @@ def test_a_rename_is_followed_when_the_mailbox_is_in_another_repository(server, 
 def test_the_mailbox_follows_a_move_only_when_a_member_says_so(server, owner, member, machine):
     teach(owner, RULE)
     teammate, new = member("teammate"), server.create("newco/store.git")
-    owner.git("push", "--force", new, "HEAD:main")
+    owner.git("push", new, "HEAD:main")
+    newcomer = clone_of(machine, "newcomer", new)
     shutil.rmtree(server.root / REPOSITORY)
     for each in (owner, teammate):
         each.git("remote", "set-url", "origin", new)
@@ -77,7 +78,6 @@ def test_the_mailbox_follows_a_move_only_when_a_member_says_so(server, owner, me
     assert server.refs("newco/store.git") == ["refs/heads/main"]
 
     assert "Shared 1 earlier lesson" in owner.folklore("team", "join", "--yes", "--move", "--share-existing")
-    newcomer = clone_of(machine, "newcomer", new)
     for each in (teammate, newcomer):
         each.folklore("team", "join", "--yes")
         assert RULE in briefing(each)
@@ -111,7 +111,7 @@ def test_a_members_fork_neither_feeds_the_team_nor_draws_its_mailbox(server, own
     owner.folklore("teach", OTHER_RULE)
     owner.folklore("team", "join", "--yes", code=4)
     assert "--new" in owner.folklore("team", "init", "--yes", "--remote", fork, code=1)
-    assert server.refs("fork/moonshop.git") == ["refs/heads/main"]
+    assert server.refs("fork/moonshop.git") == []
     assert "Started team" in owner.folklore("team", "init", "--yes", "--new", "--share-existing")
     assert OTHER_RULE in briefing(owner)
     assert RULE not in briefing(owner)

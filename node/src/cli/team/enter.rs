@@ -9,7 +9,9 @@ use super::{call, current_project, exit_code, moved, report};
 use crate::{
     api::{Answer, ApiError, ErrorCode, GitEnvironment, TeamJoined, TeamRequest},
     cli::{
-        Context, install, prompt,
+        Context,
+        background::ensure_running,
+        install, prompt,
         words::{count, indent, len},
     },
     client::typed,
@@ -164,6 +166,9 @@ async fn enter(
     if !args.yes && !prompt::confirm(context, "Continue?")? {
         return Err(prompt::declined(context, "nothing was joined or sent"));
     }
+    // A new user has no home to note the checkout in until the daemon has started.
+    ensure_running(&context.data()?, &[]).await?;
+    moved::observe_checkout(context);
     let route = if is_new { "team/init" } else { "team/join" };
     let mut team: TeamJoined = typed(&call(route, &request, context).await?)?;
     // A second request must not start a second team.
