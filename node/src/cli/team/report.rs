@@ -8,7 +8,8 @@ use crate::{
     },
 };
 
-pub(super) const FOLLOWS: &str = "This machine follows: it gets the team's lessons, and its own stay here.";
+pub(super) const FOLLOWS: &str =
+    "This machine follows: it gets the team's lessons, and its own stay here until it may push.";
 
 pub(super) fn each(list: &MailboxList, text: fn(&MailboxStatus) -> String) -> String {
     list.mailboxes.iter().map(text).collect::<Vec<_>>().join("\n")
