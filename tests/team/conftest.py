@@ -10,6 +10,8 @@ from .servers import WRITER, GitServer
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = Path(os.environ.get("FOLKLORE_PROGRAM") or ROOT / "target/debug/folklore").resolve()
+# A test of what releases must still read runs one, if it is given.
+RELEASED_PROGRAM = Path(os.environ.get("FOLKLORE_RELEASED_PROGRAM") or PROGRAM).resolve()
 REPOSITORY = "acme/moonshop.git"
 
 
@@ -27,8 +29,8 @@ def server(tmp_path):
 def machine(server, tmp_path):
     made = []
 
-    def make(name, password=WRITER):
-        made.append(Machine(PROGRAM, tmp_path / name, password).clone(f"{server.origin}/{REPOSITORY}"))
+    def make(name, password=WRITER, program=PROGRAM):
+        made.append(Machine(program, tmp_path / name, password).clone(f"{server.origin}/{REPOSITORY}"))
         return made[-1]
 
     yield make

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from . import bundles
-from .conftest import REPOSITORY
+from .conftest import RELEASED_PROGRAM, REPOSITORY
 from .machine import Conversation, wait_for
 from .servers import READER, WRITER
 
@@ -78,8 +78,9 @@ def test_a_conversation_that_starts_brings_the_next_fetch_forward(owner, member)
     wait_for(lambda: "Pushed meanwhile" in north.titles(), "the fetch")
 
 
-def test_small_files_are_merged_and_a_concurrent_push_is_kept(server, owner, member, mailbox):
-    south = member("south")
+def test_small_files_are_merged_and_a_concurrent_push_is_kept(server, owner, member, machine, mailbox):
+    south = machine("south", program=RELEASED_PROGRAM)
+    south.folklore("team", "join", "--yes")
     south.stop()
     owner.stop()
     *files, late = small_files(member("north"), CLUTTER + 21)
@@ -97,7 +98,9 @@ def test_small_files_are_merged_and_a_concurrent_push_is_kept(server, owner, mem
     assert mailbox.commits() == 1
     assert len(mailbox.paths()) == 3
     assert bundles.path_of(newer) in mailbox.paths()
-    for each in (south, member("west")):
+    west = machine("west", program=RELEASED_PROGRAM)
+    west.folklore("team", "join", "--yes")
+    for each in (south, west):
         status = each.json("team", "sync")["mailboxes"][0]
         assert (status["lessons"], status["refused"], len(status["members"])) == (CLUTTER + 21, 0, 4)
 

@@ -153,3 +153,23 @@ impl Cause {
 fn mentions(reason: &str, phrases: &[&str]) -> bool {
     phrases.iter().any(|phrase| reason.contains(phrase))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_told_from_an_outage() {
+        for (reason, cause) in [
+            ("ssh: connect to host example.com port 22: Network is unreachable", Cause::Offline),
+            ("unable to access 'https://example.com/a.git/': The requested URL returned error: 502", Cause::Offline),
+            ("unable to access 'https://example.com/email/': The requested URL returned error: 403", Cause::RefusedRef),
+            ("ERROR: Permission to acme/shop.git denied to north.", Cause::NoWriteAccess),
+            ("Unauthorized: this deploy key is read only", Cause::NoWriteAccess),
+            ("Committer's address is not permitted", Cause::UnknownCommitter),
+            ("Host key verification failed.", Cause::UnknownHostKey),
+        ] {
+            assert_eq!(Cause::of_push(reason, Access::default()), cause, "{reason}");
+        }
+    }
+}

@@ -71,3 +71,28 @@ impl Stranded {
         between(self.since, now) >= self.patience && told.is_none_or(|told| between(told, now) >= pause(told))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The days of a month on which a user with a conversation each day is told.
+    fn days_told(cause: Cause) -> Vec<u64> {
+        let error = MailboxError::Unreachable { url: String::new(), reason: String::new(), cause };
+        let stranded = Stranded::new(TimeMs(0), &error);
+        let date = |day: u64| TimeMs(day * 86_400_000);
+        let mut days = Vec::new();
+        for day in 0..30 {
+            if stranded.is_due(days.last().copied().map(date), date(day)) {
+                days.push(day);
+            }
+        }
+        days
+    }
+
+    #[test]
+    fn reminders_thin_out_and_an_offline_member_has_a_week() {
+        assert_eq!(days_told(Cause::RejectedPassword), [0, 1, 2, 4, 8, 16]);
+        assert_eq!(days_told(Cause::Offline), [7, 14, 28]);
+    }
+}

@@ -172,3 +172,57 @@ impl Schedule {
         self.jitter = PUSH_SPACING * (getrandom::u32().unwrap_or_default() % 1_000) / 1_000;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> TimeMs {
+        TimeMs(seconds * 1_000)
+    }
+
+    fn schedule() -> Schedule {
+        Schedule::new(Duration::from_secs(60), Duration::from_secs(900), at(0))
+    }
+
+    /// The seconds at which syncs start, if each ends at once.
+    fn syncs(schedule: &mut Schedule, seconds: std::ops::Range<u64>, ending: Ending) -> Vec<u64> {
+        let mut started = Vec::new();
+        for second in seconds {
+            if schedule.take_turn(at(second), false) {
+                schedule.begin();
+                schedule.end(at(second), ending);
+                started.push(second);
+            }
+        }
+        started
+    }
+
+    #[test]
+    fn a_quiet_link_backs_off_until_an_agent_works_again() {
+        let mut schedule = schedule();
+        assert_eq!(syncs(&mut schedule, 0..3_000, Ending::Complete), [0, 60, 120, 240, 480, 960, 1_860, 2_760]);
+        schedule.note_activity(at(3_000));
+        assert_eq!(syncs(&mut schedule, 3_000..3_130, Ending::Complete), [3_000, 3_060, 3_120]);
+    }
+
+    #[test]
+    fn failures_back_off_until_a_conversation_starts() {
+        let mut schedule = schedule();
+        assert_eq!(syncs(&mut schedule, 0..800, Ending::Failed), [0, 15, 45, 105, 225, 465]);
+        schedule.note_conversation();
+        assert_eq!(syncs(&mut schedule, 800..805, Ending::Complete), [800]);
+        schedule.note_conversation();
+        assert_eq!(syncs(&mut schedule, 805..830, Ending::Complete), [815]);
+    }
+
+    #[test]
+    fn a_node_does_not_yield_for_ever() {
+        let mut schedule = schedule();
+        for _ in 0..MAX_DEFERRALS {
+            assert!(schedule.pace() == Pace::Yielding);
+            schedule.end(at(0), Ending::Deferred);
+        }
+        assert!(schedule.pace() == Pace::Spaced);
+    }
+}
