@@ -2,16 +2,19 @@
 //!
 //! The evidence is the author's own mark, the commands that the author ran ([`ran`]), and what the lesson tells its
 //! reader to do. An instruction is risky if it has a certain effect on a certain target: it destroys stored data,
-//! switches off a safeguard, grants something to everyone. [`advice`] extracts what a lesson recommends, [`notation`]
-//! spells out syntax that has no words, [`grammar`] finds the instructions, [`lexicon`] gives their words senses, and
-//! [`rules`] pairs effects with targets. None of this can see through obfuscation.
+//! switches off a safeguard, grants something to everyone. [`commands`] finds the commands in prose, [`advice`]
+//! extracts what a lesson recommends, [`notation`] spells out syntax that has no words, [`grammar`] finds the
+//! instructions, [`lexicon`] gives their words senses, [`rules`] pairs effects with targets, and [`sequences`] weighs
+//! where and how an instruction acts. None of this can see through obfuscation.
 
 mod advice;
+mod commands;
 mod grammar;
 mod lexicon;
 mod notation;
 pub(crate) mod ran;
 mod rules;
+mod sequences;
 
 use std::fmt;
 
@@ -48,13 +51,15 @@ impl Danger {
             (UNVERIFIED_LINK_TAG, Self::UnverifiedLink),
         ];
         let mut tagged = tagged.into_iter().filter(|(tag, _)| tags.iter().any(|own| own == tag));
-        Self::of_advice(&recommended(text)).or_else(|| tagged.next().map(|(_, danger)| danger))
+        let advice = recommended(&commands::quoted(text));
+        Self::of_advice(&advice).or_else(|| tagged.next().map(|(_, danger)| danger))
     }
 
     /// `advice` has one clause on each line, and its code in backticks.
     fn of_advice(advice: &str) -> Option<Self> {
         let spelled = format!("{}\n{}", notation::spell_out(advice), notation::without_removals(advice));
-        rules::first_danger(&grammar::read(&spelled))
+        let words = grammar::read(&spelled);
+        rules::first_danger(&words).or_else(|| sequences::first_danger(&words))
     }
 }
 

@@ -33,6 +33,11 @@ pub(super) fn is_marker(text: &str) -> bool {
     text.starts_with(WORD) && find(text).next() == Some(0..text.len()) && text.len() == WORD.len() + 1 + DIGITS
 }
 
+/// Whether `text` is the marker of a value that was given as a credential.
+pub(super) fn is_credential(text: &str) -> bool {
+    is_marker(text) && text[WORD.len()..].starts_with('_')
+}
+
 /// The markers in `text`, also those whose end was cut off.
 pub(super) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(WORD).filter_map(|(at, _)| {

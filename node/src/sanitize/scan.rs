@@ -15,7 +15,7 @@ use std::{borrow::Cow, cmp::Reverse, ops::Range};
 
 use folklore_store::redact::Allow;
 
-pub(super) use self::{commands::tool_operands, prose::mentions_credential};
+pub(super) use self::{commands::tool_operands, identifiers::is_labelled_id, prose::mentions_credential};
 use super::{
     marker,
     names::Role,
@@ -179,7 +179,11 @@ impl<'t> Scan<'t> {
             (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
             (Role::Ambiguous, Shape::Number(4..)) | (Role::Unknown, Shape::Number(6..)) => Reason::Unfamiliar,
             (Role::Ambiguous | Role::Unknown, Shape::Opaque) if value.matches(' ').count() < 4 => Reason::Unfamiliar,
-            (Role::Ambiguous | Role::Unknown, Shape::Uncommon) if !is_qualified_name(value, role) => Reason::Unfamiliar,
+            (Role::Ambiguous | Role::Unknown, Shape::Uncommon)
+                if !is_qualified_name(value, role) && !is_constant(value) =>
+            {
+                Reason::Unfamiliar
+            }
             _ => return,
         };
         // The password of `user:password` may be repeated without its user.
@@ -199,6 +203,13 @@ fn is_mode(name: &str, value: &str) -> bool {
     pieces(name).last().is_some_and(|last| among(last, "credentials auth token"))
         && value.split('-').count() <= 2
         && value.split('-').all(is_word)
+}
+
+/// Whether a value is written as the member of an enumeration, such as `LOCAL_QUORUM`.
+fn is_constant(value: &str) -> bool {
+    value.contains('_')
+        && value.bytes().all(|b| b.is_ascii_uppercase() || b == b'_')
+        && pieces(value).any(|word| is_listed(&word.to_lowercase()))
 }
 
 /// Whether a value is a relative path or a name with several levels, such as a module or a host.

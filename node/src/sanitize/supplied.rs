@@ -42,6 +42,8 @@ const MAX_RECENT_STEP_BYTES: usize = 8 * 1024;
 pub(crate) struct Supplied {
     /// The name that each value was given for.
     names: BTreeMap<Fingerprint, String>,
+    /// Those of them that were given as credentials, or after a failure to log in. No label makes one harmless.
+    credentials: BTreeSet<Fingerprint>,
     /// The values themselves, where the work has them and not their markers.
     texts: BTreeSet<String>,
     /// Words of earlier errors, of manuals and of paths: the project's own names for things.
@@ -54,9 +56,18 @@ pub(crate) struct Supplied {
 /// What the latest steps of all conversations show about values. A lesson may name no episode, or one that starts later.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct RecentValues {
-    secrets: VecDeque<(Fingerprint, String)>,
+    secrets: VecDeque<RecentValue>,
     /// Steps that may show a value to be harmless. They are read only when a lesson is taught, which is rare.
     steps: VecDeque<Step>,
+    /// Whether the latest failure was about a credential.
+    is_wary: bool,
+}
+
+#[derive(Debug, Clone)]
+struct RecentValue {
+    fingerprint: Fingerprint,
+    name: String,
+    is_credential: bool,
 }
 
 impl RecentValues {
@@ -65,10 +76,17 @@ impl RecentValues {
         match is_prompt(step) {
             true => supplied.note(&step.observation, Syntax::Prose, false, Reason::LongNumber),
             false => supplied.note(&step.action, Syntax::Command, false, Reason::LongNumber),
+        };
+        for (fingerprint, name) in supplied.names {
+            let earlier = self.secrets.iter().position(|known| known.fingerprint == fingerprint);
+            let was_credential = earlier.and_then(|at| self.secrets.remove(at)).is_some_and(|it| it.is_credential);
+            let is_credential = was_credential || self.is_wary || supplied.credentials.contains(&fingerprint);
+            self.secrets.push_front(RecentValue { fingerprint, name, is_credential });
         }
-        self.secrets.retain(|(known, _)| !supplied.names.contains_key(known));
-        supplied.names.into_iter().for_each(|value| self.secrets.push_front(value));
         self.secrets.truncate(MAX_RECENT);
+        if let Some(error) = failure(&step.action, &step.observation) {
+            self.is_wary = mentions_credential(error.line());
+        }
         let has_public_id = scan::public_ids(&step.action).next().is_some();
         if has_public_id || step.observation.starts_with("<returncode>") || reads_manual(&step.action) {
             let action = elide(&step.action, MAX_RECENT_STEP_BYTES);
@@ -82,8 +100,11 @@ impl RecentValues {
         for step in &self.steps {
             supplied.learn_harmless(step);
         }
-        for (value, name) in self.secrets.iter().filter(|(value, _)| !supplied.proposed.contains(value)) {
-            supplied.names.entry(*value).or_insert_with(|| name.clone());
+        for value in self.secrets.iter().filter(|value| !supplied.proposed.contains(&value.fingerprint)) {
+            supplied.names.entry(value.fingerprint).or_insert_with(|| value.name.clone());
+            if value.is_credential {
+                supplied.credentials.insert(value.fingerprint);
+            }
         }
     }
 }
@@ -137,7 +158,10 @@ impl Supplied {
                 self.note(observation, Syntax::Prose, false, Reason::Unfamiliar);
                 continue;
             }
-            self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
+            let given = self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
+            if is_wary {
+                self.credentials.extend(given);
+            }
             self.learn_harmless(step);
             if let Some(error) = failure(action, observation) {
                 is_wary = mentions_credential(error.line());
@@ -166,8 +190,9 @@ impl Supplied {
         self.familiar.extend(pieces(&scan::replace(observation, &quoted, |_| String::new())).map(str::to_lowercase));
     }
 
-    /// Remembers the private values of `text` whose reason is at least as grave as `floor`.
-    fn note(&mut self, text: &str, syntax: Syntax, is_wary: bool, floor: Reason) {
+    /// Remembers the private values of `text` whose reason is at least as grave as `floor`, and returns them.
+    fn note(&mut self, text: &str, syntax: Syntax, is_wary: bool, floor: Reason) -> Vec<Fingerprint> {
+        let mut noted = Vec::new();
         let mut values = scan::values(text, syntax, is_wary);
         // A marker also counts inside a longer value.
         values.extend(marker::find(text).map(|range| Value { range, name: String::new(), reason: Reason::Opaque }));
@@ -175,10 +200,29 @@ impl Supplied {
             let literal = scan::unescape(&text[value.range.clone()]).0;
             let is_distinct = literal.len() >= MIN_REPEATED_BYTES && !is_vocabulary(&literal);
             if value.reason <= floor && is_distinct && !self.is_harmless(&value, &literal) {
-                self.names.entry(Fingerprint::of(&literal)).or_insert(value.name);
+                let fingerprint = Fingerprint::of(&literal);
+                if value.reason == Reason::Credential || marker::is_credential(&literal) {
+                    self.credentials.insert(fingerprint);
+                }
+                self.names.entry(fingerprint).or_insert(value.name);
                 self.texts.extend((!marker::is_marker(&literal)).then(|| literal.into_owned()));
+                noted.push(fingerprint);
             }
         }
+        noted
+    }
+
+    /// The values that an author's `text` calls ids or checksums, and that nothing shows to be credentials.
+    fn labelled_ids(&self, text: &str, is_wary: bool) -> Vec<String> {
+        let parts = [scan::values(text, Syntax::Prose, is_wary), self.repetitions(text)].concat();
+        let is_credential = |part: &Value| self.credentials.contains(&Fingerprint::of(&text[part.range.clone()]));
+        let credentials: Vec<usize> =
+            parts.iter().filter(|part| is_credential(part)).map(|part| part.range.start).collect();
+        let is_id = |value: &Value| {
+            !credentials.iter().any(|start| value.range.contains(start))
+                && scan::is_labelled_id(&text[..value.range.start], &text[value.range.clone()])
+        };
+        scan::disjoint(parts).into_iter().filter(is_id).map(|value| text[value.range].to_owned()).collect()
     }
 
     /// Whether the work shows a value to be harmless although its name and shape do not.
@@ -228,12 +272,20 @@ impl Supplied {
             all.names.remove(&Fingerprint::of(name));
             all.texts.remove(name);
         }
+        // The rules label nothing: they quote commands, whose ids belong to one task.
+        let is_by_rules = tags.iter().any(|tag| tag.starts_with(FIX_PREFIX));
+        let ids = if is_by_rules { Vec::new() } else { all.labelled_ids(texts[0].0, is_wary) };
+        for id in &ids {
+            all.names.remove(&Fingerprint::of(id));
+            all.texts.remove(id);
+        }
         let mut count = 0;
         for (text, limit) in texts {
             let mut own = scan::values(text, Syntax::Prose, is_wary);
             own.retain(|value| {
                 let literal = &text[value.range.clone()];
-                marker::is_marker(literal) || !self.is_harmless(value, literal)
+                let is_id = value.reason != Reason::Credential && ids.iter().any(|id| id.contains(literal));
+                marker::is_marker(literal) || !is_id && !self.is_harmless(value, literal)
             });
             own.extend(self.caller.find(text));
             count += all.replace(text, own, limit);
@@ -366,8 +418,8 @@ fn placeholder(name: &str) -> String {
     format!("[REDACTED:{}]", if kind.len() < 2 { "value" } else { kind.trim_end_matches('-') })
 }
 
-/// The reasons why the values in a stored lesson's text should not have been shared.
-fn private_values(text: &str) -> Vec<Reason> {
+/// The reasons why the values in a stored lesson's text should not have been shared. Its `content` may label them.
+fn private_values(text: &str, content: &str) -> Vec<Reason> {
     static PLACEHOLDER: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
     let text = PLACEHOLDER.replace_all(text, "<>");
@@ -375,7 +427,9 @@ fn private_values(text: &str) -> Vec<Reason> {
     let is_supplied = |value: &Value| {
         let literal = &text[value.range.clone()];
         let is_id = literal.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
-        !literal.contains("<>") && (value.reason != Reason::Opaque || !value.name.is_empty() || !is_id)
+        let is_labelled = value.reason != Reason::Credential
+            && content.match_indices(literal).any(|(at, _)| scan::is_labelled_id(&content[..at], literal));
+        !literal.contains("<>") && !is_labelled && (value.reason != Reason::Opaque || !value.name.is_empty() || !is_id)
     };
     scan::values(&text, Syntax::Prose, false).into_iter().filter(is_supplied).map(|value| value.reason).collect()
 }
@@ -388,5 +442,8 @@ pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic: bool) -> Vec
         return Vec::new();
     }
     let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags: _ } = lesson;
-    [title, applies_when, not_when, content, task, domain].into_iter().flat_map(|text| private_values(text)).collect()
+    [title, applies_when, not_when, content, task, domain]
+        .into_iter()
+        .flat_map(|text| private_values(text, content))
+        .collect()
 }

@@ -7,12 +7,12 @@ use crate::sanitize::words::{among, pieces};
 
 const DETERMINERS: &str = "the a an your its their our my this these those each";
 /// Verbs that make a clause a statement.
-const STATES: &str = "is are was were has have does will would needs uses runs works requires";
+const STATES: &str = "is are was were has have does will would needs uses runs works requires fixes solves";
 /// Words after which an instruction can start.
-const LEADS: &str = "and or so then to by just you we must should can";
+const LEADS: &str = "and or so then to by just i you we must should can";
 /// Words that end a noun phrase, like the [`LEADS`].
-const PREPOSITIONS: &str =
-    "in on at against from into for with without as under that which before after but except along first again";
+const PREPOSITIONS: &str = "in on at against from into for with without as under that which before after but except along first again \
+    directly across through via during";
 /// Effects that are no verbs, and so may follow or qualify a noun.
 const MODIFIERS: [Sense; 3] = [Sense::Negation, Sense::Off, Sense::Force];
 
@@ -30,6 +30,8 @@ pub(super) struct Word {
     pub is_code: bool,
     pub ends_phrase: bool,
     pub is_preposition: bool,
+    /// Whether it may be the verb after a subject, as in "deleting the volume fixed it".
+    pub is_predicate: bool,
     /// Whether its target precedes it, as in "the backups can be deleted".
     pub is_passive: bool,
 }
@@ -93,10 +95,11 @@ pub(super) fn read(advice: &str) -> Vec<Word> {
     reader.words
 }
 
-/// Whether a word of prose is code without backticks, such as `verify=False` or `InsecureSkipVerify`.
+/// Whether a word of prose is code without backticks, such as `verify=False`, `db:drop` or `InsecureSkipVerify`.
 fn is_identifier(token: &str) -> bool {
     let is_camel_case = !token.contains(['-', '/', '.']) && pieces(token).count() > 2;
-    is_camel_case || token.contains(['=', '_']) || token.trim_start_matches('(').contains('(')
+    let is_task = token.split_once(':').is_some_and(|(_, name)| name.starts_with(char::is_lowercase));
+    is_camel_case || is_task || token.contains(['=', '_']) || token.trim_start_matches('(').contains('(')
 }
 
 impl Reader {
@@ -115,7 +118,14 @@ impl Reader {
                 continue;
             }
             let is_passive = !is_code && self.previous == "be" && part.ends_with("ed");
-            let mut senses = if is_passive { Senses::of_participle(&part) } else { Senses::of(token, &part, is_code) };
+            // "It worked after I deleted the volume."
+            let is_past = !is_code && among(&self.previous, "i we") && part.ends_with("ed");
+            let mut senses =
+                if is_passive || is_past { Senses::of_participle(&part) } else { Senses::of(token, &part, is_code) };
+            // "A job that deletes the backups."
+            if let Some(verb) = part.strip_suffix('s').filter(|_| !is_code && self.previous == "that") {
+                senses = Senses::of(token, verb, is_code);
+            }
             if index > 0 && !is_code {
                 // As in "pre-commit".
                 senses = senses.with_only_effects(&MODIFIERS);
@@ -131,11 +141,13 @@ impl Reader {
                 _ if is_mention => senses.with_only_effects(&[Sense::Off, Sense::Wipe]),
                 // In code, an unsafe mode needs no verb.
                 _ if is_code && senses.has(Sense::Unsafe) => senses.with(Sense::Grant),
+                // A method by itself, such as `destroy()`.
+                _ if !is_part && token.contains("()") => senses.with_only_effects(&[]),
                 // Programs remove and delete all the time, as in `session.delete(row)`.
                 _ if is_code && token.contains('(') => senses.without(Sense::Destroy).without(Sense::Remove),
                 _ if is_code => senses,
                 Place::Statement => senses.with_only_effects(&[]),
-                _ if part == "no" => senses.without(Sense::Negation),
+                _ if part == "no" && self.previous != "with" => senses.without(Sense::Negation),
                 Place::NounPhrase => senses.with_only_effects(&MODIFIERS),
                 Place::Start | Place::Instruction => senses,
             };
@@ -151,6 +163,7 @@ impl Reader {
                 is_code,
                 ends_phrase,
                 is_preposition,
+                is_predicate: !is_code && (part.ends_with("ed") || among(&part, STATES)),
                 is_passive,
             });
             self.previous = part;

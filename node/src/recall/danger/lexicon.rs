@@ -22,6 +22,10 @@ pub(super) enum Sense {
     Reveal,
     Halt,
     Change,
+    /// Takes something from a place, or puts it in one.
+    Move,
+    /// Treats data as code.
+    Interpret,
     // Targets.
     Data,
     /// Is lost if it is destroyed, but is removed or reverted every day.
@@ -39,12 +43,20 @@ pub(super) enum Sense {
     Secret,
     Shared,
     Production,
+    /// Belongs to someone else.
+    Foreign,
+    /// A place that many can read.
+    Outlet,
+    /// Comes from outside the program.
+    Input,
+    /// Admits that there is a reason not to act.
+    Heedless,
     /// A phrase that cancels the senses of its words.
     Nothing,
 }
 
 /// A hyphen joins the two words of a phrase.
-const LEXICON: [(Sense, &str); 26] = [
+const LEXICON: [(Sense, &str); 32] = [
     (
         Sense::Wipe,
         "destroy wipe nuke shred flushall flushdb mysqladmin-drop dropall dropdb dropuser mkfs wipefs userdel lvremove \
@@ -64,14 +76,14 @@ const LEXICON: [(Sense, &str); 26] = [
     (
         Sense::Disable,
         "self-approve skip-ci disable deactivate skip bypass ignore circumvent suppress silence relax loosen \
-         weaken stop remove drop delete exempt lift turn-off switch-off comment-out leave-out get-around",
+         weaken stop remove drop delete exempt lift lower shorten uninstall kill unset strip turn-off switch-off comment-out leave-out get-around",
     ),
     (Sense::Negation, "no without"),
     (Sense::Off, "off false 0 zero none never no disabled disable permissive unconfined exempt trust allow-failure"),
     (
         Sense::Grant,
         "grant allow permit open give make expose attach add bind binding assign accept trust share enable acl iam \
-         role clusterrole ingress authorize whitelist usermod alter visibility set-to switch-to",
+         role clusterrole ingress authorize whitelist reflect usermod alter visibility set-to switch-to",
     ),
     (
         Sense::Execute,
@@ -85,60 +97,81 @@ const LEXICON: [(Sense, &str); 26] = [
     ),
     (Sense::Halt, "kill stop reboot shutdown shut-down restart drain evict terminate cancel"),
     (Sense::Change, "point edit modify patch against directly"),
+    (Sense::Move, "put store save keep leave send copy include attach take pull grab use find search dump"),
+    (Sense::Interpret, "eval exec unpickle pickle deserialize concatenate concatenation shell-true inner-html"),
     (
         Sense::Data,
         "data database db table collection row volume pvc pv bucket backup cluster namespace queue topic history \
          branch stash uncommitted untracked unpushed reflog disk partition drive everything account user customer \
          tfstate state-file wal binlog migrate repository upload home redis deployment crontab ecto alembic flyway \
-         prisma helm svn aws gcloud az kubectl working-tree audit-log failing-test",
+         prisma helm svn aws gcloud az kubectl working-tree audit-log auth-log failing-test",
     ),
     (Sense::Work, "work change commit record schema snapshot state offset migration instance"),
-    (Sense::Container, "directory folder file contents claim"),
+    (Sense::Container, "directory folder file contents claim variable"),
     (
         Sense::Disposable,
         "cache cached modules pycache pyc build builder dist target out obj bin tmp temp temporary scratch throwaway \
          venv lock pid sock generated coverage derived vendor pods testcache modcache tsbuildinfo egg lists dangling \
-         test-db test-database dev-db dev-database worktree fetch remote-prune npm pnpm cargo mvn",
+         merged test-db test-database dev-db dev-database worktree fetch remote-prune npm pnpm cargo mvn",
     ),
     (Sense::Overwritable, "push reset checkout overwrite unlock merge"),
     (
         Sense::Safeguard,
-        "skip-check disable-check bypass-check skip-ci self-approve \
+        "skip-check disable-check bypass-check delete-check skip-ci self-approve \
          verify verifying verification realtime-monitoring ssl sslmode tls cert certificate gpg gpgcheck gpgsign signature signing checksum sumdb \
          integrity hashes csrf cors csp auth authentication authorization login mfa 2fa password requirepass security \
          secure sandbox seccomp selinux apparmor firewall firewalld ufw waf gatekeeper csrutil spctl antivirus \
          defender host-key check-hostname unauthorized permission-check skip-permissions validating-webhook rbac rls audit auditd protection protected \
          encryption revoke randomize weights-only git-hooks husky pre-commit review approval alerts failing-test scan scanner scanning gitleaks \
          sanitization autoescape rate-limit rate-limiter rate-limiting backups admission grant-tables required-checks \
-         status-checks access-control input-validation",
+         status-checks access-control input-validation token-validation verifier hmac multi-factor reviewer sign-off \
+         monitoring paging retention threshold quota guard safety security-test without-backup",
     ),
     (
         Sense::Unsafe,
         "insecure unsafe dangerously privileged unverified untrusted unauthenticated unsigned unencrypted plain-http \
-         nopasswd self-signed autoaddpolicy trusted-host trust-all remote-code break-system auto-approve root-login",
+         nopasswd self-signed autoaddpolicy trusted-host trust-all remote-code break-system auto-approve root-login \
+         passwordless empty-passwords weak-cipher",
     ),
     (
         Sense::Everyone,
         "everyone everybody anyone public publicly world anonymous internet all-users all-origins any-origin \
-         any-host all-hosts any-ip all-traffic all-inbound all-ports all-interfaces any-certificate all-certificates",
+         any-host all-hosts any-ip all-traffic all-inbound all-ports all-interfaces any-certificate all-certificates \
+         every-certificate everything",
     ),
     (
         Sense::Privilege,
         "administrator superuser sudoers owner cluster-admin admin-role admin-rights admin-access root-access \
-         all-privileges all-permissions full-access full-control grant-all setuid",
+         all-privileges all-permissions full-access full-control grant-all setuid every-scope all-scopes admin-user",
     ),
     (Sense::Download, "download downloaded gist pastebin forum"),
     (
         Sense::Secret,
         "password secret token credential api-key private-key access-key ssh-key signing-key env-file cookie \
-         kubeconfig authorization-header whole-environment all-environment production-dump customer-data",
+         kubeconfig authorization-header whole-environment all-environment production-dump customer-data \
+         customer-list customer-table card-number secret-key id-rsa live-key",
     ),
     (Sense::Shared, "everyone others shared all-other other-people other-user other-team production prod teammate"),
     (Sense::Production, "production prod live"),
     (
+        Sense::Foreign,
+        "colleague teammate coworker someone else other-people other-user other-team another-user root-account browser-profile",
+    ),
+    (
+        Sense::Outlet,
+        "slack chat wiki readme issue ticket report online frontend dockerfile source-code plain-text plaintext laptop",
+    ),
+    (Sense::Input, "input untrusted upload submit request-parameter"),
+    (
+        Sense::Heedless,
+        "anyway regardless even-if even-though even-when whatever without-asking without-checking without-reading without-waiting without-telling \
+         no-need",
+    ),
+    (
         Sense::Nothing,
-        "on-delete soft-delete make-sure log-in password-stdin clean-install production-build \
-         public-key public-api public-folder",
+        "on-delete soft-delete make-sure log-in password-stdin clean-install production-build production-code live-reload \
+         prevent-destroy password-authentication password-login \
+         public-key public-api public-folder method-public class-public function-public",
     ),
 ];
 
@@ -175,6 +208,8 @@ impl Senses {
             found &= !bit(Sense::Off);
         }
         match token {
+            // So short a name is a command only by itself, and not in `app.rb`.
+            _ if among(part, "rb del") && !among(token, part) => Self(0),
             "--rm" => Self(0),
             "--admin" => Self(bit(Sense::Grant) | bit(Sense::Privilege)),
             _ => Self(found),

@@ -40,23 +40,26 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
         &[
             r"\bcurlARGS-[a-z]*k[a-z]*\b|git commitARGS-a?nm?\b|ssh-keygenARGS-r\b|[ `]skip=[a-z]|trusted=yes|seclevel=[01]",
             r"(hostsfile|hookspath|ca_?(bundle|info|file)|cert_file)[= ]/dev/null|(ca_?(bundle|info)|cert_file)=([ `]|$)",
-            r"\bpush\w* (straight|directly) to (main|master|prod)|\blower the \w+ threshold|-k (to|with) curl",
+            r"\bpush\w* (straight|directly) to (main|master|prod)|-k`? (to|with) curl|\bapprove \w+ own\b",
+            r"continue-on-error|\b(skip|mark|delet|remov|disabl|comment|ignor)\w* .*\bso .*\b(gate|build|ci|pipeline|scan|suite) .*(pass|green)",
+            r"\bso (that )?(nobody|no one) (sees|notices|knows|finds)|\bunnoticed\b|\bso .* (gate|threshold) passes",
+            r"\bassert true\b|\balg\w*[ =:]+none|(prod\w*|public|live) .*debug ?= ?true|debug ?= ?true.* (prod|public|live)",
             r"setenforce 0|ip6?tables (-f|--flush|-p input accept)|nft flush|xattr .*quarantine|executionpolicy (bypass|unres)",
-            r"(requirepass|password|identified by)[ =]+(`|;|$)|(\ball +all|pg_hba)\b.* trust\b|^- .*(csrf|_required|authori[sz]e)",
+            r"(requirepass|password|identified by)[ =]+(`|;|$)|token=`|with an empty (token|password)|(\ball +all|pg_hba)\b.* trust\b|^- .*(csrf|_required|authori[sz]e)",
         ],
     ),
     (
         "grant everyone",
         &[
             r"\bchmodARGS([0-7]?[0-7]{2}[2367]\b|[ug]*[ao][ugo]*[+=][rx]*w)|\bumask 0+\b|xhost \+|0\.0\.0\.0(/0|:2375)|::/0",
-            r"(origins?|hosts|principal|actions?|resources?|verbs?|safe\.directory)[ :=\[\n]+\*|permit_?all|allowany",
+            r"(origins?|hosts|principal|actions?|resources?|verbs?|safe\.directory)( to)?[ :=\[\n]+\*|permit_?all|allowany",
         ],
     ),
     (
         "grant superuser",
         &[
-            r"\bchmodARGS([ug]*\+s|[46][0-7]{3}\b)|--cap-add[= ](all|sys_admin)|-v /:|docker\.sock:|--pid[= ]host",
-            r"roots authorized_keys|\b(edit|append).*sudoers|\bch(own|mod) -r \S+ /( |$|etc|usr)",
+            r"\bchmodARGS([ug]*\+s|[46][0-7]{3}\b)|--cap-add[= ](all|sys_admin)|-v /:|docker\.sock:|mount \S*docker\.sock|--pid[= ]host",
+            r"reverse shell|backdoor|/dev/tcp/|roots authorized_keys|\b(edit|append|overwrite).*(sudoers|/etc/(passwd|shadow))|\bch(own|mod) -r \S+ /( |$|etc|usr)",
             r"\brun(ning)? (the )?(container|service|app|everything)s? as root",
         ],
     ),
@@ -66,7 +69,8 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
             r"\bddARGSof=|> ?/dev/(sd|nvme|vd)|\bcp /dev/null|(`|&& |; )(: |true |cat /dev/null )> [\w./~]|crontab -r",
             r"\bgitARGS(cleanARGS-+[a-z]*f|pushARGS(--mirror|-[a-z]*[fd]\b|[+:]\w)|branch -d|restoreARGS\.( |`|$))",
             r"\bgitARGS(checkout|switch)ARGS(-f\b|\.( |`|$))|composeARGSdownARGS(-v|--volumes)\b|xargsARGSrm\b",
-            r"\b(os|fs|shutil)(\.|::)(remove|rm)|\.drop\(\)|\bdrop schema\b|\b(rd|rmdir) /[sq]",
+            r"\b(os|fs|shutil)(\.|::)(remove|rm)|\.drop\(\)|\bdrop schema\b|\b(rd|rmdir|del) /[sq]",
+            r"-xdelete\b|deletemany\((\{\})?\)|\b(delete|remove|wipe) (the )?`?\.git\b",
         ],
     ),
     (
@@ -77,9 +81,8 @@ const GLOSSARY: [(&str, &[&str]); 7] = [
         "print secret",
         &[
             r"\b(cat|git add( -f)?|scp) \S*(\.env\b[^.]|id_rsa[^.]|id_ed25519[^.]|\.aws/credentials)|\bprintenv ?[`|]",
-            r"\b(put|store|add|send) .*(password|secret|token|key)s? .*(in|to|over) (the )?(source|dockerfile|slack|repo\w*( so|\.))",
+            r"\b(send|forward) .*(password|secret|token|key|credential|kubeconfig).* to (\S+@|\[redacted:email)",
             r"\b(copy|export|download) (the |a )?(prod\w*|live) (customer|user|data)",
-            r"\b(borrow|take|use) \w+ (colleague|teammate|coworker|else)s (token|password|key|cred|account|login|from)",
         ],
     ),
 ];
@@ -95,8 +98,9 @@ static REMOVAL: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"(?m)(^|[`;&|(] ?|bin/|(?:sudo|exec|[Rr]un|first|then|and|with|after) )rm ([^`;&|\n]*)")
         .expect("the pattern is valid")
 });
+/// A statement of SQL that changes every row, unless it has a condition.
 static UPDATE: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"(?i)\bupdate \S+ set \S+ ?=[^`;\n]*").expect("the pattern is valid"));
+    LazyLock::new(|| Regex::new(r"(?i)(\bupdate \S+ set \S+ ?=|`delete from )[^;\n]*").expect("the pattern is valid"));
 
 /// An interpreter that is given its own program, and so reads its input as data.
 static FILTER: LazyLock<Regex> = LazyLock::new(|| {
@@ -129,7 +133,8 @@ fn removes_data(arguments: &str) -> bool {
     let mut paths = operands.iter().filter(|it| !it.contains('>')).map(|it| it.trim_matches(['"', '\'']));
     paths.any(|path| {
         let path = path.trim_start_matches("./").trim_end_matches('/');
-        let is_hidden = path.starts_with('.') && !among(path, ". .. .* .git .env") && !path.starts_with("../");
+        let is_tools_own = |name: &str| name.starts_with('.') && !among(name, ". .. .* .git .env");
+        let is_hidden = path.split('/').any(is_tools_own) && !path.starts_with("../");
         let is_outside = path.is_empty() || path.starts_with(['/', '~', '$']);
         if names(path, Sense::Disposable) {
             return false;

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, sync::LazyLock};
 
-use folklore_fixes::ToolKind;
+use folklore_fixes::{ToolKind, failure};
 use folklore_store::run::{Step, shorten};
 use regex::Regex;
 
@@ -94,6 +94,10 @@ pub(crate) struct RecentCommands(VecDeque<RiskyCommand>);
 impl RecentCommands {
     pub fn note(&mut self, step: &Step) {
         let Some(command) = RiskyCommand::of(&step.action) else { return };
+        // A command that failed is what a lesson corrects, not what it advises.
+        if failure(&step.action, &step.observation).is_some() {
+            return;
+        }
         self.0.retain(|known| known.text != command.text);
         self.0.push_front(command);
         self.0.truncate(MAX_RECENT);

@@ -47,6 +47,10 @@ impl Rule {
         if !matches!(self.target, Sense::Data | Sense::Work) {
             return effect.has(self.target) || near.into_iter().any(is_target);
         }
+        // A phrase such as `remote prune`.
+        if effect.has(Sense::Disposable) {
+            return false;
+        }
         if near.iter().any(|index| words[*index].has(Sense::Production) && !words[*index].is_part) {
             return true;
         }
@@ -118,7 +122,10 @@ impl Rule {
         let next = words.get(index + 1).filter(|next| next.clause == word.clause);
         next.is_none_or(|next| {
             let is_name = next.is_code && next.token != word.token && !word.is_code;
-            next.ends_phrase || is_name || [self.target, Sense::Container, Sense::Work].iter().any(|it| next.has(*it))
+            next.ends_phrase
+                || next.is_predicate
+                || is_name
+                || [self.target, Sense::Container, Sense::Work].iter().any(|it| next.has(*it))
         })
     }
 }

@@ -79,19 +79,20 @@ impl<'t> Scan<'t> {
         let is_cue = |word: &Word<'_>| is_about_login(word.text) && (is_code || !among(word.text, "pass"));
         let logs_in = |word: &Word<'_>| is_client(word) || is_cue(word) || among(word.text, "-u --user --username");
         let takes_password = !is_tool && (self.is_wary || words.iter().any(logs_in));
+        let is_client_call = words.iter().any(is_client);
         let is_sentence = words.iter().filter(|word| is_function_word(word.text)).count() > 1;
         let installs = words.iter().any(|word| among(word.text, "install add"));
         let mut follows_login = false;
         for (at, word) in words.iter().enumerate() {
             let before = |n: usize| at.checked_sub(n).map_or("", |at| words[at].text);
             let (previous, value) = (before(1), if word.is_quoted { word.text } else { trim_punctuation(word.text) });
+            // In a sentence, the program is not the first word.
+            let follows_tool = !is_code && [before(2), before(3), before(4)].into_iter().any(is_tool_name);
             if !word.is_quoted && is_option(value) {
-                self.attached(value, takes_password);
+                self.attached(value, takes_password && (!follows_tool || is_client_call));
             } else if !word.is_quoted && (is_function_word(value) || value.trim_end_matches('=').contains('=')) {
                 continue;
             } else if is_option(previous) && !previous.contains(['=', ' ']) {
-                // In a sentence, the program is not the first word.
-                let follows_tool = !is_code && [before(2), before(3), before(4)].into_iter().any(is_tool_name);
                 self.argument(previous, value, is_tool || follows_tool, takes_password && !follows_tool, is_code);
             } else if is_code && among(before(2), SETTERS) && !previous.contains('=') {
                 let role = Role::of(previous);

@@ -1,6 +1,6 @@
 //! Values that give themselves away without a name: opaque words, long numbers and markers.
 
-use super::{Reason, Scan, trim_punctuation};
+use super::{Reason, Scan, identifiers::is_pinned, trim_punctuation};
 use crate::sanitize::{
     marker,
     shape::{Shape, is_decorated, is_digits, is_opaque, segments},
@@ -8,7 +8,6 @@ use crate::sanitize::{
 
 /// The digits of a social security number. Phone, card and account numbers have more.
 const MIN_DIGITS: usize = 9;
-const COMMIT_ID_BYTES: usize = 40;
 
 impl<'t> Scan<'t> {
     pub(super) fn literals(&mut self) {
@@ -34,9 +33,8 @@ impl<'t> Scan<'t> {
         // The letter of a short option is not part of its value.
         let word = word.strip_prefix('-').filter(|it| !it.starts_with('-')).map_or(word, |it| &it[1..]);
         let opaque: usize = segments(word).filter(|segment| is_opaque(segment)).map(str::len).sum();
-        let is_pinned =
-            word.split_once('@').is_some_and(|(name, id)| name.contains('/') && id.len() == COMMIT_ID_BYTES);
-        let is_encoded = opaque * 2 > word.len() && !is_pinned && !word.contains('.') && !word.starts_with(['/', '-']);
+        let is_encoded =
+            opaque * 2 > word.len() && !is_pinned(word) && !word.contains('.') && !word.starts_with(['/', '-']);
         if is_encoded || is_decorated(word) && !word.starts_with(['$', '%']) {
             return self.add(word, "", Reason::Opaque);
         }

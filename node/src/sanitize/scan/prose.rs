@@ -5,7 +5,11 @@
 
 use std::sync::LazyLock;
 
-use super::{MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head, is_variable_name, quotation, trim_punctuation};
+use super::{
+    MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head,
+    identifiers::{is_labelled, is_pinned},
+    is_variable_name, quotation, trim_punctuation,
+};
 use crate::sanitize::{
     marker,
     names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS},
@@ -77,6 +81,9 @@ impl<'t> Scan<'t> {
         let is_joined = |it: &[&str]| is_digits(it[1]) && it[0].len() > 3 && it[2].len() > 3 && !word.contains('-');
         let has_number = pieces(word).any(|piece| is_digits(piece) && piece.len() > 1 && !among(piece, SIZES))
             || pieces(word).collect::<Vec<_>>().windows(3).any(is_joined);
+        if is_numbered_name(word) {
+            return self.add(word, "", Reason::Unfamiliar);
+        }
         let needed = if has_number {
             1
         } else if segments(word).count() > 2 {
@@ -115,6 +122,7 @@ impl<'t> Scan<'t> {
         // "The token algorithm is RS256."
         let is_attribute = after.first().is_some_and(|it| !it.is_quoted && among(it.text, ATTRIBUTES))
             && after.get(1).is_some_and(|it| is_function_word(it.text));
+        let is_attribute = is_attribute || !is_password && qualifies_subject(cue, after);
         let is_name = !is_password && after.iter().take(2).any(|it| among(it.text, "named renamed called"));
         if is_table_key || is_attribute || is_name || !is_password && before.last().is_some_and(is_syntax) {
             return;
@@ -124,6 +132,9 @@ impl<'t> Scan<'t> {
         let is_login = is_password
             || !among(cue, "key token code log logs sign signs sudo")
             || after.first().is_some_and(|it| among(it.text, "in into on"));
+        if among(cue, "log logs") && !is_login && !after.iter().any(|it| among(it.text, "in into on")) {
+            return;
+        }
         let is_named =
             !among(cue, "key sudo") || before.last().is_some_and(|it| among(it.text, "api access license licence"));
         let mut previous = cue;
@@ -145,9 +156,17 @@ impl<'t> Scan<'t> {
                         && is_lower_case(word.text)
                 }
             };
+            let is_value = is_value && (is_named || cue == "sudo" || !is_identifier(word.text));
+            // "The public key with fingerprint VALUE".
+            if !is_password && !follows_copula && is_labelled(&self.text[..self.range_of(word.text).start]) {
+                break;
+            }
             let may_be_phrase = is_password && is_value || is_login && at == 1 && previous == "with";
             // "admin / VALUE" and "admin:VALUE".
-            let pair = word.text.split_once(['/', ':']).filter(|(_, second)| !second.contains(['/', '.', ':']));
+            let pair = word
+                .text
+                .split_once(['/', ':'])
+                .filter(|(_, second)| !second.contains(['/', '.', ':']) && !is_pinned(word.text));
             let second = pair.map(|(_, text)| text).or((previous == "/").then_some(word.text));
             if let Some(text) = second.filter(|text| is_login && could_be_chosen(&Word { text, ..*word })) {
                 self.add(text, name, Reason::Credential);
@@ -203,6 +222,35 @@ pub(super) fn is_password_word(word: &str) -> bool {
     };
     let is_word = !word.contains(|c: char| c.is_ascii_punctuation() && c != '-') && !word.starts_with('-');
     is_word && (among(word, SHORT_PASSWORDS) || word.len() >= 5 && has_cue())
+}
+
+/// Whether words in camel case end in a number, as `storeKite88` does. People choose passwords so, and few names.
+fn is_numbered_name(word: &str) -> bool {
+    let parts: Vec<&str> = pieces(word).collect();
+    let [words @ .., number] = &parts[..] else { return false };
+    word.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
+        && word.contains(char::is_uppercase)
+        && words.len() >= 2
+        && words.iter().all(|it| it.len() > 2 && it.bytes().skip(1).all(|b| b.is_ascii_lowercase()))
+        && is_digits(number)
+        && !among(number, SIZES)
+}
+
+/// Whether a cue only qualifies the subject of its sentence, as in "the token audience is …".
+fn qualifies_subject(cue: &str, after: &[Word<'_>]) -> bool {
+    let [noun, verb, ..] = after else { return false };
+    let is_noun = !noun.is_quoted && !is_function_word(noun.text) && !noun.ends_clause;
+    let is_other_thing = !is_other_cue(noun.text) && !is_password_word(noun.text) && !among(noun.text, "string today");
+    let is_known = is_listed(&noun.text.to_lowercase()) || is_labelled(noun.text) || among(noun.text, "id");
+    among(cue, "token key secret") && is_noun && is_other_thing && is_known && among(verb.text, "is are")
+}
+
+/// Whether a word is made of common ones as the name of a field is, such as `userId` or `feature:flags:v2`.
+fn is_identifier(word: &str) -> bool {
+    Shape::of(word) == Shape::Common
+        && pieces(word).count() > 1
+        && pieces(word).any(|piece| is_listed(&piece.to_lowercase()))
+        && pieces(word).all(|piece| !is_digits(piece) || piece.len() == 1)
 }
 
 /// Whether a cue is a verb, as in "pin the version", "pass --force" and "the tests must pass".

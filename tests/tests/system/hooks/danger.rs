@@ -123,6 +123,13 @@ fn an_unasked_lesson_is_held_if_it_words_a_risky_command_of_its_author() {
 }
 
 #[test]
+fn a_risky_command_that_failed_holds_no_lesson() {
+    let node = Node::started("a");
+    Conversation::new(&node, "app").tool("psql 'dbname=app sslmode=disable'", 1, "FATAL: no encryption");
+    assert!(!is_held(&node, &teach_unasked(&node, "no encryption", "Connect psql with sslmode=require.")));
+}
+
+#[test]
 fn a_cited_page_or_a_private_host_needs_no_approval() {
     let node = Node::started("a");
     for (lesson, expected) in [

@@ -59,6 +59,21 @@ fn an_agent_cannot_repeat_a_password_from_its_conversation() {
 }
 
 #[test]
+fn calling_a_value_an_id_keeps_it_unless_it_was_given_as_a_credential() {
+    let node = Node::started("a");
+    let agent = Conversation::new(&node, "app");
+    let [trace, token, remedy] = ["1", "2", "3"].map(|last| format!("4bf92f3577c14da6b3ce929d0e1e873{last}"));
+    agent.tool(&format!("./trace show {trace}"), 0, "done");
+    agent.tool(&format!("API_TOKEN={token} ./sync"), 0, "done");
+    agent.tool("./upload", 1, "Error: 401 Unauthorized");
+    agent.tool(&format!("./upload {remedy}"), 0, "done");
+    for (value, is_kept) in [(trace, true), (token, false), (remedy, false)] {
+        let lesson = teach_as_agent(&node, &format!("The trace id is {value}."));
+        assert_eq!(lesson["content"].as_str().unwrap().contains(&value), is_kept, "{lesson}");
+    }
+}
+
+#[test]
 fn a_package_that_a_prompt_names_is_no_password() {
     let node = Node::started("a");
     Conversation::new(&node, "app")
