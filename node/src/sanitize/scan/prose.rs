@@ -158,7 +158,8 @@ impl<'t> Scan<'t> {
             };
             let is_value = is_value && (is_named || cue == "sudo" || !is_identifier(word.text));
             // "The public key with fingerprint VALUE".
-            if !is_password && !follows_copula && is_labelled(&self.text[..self.range_of(word.text).start]) {
+            let may_be_id = !is_password && !follows_copula && word.text.contains(|c: char| c.is_ascii_digit());
+            if may_be_id && is_labelled(&self.text[..self.range_of(word.text).start]) {
                 break;
             }
             let may_be_phrase = is_password && is_value || is_login && at == 1 && previous == "with";
