@@ -1,4 +1,7 @@
-"""Measures joining a large team and syncing one lesson: python3 -m tests.team.measure PROGRAM [LESSONS [CI_JOBS]]"""
+"""Measures joining a large team and syncing one lesson: python3 -m tests.team.measure PROGRAM [LESSONS [CI_JOBS]]
+
+With `--year` after the program, it measures joining after a year of small pushes instead.
+"""
 
 import json
 import random
@@ -11,12 +14,17 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
+from . import bundles
 from .machine import Machine
-from .servers import GitServer
+from .servers import READER, GitServer
 
 REPOSITORY = "acme/shop.git"
 WORDS = (Path(__file__).parents[2] / "node/src/sanitize/common_words.txt").read_text().split()
 ROUNDS = 5
+MEMBERS = 20
+PUSHES = 20_000
+# The pushes since the latest consolidation. The next is due at 500 small files.
+UNMERGED = 495
 rng = random.Random(1)
 
 
@@ -28,6 +36,12 @@ def seconds(work: Callable[[], object]) -> float:
     began = time.monotonic()
     work()
     return time.monotonic() - began
+
+
+def import_lessons(machine: Machine, count: int) -> None:
+    drafts = ({"kind": "strategy", "title": text(8), "content": text(60)} for _ in range(count))
+    (machine.home / "lessons.jsonl").write_text("\n".join(map(json.dumps, drafts)))
+    machine.folklore("import", str(machine.home / "lessons.jsonl"), "--bank", "shop")
 
 
 def measure(program: Path, folder: Path, cleanup: ExitStack, lessons: int = 10_000, jobs: int = 0) -> None:
@@ -54,9 +68,7 @@ def measure(program: Path, folder: Path, cleanup: ExitStack, lessons: int = 10_0
 
     owner = machine("owner")
     owner.start_team()
-    drafts = ({"kind": "strategy", "title": text(8), "content": text(60)} for _ in range(lessons))
-    (folder / "lessons.jsonl").write_text("\n".join(map(json.dumps, drafts)))
-    owner.folklore("import", str(folder / "lessons.jsonl"), "--bank", "shop")
+    import_lessons(owner, lessons)
     owner.folklore("team", "sync")
 
     member, before = machine("member"), server.bytes
@@ -82,6 +94,51 @@ def measure(program: Path, folder: Path, cleanup: ExitStack, lessons: int = 10_0
         one_lesson()
 
 
+def measure_year(program: Path, folder: Path, cleanup: ExitStack) -> None:
+    """Real members sign the lessons. Each is then committed on the host, as its own push would have left it."""
+    server = GitServer(folder / "server")
+    url = server.create(REPOSITORY)
+
+    def machine(name: str) -> Machine:
+        made = Machine(program, folder / name).clone(url)
+        cleanup.callback(made.stop)
+        return made
+
+    def join(name: str, state: str) -> None:
+        mailbox.git("gc", "--quiet", "--prune=now")
+        newcomer = machine(name)
+        files, before = len(mailbox.paths()), server.bytes
+        took = seconds(lambda: newcomer.folklore("team", "join", "--yes"))
+        lessons = newcomer.mailbox()["lessons"]
+        print(
+            f"{state}, {files} files: team join takes {took:.1f} s and {server.bytes - before} bytes, {lessons} lessons"
+        )
+        newcomer.stop()
+
+    pushes = []
+    for number in range(MEMBERS):
+        member = machine(f"member{number}")
+        if number == 0:
+            member.start_team()
+            mailbox = bundles.Mailbox(server, REPOSITORY, member.mailbox()["refs"][0])
+        else:
+            member.folklore("team", "join", "--yes")
+        member.use_password(READER)
+        import_lessons(member, PUSHES // MEMBERS)
+        member.folklore("bundle", "write", str(member.home / "all"), "--bank", "shop")
+        member.stop()
+        pushes += bundles.split((member.home / "all").read_bytes())
+    rng.shuffle(pushes)
+
+    mailbox.push_each(pushes[:-UNMERGED])
+    join("first", "never consolidated")
+    mailbox.push_each(pushes[-UNMERGED:])
+    join("second", "just before the next consolidation")
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as scratch, ExitStack() as stack:
-        measure(Path(sys.argv[1]).resolve(), Path(scratch), stack, *map(int, sys.argv[2:]))
+        if sys.argv[2:] == ["--year"]:
+            measure_year(Path(sys.argv[1]).resolve(), Path(scratch), stack)
+        else:
+            measure(Path(sys.argv[1]).resolve(), Path(scratch), stack, *map(int, sys.argv[2:]))
