@@ -9,6 +9,7 @@ from tests.team.machine import Conversation, Machine
 from .server import PASSWORD, Gitea
 
 TRANSPORTS = ("http", "ssh")
+PROMPT = "Build the project"
 
 
 class People(ExitStack):
@@ -50,11 +51,22 @@ class People(ExitStack):
         return key.with_suffix(".pub").read_text()
 
 
-def expect_conversation(machine: Machine, lessons: list[str], prompt: str = "Build the project") -> None:
+def converse(machine: Machine, prompt: str = PROMPT) -> tuple[str, list[str]]:
+    """Start a conversation. Return what the model is given, and what the user is told besides the recalled lessons."""
+    conversation = Conversation(machine)
+    outputs = [
+        conversation.send("SessionStart", source="startup"),
+        conversation.send("UserPromptSubmit", prompt=prompt),
+    ]
+    replies = [json.loads(output or "{}") for output in outputs]
+    given = "\n".join(reply.get("hookSpecificOutput", {}).get("additionalContext", "") for reply in replies)
+    shown = [line for reply in replies for line in reply.get("systemMessage", "").splitlines()]
+    return given, [line for line in shown if not line.startswith("Folklore recalled")]
+
+
+def expect_conversation(machine: Machine, lessons: list[str], prompt: str = PROMPT) -> None:
     """A new conversation is given these lessons, and shows its user nothing else."""
-    reply = json.loads(Conversation(machine).send("UserPromptSubmit", prompt=prompt) or "{}")
-    given = reply.get("hookSpecificOutput", {}).get("additionalContext", "")
+    given, notices = converse(machine, prompt)
     missing = [lesson for lesson in lessons if lesson not in given]
-    assert not missing, f"{machine.home.name} was not given {missing}: {reply}"
-    notices = [line for line in reply.get("systemMessage", "").splitlines() if not line.startswith("Folklore recalled")]
+    assert not missing, f"{machine.home.name} was not given {missing}: {given}"
     assert not notices, f"{machine.home.name} was shown {notices}"

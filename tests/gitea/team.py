@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from tests.team.machine import Machine
 
-from .people import People, expect_conversation
+from .people import People, converse, expect_conversation
 
 
 class TeamStory:
@@ -36,11 +36,15 @@ class TeamStory:
         """the repository is renamed, and the members change their remotes one after the other"""
         self.repository = self.server.api("PATCH", f"/repos/{self.repository}", name="store")["full_name"]
         self.founder.git("remote", "set-url", "origin", self.url())
+        # A changed remote could be a fork, so the user is asked to confirm it.
+        _, notices = converse(self.founder)
+        assert any("team join" in notice for notice in notices), notices
+        self.founder.folklore("team", "join", "--yes")
         expect_conversation(self.founder, self.rules)
         self.teach(self.founder, "Write migrations in plain SQL.")
         # Gitea still answers at the former name.
         self.expect_all_briefed()
-        self.teammate.git("remote", "set-url", "origin", self.url())
+        self.change_remote(self.teammate)
         self.teach(self.teammate, "Keep prices in cents.")
         self.expect_all_briefed()
 
@@ -50,7 +54,8 @@ class TeamStory:
         self.server.api("POST", "/orgs", username=buyer)
         self.repository = self.server.api("POST", f"/repos/{self.repository}/transfer", new_owner=buyer)["full_name"]
         assert self.repository == f"{buyer}/store", self.repository
-        self.change_remotes()
+        self.change_remote(self.founder)
+        self.change_remote(self.teammate)
         self.teach(self.teammate, "Log in JSON lines.")
         self.expect_all_briefed()
 
@@ -64,7 +69,8 @@ class TeamStory:
         self.create_repository()
         self.founder.git("--git-dir", copy, "push", "--mirror", self.url())
         former_server.api("DELETE", f"/repos/{former_repository}")
-        self.change_remotes()
+        self.change_remote(self.founder, "--move")
+        self.change_remote(self.teammate)
         self.teach(self.teammate, "Name feature flags after their tickets.")
         self.members.append(self.newcomer("newcomer", "write"))
         self.expect_all_briefed()
@@ -120,10 +126,10 @@ class TeamStory:
         expect_conversation(machine, self.rules)
         return machine
 
-    def change_remotes(self) -> None:
-        for member in self.members:
-            member.git("remote", "set-url", "origin", self.url())
-            member.folklore("team", "sync")
+    def change_remote(self, member: Machine, *options: str) -> None:
+        member.git("remote", "set-url", "origin", self.url())
+        member.folklore("team", "join", "--yes", *options)
+        expect_conversation(member, self.rules)
 
     def teach(self, member: Machine, rule: str) -> None:
         member.folklore("teach", rule)
