@@ -31,6 +31,8 @@ use crate::{
 /// How long `install` waits for the daemon. A large store may take longer, which is no error.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const HEADLESS_WARNING: &str = "folklore: warning: you are not logged in on this Mac's desktop, so the service runs in \
+    your background session. After a reboot it waits for a login: check it then with 'folklore service status'";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ServiceCommand {
@@ -130,6 +132,9 @@ async fn install(service: &Service, up: &UpArgs, dry_run: bool, context: &mut Co
     }
     if let Err(error) = service.outlast_logout() {
         context.out.note(&format!("folklore: warning: the service runs only while you are logged in: {error}"));
+    }
+    if service.is_headless() {
+        context.out.note(HEADLESS_WARNING);
     }
     context.show_own(&status(service).await?, |it| status_text(it, service))
 }

@@ -27,6 +27,16 @@ restart)
 esac
 "#;
 
+/// Has a `gui` domain only while the file `desktop` exists, and loads an agent into `user` only if it asks for that.
+const LAUNCHCTL: &str = r#"#!/bin/sh
+PATH=/usr/bin:/bin
+echo "$*" >> "$HOME/calls"
+case $2 in gui/*) [ -e "$HOME/desktop" ] || { echo "$1 failed: 125: Domain does not support specified action" >&2; exit 125; } ;; esac
+[ "$1" = bootstrap ] || exit 0
+case $2 in user/*) grep -q '<string>Background</string>' "$3" || exit 134 ;; esac
+"$HOME/daemon" > "$HOME/journal" 2>&1 &
+"#;
+
 struct Machine(Node);
 
 impl Machine {
@@ -123,6 +133,32 @@ fn a_failed_install_leaves_the_daemon_as_it_was() {
     assert!(failed.one_line().contains("journalctl --user -u folklore-"), "{}", failed.stderr);
     let status = machine.status();
     assert!(status["installed"] == false && status["flags"] == json!([]) && machine.is_relay(), "{status}");
+}
+
+#[test]
+fn a_mac_without_a_desktop_login_gets_a_background_agent() {
+    let machine = Machine::new();
+    folklore_tests::files::symlink(machine.0.data(), machine.path("data")).unwrap();
+    let daemon = format!("#!/bin/sh\nexec '{}' --data \"$HOME/data\" up --service\n", program().display());
+    for (name, script) in [("bin/launchctl", LAUNCHCTL), ("daemon", &daemon)] {
+        fs::write(machine.path(name), script).unwrap();
+        set_mode(&machine.path(name), 0o755);
+    }
+    let calls_of = |args: &[&str]| {
+        fs::write(machine.path("calls"), "").unwrap();
+        let ran = machine.run(&[&["service"], args, &["--manager", "launchd"]].concat()).ok();
+        (fs::read_to_string(machine.path("calls")).unwrap(), ran)
+    };
+    let (calls, installed) = calls_of(&["install", "--no-listen"]);
+    assert!(calls.contains("bootstrap user/") && installed.stderr.contains("After a reboot"), "{calls}");
+    until("the service", PATIENCE, || (calls_of(&["status"]).1.json()["running"] == true).then_some(()));
+
+    fs::write(machine.path("desktop"), "").unwrap();
+    let (calls, installed) = calls_of(&["install"]);
+    assert!(calls.contains("bootout user/") && calls.contains("bootstrap gui/"), "{calls}");
+    assert!(!fs::read_to_string(text(&installed.json()["file"])).unwrap().contains("Background"));
+    let (calls, _) = calls_of(&["uninstall"]);
+    assert!(calls.contains("bootout user/") && calls.contains("bootout gui/"), "{calls}");
 }
 
 #[test]

@@ -34,7 +34,9 @@ impl Definition<'_> {
         )
     }
 
-    pub fn launchd_agent(&self, log: &str) -> String {
+    /// Without a session type, launchd loads an agent only at a desktop login.
+    pub fn launchd_agent(&self, log: &str, is_headless: bool) -> String {
+        let session = if is_headless { "\n  <key>LimitLoadToSessionType</key><string>Background</string>" } else { "" };
         let string = |text: &str| format!("<string>{}</string>", xml_text(text));
         let variable = |(name, value): &(_, String)| format!("<key>{name}</key>{}", string(value));
         let (name, log, words) = (string(self.name), string(log), self.words().map(string).concat());
@@ -46,7 +48,7 @@ impl Definition<'_> {
   <key>Label</key>{name}
   <key>ProgramArguments</key><array>{words}</array>
   <key>EnvironmentVariables</key><dict>{variables}</dict>
-  <key>RunAtLoad</key><true/>
+  <key>RunAtLoad</key><true/>{session}
   <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
   <key>ExitTimeOut</key><integer>{STOP_SECONDS}</integer>
   <key>StandardOutPath</key>{log}

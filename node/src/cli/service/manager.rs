@@ -4,6 +4,7 @@ use std::{
     env, fs, io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::OnceLock,
 };
 
 use clap::ValueEnum;
@@ -15,6 +16,9 @@ use crate::{api::ApiError, cli::install::program_path, client::detach, config::p
 
 /// What the daemon needs to find `git`, a coding agent, its models and certificates. None holds a secret.
 const VARIABLES: [&str; 6] = ["HOME", "PATH", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR"];
+/// The kinds of launchd domain: that of a desktop login, and the one that a login over SSH has too.
+const DESKTOP_DOMAIN: &str = "gui";
+const BACKGROUND_DOMAIN: &str = "user";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -67,6 +71,7 @@ pub(super) struct Service {
     pub name: String,
     pub file: PathBuf,
     pub home: PathBuf,
+    is_headless: OnceLock<bool>,
 }
 
 impl Service {
@@ -93,11 +98,20 @@ impl Service {
             Manager::Launchd => user()?.join(format!("Library/LaunchAgents/{name}.plist")),
             Manager::TaskScheduler => home.join(format!("{name}.xml")),
         };
-        Ok(Self { manager, name, file, home })
+        Ok(Self { manager, name, file, home, is_headless: OnceLock::new() })
     }
 
     pub fn is_installed(&self) -> bool {
         self.file.exists()
+    }
+
+    /// Whether this is a Mac on whose desktop the user is not logged in. launchd then has no `gui` domain for them.
+    pub fn is_headless(&self) -> bool {
+        let lacks_desktop = || {
+            let printed = self.step(&["print", &launchd_domain(DESKTOP_DOMAIN)]).output();
+            matches!(printed, Err(ServiceError::Command { .. }))
+        };
+        self.manager == Manager::Launchd && *self.is_headless.get_or_init(lacks_desktop)
     }
 
     /// The text of its file.
@@ -113,7 +127,7 @@ impl Service {
         match self.manager {
             Manager::Systemd => Ok(definition.systemd_unit("multi-user.target")),
             Manager::SystemdUser => Ok(definition.systemd_unit("default.target")),
-            Manager::Launchd => Ok(definition.launchd_agent(&text(&detach::log_path(&self.home))?)),
+            Manager::Launchd => Ok(definition.launchd_agent(&text(&detach::log_path(&self.home))?, self.is_headless())),
             Manager::TaskScheduler => {
                 let account: Vec<_> = ["USERDOMAIN", "USERNAME"].into_iter().flat_map(env::var).collect();
                 definition.logon_task(&account.join("\\")).map_err(|path| ServiceError::Unrepresentable(path.into()))
@@ -159,7 +173,7 @@ impl Service {
     }
 
     pub fn remove(&self) -> Result<(), ServiceError> {
-        self.removal().run()?;
+        self.removal().iter().try_for_each(Step::run)?;
         optional(fs::remove_file(&self.file)).map_err(|source| ServiceError::Io { path: self.file.clone(), source })?;
         self.reload().iter().try_for_each(Step::run)
     }
@@ -169,7 +183,7 @@ impl Service {
     }
 
     pub fn uninstall_commands(&self) -> Vec<String> {
-        [self.removal()].iter().chain(&self.reload()).map(Step::line).collect()
+        self.removal().iter().chain(&self.reload()).map(Step::line).collect()
     }
 
     /// Where the daemon's log is.
@@ -197,20 +211,23 @@ impl Service {
         match self.manager {
             Manager::Systemd | Manager::SystemdUser => vec![self.step(&["restart", &self.name])],
             Manager::Launchd => {
-                let load = self.step(&["bootstrap", &launchd_domain(), &self.file.to_string_lossy()]);
-                vec![self.removal(), load]
+                let load = self.step(&["bootstrap", &self.launchd_domain(), &self.file.to_string_lossy()]);
+                self.removal().into_iter().chain([load]).collect()
             }
             Manager::TaskScheduler => vec![self.step(&["/Run", "/TN", &self.name])],
         }
     }
 
-    fn removal(&self) -> Step {
-        let step = match self.manager {
-            Manager::Systemd | Manager::SystemdUser => self.step(&["disable", "--now", &self.name]),
-            Manager::Launchd => self.step(&["bootout", &self.launchd_target()]),
-            Manager::TaskScheduler => self.step(&["/Delete", "/F", "/TN", &self.name]),
+    fn removal(&self) -> Vec<Step> {
+        let steps = match self.manager {
+            Manager::Systemd | Manager::SystemdUser => vec![self.step(&["disable", "--now", &self.name])],
+            // It may have been installed in another kind of login.
+            Manager::Launchd => [DESKTOP_DOMAIN, BACKGROUND_DOMAIN]
+                .map(|kind| self.step(&["bootout", &format!("{}/{}", launchd_domain(kind), self.name)]))
+                .into(),
+            Manager::TaskScheduler => vec![self.step(&["/Delete", "/F", "/TN", &self.name])],
         };
-        Step { may_fail: true, ..step }
+        steps.into_iter().map(|step| Step { may_fail: true, ..step }).collect()
     }
 
     fn reload(&self) -> Option<Step> {
@@ -233,8 +250,12 @@ impl Service {
         Step { words: program.iter().chain(args).map(ToString::to_string).collect(), may_fail: false }
     }
 
+    fn launchd_domain(&self) -> String {
+        launchd_domain(if self.is_headless() { BACKGROUND_DOMAIN } else { DESKTOP_DOMAIN })
+    }
+
     fn launchd_target(&self) -> String {
-        format!("{}/{}", launchd_domain(), self.name)
+        format!("{}/{}", self.launchd_domain(), self.name)
     }
 }
 
@@ -281,11 +302,12 @@ fn resolve(dir: &Path) -> io::Result<PathBuf> {
     Ok(resolved.unwrap_or(dir))
 }
 
-/// The login session of the user who owns `HOME`.
-fn launchd_domain() -> String {
+/// The domain of this kind for the user who owns `HOME`.
+#[cfg_attr(not(unix), allow(unused_variables))]
+fn launchd_domain(kind: &str) -> String {
     #[cfg(unix)]
     if let Some(home) = dirs::home().and_then(|home| home.metadata().ok()) {
-        return format!("gui/{}", std::os::unix::fs::MetadataExt::uid(&home));
+        return format!("{kind}/{}", std::os::unix::fs::MetadataExt::uid(&home));
     }
     "system".to_owned()
 }
