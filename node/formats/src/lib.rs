@@ -15,6 +15,7 @@ mod arguments;
 mod atif;
 mod blobs;
 mod chat;
+mod checkout;
 mod claude_code;
 #[doc(hidden)]
 pub mod codex;
@@ -85,7 +86,7 @@ pub use reasoning_traces::REASONING_TRACE;
 pub use split::MAX_VALUE_BYTES;
 pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};
 #[doc(hidden)]
-pub use {folklore::EXPORTED, session::session_id, value::brief, walk::expand_with_notes};
+pub use {checkout::is_checkout, folklore::EXPORTED, session::session_id, value::brief, walk::expand_with_notes};
 
 use detect::Container;
 use error::{ItemError, Parsed};

@@ -10,7 +10,7 @@ const MAX_EXAMPLES: usize = 3;
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum NoteKind {
-    /// Files in a directory or an archive that were not imported.
+    /// Files in a directory or an archive that were not imported. A name that ends with a slash is a folder's.
     PassedOver,
     /// Tool calls that were not understood.
     UnreadCall,

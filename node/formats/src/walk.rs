@@ -1,6 +1,6 @@
 //! Expands the paths given to `import` into a list of files, walking directories in sorted order.
 
-use super::{FileError, file_name, harbor::TrialFile, input::UNSUPPORTED, markdown};
+use super::{FileError, checkout, file_name, harbor::TrialFile, input::UNSUPPORTED, markdown};
 use crate::{ImportNotes, NoteKind};
 use std::{
     collections::BTreeSet,
@@ -15,6 +15,9 @@ pub const MAX_WALK_DEPTH: usize = 32;
 /// Maximum number of files per call: ten times the largest public collection of trajectories.
 pub const MAX_WALK_FILES: usize = 200_000;
 
+const UNKNOWN_FORMAT: &str = "not a known format";
+const FOREIGN_FOLDER: &str = "dependencies, test data or build output; name a folder to import it";
+
 /// A file to import, or a path that cannot be imported.
 #[derive(Debug)]
 pub struct Found {
@@ -22,7 +25,8 @@ pub struct Found {
     pub path: PathBuf,
     /// Whether it was found in a directory rather than named by the user.
     pub walked: bool,
-    /// Whether it is a text file found in a directory, and so more likely documentation than a run.
+    /// Whether it is more likely documentation or settings than a run: a text file in a directory, or any file in a
+    /// project's checkout.
     pub aside: bool,
     /// Why it cannot be imported, if it cannot.
     pub problem: Option<FileError>,
@@ -41,7 +45,7 @@ impl Found {
         let reason = match error {
             FileError::NotARunFile { what, .. } => what,
             FileError::NothingRead { .. } => "not in the format that --format names",
-            _ => "not a known format",
+            _ => UNKNOWN_FORMAT,
         };
         notes.add(NoteKind::PassedOver, reason, &file_name(&self.path));
     }
@@ -72,6 +76,15 @@ impl Found {
         Some(Self { path: path.to_owned(), walked: true, aside, problem })
     }
 
+    /// Like [`Self::in_directory`]. A checkout has files of every kind, so one note covers all that are left out.
+    fn in_checkout(path: &Path, role: Option<TrialFile>, notes: &mut ImportNotes) -> Option<Self> {
+        let found = Self::in_directory(path, role, &mut ImportNotes::default()).filter(|found| found.problem.is_none());
+        if found.is_none() {
+            notes.add(NoteKind::PassedOver, UNKNOWN_FORMAT, &file_name(path));
+        }
+        found.map(|found| Self { aside: true, ..found })
+    }
+
     fn unreadable(path: &Path, walked: bool, reason: impl Display) -> Self {
         let problem = FileError::unreadable(&file_name(path), reason);
         Self { path: path.to_owned(), walked, aside: false, problem: Some(problem) }
@@ -79,7 +92,8 @@ impl Found {
 }
 
 /// Replaces each directory in `paths` with its JSON, text and archive files, recursively and in sorted order. Symbolic
-/// links are followed, and each directory is entered once. Manifests are listed as [`FileError::NotARunFile`].
+/// links are followed, and each directory is entered once. Manifests are listed as [`FileError::NotARunFile`]. In a
+/// project's checkout, they are left out, and so are the folders of dependencies, test data and build output.
 #[must_use]
 pub fn expand(paths: &[PathBuf]) -> Vec<Found> {
     expand_with_notes(paths, &mut ImportNotes::default())
@@ -94,7 +108,7 @@ pub fn expand_with_notes(paths: &[PathBuf], notes: &mut ImportNotes) -> Vec<Foun
                 let (files, directories) = (found.len(), visited.len());
                 walk(path, &mut found, &mut visited, notes);
                 // A directory that was already visited adds no files, but need not be empty.
-                if found.len() == files && visited.len() > directories {
+                if found.len() == files && visited.len() > directories && !checkout::is_checkout(path) {
                     let problem = Some(FileError::NoFiles { file: file_name(path) });
                     found.push(Found { path: path.clone(), walked: false, aside: false, problem });
                 }
@@ -109,14 +123,29 @@ pub fn expand_with_notes(paths: &[PathBuf], notes: &mut ImportNotes) -> Vec<Foun
 /// Appends the files under `root` to `found`, skipping directories whose canonical path is in `visited`.
 fn walk(root: &Path, found: &mut Vec<Found>, visited: &mut BTreeSet<PathBuf>, notes: &mut ImportNotes) {
     let mut entries = WalkDir::new(root).follow_links(true).sort_by_file_name().into_iter();
+    // The outermost checkout that the walk has entered last.
+    let mut top: Option<PathBuf> = None;
     while let Some(entry) = entries.next() {
         if found.len() >= MAX_WALK_FILES {
             found.push(Found::unreadable(root, true, format!("more than {MAX_WALK_FILES} files; import it in parts")));
             return;
         }
+        let path = entry.as_ref().map_or_else(walkdir::Error::path, |entry| Some(entry.path()));
+        let in_checkout = top.as_ref().zip(path).is_some_and(|(top, path)| path.starts_with(top));
         match entry {
+            Ok(entry) if in_checkout && entry.file_type().is_dir() && entry.file_name() == ".git" => {
+                entries.skip_current_dir();
+            }
+            Ok(entry) if in_checkout && entry.file_type().is_dir() && checkout::is_foreign(entry.path()) => {
+                let name = entry.path().strip_prefix(root).unwrap_or(entry.path());
+                notes.add(NoteKind::PassedOver, FOREIGN_FOLDER, &format!("{}/", name.display()));
+                entries.skip_current_dir();
+            }
             Ok(entry) if entry.file_type().is_dir() => {
                 let path = entry.path();
+                if !in_checkout && checkout::is_checkout(path) {
+                    top = Some(path.to_owned());
+                }
                 if !visited.insert(fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())) {
                     entries.skip_current_dir();
                 } else if entry.depth() >= MAX_WALK_DEPTH {
@@ -129,12 +158,19 @@ fn walk(root: &Path, found: &mut Vec<Found>, visited: &mut BTreeSet<PathBuf>, no
             }
             Ok(entry) => {
                 let role = TrialFile::of(entry.path(), root, Path::is_file);
-                found.extend(Found::in_directory(entry.path(), role, notes));
+                let classify = if in_checkout { Found::in_checkout } else { Found::in_directory };
+                found.extend(classify(entry.path(), role, notes));
             }
             Err(error) => {
                 // Ignore link cycles, which have no I/O error, and broken links that would not be imported anyway.
                 let path = error.path().unwrap_or(root);
-                let cause = error.io_error().filter(|_| is_candidate(path) || path.is_dir());
+                // A checkout may link to files that a build makes, or have folders that belong to a container.
+                let matters =
+                    if in_checkout { markdown::is_named_as_note(path) } else { is_candidate(path) || path.is_dir() };
+                let cause = error.io_error().filter(|_| matters || error.depth() == 0);
+                if in_checkout && cause.is_none() {
+                    notes.add(NoteKind::PassedOver, "they cannot be read", &file_name(path));
+                }
                 found.extend(cause.map(|cause| Found::unreadable(path, error.depth() > 0, cause)));
             }
         }

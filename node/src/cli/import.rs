@@ -2,6 +2,7 @@
 
 mod consent;
 mod history;
+mod team;
 
 use std::{
     cmp::Reverse,
@@ -58,7 +59,8 @@ pub(super) struct ImportArgs {
     /// Report the expected results and token usage without writing anything or calling a model
     #[arg(long)]
     dry_run: bool,
-    /// Name or id of the bank that gets the lessons
+    /// Name or id of the bank that gets the lessons [default: the default bank; at a terminal, the files of a team's
+    /// checkout are offered to the team]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
     /// Import only part I of N (1/4 to 4/4), to split a corpus over several banks. Parts are assigned by content
@@ -71,7 +73,7 @@ pub(super) struct ImportArgs {
     /// [default: they stay in the bank that is never shared]
     #[arg(long)]
     personal: bool,
-    /// Do not ask before a large import into a shared bank
+    /// Do not ask before a large import into a shared bank, or whether a team gets the lessons
     #[arg(long, short)]
     yes: bool,
     /// Take back what the last import added, or the import with this number
@@ -97,13 +99,24 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
     }
     // The import itself reports an unknown bank.
-    let target = super::bank::resolve(&client, request.bank.clone()).await.ok();
-    let request = ShardedImportRequest { request, shard, personal };
+    let mut target = super::bank::resolve(&client, request.bank.clone()).await.ok();
+    let is_other = |team: &ResolvedBank| target.as_ref().is_some_and(|it| it.bank.bank != team.bank.bank);
+    let mut team = team::of_paths(&client, &request, context).await.filter(is_other);
+    let mut request = ShardedImportRequest { request, shard, personal };
     // Any other caller gets the line once the request is accepted, so that a refusal stays its only output.
     let is_watched = prompt::is_interactive(context);
+    let mut has_agreed = yes;
+    // With --personal, the team would get what is otherwise kept from it.
+    if let Some(team) = team.take_if(|_| is_watched && !yes && !dry_run && !personal)
+        && team::ask(&client, &request, &team.bank, context).await?
+    {
+        request.request.bank = Some(team.bank.bank.clone());
+        target = Some(team);
+        has_agreed = true;
+    }
     if let Some(target) = target.as_ref().filter(|_| is_watched) {
         announce(target, dry_run, events_wanted, context);
-        if target.shared && !yes && !dry_run {
+        if target.shared && !has_agreed && !dry_run {
             consent::ask(&client, &request, &target.bank, context).await?;
         }
     }
@@ -148,6 +161,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
                 .chain(notes)
                 .chain([in_bank(bank.as_ref())])
                 .chain(undo)
+                .chain(team.filter(|_| response.totals.lessons > 0 && !personal).map(|team| team::hint(&team.bank)))
                 .collect::<String>()
         })?;
     }
@@ -204,6 +218,7 @@ fn spool_stdin(args: &mut ImportArgs, context: &mut Context) -> Answer<Option<Te
 
 fn note_line(note: &ImportNote) -> String {
     let (what, noun) = match note.kind {
+        NoteKind::PassedOver if note.examples.iter().any(|name| name.ends_with('/')) => ("passed over", "folder"),
         NoteKind::PassedOver => ("passed over", "file"),
         NoteKind::UnreadCall => ("could not read", "tool call"),
         NoteKind::EmptyTask => ("empty task in", "run"),

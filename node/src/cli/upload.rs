@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeSet,
     fs, io,
+    ops::ControlFlow,
     path::{Path, PathBuf},
 };
 
@@ -16,7 +17,7 @@ use crate::{
         ShardedImportRequest, Skipped, UploadFile, UploadManifest,
     },
     client::UPLOAD_CHUNK_BYTES,
-    formats::{self, Outcomes},
+    formats::{self, Found, Outcomes, ReadOptions},
     install::Survey,
     notes::{NoteOrigin, is_note_file},
 };
@@ -126,6 +127,7 @@ fn collect(
                     continue;
                 }
                 Some(problem) => Err(problem.to_string()),
+                None if format.is_none() && is_passed_over(&found, notes) => continue,
                 None => Source::new(&found.path, name, format).map_err(|error| error.to_string()),
             };
             match source {
@@ -135,6 +137,16 @@ fn collect(
         }
     }
     sources
+}
+
+/// Notes a file that a local import would pass over. The daemon cannot tell, because it does not see the checkout.
+fn is_passed_over(found: &Found, notes: &mut ImportNotes) -> bool {
+    if !found.aside || found.is_companion() || is_note_file(&found.path, None) {
+        return false;
+    }
+    let first_item = formats::read_path(&found.path, &ReadOptions::default(), &mut |_| ControlFlow::Break(()));
+    let error = first_item.err().filter(|error| found.passes_over(error));
+    error.inspect(|error| found.note_passed_over(error, notes)).is_some()
 }
 
 /// Some formats take the task id from the file name, so a name that is taken moves into a numbered directory.

@@ -236,6 +236,8 @@ impl Reader<'_> {
         let size = |path: &Path| fs::metadata(path).map_or(0, |metadata| metadata.len());
         self.total_bytes = entries.iter().map(|entry| size(&entry.path)).sum();
         let mut empty_dirs: Vec<&PathBuf> = paths.iter().filter(|path| path.is_dir()).collect();
+        // A project need not have notes, unless the user insists on a format.
+        empty_dirs.retain(|dir| self.read.format.is_some() || !formats::is_checkout(dir));
         for entry in &entries {
             // Empty directories are reported below.
             if entry.is_companion() || matches!(entry.problem, Some(FileError::NoFiles { .. })) {

@@ -183,6 +183,17 @@ fn an_upload_imports_what_a_local_import_does() {
 }
 
 #[test]
+fn an_upload_of_a_checkout_passes_over_its_settings() {
+    let setup = Setup::new();
+    let checkout = setup.machine.scratch().join("app");
+    write(&checkout.join(".git"), "config", b"");
+    write(&checkout, "tsconfig.json", br#"{"compilerOptions": {}}"#);
+    write(&checkout, "AGENTS.md", b"- Always run `make db` first.\n");
+    let uploaded = setup.run(&["import", "app", "--json"]).ok().json();
+    assert_eq!([&uploaded["files"], &uploaded["lessons"]], [1, 1], "{uploaded}");
+}
+
+#[test]
 fn refused_uploads_say_why() {
     let mut setup = Setup::new();
     setup.fails(&["import", "big.json"], 4, "big.json");

@@ -4,7 +4,10 @@ use std::fs;
 
 use super::{note_line, start};
 use crate::{
-    api::{Answer, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, NoteKind, ShardedImportRequest},
+    api::{
+        Answer, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, ImportedFile, NoteKind,
+        ShardedImportRequest,
+    },
     cli::{
         Context,
         prompt::{confirm, declined},
@@ -45,22 +48,36 @@ async fn large_amount(
     if size > MAX_COUNTED_BYTES {
         return Ok(Some(format!("{} ({})", count(len(&files), "file"), bytes(size))));
     }
+    let Some((_, ImportReport { totals, notes, .. })) = preview(client, request, context).await? else {
+        return Ok(Some(count(len(&files), "file")));
+    };
+    let amounts = [(totals.lessons, "lesson"), (totals.runs, "run"), (totals.queued, "model job")];
+    if amounts.iter().all(|(n, _)| *n < LARGE_ITEMS) {
+        return Ok(None);
+    }
+    for note in notes.iter().filter(|note| matches!(note.kind, NoteKind::Personal | NoteKind::Withheld)) {
+        context.out.note(&format!("a dry run {}", note_line(note)));
+    }
+    let words: Vec<_> = amounts.iter().filter(|(n, _)| *n > 0).map(|(n, noun)| count(*n, noun)).collect();
+    Ok(Some(words.join(", ")))
+}
+
+/// The files and the report of a dry run. `None` if it did not finish.
+pub(super) async fn preview(
+    client: &Client,
+    request: &ShardedImportRequest,
+    context: &Context,
+) -> Answer<Option<(Vec<ImportedFile>, ImportReport)>> {
     let trial =
         ShardedImportRequest { request: ImportRequest { dry_run: true, ..request.request.clone() }, ..*request };
     let mut events = start(client, trial, context, &mut Vec::new(), &mut ImportNotes::default()).await?;
+    let mut files = Vec::new();
     while let Some((event, json)) = events.next_event().await? {
-        if let ImportEvent::Done(done) = event {
-            let notes = serde_json::from_str::<ImportReport>(&json).map(|report| report.notes).unwrap_or_default();
-            let amounts = [(done.lessons, "lesson"), (done.runs, "run"), (done.queued, "model job")];
-            let words: Vec<_> = amounts.iter().filter(|(n, _)| *n > 0).map(|(n, noun)| count(*n, noun)).collect();
-            if amounts.iter().all(|(n, _)| *n < LARGE_ITEMS) {
-                return Ok(None);
-            }
-            for note in notes.iter().filter(|note| matches!(note.kind, NoteKind::Personal | NoteKind::Withheld)) {
-                context.out.note(&format!("a dry run {}", note_line(note)));
-            }
-            return Ok(Some(words.join(", ")));
+        match event {
+            ImportEvent::File(file) => files.push(file),
+            ImportEvent::Done(_) => return Ok(serde_json::from_str(&json).ok().map(|report| (files, report))),
+            ImportEvent::Progress { .. } | ImportEvent::Error(_) => {}
         }
     }
-    Ok(Some(count(len(&files), "file")))
+    Ok(None)
 }

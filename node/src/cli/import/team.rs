@@ -1,0 +1,70 @@
+//! Offers the team's bank for the files of a team's checkout, where `teach` writes too.
+//!
+//! An import without `--bank` goes to the default bank. So only a person's answer sends it to the team instead.
+
+use super::{consent::preview, name_of, note_line};
+use crate::{
+    api::{Answer, BankLabel, ImportRequest, NoteKind, ResolvedBank, ShardedImportRequest},
+    cli::{
+        Context, bank,
+        prompt::confirm,
+        words::{bank_label, count, indent, len, table},
+    },
+    client::Client,
+    mailbox::team_bank,
+    project::Project,
+};
+
+const SHOWN_FILES: usize = 20;
+
+/// The team whose checkout has all the paths, unless the request names a bank or the daemon is remote.
+pub(super) async fn of_paths(client: &Client, request: &ImportRequest, context: &Context) -> Option<ResolvedBank> {
+    let home = context.data().ok().filter(|_| request.bank.is_none() && matches!(context.remote(), Ok(None)))?;
+    let mut banks = request.paths.iter().map(|path| {
+        let project = Project::of(if path.is_dir() { path } else { path.parent()? });
+        team_bank(&home, &project).filter(|_| !project.opted_out)
+    });
+    let first = banks.next()??;
+    if banks.any(|bank| bank.as_ref() != Some(&first)) {
+        return None;
+    }
+    bank::resolve(client, Some(first)).await.ok()
+}
+
+/// Shows what the team would get and what it would not, and returns whether the user agrees.
+pub(super) async fn ask(
+    client: &Client,
+    request: &ShardedImportRequest,
+    team: &BankLabel,
+    context: &mut Context,
+) -> Answer<bool> {
+    let for_team = ImportRequest { bank: Some(team.bank.clone()), ..request.request.clone() };
+    // A member who may not write to the team's bank is not asked.
+    let Ok(Some((mut files, report))) =
+        preview(client, &ShardedImportRequest { request: for_team, ..*request }, context).await
+    else {
+        return Ok(false);
+    };
+    files.retain(|file| file.runs > 0 || !file.lessons.is_empty());
+    if files.is_empty() {
+        return Ok(false);
+    }
+    let rows = files
+        .iter()
+        .take(SHOWN_FILES)
+        .map(|file| vec![name_of(&file.path).to_owned(), count(len(&file.lessons), "lesson"), count(file.runs, "run")]);
+    let mut lines = vec![table(rows)];
+    if files.len() > SHOWN_FILES {
+        lines.push(format!("and {}", count(len(&files[SHOWN_FILES..]), "further file")));
+    }
+    let kept_back = report.notes.iter().filter(|note| matches!(note.kind, NoteKind::Personal | NoteKind::Withheld));
+    lines.extend(kept_back.map(note_line));
+    context.out.note(&format!("This is a team's checkout. A dry run found:\n{}", indent(&lines.join("\n"), "  ")));
+    confirm(context, &format!("Import into the team's {} instead of the default bank?", bank_label(team)))
+}
+
+/// The last line of an import that went to the default bank without a question.
+pub(super) fn hint(team: &BankLabel) -> String {
+    let name = shlex::try_quote(&team.bank_name).unwrap_or_default();
+    format!("\n  to import into this project's team instead, add --bank {name}")
+}
