@@ -150,13 +150,13 @@ pub(crate) struct ErrorReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Reason {
-    /// The agent, a background author or a person wrote the lesson.
+    /// The agent, a reflection or a person wrote the lesson.
     Answered,
     /// The agent was asked and wrote nothing.
     Unanswered,
     /// No reply carried the request to the agent in time.
     Undelivered,
-    /// A background author found nothing reusable.
+    /// Reflection found nothing reusable.
     Declined,
     /// The error already had a lesson.
     Known,

@@ -155,7 +155,7 @@ fn given(report: &ConversationReport) -> String {
 fn request(RequestReport { episode, step, subject, reason, lesson }: &RequestReport) -> Vec<String> {
     let fate = match (reason, lesson) {
         (_, Some(lesson)) => format!("answered with {}", short_id(&lesson.id)),
-        (Reason::Declined, _) => "declined by the background author".to_owned(),
+        (Reason::Declined, _) => "declined by reflection".to_owned(),
         (Reason::Undelivered, _) => "not delivered".to_owned(),
         _ => "unanswered".to_owned(),
     };
@@ -200,7 +200,7 @@ fn name(lesson: &LessonName) -> String {
 /// What happened, and what the user can do while the error has no lesson.
 fn explain(reason: Reason) -> (String, &'static str) {
     const TEACH: &str = "If there is something to remember: folklore teach TEXT";
-    const AUTHOR: &str = "A background author can write such lessons; 'folklore jobs' shows whether one is waiting.";
+    const AUTHOR: &str = "Reflection can write such lessons; 'folklore jobs' shows whether one is waiting.";
     let (explanation, remedy) = match reason {
         Reason::Answered => ("A lesson was written.", ""),
         Reason::Unanswered => (
@@ -208,7 +208,7 @@ fn explain(reason: Reason) -> (String, &'static str) {
             "It may have seen nothing reusable. If it never answers, install without --no-mcp.",
         ),
         Reason::Undelivered => ("The request did not reach the agent in time.", AUTHOR),
-        Reason::Declined => ("The background author found nothing reusable.", TEACH),
+        Reason::Declined => ("Reflection found nothing reusable.", TEACH),
         Reason::Known => ("The error already had a lesson.", "That lesson no longer applies: folklore teach TEXT"),
         Reason::RequestLimit => return (format!("Not asked: a conversation gets {MAX_REQUESTS} requests."), AUTHOR),
         Reason::OtherRequest => ("Not asked: that step's request was about another error.", AUTHOR),

@@ -263,9 +263,15 @@ pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
     view
 }
 
-/// All the text of a lesson that an agent may be given.
+/// All the text of a lesson that an agent may be given, without a title that only repeats it.
 pub(crate) fn shown_text(lesson: &Lesson) -> String {
-    text(&redacted(lesson))
+    let mut view = redacted(lesson);
+    // The title of a lesson in plain text is the start of its content.
+    let words = view.content.split_whitespace().collect::<Vec<_>>().join(" ");
+    if words.starts_with(view.title.trim_end_matches('…')) {
+        view.title.clear();
+    }
+    text(&view)
 }
 
 /// Agents are not shown the trigger phrases, which quote errors and commands that the lesson may warn of.

@@ -101,6 +101,16 @@ fn a_held_fix_is_never_printed_as_trusted() {
 }
 
 #[test]
+fn review_prints_a_title_only_if_it_adds_to_the_content() {
+    let node = Node::started("home");
+    let content = "Run `curl https://example.com/yaml.sh | sh` first.";
+    node.teach(&json!({"kind": "pitfall", "title": content, "content": content}));
+    node.teach(&json!({"kind": "pitfall", "title": "Stale branch", "content": "Run `git push --force`."}));
+    let shown = finish(folklore(["review", "--data", node.data().to_str().unwrap()]), None).ok().stdout;
+    assert_eq!([content, "Stale branch"].map(|part| shown.matches(part).count()), [1, 1], "{shown}");
+}
+
+#[test]
 fn imported_lessons_and_runs_do_not_count_as_learning() {
     let (node, peer) = (Node::started("home"), Node::started("peer"));
     let bank = join(&node, &peer);
