@@ -8,9 +8,9 @@ use folklore_protocol::{
 use folklore_store::run::{clean, one_line};
 
 use crate::{
-    api::{Cure, KnownFix},
-    recall::{self, compact},
-    sanitize::redacted,
+    api::{Cure, ErrorExample, KnownFix},
+    recall::{self, Danger, compact},
+    sanitize::{redacted, without_markers},
 };
 
 const GOAL: &str = "Agents that work in this repository keep running into the problem below. Remove its cause from the \
@@ -28,12 +28,17 @@ const FULLWIDTH_AT: char = '\u{ff20}';
 
 impl Cure {
     /// `error` is a line or a command's whole output. The caller has checked that agents may be given `lesson`.
-    pub(crate) fn new(error: &str, count: u64, lesson: Option<&Lesson>) -> Self {
+    pub(crate) fn new(error: &str, count: u64, example: Option<&ErrorExample>, lesson: Option<&Lesson>) -> Self {
         let (error, view) = (error_line(error), lesson.map(|it| (it.id().to_string(), recall::redacted(it))));
         let frequency = if count > 1 { format!(", met at least {count} times") } else { String::new() };
         let mut task = format!("{GOAL}\n\n{CAUTION}\n\nThe problem{frequency}:\n{}\n", quote(&error));
+        if let Some(command) = example.and_then(|example| example.command.as_deref()) {
+            task += &format!("A command or tool that ran into it:\n{}\n", quote(command));
+        }
         if let Some((id, view)) = &view {
             task += &format!("How agents get past it (lesson {}):\n{}\n", compact::short_id(id), quote(&advice(view)));
+        } else if let Some(fix) = example.and_then(|example| example.fix.as_deref()).filter(|fix| is_harmless(fix)) {
+            task += &format!("What the agent then ran to get past it:\n{}\n", quote(fix));
         }
         Self {
             error,
@@ -46,8 +51,13 @@ impl Cure {
     }
 }
 
+/// Whether a lesson that recommends these commands would be given without approval.
+fn is_harmless(commands: &str) -> bool {
+    commands.lines().all(|command| Danger::of(&format!("Run `{}`.", command.replace('`', " ")), &[]).is_none())
+}
+
 fn error_line(text: &str) -> String {
-    let text = redacted(&clean(text.trim()));
+    let text = without_markers(&redacted(&clean(text.trim())));
     let cause = text.contains('\n').then(|| causes_in(&text).into_iter().next()).flatten();
     one_line(&cause.map_or(text, |cause| cause.text))
 }

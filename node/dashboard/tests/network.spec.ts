@@ -39,7 +39,12 @@ test("a team that syncs through git shows its members and its project's briefing
   execFileSync("git", ["init", "-q", checkout]);
   execFileSync("git", ["init", "-q", "--bare", remote]);
   execFileSync("git", ["-C", checkout, "remote", "add", "origin", remote]);
+  await open(ui, "Network");
+  await expect(card(ui, "Bank home")).toContainText("folklore team init");
   daemon.team("init", checkout, "desk");
+  await ui.reload();
+  await expect(ui.getByRole("main")).toContainText("Each teammate then runs folklore team join");
+  await expect(ui.getByRole("main")).not.toContainText("TICKET");
   laptop.team("join", checkout, "laptop");
   await open(ui, "Briefings");
   const project = await ui.getByRole("combobox", { name: "Project" }).inputValue();

@@ -39,7 +39,8 @@ pub(crate) struct Cure {
     pub lesson: Option<KnownFix>,
     /// The id of a lesson for it that was left out, because it is held as dangerous.
     pub held: Option<String>,
-    /// A prompt that asks an agent to remove the cause from the repository. It quotes the error and the lesson.
+    /// A prompt that asks an agent to remove the cause from the repository. It quotes the error, the command that
+    /// failed, and the lesson or else the commands that got past the error, as far as these are known.
     pub task: String,
     /// The lesson as one Markdown list item for AGENTS.md. Null without a lesson.
     pub agents_md: Option<String>,

@@ -8,6 +8,10 @@ use super::TimeMs;
 pub(crate) const DEFAULT_STATS_DAYS: u64 = 30;
 /// The longest period that can be reported, and therefore how long counts are kept.
 pub(crate) const MAX_STATS_DAYS: u64 = 90;
+/// The errors that `stats` reports, and that a scan adds for each project.
+pub(crate) const MAX_TOP_ERRORS: usize = 20;
+/// The scanned sessions that the statistics keep, summed over all errors.
+pub(crate) const MAX_SCANNED_SESSIONS: usize = 4_096;
 
 /// Request body of `stats`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -63,7 +67,7 @@ pub(crate) struct UsageCounts {
     /// Requests to agents for a lesson.
     #[serde(default)]
     pub requests: u64,
-    /// Episodes that got a lesson, from the agent or a background author.
+    /// Episodes that got a lesson, from the agent or from reflection.
     #[serde(default)]
     pub answers: u64,
 }
@@ -96,7 +100,7 @@ pub(crate) struct DailyUsage {
     pub counts: UsageCounts,
 }
 
-/// The occurrences of one error signature.
+/// The occurrences of one error, whichever files and symbols it named.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct RepeatedError {
     /// The tag that marks a lesson as a fix for this error.
@@ -105,7 +109,10 @@ pub(crate) struct RepeatedError {
     pub line: String,
     /// Id of the bank in which it last occurred.
     pub bank: String,
-    /// Occurrences in the period.
+    /// The project in which it last occurred. Null if that is not known.
+    #[serde(default)]
+    pub project: Option<String>,
+    /// Occurrences in the period, and those that a scan in the period found besides.
     pub count: u64,
     /// The time of the latest one.
     pub last_seen: TimeMs,
@@ -114,6 +121,59 @@ pub(crate) struct RepeatedError {
     /// Whether agents get `fix` only after `folklore approve`.
     #[serde(default)]
     pub fix_held: bool,
+}
+
+/// Request body of `stats/scanned`: the repeated errors that `scan` found in one project. Safe to repeat.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScannedErrors {
+    /// Name or id of the bank that got the conversations' lessons.
+    pub bank: String,
+    /// The project's name or git remote. Null for transcripts that name no folder.
+    pub project: Option<String>,
+    /// Up to 20 errors, most frequent first.
+    pub errors: Vec<ScannedError>,
+}
+
+/// An error in transcripts.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScannedError {
+    /// The tag that all its occurrences share, as `scan` gives it.
+    pub tag: String,
+    /// One occurrence.
+    pub example: ErrorExample,
+    /// The task key of the run that `example` comes from. Erasing that run erases the error.
+    pub task_key: String,
+    /// When the latest transcript with the error was written.
+    pub last_seen: TimeMs,
+    /// The conversations that had it.
+    pub conversations: Vec<ScannedConversation>,
+}
+
+/// The occurrences of an error in one conversation.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScannedConversation {
+    /// The id of its session, and those of the sessions that resume or fork it.
+    pub sessions: Vec<String>,
+    /// The failed calls.
+    pub count: u32,
+}
+
+/// One occurrence of an error. Its texts are redacted, and untrusted.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ErrorExample {
+    /// The tag of this very line.
+    pub tag: String,
+    /// The error line.
+    pub line: String,
+    /// The command that failed, or the name of the tool.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
+    /// The commands that then got past the error, one on each line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fix: Option<String>,
 }
 
 /// A lesson that answers an error.

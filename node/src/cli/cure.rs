@@ -24,7 +24,8 @@ use crate::{
 
 /// The start of every lesson id.
 const ID_START: &str = "bafk";
-const NONE_KNOWN: &str = "No repeated error is known here. Name one, for example from 'folklore scan'.";
+const NONE_KNOWN: &str =
+    "No repeated error is known here. Name one, or let 'folklore scan' learn from old conversations.";
 
 #[derive(Debug, Args)]
 pub(super) struct CureArgs {
@@ -99,7 +100,7 @@ async fn find(mut request: CureRequest, in_checkout: bool, context: &Context) ->
     match (found.await, &request.error) {
         // An error from `scan` needs no daemon and no home.
         (Err(failure), Some(error)) if failure.code == ErrorCode::Unavailable && !error.trim().is_empty() => {
-            Ok(vec![Cure::new(error, 0, None)])
+            Ok(vec![Cure::new(error, 0, None, None)])
         }
         (found, _) => found,
     }

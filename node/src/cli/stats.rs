@@ -29,7 +29,9 @@ pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
 
 fn text(stats: &Stats) -> String {
     match &stats.control {
-        Some(comparison) if stats.totals == UsageCounts::default() => control_text(comparison),
+        Some(comparison) if stats.totals == UsageCounts::default() && stats.top_errors.is_empty() => {
+            control_text(comparison)
+        }
         Some(comparison) => format!("{}\n\n{}", control_text(comparison), usage_text(stats)),
         None if stats.totals.given == 0 => usage_text(stats),
         None => format!("{}\n\n{CONTROL_HINT}", usage_text(stats)),
@@ -68,7 +70,7 @@ fn measure_row(label: &str, measure: &Measure, scale: f64, digits: usize) -> Vec
     vec![label.into(), mean(measure.with_lessons), mean(measure.without_lessons), difference, interval]
 }
 
-fn usage_text(stats: &Stats) -> String {
+fn daily_text(stats: &Stats) -> String {
     let period = count(len(&stats.days), "day");
     if stats.totals == UsageCounts::default() {
         return format!("no activity in {period}: connect an agent with 'folklore install'");
@@ -79,7 +81,11 @@ fn usage_text(stats: &Stats) -> String {
     let active = stats.days.iter().filter(|day| day.counts != UsageCounts::default());
     rows.extend(active.map(|day| row(&day.date, day.counts)));
     rows.push(row(&format!("total, {period}"), stats.totals));
-    let mut sections = vec![table(rows)];
+    table(rows)
+}
+
+fn usage_text(stats: &Stats) -> String {
+    let mut sections = vec![daily_text(stats)];
     for (word, has_fix) in [("without", false), ("with", true)] {
         let errors = stats.top_errors.iter().filter(|error| error.fix.is_some() == has_fix);
         let rows: Vec<_> = errors.flat_map(error_rows).collect();

@@ -47,6 +47,8 @@ pub const MAX_TEACH_BYTES: usize = 64 * 1024;
 pub const MAX_STEP_BODY_BYTES: usize = 6 * MAX_STEP_BYTES + 4 * 1024;
 /// Body limit of `recall`. Fits the largest query, doubled by JSON escapes.
 const MAX_RECALL_BODY_BYTES: usize = 2 * MAX_RECALL_QUERY_BYTES;
+/// The body limit of `stats/scanned`, which names the sessions of each error.
+const MAX_SCANNED_BODY_BYTES: usize = 8 * 1024 * 1024;
 /// Default body limit. Fits an `import` with a few thousand paths.
 pub const MAX_BODY_BYTES: usize = 256 * 1024;
 /// Body limit of `induce/answer`, with room for JSON escapes.

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
-    MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
+    MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
     body::{Reply, error_response, parse_json, reply, with_type},
     import, openapi,
     operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
@@ -35,6 +35,7 @@ use crate::{
     hooks::{self, MAX_EVENT_BYTES},
     memory::retention::Retention,
     metrics::to_prometheus_text,
+    project,
     usage::Source,
 };
 
@@ -195,6 +196,8 @@ fn dashboard() -> Vec<Route> {
         })
         .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/stats", ReadBank, "Show usage statistics", stats),
+        post("/v1/stats/scanned", ManageNode, "Count the errors that a scan found", count_scanned)
+            .body_limit(MAX_SCANNED_BODY_BYTES),
         post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
             .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/list/recent", ReadBank, "List lessons, newest first", |s, q| s.lessons.newest(q)),
@@ -314,6 +317,13 @@ fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
     let days = request.days.unwrap_or(api::DEFAULT_STATS_DAYS);
     let stats = s.ingest.usage().report(s.ingest.catalogue(), bank, days, &sources)?;
     Ok(stats.mark_held(s.ingest.catalogue(), s.hooks.approvals()))
+}
+
+fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> Answer<Empty> {
+    let bank = s.banks.resolve(Some(&request.bank))?;
+    let project = request.project.and_then(|name| project::tags(&name, &[]).into_iter().next());
+    s.ingest.usage().scanned(&s.banks.home, bank.id, &project.unwrap_or_default(), request.errors)?;
+    Ok(Empty {})
 }
 
 /// Responds with the OpenMetrics text that `encode` returns, in the format that the client accepts.

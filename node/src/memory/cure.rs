@@ -2,16 +2,19 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use folklore_fixes::tags::{ERROR_PREFIX, PROJECT_PREFIX, RECOVERY};
+use folklore_fixes::{
+    causes_in,
+    tags::{ERROR_PREFIX, PROJECT_PREFIX, RECOVERY},
+};
 use folklore_protocol::{BankId, LessonId};
 
 use super::Services;
 use crate::{
-    api::{self, Answer, ApiError, Cure, CureRequest, Cures, OtherBanks},
+    api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
     hooks::Hooks,
     project,
     recall::{Audience, Candidate, Errors, Selector},
-    usage::Source,
+    usage::{CountedError, Source},
 };
 
 const MAX_CURES: usize = 10;
@@ -23,7 +26,22 @@ struct Problem {
     error: String,
     tags: Vec<String>,
     count: u64,
+    example: Option<ErrorExample>,
     lesson: Option<Candidate>,
+}
+
+impl Problem {
+    /// A lesson's authors may have met the error more often than this node.
+    fn with_statistics(self, counted: CountedError) -> Self {
+        Self { count: self.count.max(counted.error.count), example: Some(counted.example), ..self }
+    }
+
+    /// Whether `words`, in lower case, are part of the error as it was printed or as `scan` shows it.
+    fn is_named_by(&self, words: &str) -> bool {
+        let cause = causes_in(&self.error).into_iter().next();
+        let shown = cause.map(|cause| cause.general.map_or(cause.text, |general| general.text));
+        shown.iter().chain([&self.error]).any(|text| text.to_lowercase().contains(words))
+    }
 }
 
 struct Search<'a> {
@@ -68,7 +86,8 @@ impl Search<'_> {
     fn cure(&self, problem: Problem) -> Cure {
         let selection = self.selector().among(problem.lesson.iter().map(|it| it.lesson.id()));
         let held = selection.held_ids().next().map(|id| id.to_string());
-        Cure { held, ..Cure::new(&problem.error, problem.count, selection.injected.first().map(|it| &it.lesson)) }
+        let lesson = selection.injected.first().map(|it| &it.lesson);
+        Cure { held, ..Cure::new(&problem.error, problem.count, problem.example.as_ref(), lesson) }
     }
 
     fn of_lesson(&self, id: LessonId) -> Answer<Cure> {
@@ -87,21 +106,22 @@ impl Search<'_> {
             return Err(ApiError::bad_request(format!("an error has 1 to {} bytes", api::MAX_RECALL_QUERY_BYTES)));
         }
         let given = self.problem(text, tag);
-        if tag.is_some() {
-            return Ok(given);
+        if let Some(tag) = tag {
+            return Ok(match self.counted().into_iter().find(|it| it.cause == tag || it.error.tag == tag) {
+                Some(counted) => given.with_statistics(counted),
+                None => given,
+            });
         }
         // `scan` shortens long errors.
         let words = text.trim().trim_end_matches('…').to_lowercase();
         let is_same = |known: &Problem| match given.lesson {
             Some(_) => known.tags.iter().any(|tag| given.tags.contains(tag)),
-            None => {
-                known.error.to_lowercase().contains(&words)
-                    || known.tags.first().is_some_and(|tag| given.tags.first() == Some(tag))
-            }
+            None => known.is_named_by(&words) || known.tags.first().is_some_and(|tag| given.tags.first() == Some(tag)),
         };
         Ok(match self.known()?.into_iter().find(is_same) {
             Some(known) if given.lesson.is_none() => known,
-            known => Problem { count: given.count.max(known.map_or(0, |it| it.count)), ..given },
+            Some(known) => Problem { count: given.count.max(known.count), example: known.example, ..given },
+            None => given,
         })
     }
 
@@ -111,7 +131,7 @@ impl Search<'_> {
         let lesson = self.selector().working(error, &errors);
         let count = self.conversations(&self.audience.projects, &errors.tags);
         let count = count.max(lesson.as_ref().map_or(0, |lesson| self.occurrences(lesson)));
-        Problem { error: error.to_owned(), tags: errors.tags, count, lesson }
+        Problem { error: error.to_owned(), tags: errors.tags, count, example: None, lesson }
     }
 
     /// The problem that a lesson is about.
@@ -123,6 +143,7 @@ impl Search<'_> {
             error,
             tags: tags(&candidate, ERROR_PREFIX),
             count: self.occurrences(&candidate),
+            example: None,
             lesson: Some(candidate),
         }
     }
@@ -146,9 +167,25 @@ impl Search<'_> {
         counts.max().unwrap_or(0).into()
     }
 
+    /// The errors in the statistics, the most frequent first.
+    fn counted(&self) -> Vec<CountedError> {
+        let ingest = &self.services.ingest;
+        ingest.usage().errors(ingest.catalogue(), self.only, self.sources, self.selector().projects())
+    }
+
+    /// Those that belong to the project, without its slips and failing tests.
+    fn of_statistics(&self) -> Vec<Problem> {
+        let of_project = |counted: CountedError| {
+            let problem = self.problem(&counted.example.line, Some(&counted.cause));
+            let is_projects = self.audience.projects.is_empty() || counted.is_scanned || problem.count > 0;
+            is_projects.then(|| problem.with_statistics(counted))
+        };
+        self.counted().into_iter().take(RANKED_ERRORS).filter_map(of_project).collect()
+    }
+
     /// The errors of lessons, of episodes without a lesson and of the statistics, the most frequent first.
     fn known(&self) -> Answer<Vec<Problem>> {
-        let (Services { episodes, ingest, .. }, projects) = (self.services, &self.audience.projects);
+        let (Services { episodes, .. }, projects) = (self.services, &self.audience.projects);
         let ranked = projects.iter().flat_map(|project| episodes.history().ranking(project)).take(RANKED_ERRORS);
         let (selector, tags) = (self.selector(), ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]));
         let mut known: Vec<_> = tags.flat_map(|tag| selector.in_project(&tag)).map(|it| self.answered(it)).collect();
@@ -169,13 +206,8 @@ impl Search<'_> {
             known.push(Problem { count: problem.count.max(self.conversations(&projects, &[error.id])), ..problem });
         }
 
-        let stats = ingest.usage().report(ingest.catalogue(), self.only, api::DEFAULT_STATS_DAYS, self.sources)?;
-        for error in stats.top_errors {
-            let problem = self.problem(&error.line, Some(&error.tag));
-            if projects.is_empty() || problem.count > 0 {
-                known.push(Problem { count: problem.count.max(error.count), ..problem });
-            }
-        }
+        // Among equal counts the first stays, and only the statistics know a command.
+        known.splice(0..0, self.of_statistics());
         known.sort_by_key(|problem| Reverse(problem.count));
         let mut seen = BTreeSet::new();
         known.retain(|problem| {

@@ -136,7 +136,7 @@ impl History {
             self.reflections.erase_conversation(&name)?;
         }
         let mut left = archive::erase(store, &[digest])?;
-        left.extend(self.finder.ingest.usage().erase_errors(home, &found.run.task_key));
+        left.extend(self.finder.ingest.usage().erase_runs(home, [&found.run]));
         Ok(DroppedRun {
             run: DropRunResponse { name, id: digest_hex(&digest), copy_of: String::new(), steps },
             lessons: lessons.iter().filter(|id| store.has_lesson(id)).map(ToString::to_string).collect(),

@@ -30,7 +30,7 @@ use folklore_store::catalogue::{Hit, Query, RemoteHits, RemoteLesson, Wish};
 pub(crate) use self::{
     advice::Advice,
     approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
-    danger::{ran, recommended},
+    danger::{Danger, ran, recommended},
     errors::{Errors, error_tags},
     followers::FollowerView,
     guidance::teach_guidance,
@@ -41,7 +41,6 @@ pub(crate) use self::{
 };
 use self::{
     advice::Given,
-    danger::Danger,
     error_history::ErrorHistory,
     lesson_use::Counts,
     network_recall::{Plan, Policy},

@@ -38,6 +38,15 @@ pub(super) fn is_credential(text: &str) -> bool {
     is_marker(text) && text[WORD.len()..].starts_with('_')
 }
 
+/// Replaces markers by placeholders, for text that a model or a person will read.
+pub(crate) fn without_markers(text: &str) -> String {
+    let mut text = text.to_owned();
+    for range in find(&text).collect::<Vec<_>>().into_iter().rev() {
+        text.replace_range(range, "[REDACTED:value]");
+    }
+    text
+}
+
 /// The markers in `text`, also those whose end was cut off.
 pub(super) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(WORD).filter_map(|(at, _)| {

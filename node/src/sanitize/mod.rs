@@ -28,6 +28,7 @@ use folklore_store::{
 pub(crate) use self::{
     caller::GATEWAY_AGENT,
     conversation::{mark_credentials, mask_prompt, mask_step, restore_proposed},
+    marker::without_markers,
     scan::Reason,
     supplied::{RecentValues, Supplied, is_automatic, private_values_of},
 };

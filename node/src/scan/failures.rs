@@ -2,14 +2,20 @@
 
 use std::collections::HashMap;
 
-use folklore_fixes::{Analysis, Cause, CauseKind, EPISODE_STEPS, Ending, EpisodeTracker, same_goal};
+use folklore_fixes::{
+    Analysis, Cause, CauseKind, Dismissal, EPISODE_STEPS, Ending, EpisodeTracker, ToolKind, same_goal,
+};
 use folklore_store::run::{Step, one_line};
 use serde::Serialize;
 
-use super::tally::Cost;
+use super::{
+    examples::{Example, Examples, masked},
+    tally::Cost,
+};
 use crate::{
     install::fingerprint,
-    sanitize::{redacted, strip_injected},
+    sanitize::{redacted, strip_injected, without_markers},
+    usage::independent,
 };
 
 /// Further distinct errors of a file or a project are not counted.
@@ -26,15 +32,24 @@ pub(crate) enum Kind {
     Slip,
 }
 
+impl Kind {
+    /// Whether a lesson can prevent an error of this kind.
+    pub fn teaches(self) -> bool {
+        matches!(self, Self::Pitfall | Self::LintRule)
+    }
+}
+
 /// What is known about an error, apart from its occurrences. The texts are redacted.
 pub(super) struct Description {
     pub text: String,
     pub example: String,
     pub kind: Kind,
-    /// Whether an episode shows how an agent got past the error.
-    pub has_episode: bool,
+    /// Whether a conversation shows how an agent got past the error.
+    pub has_fix: bool,
     /// Whether an episode is worth a lesson even if no other conversation had the error.
     pub is_clear: bool,
+    /// The occurrence that the statistics keep.
+    pub stored: Option<Example>,
 }
 
 impl Description {
@@ -48,9 +63,25 @@ impl Description {
             CauseKind::Slip => Kind::Slip,
             _ => Kind::Pitfall,
         };
-        let text = one_line(cause.general.as_ref().map_or(&cause.text, |general| &general.text));
-        let example = if kind == Kind::LintRule { text.clone() } else { one_line(&cause.line) };
-        Some(Self { text, example, kind, has_episode: false, is_clear: false })
+        let text = one_line(&without_markers(cause.general.as_ref().map_or(&cause.text, |general| &general.text)));
+        let example = if kind == Kind::LintRule { text.clone() } else { one_line(&without_markers(&cause.line)) };
+        Some(Self { text, example, kind, has_fix: false, is_clear: false, stored: None })
+    }
+
+    /// Adds what another file shows about the same error.
+    pub fn merge(&mut self, other: Self) {
+        self.kind = self.kind.min(other.kind);
+        self.has_fix |= other.has_fix;
+        self.is_clear |= other.is_clear;
+        self.offer(other.stored);
+    }
+
+    fn offer(&mut self, example: Option<Example>) {
+        match (&mut self.stored, example) {
+            (Some(stored), Some(example)) => stored.keep_better(example),
+            (None, example) => self.stored = example,
+            (Some(_), None) => {}
+        }
     }
 }
 
@@ -65,6 +96,8 @@ pub(super) struct Failure {
 
 pub(super) struct RunFailures {
     pub conversation: u64,
+    /// The id of its session, or a hash of a run without one.
+    pub session: String,
     /// A hash for each tool call, which is the same in every copy of the conversation.
     pub calls: Vec<u64>,
     pub failures: Vec<Failure>,
@@ -79,39 +112,74 @@ pub(super) struct FileFailures {
     pub errors: HashMap<u64, (String, Description)>,
 }
 
+/// A failed call that has not been tried again.
+struct OpenFailure {
+    call: usize,
+    /// Its part of the run's failures.
+    failures: std::ops::Range<usize>,
+    cause: Cause,
+}
+
 impl FileFailures {
-    pub fn add(&mut self, conversation: u64, mut steps: Vec<Step>, cost: Cost) {
+    pub fn add(
+        &mut self,
+        conversation: u64,
+        session: String,
+        mut steps: Vec<Step>,
+        cost: Cost,
+        examples: &Examples<'_>,
+    ) {
         steps.retain(|step| !step.action.is_empty() && !step.action.starts_with("respond:"));
         let calls = call_hashes(conversation, &steps);
         let (mut tracker, mut failures) = (EpisodeTracker::default(), Vec::<Failure>::new());
-        // The failed calls that have not been tried again, each with its part of `failures`.
-        let mut open: Vec<(usize, std::ops::Range<usize>)> = Vec::new();
+        let mut open: Vec<OpenFailure> = Vec::new();
         for at in 0..steps.len() {
-            let progress = tracker.push(&analyse(&mut steps[at]));
-            open.retain(|(failed, range)| {
-                let is_retry = progress.episodes.iter().any(|episode| episode.failed_step == *failed)
-                    || same_goal(&steps[*failed].action, &steps[at].action);
+            let analysis = analyse(&mut steps[at]);
+            let progress = tracker.push(&analysis);
+            open.retain(|OpenFailure { call, failures: range, cause }| {
+                let has_episode = progress.episodes.iter().any(|episode| episode.failed_step == *call);
+                let is_retry = has_episode || same_goal(&steps[*call].action, &steps[at].action);
                 if is_retry {
-                    failures[range.clone()].iter_mut().for_each(|failure| failure.steps = (at - failed) as u64);
+                    failures[range.clone()].iter_mut().for_each(|failure| failure.steps = (at - call) as u64);
                 }
-                !is_retry && at - failed < EPISODE_STEPS
+                if is_retry && !has_episode && is_working_variant(cause, &steps[*call..=at], &analysis) {
+                    self.note_fix(cause, examples.of(cause, &steps[*call], &[&steps[at]]));
+                }
+                !is_retry && at - call < EPISODE_STEPS
             });
             for episode in &progress.episodes {
+                // Only a quick fix consists of few commands, and of no edit.
+                let is_quick = episode.ending == Ending::QuickFix;
+                let fix: Vec<_> = episode.changes.iter().filter(|_| is_quick).map(|step| &steps[*step]).collect();
                 // An output's further errors are described too, although they are not counted.
-                let key = self.note(&episode.cause);
-                let Some((_, error)) = key.and_then(|key| self.errors.get_mut(&key)) else { continue };
-                error.is_clear |= episode.ending != Ending::Fix;
-                error.has_episode = true;
+                let example = examples.of(&episode.cause, &steps[episode.failed_step], &fix);
+                if let Some(error) = self.note_fix(&episode.cause, example) {
+                    error.is_clear |= episode.ending != Ending::Fix;
+                }
             }
-            // Lint rules are independent of each other. Further error lines mostly follow from the first.
-            let causes = progress.causes.iter().enumerate().filter(|(n, it)| *n == 0 || it.kind == CauseKind::LintRule);
             let first = failures.len();
-            failures.extend(causes.filter_map(|(_, it)| Some(Failure { call: at, error: self.note(it)?, steps: 1 })));
-            if failures.len() > first {
-                open.push((at, first..failures.len()));
+            for cause in independent(&progress.causes) {
+                let Some(error) = self.note(cause) else { continue };
+                failures.push(Failure { call: at, error, steps: 1 });
+                if let Some((_, description)) = self.errors.get_mut(&error)
+                    && matches!(cause.kind, CauseKind::Pitfall | CauseKind::LintRule)
+                {
+                    description.offer(examples.of(cause, &steps[at], &[]));
+                }
+            }
+            if let Some(cause) = progress.causes.into_iter().next().filter(|_| failures.len() > first) {
+                open.push(OpenFailure { call: at, failures: first..failures.len(), cause });
             }
         }
-        self.runs.push(RunFailures { conversation, calls, failures, cost });
+        self.runs.push(RunFailures { conversation, session, calls, failures, cost });
+    }
+
+    fn note_fix(&mut self, cause: &Cause, example: Option<Example>) -> Option<&mut Description> {
+        let key = self.note(cause)?;
+        let (_, error) = self.errors.get_mut(&key)?;
+        error.has_fix = true;
+        error.offer(example);
+        Some(error)
     }
 
     fn note(&mut self, cause: &Cause) -> Option<u64> {
@@ -135,7 +203,19 @@ fn call_hashes(conversation: u64, steps: &[Step]) -> Vec<u64> {
     hashes.collect()
 }
 
-/// Redacts only the output of a failed call, since nothing is kept of the others.
+/// Whether the last of `steps` is another form of the first, and worked although nothing was changed in between.
+///
+/// That is too little for an episode if the error does not say what was wrong with the first form.
+fn is_working_variant(cause: &Cause, steps: &[Step], last: &Analysis) -> bool {
+    let [failed, between @ .., retry] = steps else { return false };
+    let changes = |step: &Step| matches!(ToolKind::of_action(&step.action), ToolKind::Edit | ToolKind::Execute);
+    cause.kind == CauseKind::Pitfall
+        && retry.action != failed.action
+        && !between.iter().any(changes)
+        && last.got_past(&failed.action)
+}
+
+/// Masks only the output of a failed call, since nothing is kept of the others.
 fn analyse(step: &mut Step) -> Analysis {
     strip_injected(&mut step.observation);
     let analysis = Analysis::of(&step.action, &step.observation);
@@ -143,6 +223,8 @@ fn analyse(step: &mut Step) -> Analysis {
         return analysis;
     }
     let original = std::mem::take(&mut step.observation);
-    step.observation = redacted(&original);
+    // Masking is slow, and the statistics store nothing of slips and failing tests.
+    let may_be_stored = analysis.causes.iter().any(|cause| Dismissal::of_kind(cause.kind).is_none());
+    step.observation = if may_be_stored { masked(&step.action, &original).1 } else { redacted(&original) };
     if step.observation == original { analysis } else { Analysis::of(&step.action, &step.observation) }
 }

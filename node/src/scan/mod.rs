@@ -3,6 +3,7 @@
 //! A first pass surveys each file, which settles its project and which sessions repeat others. A second pass reads the
 //! runs of the files that are not mere copies. Both run in parallel, and keep only hashes and counts.
 
+mod examples;
 mod failures;
 mod projects;
 mod tally;
@@ -17,14 +18,14 @@ use std::{
 use folklore_store::run::RunStatus;
 use rayon::prelude::*;
 
-use self::failures::FileFailures;
+use self::{examples::Examples, failures::FileFailures};
 pub(crate) use self::{
-    failures::Kind,
     projects::ScannedProject,
     tally::{Cost, RecurringError},
 };
 use crate::{
-    api::Skipped,
+    api::{Skipped, TimeMs},
+    config::private_files,
     formats::{self, FileError, Found, Item, ReadOptions},
     install::{Survey, fingerprint},
     sanitize::redacted,
@@ -91,6 +92,11 @@ pub(crate) fn size(file: &Found) -> u64 {
     file.path.metadata().map_or(0, |metadata| metadata.len())
 }
 
+fn written(file: &Found) -> TimeMs {
+    let age = file.path.metadata().map(|metadata| private_files::age(&metadata)).unwrap_or_default();
+    TimeMs(TimeMs::now().0.saturating_sub(age.as_millis() as u64))
+}
+
 fn skipped(file: &Found, item: Option<String>, reason: impl ToString) -> Skipped {
     Skipped { path: file.path.display().to_string(), item, reason: redacted(&reason.to_string()) }
 }
@@ -148,11 +154,15 @@ impl Scan {
                     let project = projects.get_mut(&transcript.survey);
                     let files = if contents.has_labels { &mut project.labelled_files } else { &mut project.files };
                     files.push(transcript.file.path.clone());
-                    project.tally.add(contents.failures, &mut counted);
+                    project.tally.add(contents.failures, written(&transcript.file), &mut counted);
                 }
             }
         }
         self.projects = projects.finish();
+        for session in transcripts.iter().flat_map(|transcript| transcript.survey.calls.keys()) {
+            let conversation = conversations.of(fingerprint(session.as_str()));
+            self.projects.iter_mut().for_each(|project| project.tally.add_session(conversation, session));
+        }
     }
 }
 
@@ -163,10 +173,12 @@ fn is_below(dir: &Path, root: &Path) -> bool {
 
 fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &Conversations) -> Contents {
     let mut contents = Contents::default();
+    let folder = survey.folder.as_ref().filter(|folder| folder.is_dir());
     let read = formats::read_path(&file.path, &ReadOptions::default(), &mut |item| {
         match item {
             Item::Run(run) => {
-                let conversation = match formats::session_id(&run).filter(|id| !id.is_empty()) {
+                let session = formats::session_id(&run).filter(|id| !id.is_empty());
+                let conversation = match session {
                     Some(session) => conversations.of(fingerprint(session)),
                     None => {
                         let steps: Vec<_> =
@@ -176,7 +188,9 @@ fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &Conve
                 };
                 contents.has_labels |= run.outcome.status != RunStatus::Unknown;
                 let cost = Cost::of(&run);
-                contents.failures.add(conversation, run.steps, cost);
+                let session = session.map_or_else(|| format!("{conversation:x}"), str::to_owned);
+                let examples = Examples { task_key: &run.task_key, folder };
+                contents.failures.add(conversation, session, run.steps, cost, &examples);
             }
             // A session is skipped if nothing was done in it.
             Item::Skipped { item, reason } if !item.starts_with("session") => {

@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
 };
 
 use folklore_store::run::Run;
@@ -10,14 +10,15 @@ use serde::Serialize;
 
 use super::failures::{Description, FileFailures, Kind, MAX_ERRORS};
 use crate::{
-    api::KnownFix,
+    api::{KnownFix, MAX_SCANNED_SESSIONS, MAX_TOP_ERRORS, ScannedConversation, ScannedError, TimeMs},
     induction::config::DEFAULT_PROMPT_BYTES,
     reflections::{is_unattended, transcript_of},
 };
 
 #[derive(Default)]
 pub(crate) struct Tally {
-    conversations: HashSet<u64>,
+    /// The sessions of each conversation.
+    conversations: HashMap<u64, BTreeSet<String>>,
     pub calls: u64,
     cost: Cost,
     errors: HashMap<u64, Occurrences>,
@@ -28,7 +29,21 @@ struct Occurrences {
     description: Description,
     count: u64,
     steps: u64,
-    conversations: BTreeSet<u64>,
+    /// The count in each conversation.
+    conversations: BTreeMap<u64, u32>,
+    /// When the latest transcript that has it was written.
+    last_seen: TimeMs,
+}
+
+impl Occurrences {
+    fn kind(&self) -> Kind {
+        // Code that ran without an edit was not at fault.
+        if self.description.kind == Kind::Code && self.description.is_clear {
+            Kind::Pitfall
+        } else {
+            self.description.kind
+        }
+    }
 }
 
 /// An error that occurred more than once.
@@ -76,28 +91,35 @@ impl std::iter::Sum for Cost {
 
 impl Tally {
     /// Adds the calls that are not yet among the `counted` ones.
-    pub(super) fn add(&mut self, file: FileFailures, counted: &mut HashSet<u64>) {
+    pub(super) fn add(&mut self, file: FileFailures, written: TimeMs, counted: &mut HashSet<u64>) {
         for (key, (tag, description)) in file.errors {
             if let Some(Occurrences { description: known, .. }) = self.errors.get_mut(&key) {
-                known.kind = known.kind.min(description.kind);
-                known.has_episode |= description.has_episode;
-                known.is_clear |= description.is_clear;
+                known.merge(description);
             } else if self.errors.len() < MAX_ERRORS {
-                self.errors
-                    .insert(key, Occurrences { tag, description, count: 0, steps: 0, conversations: BTreeSet::new() });
+                let conversations = BTreeMap::new();
+                let unseen = Occurrences { tag, description, count: 0, steps: 0, conversations, last_seen: TimeMs(0) };
+                self.errors.insert(key, unseen);
             }
         }
         for run in file.runs {
             let is_new: Vec<bool> = run.calls.iter().map(|call| counted.insert(*call)).collect();
             self.calls += is_new.iter().filter(|is_new| **is_new).count() as u64;
-            self.conversations.insert(run.conversation);
+            self.conversations.entry(run.conversation).or_default().insert(run.session);
             self.cost = [self.cost, run.cost].into_iter().sum();
             for failure in run.failures.iter().filter(|failure| is_new[failure.call]) {
                 let Some(error) = self.errors.get_mut(&failure.error) else { continue };
                 error.count += 1;
                 error.steps += failure.steps;
-                error.conversations.insert(run.conversation);
+                *error.conversations.entry(run.conversation).or_default() += 1;
+                error.last_seen = error.last_seen.max(written);
             }
+        }
+    }
+
+    /// Adds a session to its conversation, if that is one of this project. The session may be a mere copy of another.
+    pub(super) fn add_session(&mut self, conversation: u64, session: &str) {
+        if let Some(sessions) = self.conversations.get_mut(&conversation) {
+            sessions.insert(session.to_owned());
         }
     }
 
@@ -105,23 +127,46 @@ impl Tally {
         self.conversations.len() as u64
     }
 
-    /// The most frequent first.
-    pub fn recurring(&self) -> Vec<RecurringError> {
+    /// The errors that occurred more than once, the most frequent first.
+    fn ranked(&self) -> Vec<&Occurrences> {
         let mut recurring: Vec<_> = self.errors.values().filter(|error| error.count > 1).collect();
         recurring.sort_by_key(|it| (Reverse((it.count, it.conversations.len(), it.steps)), &it.tag));
-        let describe = |Occurrences { tag, description, count, steps, conversations }: &Occurrences| RecurringError {
-            error: description.text.clone(),
-            example: description.example.clone(),
-            tag: tag.clone(),
-            // Code that ran without an edit was not at fault.
-            kind: if description.kind == Kind::Code && description.is_clear { Kind::Pitfall } else { description.kind },
-            count: *count,
-            conversations: conversations.len() as u64,
-            steps: *steps,
-            fix_known: description.has_episode,
+        recurring
+    }
+
+    /// The most frequent first.
+    pub fn recurring(&self) -> Vec<RecurringError> {
+        let describe = |error: &Occurrences| RecurringError {
+            error: error.description.text.clone(),
+            example: error.description.example.clone(),
+            tag: error.tag.clone(),
+            kind: error.kind(),
+            count: error.count,
+            conversations: error.conversations.len() as u64,
+            steps: error.steps,
+            fix_known: error.description.has_fix,
             lesson: None,
         };
-        recurring.into_iter().map(describe).collect()
+        self.ranked().into_iter().map(describe).collect()
+    }
+
+    /// The first of [`Self::recurring`] that a lesson can prevent, in the form that the statistics take.
+    pub fn for_statistics(&self) -> Vec<ScannedError> {
+        let conversation = |(id, count): (&u64, &u32)| {
+            Some(ScannedConversation { sessions: self.conversations.get(id)?.iter().cloned().collect(), count: *count })
+        };
+        let describe = |error: &Occurrences| {
+            let example = error.description.stored.clone()?;
+            Some(ScannedError {
+                tag: error.tag.clone(),
+                example: example.texts,
+                task_key: example.task_key,
+                last_seen: error.last_seen,
+                conversations: error.conversations.iter().filter_map(conversation).take(MAX_SCANNED_SESSIONS).collect(),
+            })
+        };
+        let errors = self.ranked().into_iter().filter(|error| error.kind().teaches());
+        errors.filter_map(describe).take(MAX_TOP_ERRORS).collect()
     }
 
     /// One call for each conversation that is not trivial, and more for a long one.

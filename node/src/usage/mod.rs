@@ -4,11 +4,14 @@
 //! the disk, and reporting never scans a bank.
 
 mod control;
+mod conversations;
+mod failure;
 mod given;
 mod ledger;
 mod report;
 
 use std::{
+    borrow::Borrow,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
@@ -16,20 +19,25 @@ use std::{
     time::Duration,
 };
 
-use folklore_fixes::{ErrorSignature, failure};
-use folklore_formats::{EXPORTED, IMPORTED};
+use folklore_fixes::{Analysis, ErrorSignature};
+use folklore_formats::{EXPORTED, IMPORTED, session_id};
 use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, Verdict};
-use folklore_store::replica::Commit;
+use folklore_store::{replica::Commit, run::Run};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::{
     control::{ControlGroup, Row, Tally},
-    ledger::Source,
+    failure::{independent, tool_name},
+    ledger::{CountedError, Source},
 };
-use self::{ledger::Ledger, report::FixCache};
+use self::{
+    failure::Failure,
+    ledger::{Ledger, Place},
+    report::FixCache,
+};
 use crate::{
-    api::{LessonView, TimeMs, UsageCounts},
+    api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
     config::home::{Home, HomeError},
     sanitize::redacted,
 };
@@ -38,6 +46,7 @@ const FILE: &str = "stats.json";
 /// A crash loses the counts of at most this period.
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+const MAX_TAG_BYTES: usize = 64;
 const BYTES_PER_TOKEN: usize = 4;
 /// Only the end of a longer output is searched for an error.
 const MAX_SCANNED_BYTES: usize = 64 * 1024;
@@ -60,6 +69,7 @@ impl Usage {
             Ok(ledger) => *self.ledger.lock() = ledger.unwrap_or_default(),
             Err(error) => tracing::warn!(%error, "cannot read the usage statistics"),
         }
+        self.ledger.lock().upgrade();
         // Opening the hook service reports damaged settings.
         let share = home.config().hooks.as_ref().map_or(0.0, |hooks| hooks.control_share);
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
@@ -90,7 +100,7 @@ impl Usage {
             return Ok(());
         }
         let ledger = self.ledger.lock().clone();
-        home.write_json(FILE, &ledger).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
+        home.write_compact_json(FILE, &ledger).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
     }
 
     /// Counts this node's new lessons and ratings.
@@ -150,26 +160,72 @@ impl Usage {
 
     /// Counts the error of a step, if it failed.
     pub fn stepped(&self, bank: BankId, source: Source, task_key: &str, action: &str, observation: &str) {
-        if let Some(error) = redacted_error(observation, |output| failure(action, output)) {
-            self.failed(bank, source, task_key, &error);
+        if let Some(error) = redacted_error(observation, |output| folklore_fixes::failure(action, output)) {
+            self.failed(&Place { bank, source, project: "", task_key }, vec![Failure::of_signature(&error)]);
         }
     }
 
-    /// Counts the error of an output that is already redacted.
-    pub fn failed(&self, bank: BankId, source: Source, task_key: &str, error: &ErrorSignature) {
-        self.update(|ledger| ledger.add_error(TimeMs::now(), bank, error, source, task_key));
+    /// Counts the errors of a conversation's tool call, which is already masked. `command` is kept as an example.
+    pub fn called(&self, bank: BankId, project: &str, session: &str, command: Option<&str>, analysis: &Analysis) {
+        let mut failures = Failure::of_step(analysis);
+        if let Some(command) = command {
+            for failure in &mut failures {
+                failure.example = failure.example.clone().with_command(command);
+            }
+        }
+        self.failed(&Place { bank, source: Source::Conversation, project, task_key: session }, failures);
     }
 
     /// Counts the error in a query, for agents that record no steps.
     pub fn asked(&self, bank: BankId, query: &str) {
         if let Some(error) = redacted_error(query, ErrorSignature::of) {
-            self.failed(bank, Source::Query, "", &error);
+            let place = Place { bank, source: Source::Query, project: "", task_key: "" };
+            self.failed(&place, vec![Failure::of_signature(&error)]);
         }
+    }
+
+    fn failed(&self, place: &Place<'_>, failures: Vec<Failure>) {
+        if !failures.is_empty() {
+            self.update(|ledger| ledger.add_errors(TimeMs::now(), place, failures));
+        }
+    }
+
+    /// Durably records the errors that a scan found in a project. They come with the most frequent first.
+    pub fn scanned(&self, home: &Home, bank: BankId, project: &str, errors: Vec<ScannedError>) -> Answer<()> {
+        let is_valid = |error: &ScannedError| {
+            error.tag.len().max(error.example.tag.len()) <= MAX_TAG_BYTES
+                && error.conversations.iter().all(|conversation| !conversation.sessions.is_empty())
+        };
+        if errors.len() > MAX_TOP_ERRORS || !errors.iter().all(is_valid) {
+            return Err(ApiError::bad_request(format!(
+                "give up to {MAX_TOP_ERRORS} errors, with tags of up to {MAX_TAG_BYTES} bytes and a session for each \
+                 conversation"
+            )));
+        }
+        // Among errors of equal count, the one that is recorded last is reported first.
+        for error in errors.into_iter().rev() {
+            let error = ScannedError { example: error.example.sanitized(), ..error };
+            self.update(|ledger| ledger.add_scanned(TimeMs::now(), bank, project, error));
+        }
+        Ok(self.save(home)?)
     }
 
     /// Durably removes the error lines that were taken from runs of a task. Returns a warning if they stay on disk.
     pub fn erase_errors(&self, home: &Home, task_key: &str) -> Option<String> {
-        self.update(|ledger| ledger.erase_errors(task_key));
+        self.update(|ledger| ledger.erase_errors(task_key, None));
+        self.save_erasure(home)
+    }
+
+    /// Like [`Self::erase_errors`] for finished runs, which also takes back what a scan counted in them.
+    pub fn erase_runs(&self, home: &Home, runs: impl IntoIterator<Item = impl Borrow<Run>>) -> Option<String> {
+        for run in runs {
+            let run = run.borrow();
+            self.update(|ledger| ledger.erase_errors(&run.task_key, session_id(run)));
+        }
+        self.save_erasure(home)
+    }
+
+    fn save_erasure(&self, home: &Home) -> Option<String> {
         self.save(home).err().map(|error| format!("its error lines stay in {FILE} until the next save: {error}"))
     }
 

@@ -5,23 +5,29 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use folklore_protocol::{BankId, LessonId, State};
+use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_protocol::{BankId, Lesson, LessonId, State};
 use folklore_store::catalogue::{Catalogue, Hit, Query, RemoteHits, Wish};
 use parking_lot::Mutex;
 
-use super::{Source, Usage, ledger::period};
+use super::{
+    CountedError, Source, Usage,
+    ledger::{Scope, period},
+};
 use crate::{
-    api::{Answer, ApiError, KnownFix, MAX_STATS_DAYS, RepeatedError, Stats, TimeMs, UsageCounts},
+    api::{
+        Answer, ApiError, DEFAULT_STATS_DAYS, KnownFix, MAX_STATS_DAYS, MAX_TOP_ERRORS, RepeatedError, Stats, TimeMs,
+        UsageCounts,
+    },
     recall::Approvals,
     sanitize::redacted,
 };
 
-const REPORTED_ERRORS: usize = 20;
 const CANDIDATES: usize = 3;
 const MAX_CACHED_FIXES: usize = 1024;
 
-/// The bank that was searched, if only one, and the error's tag.
-type FixKey = (Option<BankId>, String);
+/// The bank that was searched, if only one, and the error's tag and project.
+type FixKey = (Option<BankId>, String, Option<String>);
 
 /// The lesson that recall finds for each error. Valid until any bank changes.
 #[derive(Default)]
@@ -41,12 +47,22 @@ impl FixCache {
         if self.stale.swap(false, Ordering::SeqCst) || found.len() >= MAX_CACHED_FIXES {
             found.clear();
         }
-        *found.entry((bank, error.tag.clone())).or_insert_with(|| {
+        *found.entry((bank, error.tag.clone(), error.project.clone())).or_insert_with(|| {
             let options = Wish { k: CANDIDATES, bank, ..Wish::default() };
             let tagged = catalogue.tagged(&[&error.tag], &options).into_iter().find(|it| it.state != State::Disputed);
-            tagged.map(|it| it.lesson.id()).or_else(|| first_undisputed(&catalogue.recall_error(&error.line, &options)))
+            tagged.map(|it| it.lesson.id()).or_else(|| {
+                let mut similar = catalogue.recall_error(&error.line, &options);
+                similar.retain(|hit| !is_of_other_project(&hit.lesson, error));
+                first_undisputed(&similar)
+            })
         })
     }
+}
+
+/// Another project's notes may share words with an error, but agents are not given them for it.
+fn is_of_other_project(lesson: &Lesson, error: &RepeatedError) -> bool {
+    let projects: Vec<_> = lesson.tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX)).collect();
+    !projects.is_empty() && error.project.as_deref().is_some_and(|project| !projects.contains(&project))
 }
 
 /// Searches the offline cache of a query-only bank, which holds what agents were given. A report asks no peer.
@@ -63,21 +79,41 @@ fn first_undisputed(hits: &[Hit]) -> Option<LessonId> {
     hits.iter().find(|hit| hit.state != State::Disputed).map(|hit| hit.lesson.id())
 }
 
+fn shown_banks(catalogue: &Catalogue, only: Option<BankId>) -> Vec<BankId> {
+    let is_shown = |bank: &BankId| only.is_none_or(|only| only == *bank) && !catalogue.has_left(bank);
+    catalogue.banks().iter().map(|bank| bank.id).filter(is_shown).collect()
+}
+
 impl Usage {
+    /// The errors of the default period, the most frequent first. `projects` has one project's tags, or none for all.
+    pub fn errors(
+        &self,
+        catalogue: &Catalogue,
+        only: Option<BankId>,
+        sources: &[Source],
+        projects: &[String],
+    ) -> Vec<CountedError> {
+        let banks: Vec<_> = shown_banks(catalogue, only).iter().map(ToString::to_string).collect();
+        let period = period(TimeMs::now(), DEFAULT_STATS_DAYS);
+        self.ledger.lock().errors(&Scope { period, banks: &banks, sources, projects })
+    }
+
     /// The last `days` days of the bank `only`, or of all banks, with the error lines of `sources`. Blocks.
     pub fn report(&self, catalogue: &Catalogue, only: Option<BankId>, days: u64, sources: &[Source]) -> Answer<Stats> {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
         }
-        let is_shown = |bank: &BankId| only.is_none_or(|only| only == *bank) && !catalogue.has_left(bank);
-        let shown: Vec<_> = catalogue.banks().iter().map(|bank| bank.id).filter(is_shown).collect();
+        let shown = shown_banks(catalogue, only);
         let banks: Vec<_> = shown.iter().map(ToString::to_string).collect();
         let control = self.control().and_then(|group| group.compare(&banks, days));
-        let (days, mut top_errors) = {
+        let (days, errors) = {
             let (ledger, period) = (self.ledger.lock(), period(TimeMs::now(), days));
-            (ledger.daily(period.clone(), &banks), ledger.errors(period, &banks, sources))
+            (
+                ledger.daily(period.clone(), &banks),
+                ledger.errors(&Scope { period, banks: &banks, sources, projects: &[] }),
+            )
         };
-        top_errors.truncate(REPORTED_ERRORS);
+        let mut top_errors: Vec<_> = errors.into_iter().take(MAX_TOP_ERRORS).map(|counted| counted.error).collect();
         for error in &mut top_errors {
             let offline = || shown.iter().find_map(|bank| offline_fix(catalogue, bank, error));
             let Some(id) = self.fixes.find(catalogue, only, error).or_else(offline) else { continue };

@@ -193,6 +193,109 @@ fn install_ends_with_a_scan_and_the_next_conversation_is_briefed() {
     assert_eq!(finish(elsewhere, None).ok().json()["cures"], json!([]));
 }
 
+const REJECTED: &str = "Exit code 2\nerror: unrecognized subcommand 'just'\n\nUsage: wrap [OPTIONS] <COMMAND>";
+const UNWRAPPED: [Call<'_>; 2] = [("wrap just test", REJECTED, true), ("just test", "12 pass", false)];
+
+/// Reports a failed call of a session in `shop` as its hook would.
+fn fail_in_hook(node: &Node, session: &str, (command, output, _): Call<'_>) {
+    let counted = || run(node, &["stats", "--json"]).ok().json()["totals"]["errors"].take();
+    let before = counted();
+    let event = json!({
+        "hook_event_name": "PostToolUseFailure", "session_id": session, "cwd": shop(node), "tool_name": "Bash",
+        "tool_use_id": format!("call-{before}"), "tool_input": {"command": command}, "error": output,
+    });
+    run_with(node, &["hook", "claude-code"], Some(&event.to_string())).ok();
+    until("the hook's count", PATIENCE, || (counted() != before).then_some(()));
+}
+
+/// The counts of the errors in `stats`, and in `cure`.
+fn counts(node: &Node) -> [Value; 2] {
+    [("stats", "top_errors"), ("cure", "cures")].map(|(command, field)| {
+        let errors = run(node, &[command, "--json"]).ok().json()[field].take();
+        errors.as_array().unwrap().iter().map(|error| error["count"].clone()).collect()
+    })
+}
+
+#[test]
+fn stats_and_cure_show_what_a_scan_found_and_the_task_names_command_count_and_fix() {
+    let node = Node::started("data");
+    for id in ["a", "b", "c"] {
+        converse(&node, id, &shop(&node), &[&UNWRAPPED[..], &UNWRAPPED].concat());
+    }
+    let rejected = "Exit code 1\nfatal: the remote branch has diverged, so the update was rejected";
+    let forced = [("git push", rejected, true), ("git push --force", "ok", false)];
+    for id in ["d", "e"] {
+        converse(&node, id, &shop(&node), &forced);
+    }
+    let scanned = run(&node, &["scan", "--learn", "rules", "--json"]).ok().json()["projects"][0]["errors"].take();
+    assert_eq!((&scanned[0]["count"], &scanned[0]["fix_known"]), (&json!(6), &json!(true)), "{scanned}");
+    assert_eq!(counts(&node), [json!([6, 2]), json!([6, 2])]);
+    assert!(run(&node, &["stats"]).ok().stdout.contains("6x  error: unrecognized subcommand 'just'"));
+
+    let task = run(&node, &["cure"]).ok().stdout;
+    for part in ["at least 6 times", "ran into it:\n| wrap just test\n", "get past it:\n| just test\n"] {
+        assert!(task.contains(part), "{task}");
+    }
+    assert_eq!(run(&node, &["cure", &text(&scanned[0]["error"])]).ok().stdout, task);
+    let shown = run(&node, &["stats", "--json"]).ok().json()["top_errors"][0].take();
+    let (_, of_dashboard) = node.door().post("cure", &json!({"error": shown["line"], "tag": shown["tag"]}));
+    assert_eq!(text(&of_dashboard["cures"][0]["task"]), task.trim_end());
+
+    let risky = run(&node, &["cure", "has diverged"]).ok().stdout;
+    assert!(risky.contains("| git push\n") && !risky.contains("--force"), "{risky}");
+}
+
+#[test]
+fn an_occurrence_counts_once_whether_hooks_or_scans_see_it() {
+    let mut node = Node::started("data");
+    let learn = |node: &Node| drop(run(node, &["scan", "--learn", "rules"]).ok());
+    let both = |count: u64| [json!([count]), json!([count])];
+    // Hooks saw all of one session, the start of a session that another resumes, and nothing of a third.
+    for session in ["a", "b"] {
+        converse(&node, session, &shop(&node), &UNWRAPPED);
+        fail_in_hook(&node, session, UNWRAPPED[0]);
+    }
+    save(&node, "resumed", &session("b2", "b", &shop(&node), &[&UNWRAPPED[..], &UNWRAPPED].concat()));
+    converse(&node, "c", &shop(&node), &UNWRAPPED);
+    assert_eq!(counts(&node), both(2));
+    for _ in 0..2 {
+        learn(&node);
+        assert_eq!(counts(&node), both(4));
+    }
+
+    // An event may be delivered after the scan of its transcript.
+    fail_in_hook(&node, "c", UNWRAPPED[0]);
+    assert_eq!(counts(&node), both(4));
+    fail_in_hook(&node, "new", UNWRAPPED[0]);
+    node.stop();
+    node.up();
+    assert_eq!(counts(&node), both(5));
+    converse(&node, "new", &shop(&node), &[&UNWRAPPED[..], &UNWRAPPED].concat());
+    learn(&node);
+    assert_eq!(counts(&node), both(6));
+}
+
+#[test]
+fn a_scan_does_not_repeat_what_an_earlier_release_counted() {
+    let mut node = Node::started("data");
+    for session in ["a", "b"] {
+        converse(&node, session, &shop(&node), &UNWRAPPED);
+        fail_in_hook(&node, session, UNWRAPPED[0]);
+    }
+    converse(&node, "c", &shop(&node), &UNWRAPPED);
+    node.stop();
+    let file = node.data().join("stats.json");
+    let mut saved: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    for field in ["project", "cause", "command", "live"] {
+        saved["errors"][0].as_object_mut().unwrap().remove(field).unwrap();
+    }
+    fs::write(file, saved.to_string()).unwrap();
+    node.up();
+    assert_eq!(counts(&node), [json!([2]), json!([2])]);
+    run(&node, &["scan", "--learn", "rules"]).ok();
+    assert_eq!(counts(&node), [json!([3]), json!([3])]);
+}
+
 #[test]
 #[cfg(unix)]
 fn reflection_is_priced_first_and_asked_once_for_each_conversation() {

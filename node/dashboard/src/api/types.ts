@@ -28,6 +28,7 @@ export interface RepeatedError {
   tag: string;
   line: string;
   bank: string;
+  project: string | null;
   count: number;
   last_seen: string;
   fix: { id: string; title: string } | null;
@@ -256,6 +257,8 @@ export interface MemberList {
 
 export interface Mailbox {
   bank: string;
+  /** Whether it is a community's bank rather than a team's. */
+  public: boolean;
   members: { nodes: string[]; last_heard: string | null }[];
 }
 

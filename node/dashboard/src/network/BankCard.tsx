@@ -4,12 +4,20 @@ import { useQuery } from "../api/useQuery";
 import { plural, sentence } from "../format";
 import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
-import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { MemberTable } from "./MemberTable";
 import { PeerGraph } from "./PeerGraph";
+import { Unshared } from "./Unshared";
 
-export function BankCard({ bank, health, mailbox }: { bank: Bank; health?: BankHealth; mailbox?: Mailbox }) {
+interface Props {
+  bank: Bank;
+  health?: BankHealth;
+  mailbox?: Mailbox;
+  /** Whether this node is in any team that syncs through git. */
+  hasTeam?: boolean;
+}
+
+export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
   const query = useQuery("bank/members", { bank: bank.id });
   const peers = health?.peers ?? [];
   // Without a mailbox, this only means that every peer is offline, as laptops are at night.
@@ -50,24 +58,11 @@ export function BankCard({ bank, health, mailbox }: { bank: Bank; health?: BankH
                 <MemberTable list={list} peers={peers} mailbox={mailbox} />
               </div>
             ) : (
-              <Unshared bank={bank} />
+              <Unshared bank={bank} mailbox={mailbox} hasTeam={hasTeam} />
             )}
           </>
         )}
       </Loaded>
     </Card>
-  );
-}
-
-function Unshared({ bank }: { bank: Bank }) {
-  return bank.name === "hooks-local" ? (
-    <Empty title="This bank stays on this machine">
-      To share what hooks learn, choose another bank with <code>folklore install --bank</code>.
-    </Empty>
-  ) : (
-    <Empty title="No peers yet">
-      Run <code>folklore bank invite {bank.id.slice(0, 8)} --name NAME</code> here, then{" "}
-      <code>folklore bank join TICKET</code> on another machine.
-    </Empty>
   );
 }

@@ -42,6 +42,7 @@ export function NetworkPage() {
                   bank={it}
                   health={health.banks.find(({ id }) => id === it.id)}
                   mailbox={health.mailboxes.find(({ bank }) => bank === it.id)}
+                  hasTeam={health.mailboxes.some((mailbox) => !mailbox.public)}
                 />
               ))}
             </>

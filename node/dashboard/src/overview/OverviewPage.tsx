@@ -39,8 +39,13 @@ export function OverviewPage() {
                 </>
               ) : (
                 <Empty title="No activity in this period">
-                  Connect an agent with <code>folklore install claude-code</code> (or codex, gemini, cursor), or learn
-                  from past conversations with <code>folklore scan</code>.
+                  Connect an agent with <code>folklore install claude-code</code> (or codex, gemini, cursor).
+                  {top_errors.length === 0 && (
+                    <>
+                      {" "}
+                      To learn from past conversations, run <code>folklore scan</code>.
+                    </>
+                  )}
                 </Empty>
               )}
             </Card>

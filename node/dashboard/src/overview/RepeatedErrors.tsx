@@ -63,6 +63,7 @@ function ErrorRow({ error }: { error: RepeatedError }) {
               last seen <Ago time={error.last_seen} />
             </span>
           )}
+          {error.project && <span>{error.project}</span>}
         </p>
       </div>
       <div class="row-actions">

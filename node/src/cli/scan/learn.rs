@@ -10,7 +10,10 @@ use serde::Serialize;
 
 use super::report::note_skipped;
 use crate::{
-    api::{Answer, ApiError, BankLabel, BankListResponse, ImportReport, NoteKind, PrivateImportRequest, Skipped},
+    api::{
+        Answer, ApiError, BankLabel, BankListResponse, ImportReport, NoteKind, PrivateImportRequest, ScannedErrors,
+        Skipped,
+    },
     cli::{
         Context, background, bank,
         prompt::{ask, is_interactive},
@@ -39,7 +42,7 @@ pub(in crate::cli) struct Offer<'a> {
     pub scan: &'a Scan,
     /// The private bank that gets the lessons, unless they stay on this node.
     pub bank: Option<&'a str>,
-    /// The client that is preferred as the background author.
+    /// The client that is preferred for reflection.
     pub client: Option<Agent>,
 }
 
@@ -64,6 +67,8 @@ pub(in crate::cli) struct Learned {
     /// The rules' lessons. Those of `queued` jobs come later.
     pub lessons: u64,
     queued: u64,
+    /// The repeated errors that went into the statistics.
+    errors: u64,
     /// The runs of the bank's own projects that stayed on this node, because they also worked elsewhere.
     withheld: u64,
     pub skipped: Vec<Skipped>,
@@ -162,12 +167,30 @@ impl Offer<'_> {
             bar.iter().for_each(|bar| bar.inc(len(&request.paths)));
         }
         drop(bar);
+        if let Err(error) = self.count_errors(&client, target.as_ref(), &mut learned).await {
+            context.out.note(&format!("folklore: warning: 'stats' and 'cure' lack the scanned errors: {error}"));
+        }
         learned.skipped.retain(|it| !self.scan.skipped.iter().any(|known| known.path == it.path));
         if !context.out.is_json() {
             context.out.text(&learned.text());
             note_skipped(&learned.skipped, context);
         }
         Ok(learned)
+    }
+
+    /// Adds the repeated errors to the statistics, which never leave this node.
+    async fn count_errors(&self, client: &Client, target: Option<&Target>, learned: &mut Learned) -> Answer<()> {
+        // Full statistics keep the latest errors, so the largest project comes last.
+        for scanned in self.scan.projects.iter().rev() {
+            let bank = target.filter(|target| target.admits(scanned)).map_or(local_bank::SELECTOR, |it| &it.id);
+            let project = scanned.project.as_ref().map(|project| project.name.clone());
+            let request = ScannedErrors { bank: bank.to_owned(), project, errors: scanned.tally.for_statistics() };
+            if !request.errors.is_empty() {
+                client.post("stats/scanned", &request).await?;
+                learned.errors += len(&request.errors);
+            }
+        }
+        Ok(())
     }
 
     async fn target(&self, client: &Client, home: &Path) -> Answer<Option<Target>> {
@@ -237,6 +260,9 @@ impl Learned {
         }
         if self.lessons + self.queued > 0 {
             text += "\nThe next conversation in each project is briefed with them. 'folklore list' shows them.";
+        }
+        if self.errors > 0 {
+            text += "\nThe repeated errors are now in 'folklore stats'. 'folklore cure' starts with a project's first.";
         }
         text
     }

@@ -11,7 +11,7 @@ use crate::{
     },
     client::Client,
     recall::compact::short_id,
-    scan::{Cost, Kind, RecurringError, Scan, ScannedProject},
+    scan::{Cost, RecurringError, Scan, ScannedProject},
 };
 
 pub(in crate::cli) const DEFAULT_LIMIT: usize = 15;
@@ -118,7 +118,7 @@ pub(super) fn note_skipped(skipped: &[Skipped], context: &mut Context) {
 impl ProjectReport {
     fn new(scanned: &ScannedProject, limit: usize) -> Self {
         let (mut errors, mut mistakes): (Vec<_>, Vec<_>) =
-            scanned.tally.recurring().into_iter().partition(|it| matches!(it.kind, Kind::Pitfall | Kind::LintRule));
+            scanned.tally.recurring().into_iter().partition(|it| it.kind.teaches());
         errors.truncate(limit);
         mistakes.truncate(limit);
         Self {

@@ -109,6 +109,13 @@ impl Home {
         self.write(name, format!("{text}\n").as_bytes())
     }
 
+    /// Writes without indentation, for a large file that no person edits.
+    pub(crate) fn write_compact_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
+        let bytes = serde_json::to_vec(value)
+            .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
+        self.write(name, &bytes)
+    }
+
     /// Replaces a private file atomically and durably.
     pub(super) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), HomeError> {
         let path = self.dir.join(name);

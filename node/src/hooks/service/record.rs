@@ -22,7 +22,7 @@ use crate::{
         journal::Journal,
         session::{Entry, Offer, PROMPT_ACTION, Session},
     },
-    usage::{Row, Source},
+    usage::Row,
 };
 
 impl Hooks {
@@ -77,10 +77,8 @@ impl Hooks {
             entries.push(Entry::RepeatedError);
         }
         append(journal, event, entries)?;
-        if let Some(error) = call.and_then(|call| call.analysis.error.as_ref())
-            && let Some(bank) = self.bank_of(&event.origin)
-        {
-            self.ingest.usage().failed(bank, Source::Conversation, &event.origin.session, error);
+        if let Some(call) = call {
+            self.count_errors(&event.origin, action, call);
         }
         let (session, watch) = journal.watch(subagent);
         let (bar, mut entries) = (self.bar_to_asking(session), Vec::new());
@@ -122,6 +120,18 @@ impl Hooks {
         } else {
             journal.session().is_window_due().then_some(Learning::Window)
         })
+    }
+
+    /// Adds the errors of a tool call to the statistics.
+    fn count_errors(&self, origin: &Origin, action: &str, call: &ToolCall<'_>) {
+        if call.analysis.error.is_none() && call.analysis.causes.is_empty() {
+            return;
+        }
+        let Some(bank) = self.bank_of(origin) else { return };
+        let project = origin.projects().into_iter().next().unwrap_or_default();
+        // The calls of an unattended agent may hold its customers' data.
+        let command = (!origin.unattended).then_some(action);
+        self.ingest.usage().called(bank, &project, &origin.session, command, &call.analysis);
     }
 
     /// The entries for a prompt or a tool call.

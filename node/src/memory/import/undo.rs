@@ -94,8 +94,13 @@ impl Importer {
             done.shared |= banks.is_shared(bank)?;
         }
         work.episodes.iter().try_for_each(|episode| self.jobs.episodes.erase_conversation(&episode.conversation))?;
+        if entry.is_series {
+            // A scan imports in a series of requests, and adds its errors to the statistics.
+            let stored = runs.iter().filter_map(|key| archive::load(&banks.store, key).ok()).map(|(run, _)| run);
+            done.warnings.extend(self.ingest.usage().erase_runs(&banks.home, stored));
+        }
         if !runs.is_empty() {
-            done.warnings = archive::erase(&banks.store, &Vec::from_iter(runs))?;
+            done.warnings.extend(archive::erase(&banks.store, &Vec::from_iter(runs))?);
         }
         entry.is_undone = true;
         journal.save(&mut entry)?;

@@ -165,6 +165,7 @@ impl Fixture {
             "lessons/edit" => in_bank(&ids.map(|id| json!({"id": id, "content": "Warm the boiler first."}))),
             "lessons/remove" => in_bank(&ids.map(|id| json!({"ids": [id]}))),
             "stats" | "list/recent" => in_bank(&[json!({})]),
+            "stats/scanned" => vec![json!({"bank": id, "project": "plant", "errors": []})],
             "show/sources" => each(json!({}), "id", &ids),
             "briefing" => vec![json!({"project": "plant", "task": QUERY})],
             "briefing/pin" => each(json!({"project": "plant"}), "id", &ids),

@@ -1,7 +1,9 @@
 //! What is private reaches no remote, what is erased is gone, and what is backed up comes back.
 
+mod checkout;
 mod erasure;
 mod home_files;
 mod leaks;
 mod machine;
 mod paths;
+mod scanned;
