@@ -17,6 +17,8 @@ CLUTTER = 500
 
 @pytest.fixture
 def mailbox(server, owner):
+    # The project's first commit changes the owner's check-in, whose push must not be taken for a consolidation.
+    owner.folklore("team", "sync")
     return bundles.Mailbox(server, REPOSITORY, owner.mailbox()["refs"][0])
 
 
