@@ -39,6 +39,9 @@ const MAX_SMALL_BATCHES: usize = 500;
 /// A file is small if it has less than this, and at most half of the records that fit.
 const SMALL_BATCH_BYTES: u64 = 256 * 1024;
 
+/// The names and other signs by which a member knows one project.
+pub(super) type Marks = std::collections::BTreeSet<String>;
+
 /// A member's sign of life. It is not signed, so it gives no rights.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct CheckIn {
@@ -46,7 +49,7 @@ pub(super) struct CheckIn {
     pub addresses: Vec<String>,
     /// How the member knows each of its projects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub projects: Vec<super::project_names::Marks>,
+    pub projects: Vec<Marks>,
 }
 
 /// The verdict on one file of records.

@@ -105,7 +105,7 @@ pub(super) struct Exchange<'a> {
     /// Where other members can dial this node.
     pub addresses: Vec<String>,
     /// How this node knows each of its projects.
-    pub projects: Vec<super::project_names::Marks>,
+    pub projects: Vec<contents::Marks>,
     pub pace: Pace,
     pub pushes: &'a PushLog,
 }

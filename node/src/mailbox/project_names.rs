@@ -14,7 +14,12 @@ use std::collections::BTreeSet;
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_store::{bank::BankInfo, catalogue::Wish};
 
-use super::{contents::Contents, error::Result, git::Git, settings::Settings};
+use super::{
+    contents::{Contents, Marks},
+    error::Result,
+    git::Git,
+    settings::Settings,
+};
 use crate::{
     ingest::Ingest,
     project::{self, MAX_OTHER_NAMES, ProjectHistory, TeamNames, common_git_dir, remote},
@@ -26,8 +31,6 @@ const HOLDS_MAILBOX: &str = "mailbox";
 const LESSONS_READ: (usize, usize) = (5_000, 200);
 /// Keeps a check-in well below the size that members read.
 const MAX_ANNOUNCED_BYTES: usize = 6 * 1024;
-
-pub(super) type Marks = BTreeSet<String>;
 
 pub(super) struct ProjectNames<'a> {
     pub history: &'a ProjectHistory,
