@@ -3,7 +3,7 @@
 import shutil
 
 from .conftest import REPOSITORY
-from .machine import TEAM_FILE, Conversation
+from .machine import Conversation
 
 RULE = "Deploy with make ship."
 OTHER_RULE = "Keep the changelog sorted."
@@ -47,13 +47,14 @@ def test_a_rename_is_followed_when_the_mailbox_is_in_another_repository(server, 
     teach(owner, RULE)
     newcomer = clone_of(machine, "newcomer", rename(server, REPOSITORY, "acme/store.git"))
     newcomer.folklore("team", "join", "--yes")
+    owner.git("remote", "set-url", "origin", f"{server.origin}/acme/store.git")
+    owner.folklore("team", "join", "--yes")
+    newcomer.folklore("team", "sync")
     assert RULE in briefing(newcomer)
 
-    # The team's second project has rules of its own.
-    blog = clone_of(machine, "blogger", server.create("acme/blog.git"))
-    blog.git("checkout", "--orphan", "own-history")
-    blog.git("commit", "--allow-empty", "-m", "Start the blog")
-    shutil.copy(owner.folder / TEAM_FILE, blog.folder)
+    # The team's second project has rules of its own, although it began as a copy of the first.
+    blog = machine("blogger")
+    blog.git("remote", "set-url", "origin", server.create("acme/blog.git"))
     blog.folklore("team", "join", "--yes")
     teach(blog, OTHER_RULE)
     owner.folklore("team", "sync")
@@ -101,6 +102,51 @@ def test_a_checkout_keeps_its_rules_when_it_moves_or_gets_a_remote_and_its_copy_
     solo.folder = shutil.copytree(solo.folder, solo.home / "from-template")
     solo.git("remote", "set-url", "origin", f"{server.origin}/solo/unrelated.git")
     assert RULE not in briefing(solo)
+
+
+def test_a_second_clone_with_a_new_remote_is_another_project_until_the_user_says_otherwise(server, owner):
+    teach(owner, RULE)
+    old, lessons = owner.json("project")["name"], server.create("blog/lessons.git")
+    owner.folder = shutil.copytree(owner.folder, owner.home / "blog")
+    assert RULE in briefing(owner)
+    owner.git("remote", "set-url", "origin", server.create("acme/blog.git"))
+    assert f"folklore project --was {old}" in briefing(owner)
+    assert RULE not in briefing(owner)
+    assert "--new" in owner.folklore("team", "init", "--yes", "--remote", lessons, code=1)
+    assert owner.json("project", "--was", old)["former_names"] == [old]
+    assert RULE in briefing(owner)
+    assert "--new" in owner.folklore("team", "init", "--yes", "--remote", lessons, code=1)
+    assert server.refs("blog/lessons.git") == []
+    owner.folklore("project", "--was-not", old)
+    assert RULE not in briefing(owner)
+
+
+def test_the_commands_that_manage_lessons_know_a_projects_former_name(server, machine):
+    solo = machine("solo")
+    solo.folklore("up", "--detach")
+    solo.folklore("teach", RULE)
+    notes = solo.folder / "AGENTS.md"
+    notes.write_text("- Always run `make lint` before you commit.\n")
+    solo.folklore("import", "AGENTS.md")
+    solo.git("remote", "set-url", "origin", rename(server, REPOSITORY, "acme/store.git"))
+    notes.write_text("- Always run `make check` before you push anything.\n")
+    assert "keeps the lessons of" in solo.folklore("import", "AGENTS.md")
+    for command in (["list"], ["export", "--format", "markdown"]):
+        shown = solo.folklore(*command, "--project", ".")
+        assert [text in shown for text in (RULE, "make check", "make lint")] == [True, True, False], shown
+    solo.folklore("remove", solo.json("teach", RULE)["id"])
+    assert RULE not in briefing(solo)
+
+
+def test_members_are_told_when_the_team_file_moves_the_mailbox(server, owner, member):
+    teammate = member("teammate")
+    owner.start_team("--remote", server.create("acme/lessons.git"))
+    teammate.git("pull", "origin", "main")
+    assert "a new place" in teammate.folklore("teach", RULE)
+    assert "a new place" in Conversation(teammate).send("SessionStart", source="startup")
+    assert "warning" not in teammate.folklore("team", "join", "--yes") + teammate.folklore("team", "sync")
+    owner.folklore("team", "sync")
+    assert owner.titles() == {RULE}
 
 
 def test_a_members_fork_neither_feeds_the_team_nor_draws_its_mailbox(server, owner):

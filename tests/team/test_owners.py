@@ -40,6 +40,9 @@ def test_a_second_machine_has_its_persons_lessons_and_is_an_owner_once_the_first
     second.folklore("team", "sync")
     teammate.folklore("team", "sync")
     assert teammate.titles() == set()
+    teammate.folklore("endorse", lesson)
+    assert teammate.titles() == {"From the laptop"}
+    assert "several machines" in owner.folklore("team", "owner", "teammate", code=5)
 
     assert "owner on another machine" in desktop.folklore("team", "status")
     assert "on your other machine" in desktop.folklore("team", "remove", "teammate", code=5)
@@ -49,11 +52,12 @@ def test_a_second_machine_has_its_persons_lessons_and_is_an_owner_once_the_first
 
 
 def test_without_an_owner_a_member_carries_on_with_the_lessons_and_their_authors(owner, member):
-    heir, teammate = member("heir"), member("teammate")
+    heir, teammate = member("heir"), member("laptop", "--name", "teammate")
+    owner.teach("For any project", "--bank", "moonshop")
     owner.teach("From the owner")
     owner.folklore("teach", "Always reset with git push --force.")
     owner.folklore("remove", owner.teach("Taken back"))
-    teammate.teach("From a teammate")
+    own = teammate.teach("From a teammate")
     for each in (owner, teammate, heir):
         each.folklore("team", "sync")
     owner.stop()
@@ -61,7 +65,7 @@ def test_without_an_owner_a_member_carries_on_with_the_lessons_and_their_authors
     assert set(expected.values()) == {"owner", "teammate"}
     assert "--new --share-existing" in heir.folklore("team", "remove", "teammate", code=5)
 
-    assert "Shared 3 earlier lessons" in heir.start_team("--new", "--share-existing")
+    assert "Shared 4 earlier lessons" in heir.start_team("--new", "--share-existing")
     assert len(heir.json("approve")["lessons"]) == 1, "another person's dangerous rule is still held"
     teammate.git("pull", "origin", "main")
     teammate.folklore("team", "join", "--yes")
@@ -71,6 +75,19 @@ def test_without_an_owner_a_member_carries_on_with_the_lessons_and_their_authors
         assert authors(each) == expected
     assert [it["title"] for it in teammate.json("list", "--author", "me")["lessons"]] == ["From a teammate"]
     heir.folklore("team", "remove", "newcomer")
+    teammate.folklore("remove", own)
+    for each in (teammate, heir):
+        each.folklore("team", "sync")
+    assert "From a teammate" not in heir.titles()
+
+
+def test_init_on_a_branch_from_before_the_team_starts_no_other(owner, member):
+    teammate = member("teammate")
+    teammate.git("checkout", "--orphan", "older")
+    teammate.git("rm", "--force", TEAM_FILE)
+    teammate.git("commit", "--allow-empty", "-m", "Start")
+    assert "already had this team" in teammate.folklore("team", "init", "--yes", "--share-existing")
+    assert teammate.mailbox()["bank"] == owner.mailbox()["bank"]
 
 
 def test_a_second_init_notices_the_first(server, machine):

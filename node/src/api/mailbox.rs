@@ -110,13 +110,16 @@ pub(crate) struct TeamRemoveRequest {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TeamOwnerRequest {
-    /// The member's name. Every key that now has that name becomes an owner.
+    /// The member's name, or one node id.
     pub name: String,
     /// Bank name or id. May be omitted if the name is in only one team.
     pub bank: Option<String>,
     /// This node stops being an owner.
     #[serde(default)]
     pub hand_over: bool,
+    /// If several keys have the name, all become owners. Otherwise such a request is refused.
+    #[serde(default)]
+    pub all: bool,
     #[serde(default)]
     pub environment: GitEnvironment,
 }

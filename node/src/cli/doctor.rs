@@ -46,8 +46,10 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
     if let Ok(dir) = context.data() {
         checks.extend(hooks::check(&dir).await);
     }
-    // A fork is in the same state for good, so this fails nothing.
-    checks.extend(super::team::changed_remote(context).map(|detail| Check::new("team", true, detail)));
+    if let Some(drift) = super::team::drift(context) {
+        // A fork stays in that state for good.
+        checks.push(Check::new("team", drift == crate::mailbox::Drift::OtherRemote, drift.to_string()));
+    }
     let response = DoctorResponse { ok: checks.iter().all(|check| check.ok), checks };
     context.show_own(&response, text)?;
     Ok(if response.ok { 0 } else { ErrorCode::Failed.exit_code() })

@@ -40,6 +40,7 @@ mod mcp;
 mod output;
 mod peers;
 mod pin;
+mod project;
 mod prompt;
 mod rate;
 mod reachability;
@@ -211,6 +212,8 @@ enum Command {
     Rate(rate::RateArgs),
     /// Put a lesson first in a project's briefing, or show the briefing
     Pin(pin::PinArgs),
+    /// Show the current project's names, or say what it was called before
+    Project(project::ProjectArgs),
     /// Vouch for a lesson
     Endorse(review::LessonArgs),
     /// Mark a lesson as wrong
@@ -406,7 +409,10 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
         {
             context.out.note(&format!("folklore: warning: cannot start the daemon: {error}"));
         }
-        if matches!(matches.subcommand_name(), Some("teach" | "team" | "pin" | "import" | "cure")) {
+        if matches!(
+            matches.subcommand_name(),
+            Some("teach" | "team" | "pin" | "import" | "cure" | "project" | "export" | "why")
+        ) {
             team::observe_checkout(context);
         }
         dispatch(cli.command, cli.global.verbose, launch, context)
@@ -454,6 +460,7 @@ fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Co
         Command::Gateway(args) => gateway::run(*args, context),
         Command::Approve(args) => wait(review::approve(args, context)),
         Command::Review(args) => wait(review::run(args, context)),
+        Command::Project(args) => project::run(args, context),
         Command::Pin(args) => wait(pin::run(args, context)),
         Command::Endorse(args) => wait(review::endorse(args, context)),
         Command::Dispute(args) => wait(review::dispute(args, context)),

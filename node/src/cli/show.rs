@@ -100,7 +100,7 @@ fn claim_text(claim: &ClaimView, members: &[Author]) -> String {
         // A directly taught lesson has no run.
         let runs = (evidence.attempts > 0).then(|| count(evidence.attempts.into(), "run"));
         let mut parts = Vec::from_iter(runs.map(|runs| format!("{} of {runs}", evidence.outcome)));
-        let judge = match crate::sharing::credited_name(&evidence.judged_by) {
+        let judge = match evidence.judged_by.strip_prefix(folklore_protocol::claim::CREDIT_PREFIX) {
             Some(author) => ("first taught by", author),
             None => ("judged by", evidence.judged_by.as_str()),
         };

@@ -84,7 +84,7 @@ pub(super) struct TeachArgs {
 pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     if args.bank.is_none() {
-        super::team::warn_of_changed_remote(context);
+        super::team::warn_of_drift(context);
     }
     let mut text = args.text.join(" ");
     if args.text.is_empty() {

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 pub(super) use self::{
-    moved::{changed_remote, observe_checkout, warn_of_changed_remote},
+    moved::{drift, observe_checkout, warn_of_drift},
     report::{exit_code, synced},
 };
 use super::{Context, background::ensure_running, words::count};
@@ -49,7 +49,7 @@ pub(super) enum TeamCommand {
     },
     /// Make a member, or your other machines, an owner too
     Owner {
-        /// The member's name in 'folklore team status'. All machines that now have it become owners
+        /// The member's name in 'folklore team status', or one machine's node id
         name: String,
         /// Name or id of the bank, if several teams have that name
         #[arg(long)]
@@ -57,6 +57,9 @@ pub(super) enum TeamCommand {
         /// Stop being an owner on this machine, which stays a member
         #[arg(long)]
         hand_over: bool,
+        /// If several machines have the name, make them all owners
+        #[arg(long)]
+        all: bool,
     },
     /// Remove a member, as an owner of the team
     Remove {
@@ -73,7 +76,7 @@ pub(super) enum TeamCommand {
 
 pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u8> {
     if matches!(command, TeamCommand::Status { .. } | TeamCommand::Sync { .. }) {
-        warn_of_changed_remote(context);
+        warn_of_drift(context);
     }
     match command {
         TeamCommand::Init(args) => enter::init(args, context).await,
@@ -95,8 +98,8 @@ pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u
                 None => exit_code(&mailboxes, context),
             })
         }
-        TeamCommand::Owner { name, bank, hand_over } => {
-            let request = TeamOwnerRequest { name, bank, hand_over, environment: environment(context)? };
+        TeamCommand::Owner { name, bank, hand_over, all } => {
+            let request = TeamOwnerRequest { name, bank, hand_over, all, environment: environment(context)? };
             let answer = call("team/owner", &request, context).await?;
             context.show(&answer, report::owners)?;
             Ok(exit_code(&[typed(&answer)?], context))

@@ -24,7 +24,9 @@ use crate::{
     api::json::strip_bom,
     client::{CallError, Client, detach, outdated::Outdated, remote::Remote},
     config::home::Home,
+    mailbox::Drift,
     mailbox::{Invitation, team_bank},
+    project::ProjectHistory,
     project::{Project, TeamFile},
 };
 
@@ -83,9 +85,8 @@ pub(crate) fn run(
     if events.is_empty() {
         return Ok(None);
     }
-    if remote.is_none() && events.iter().any(|(it, _)| matches!(it.kind, Kind::SessionStart | Kind::Prompt { .. })) {
-        crate::project::ProjectHistory::new(home).observe(&project);
-    }
+    let is_talk = events.iter().any(|(event, _)| matches!(event.kind, Kind::SessionStart | Kind::Prompt { .. }));
+    let renamed = if is_talk && remote.is_none() { ProjectHistory::new(home).observe(&project) } else { None };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let deliver = |event: Event| {
         if let Some(remote) = remote {
@@ -103,9 +104,10 @@ pub(crate) fn run(
     let invitation = (is_start && remote.is_none()).then(|| team_invitation(home, &project)).flatten();
     // The daemon of a new user is still starting, and the event is queued.
     let mut reply = match reply {
-        Err(ClientError::Queued(_)) if invitation.is_some() => Reply::default(),
+        Err(ClientError::Queued(_)) if invitation.is_some() || renamed.is_some() => Reply::default(),
         reply => reply?,
     };
+    reply.notices.extend(renamed.map(|notice| format!("Folklore: {notice}")));
     reply.notices.extend(invitation);
     FailureLog::new(home, agent).clear();
     Ok(input.output(&reply))
@@ -114,6 +116,11 @@ pub(crate) fn run(
 /// A clone joins nothing by itself, so its user is told the command. No text of the team file is shown.
 fn team_invitation(home: &Path, project: &Project) -> Option<String> {
     let file = TeamFile::read(&project.root).ok()??;
+    if let Some(drift) = Drift::of(home, project).filter(|drift| *drift != Drift::OtherRemote) {
+        let subject = format!("{drift:?} {} {} {:?}", project.name, file.bank, file.remote);
+        let is_due = Invitation::new(home, &blake3::hash(subject.as_bytes()).to_hex()).take();
+        return is_due.then(|| format!("Folklore: {drift}."));
+    }
     let has_joined = team_bank(home, project).is_some_and(|bank| bank.starts_with(&file.bank));
     if has_joined || !Invitation::new(home, &file.bank).take() {
         return None;

@@ -430,9 +430,8 @@ impl Link {
     }
 
     fn learn_project_names(&self, exchange: &mut Exchange<'_>) -> Result<()> {
-        let git = self.context.git(&self.environment.lock(), self.settings.ci)?;
         let Publisher { ingest, bank, settings } = exchange.publisher;
-        let names = ProjectNames { history: &self.context.history, ingest, git: &git, bank, settings };
+        let names = ProjectNames { history: &self.context.history, ingest, bank, settings };
         exchange.projects = names.update(exchange.contents)?;
         Ok(())
     }

@@ -6,6 +6,7 @@
 
 mod cause;
 mod contents;
+mod drift;
 mod error;
 mod exchange;
 mod git;
@@ -26,14 +27,15 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use self::{error::MailboxError, link::Context, schedule::PushLog};
 pub(crate) use self::{
+    drift::Drift,
     link::Link,
     location::{Location, PUBLIC_SLOT},
     notices::Invitation,
     page::PageState,
     settings::{Settings, team_bank},
 };
+use self::{error::MailboxError, link::Context, schedule::PushLog};
 use crate::{
     api::{Answer, GitEnvironment, ticket::Ticket},
     config::home::Home,
@@ -104,7 +106,7 @@ impl Mailboxes {
     /// A team may get the revision of a lesson that it has under another of the project's names.
     fn with_team_names(&self, readers: Readers) -> Readers {
         let Readers::Team(mut projects) = readers else { return readers };
-        let names = projects.iter().filter_map(|tags| self.history().team_names(tags)).flat_map(|names| names.tags);
+        let names = projects.iter().filter_map(|tags| self.history().team_names(tags)).flatten();
         projects.extend(names.map(|tag| vec![tag]).collect::<Vec<_>>());
         Readers::Team(projects)
     }

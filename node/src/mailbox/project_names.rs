@@ -5,7 +5,7 @@
 //! describe one project. For example, these two do, although their members have no name in common:
 //!
 //! ```text
-//! project:forge.example/acme/shop   commit:4b825dc6  mailbox
+//! project:forge.example/acme/shop   mailbox
 //! project:forge.example/acme/store  mailbox
 //! ```
 
@@ -17,12 +17,11 @@ use folklore_store::{bank::BankInfo, catalogue::Wish};
 use super::{
     contents::{Contents, Marks},
     error::Result,
-    git::Git,
     settings::Settings,
 };
 use crate::{
     ingest::Ingest,
-    project::{self, MAX_OTHER_NAMES, ProjectHistory, TeamNames, common_git_dir, remote},
+    project::{self, MAX_OTHER_NAMES, ProjectHistory, remote},
 };
 
 /// Marks the project whose own repository holds the mailbox.
@@ -35,7 +34,6 @@ const MAX_ANNOUNCED_BYTES: usize = 6 * 1024;
 pub(super) struct ProjectNames<'a> {
     pub history: &'a ProjectHistory,
     pub ingest: &'a Ingest,
-    pub git: &'a Git,
     pub bank: &'a BankInfo,
     pub settings: &'a Settings,
 }
@@ -60,26 +58,20 @@ impl ProjectNames<'_> {
     fn update_project(&self, tags: &[String], announced: &[&Marks]) -> Result<Marks> {
         let saved = self.history.team_names(tags);
         let limit = if saved.is_none() { LESSONS_READ.0 } else { LESSONS_READ.1 };
-        let mut names = saved.clone().unwrap_or_default();
-        if names.root_commit.is_none() {
-            names.root_commit = self.root_commit(tags)?;
-        }
         // A fork's own name, and a former name that no shared lesson has, are none of the team's business.
-        let mut marks: Marks = tags.iter().take(1).chain(&names.tags).cloned().collect();
+        let mut marks: Marks = tags.iter().take(1).chain(saved.iter().flatten()).cloned().collect();
         marks.extend(self.history.former_tags(tags).into_iter().filter(|tag| self.has_lessons(tag)));
-        marks.extend(names.root_commit.iter().map(|id| format!("commit:{id}")));
         if self.holds_mailbox(tags) {
             marks.insert(HOLDS_MAILBOX.into());
         }
         let same = same_project(marks.clone(), announced, &self.recent_projects(limit), &self.bank.name);
         let is_other_name = |mark: &String| mark.starts_with(PROJECT_PREFIX) && !tags.contains(mark);
-        names.tags = same.into_iter().filter(|it| is_other_name(it) && self.has_lessons(it)).collect();
-        names.tags.truncate(MAX_OTHER_NAMES);
+        let mut names: Vec<_> = same.into_iter().filter(|it| is_other_name(it) && self.has_lessons(it)).collect();
+        names.truncate(MAX_OTHER_NAMES);
         if saved.as_ref() != Some(&names) {
             self.history.set_team_names(tags, &names)?;
         }
-        let TeamNames { tags: others, .. } = names;
-        marks.extend(others);
+        marks.extend(names);
         Ok(marks)
     }
 
@@ -87,18 +79,6 @@ impl ProjectNames<'_> {
         let address = remote::address(&self.settings.location.url);
         address.is_some_and(|it| tags.contains(&project::tag(&it)))
             || tags.contains(&project::tag(&remote::normalise(&self.settings.location.url)))
-    }
-
-    /// `None` for an empty or shallow clone, and while the checkout is unknown.
-    fn root_commit(&self, tags: &[String]) -> Result<Option<String>> {
-        let Some(folder) = self.history.folder(tags) else { return Ok(None) };
-        if common_git_dir(&folder).join("shallow").exists() {
-            return Ok(None);
-        }
-        let folder = folder.to_string_lossy();
-        let listed = self.git.run(&["-C", &folder, "rev-list", "--first-parent", "--max-parents=0", "HEAD"], &[])?;
-        let id = String::from_utf8_lossy(&listed.stdout).trim().to_owned();
-        Ok(Some(id).filter(|id| listed.succeeded() && !id.is_empty()))
     }
 
     fn has_lessons(&self, tag: &str) -> bool {
@@ -115,11 +95,16 @@ impl ProjectNames<'_> {
 
 /// Extends a project's `marks` with those of all `announced` lists that describe it.
 ///
-/// Earlier releases announce nothing. A tag among those `in_lessons` that no list has is therefore taken for this project
-/// if its repository has the same name. A team is named after the repository that it was started in.
+/// Within one team, the same owner and repository on another host is the same project too. Earlier releases announce
+/// nothing, so for a tag among those `in_lessons` that no list has, the repository's name is enough. A team is named
+/// after the repository that it was started in.
 fn same_project(mut marks: Marks, announced: &[&Marks], in_lessons: &Marks, team: &str) -> Marks {
+    let overlap = |one: &Marks, other: &Marks| {
+        let has_path = |mark: &String| path(mark).is_some_and(|it| other.iter().any(|mark| path(mark) == Some(it)));
+        !one.is_disjoint(other) || one.iter().any(has_path)
+    };
     let mut others = announced.to_vec();
-    while let Some(at) = others.iter().position(|list| !list.is_disjoint(&marks)) {
+    while let Some(at) = others.iter().position(|list| overlap(list, &marks)) {
         marks.extend(others.swap_remove(at).iter().cloned());
     }
     let mut repositories: BTreeSet<&str> = marks.iter().filter_map(|mark| repository(mark)).collect();
@@ -131,6 +116,11 @@ fn same_project(mut marks: Marks, announced: &[&Marks], in_lessons: &Marks, team
         unclaimed.filter(|tag| repository(tag).is_some_and(|name| repositories.contains(name))).cloned().collect();
     marks.extend(namesakes);
     marks
+}
+
+/// A remote without its host.
+fn path(tag: &str) -> Option<&str> {
+    Some(tag.strip_prefix(PROJECT_PREFIX)?.split_once('/')?.1)
 }
 
 /// The last part of a remote's path.
@@ -152,12 +142,13 @@ mod tests {
         // This node's marks, the other members', the projects of the bank's lessons, and the marks that are added.
         for (own, announced, in_lessons, added) in [
             ("h/store mailbox", "h/old mailbox", "", "h/old"),
-            ("h/store commit:1", "h/old commit:1, h/old h/older", "", "h/old h/older"),
-            ("h/store commit:1", "h/blog commit:2 mailbox", "h/blog", ""),
+            ("h/store h/old", "h/older h/oldest, h/old h/older", "", "h/older h/oldest"),
+            ("ssh-alias/acme/shop", "h/acme/shop", "", "h/acme/shop"),
+            ("h/store", "h/blog mailbox", "h/blog", ""),
             ("h/store mailbox", "", "h/shop h/blog", "h/shop"),
-            ("h/blog commit:2", "", "h/shop", ""),
+            ("h/blog", "", "h/shop", ""),
             ("new/blog", "", "old/blog old/shop", "old/blog"),
-            ("h/web/api commit:1", "h/mobile/api commit:2", "h/mobile/api", ""),
+            ("h/web/api", "h/mobile/api", "h/mobile/api", ""),
         ] {
             let lists: Vec<Marks> = announced.split(',').map(marks).collect();
             let same = same_project(marks(own), &Vec::from_iter(&lists), &marks(in_lessons), "shop");

@@ -77,7 +77,7 @@ impl Workspace {
         }
         let location = locate(self.configured.iter().chain(roots.iter()).cloned().chain(variable_folders()));
         if let (Some(home), Some(project)) = (&self.home, location.project.as_ref().filter(|_| !location.opted_out)) {
-            crate::project::ProjectHistory::new(home).observe(project);
+            crate::project::ProjectHistory::new(home).observe(project).inspect(|notice| tracing::warn!("{notice}"));
         }
         Ok(location)
     }

@@ -129,7 +129,8 @@ impl Teams {
         let changing = self.mailboxes.changing.lock();
         let Checkout { tags, user, locations } = self.checkout(request, &request.bank)?;
         let earlier = self.mailboxes.all().into_iter().find(|link| link.settings.location.slot == request.bank);
-        let name = member_name(request, earlier.as_deref(), user)?;
+        let replaced = self.mailboxes.of_project(&tags);
+        let name = member_name(request, earlier.as_deref().or(replaced.as_deref()), user)?;
         let found = self.find(locations, request, earlier.as_deref());
         let (bank, location) = found.inspect_err(|_| self.mailboxes.remove_unused_copies())?;
         self.joining.join_mailbox(&bank)?;
@@ -219,9 +220,12 @@ impl Teams {
     ) -> Answer<api::TeamJoined> {
         let earlier = self.mailboxes.of_bank(&bank.id).map(|link| link.settings.clone());
         let branch = request.branch || earlier.as_ref().is_some_and(|earlier| earlier.branch);
-        let replaced = self.mailboxes.of_project(&tags).map(|link| link.settings.bank.clone());
-        let replaced = replaced.filter(|id| *id != bank.id.to_string());
-        let predecessor = replaced.or_else(|| earlier.as_ref()?.predecessor.clone());
+        let replaced = self.mailboxes.of_project(&tags).filter(|link| link.settings.bank != bank.id.to_string());
+        // The same people read both teams, unless this node is starting afresh.
+        let keeps_own =
+            replaced.as_ref().is_some_and(|link| link.settings.location.url == location.url) && !request.new;
+        let predecessor =
+            replaced.map(|link| link.settings.bank.clone()).or_else(|| earlier.as_ref()?.predecessor.clone());
         let mut projects = earlier.map(|earlier| earlier.projects).unwrap_or_default();
         projects.extend((!projects.contains(&tags)).then(|| tags.clone()));
         let settings = Settings {
@@ -235,10 +239,11 @@ impl Teams {
         };
         let link = self.mailboxes.attach(settings, &request.environment)?;
         link.sync();
-        let Earlier { mut shareable, withheld, mut carried } = self.earlier_lessons(bank, &link.settings, &tags)?;
+        let Earlier { mut shareable, withheld, mut carried } =
+            self.earlier_lessons(bank, &link.settings, &tags, keeps_own)?;
         let mut shared = 0;
         if request.share_existing {
-            shared = shareable.len() as u64;
+            shared = (shareable.len() + carried.len()) as u64;
             carried.append(&mut shareable);
         }
         if !carried.is_empty() {

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! checkout-ID  the names that a checkout had when it was last seen
-//! project-ID   a project's former names on this machine, and its folder
+//! project-ID   a project's former names on this machine, and its folders
 //! team-ID      the names that a project has in its team's bank
 //! ```
 
@@ -24,6 +24,7 @@ use super::{Project, common_git_dir, distinct, folder_name, main_tree, tag, tags
 const DIR: &str = "projects";
 /// The other names that are kept for one project, the latest first.
 pub(crate) const MAX_OTHER_NAMES: usize = 16;
+const MAX_FOLDERS: usize = 8;
 
 #[derive(Clone)]
 pub(crate) struct ProjectHistory {
@@ -39,18 +40,10 @@ struct Checkout {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Local {
+    tags: Vec<String>,
     former_tags: Vec<String>,
-    folder: Option<PathBuf>,
-}
-
-/// How a team's members know one project.
-#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct TeamNames {
-    /// The tags of its lessons in the team's bank, apart from those that it has here.
-    pub tags: Vec<String>,
-    /// The first commit of its history, which all complete clones have in common.
-    pub root_commit: Option<String>,
+    /// Its checkouts, the latest first.
+    folders: Vec<PathBuf>,
 }
 
 impl ProjectHistory {
@@ -58,54 +51,104 @@ impl ProjectHistory {
         Self { home: home.to_owned() }
     }
 
-    /// Notes a checkout's current name. Does nothing without a home, and a failure is repeated at the next call.
-    pub fn observe(&self, project: &Project) {
-        if !project.opted_out
-            && self.home.join("home.json").exists()
-            && let Err(error) = self.record(project)
-        {
-            tracing::warn!(%error, "cannot note the project's name, so a rename would not be followed");
+    /// Notes a checkout's current name, and returns what to tell the user if it has another remote than before.
+    ///
+    /// Does nothing without a home. After a failure, the next call tries again.
+    pub fn observe(&self, project: &Project) -> Option<String> {
+        if project.opted_out || !self.home.join("home.json").exists() {
+            return None;
         }
+        self.record(project).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot note the project's name, so a rename would not be followed");
+            None
+        })
     }
 
-    fn record(&self, project: &Project) -> io::Result<()> {
-        let Some(id) = checkout_id(&project.root) else { return Ok(()) };
-        let (file, now) =
-            (format!("checkout-{id}"), Checkout { names: project.names(), folder: main_tree(&project.root) });
+    fn record(&self, project: &Project) -> io::Result<Option<String>> {
+        let Some(id) = checkout_id(&project.root) else { return Ok(None) };
+        let file = format!("checkout-{id}");
+        let now = Checkout { names: project.names(), folder: main_tree(&project.root) };
         let before: Option<Checkout> = self.read(&file);
         if before.as_ref() == Some(&now) {
-            return Ok(());
+            return Ok(None);
         }
-        let earlier_tags = match before.as_ref().and_then(|it| it.names.split_first()) {
+        let old_names = before.as_ref().and_then(|it| it.names.split_first());
+        let old_tags = match old_names {
             Some((name, aliases)) => tags(name, aliases),
             // It was named after its folder until it got a remote.
             None if !is_clone(&project.root) => vec![tag(&folder_name(&now.folder))],
             None => Vec::new(),
         };
-        let own = project.tags();
-        let inherited = earlier_tags.iter().take(1).cloned().chain(self.former_tags(&earlier_tags));
-        let mut former_tags = distinct(inherited.chain(self.former_tags(&own)).filter(|tag| !own.contains(tag)));
-        former_tags.truncate(MAX_OTHER_NAMES);
-        self.write(&file_of("project", &own), &Local { former_tags, folder: Some(now.folder.clone()) })?;
-        self.write(&file, &now)
+        let old = self.local(&old_tags);
+        // While another checkout keeps the old name, this one is more likely a new project than a renamed one.
+        let is_copy = old.folders.iter().any(|other| other.exists() && Project::of(other).tags() == old_tags);
+        let mut local = self.local(&project.tags());
+        if !is_copy {
+            local.former_tags.splice(..0, old_tags.first().cloned().into_iter().chain(old.former_tags));
+        }
+        local.folders.retain(|folder| *folder != now.folder);
+        local.folders.insert(0, now.folder.clone());
+        let old_remote = old_names.map(|(name, _)| name).filter(|name| name.contains('/'));
+        let notice = old_remote.filter(|name| !now.names.contains(name)).map(|old| {
+            if local.former_tags.contains(&tag(old)) {
+                format!(
+                    "this project keeps the lessons of {old}. If it is another, run: folklore project --was-not {old}"
+                )
+            } else {
+                format!("this project lacks the lessons of {old}. If it was renamed, run: folklore project --was {old}")
+            }
+        });
+        self.save(local)?;
+        self.write(&file, &now).map(|()| notice)
+    }
+
+    fn local(&self, project: &[String]) -> Local {
+        Local { tags: project.to_vec(), ..self.read(&file_of("project", project)).unwrap_or_default() }
+    }
+
+    fn save(&self, mut local: Local) -> io::Result<()> {
+        local.former_tags = distinct(local.former_tags.into_iter().filter(|tag| !local.tags.contains(tag)));
+        local.former_tags.truncate(MAX_OTHER_NAMES);
+        local.folders.truncate(MAX_FOLDERS);
+        self.write(&file_of("project", &local.tags), &local)
     }
 
     /// The main tags that the project with these tags has had on this machine.
     pub fn former_tags(&self, project: &[String]) -> Vec<String> {
-        self.read::<Local>(&file_of("project", project)).unwrap_or_default().former_tags
+        self.local(project).former_tags
     }
 
-    /// The checkout in which the project was last seen, unless that is gone.
+    pub fn set_former_tags(&self, project: &[String], former_tags: Vec<String>) -> io::Result<()> {
+        self.save(Local { former_tags, ..self.local(project) })
+    }
+
+    /// The project's latest checkout that still exists.
     pub fn folder(&self, project: &[String]) -> Option<PathBuf> {
-        self.read::<Local>(&file_of("project", project))?.folder.filter(|folder| folder.join(".git").exists())
+        self.local(project).folders.into_iter().find(|folder| folder.join(".git").exists())
     }
 
-    pub fn team_names(&self, project: &[String]) -> Option<TeamNames> {
+    /// The tags of the project's lessons in its team's bank, apart from those that it has here. `None` before a sync.
+    pub fn team_names(&self, project: &[String]) -> Option<Vec<String>> {
         self.read(&file_of("team", project))
     }
 
-    pub fn set_team_names(&self, project: &[String], names: &TeamNames) -> io::Result<()> {
-        self.write(&file_of("team", project), names)
+    pub fn set_team_names(&self, project: &[String], names: &[String]) -> io::Result<()> {
+        self.write(&file_of("team", project), &names)
+    }
+
+    /// A tag, and then all other tags of the projects that have it as any of their names. Reads every project's file.
+    pub fn synonyms(&self, tag: &str) -> Vec<String> {
+        let files = fs::read_dir(self.home.join(DIR)).into_iter().flatten().flatten();
+        let names = files.filter_map(|file| file.file_name().into_string().ok());
+        let mut all = vec![tag.to_owned()];
+        for local in names.filter(|name| name.starts_with("project-")).filter_map(|name| self.read::<Local>(&name)) {
+            let team_names = self.team_names(&local.tags).unwrap_or_default();
+            let known: Vec<_> = local.tags.into_iter().take(1).chain(local.former_tags).chain(team_names).collect();
+            if known.iter().any(|other| other == tag) {
+                all.extend(known);
+            }
+        }
+        distinct(all.into_iter())
     }
 
     fn read<T: DeserializeOwned>(&self, name: &str) -> Option<T> {

@@ -24,7 +24,7 @@ use folklore_protocol::{
 use folklore_store::redact::{Classes, fires};
 
 pub(crate) use self::{
-    history::{MAX_OTHER_NAMES, ProjectHistory, TeamNames},
+    history::{MAX_OTHER_NAMES, ProjectHistory},
     opt_out::touches_excluded_folder,
     paths::{Platform, native},
     team_file::TeamFile,

@@ -136,7 +136,7 @@ impl Approvals {
         }
         let is_users = |evidence: &Evidence| {
             let is_typed = evidence.induced_by == "person" && evidence.agent.is_empty();
-            (is_typed || evidence.induced_by == INDUCED_BY) && crate::sharing::credited_author(evidence).is_none()
+            (is_typed || evidence.induced_by == INDUCED_BY) && evidence.credited_author().is_none()
         };
         let (catalogue, me) = (self.ingest.catalogue(), self.ingest.author());
         let standings =

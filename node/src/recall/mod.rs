@@ -241,7 +241,7 @@ impl<'a> Selector<'a> {
         let own = &self.audience.projects;
         if !own.is_empty() {
             self.projects.extend(history.former_tags(own));
-            self.team_names = history.team_names(own).unwrap_or_default().tags;
+            self.team_names = history.team_names(own).unwrap_or_default();
             self.team_names.retain(|tag| !self.projects.contains(tag));
             self.projects.extend(self.team_names.iter().cloned());
         }

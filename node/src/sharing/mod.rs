@@ -8,7 +8,6 @@ pub(crate) mod public;
 use std::fmt;
 
 use folklore_fixes::tags::PROJECT_PREFIX;
-use folklore_protocol::Evidence;
 
 use crate::{notes, project::Project};
 
@@ -16,9 +15,6 @@ use crate::{notes, project::Project};
 pub(crate) const PRIVATE_TAG: &str = "origin:private";
 /// The only sign of a personal note that earlier releases stored.
 const PERSONAL_FILE_TAG: &str = "from:CLAUDE.local.md";
-
-/// Begins the `judged_by` of a lesson that a member brought along from an earlier team. Its spelling is fixed too.
-const CREDIT_PREFIX: &str = "author:";
 
 /// Where a lesson or a run came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,23 +103,6 @@ impl Source {
 pub(crate) fn inherited_tags(run_tags: &[String]) -> impl Iterator<Item = &String> {
     let projects = run_tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).take(2);
     projects.chain(run_tags.iter().find(|tag| *tag == PRIVATE_TAG))
-}
-
-/// Names the member who taught a lesson in an earlier team, unless the evidence already does.
-pub(crate) fn credit(evidence: Evidence, author: &str) -> Evidence {
-    if credited_author(&evidence).is_some() {
-        return evidence;
-    }
-    Evidence { judged_by: format!("{CREDIT_PREFIX}{author}"), ..evidence }.normalised()
-}
-
-pub(crate) fn credited_author(evidence: &Evidence) -> Option<&str> {
-    credited_name(&evidence.judged_by)
-}
-
-/// The author that a `judged_by` names, if it is a [credit].
-pub(crate) fn credited_name(judged_by: &str) -> Option<&str> {
-    judged_by.strip_prefix(CREDIT_PREFIX)
 }
 
 impl fmt::Display for Withheld {

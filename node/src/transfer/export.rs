@@ -20,6 +20,8 @@ pub(crate) struct Export<'a> {
     pub ingest: &'a Ingest,
     pub approvals: &'a Approvals,
     pub request: &'a ExportRequest,
+    /// All tags of the request's project, if it has one.
+    pub project: Option<Vec<String>>,
     /// The banks to export.
     pub banks: Vec<BankInfo>,
     /// The bank whose members agents trust.
@@ -88,7 +90,7 @@ impl Export<'_> {
     fn is_wanted(&self, lesson: &Lesson) -> bool {
         let is_general = !lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX));
         self.request.kind.is_none_or(|kind| kind == lesson.kind)
-            && self.request.project_tag.as_ref().is_none_or(|tag| is_general || lesson.tags.contains(tag))
+            && self.project.as_ref().is_none_or(|tags| is_general || tags.iter().any(|tag| lesson.tags.contains(tag)))
     }
 
     /// Asks the hooks' own selector, so that the two cannot disagree.

@@ -15,6 +15,8 @@ use super::{
 pub const MAX_REASON_BYTES: usize = 1024;
 /// Size limit in bytes for the name of an agent, judge or induction backend.
 pub const MAX_NAME_BYTES: usize = 128;
+/// Begins the `judged_by` of a lesson that a member brought along from an earlier team.
+pub const CREDIT_PREFIX: &str = "author:";
 /// Maximum length of [`Evidence::injected`].
 pub const MAX_INJECTED: usize = 32;
 
@@ -124,6 +126,19 @@ impl Evidence {
             agent: String::new(),
             injected: Vec::new(),
         }
+    }
+
+    /// Names the member who taught the lesson in an earlier team, unless the evidence already names one.
+    pub fn crediting(self, author: &str) -> Self {
+        if self.credited_author().is_some() {
+            return self;
+        }
+        Self { judged_by: format!("{CREDIT_PREFIX}{author}"), ..self }.normalised()
+    }
+
+    /// The name that [`Self::crediting`] added.
+    pub fn credited_author(&self) -> Option<&str> {
+        self.judged_by.strip_prefix(CREDIT_PREFIX)
     }
 
     /// Normalises and truncates the names and `injected`. For locally created evidence only.

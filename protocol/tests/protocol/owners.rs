@@ -1,6 +1,6 @@
 //! Further owners, handovers, and one person's several machines.
 
-use folklore_protocol::{Change, Denial, InvitationId, Record, Roster, Statement, Status};
+use folklore_protocol::{Change, Claim, Denial, InvitationId, Record, Roster, Statement, Status};
 
 use crate::fixture::*;
 
@@ -112,6 +112,8 @@ fn a_person_withdraws_on_one_machine_what_they_taught_on_another() {
     assert!(!is_withdrawn(&bank, 1));
     bank.say(4, withdrawn(1));
     assert!(is_withdrawn(&bank, 1));
+    bank.say(3, Claim::Endorsed { lesson_id: lesson(1) });
+    assert!(!is_withdrawn(&bank, 1), "the author overrules a member who has only taken its name");
 
     // A machine that taught the lesson itself takes back only that.
     for (by, claim) in [(3, taught(2)), (4, taught(2)), (4, withdrawn(2))] {

@@ -17,6 +17,7 @@ use crate::{
     client::typed,
     hooks::Agent,
     install::{installed_hooks, user_dir},
+    mailbox::Drift,
     project::{OPT_OUT_FILE, Project, TeamFile, remote},
 };
 
@@ -99,7 +100,11 @@ pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &m
     let is_given = remote.is_some();
     let remote = remote.or_else(|| file.as_ref()?.remote.clone());
     if let Some(file) = file.filter(|_| !new) {
-        if !moved::membership(&file, context).is_some_and(|team| moved::has_joined(&team, &project, context)) {
+        let is_member = super::current_bank(context).is_some_and(|bank| bank.starts_with(&file.bank));
+        // After `git remote set-url`, naming that same remote here says that the project has moved there.
+        let is_own_remote = is_given && remote.as_deref().map(remote::normalise).as_ref() == Some(&project.name);
+        let has_moved = is_own_remote && moved::drift(context) == Some(Drift::Renamed);
+        if !is_member && !has_moved {
             let message = format!(
                 "this project has a team, in {}: run 'folklore team join'. If that file came with a fork or a \
                  template, --new starts a separate team",
@@ -114,7 +119,8 @@ pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &m
     let folder = project.root.file_name().unwrap_or_default().to_string_lossy();
     let name = project.name.rsplit_once('/').map_or(&*folder, |(_, name)| name);
     let bank = folklore_store::run::shorten(name, BANK_NAME_BYTES);
-    let request = TeamRequest { bank, remote, new, take_over: member.share_existing, ..TeamRequest::default() };
+    let take_over = member.share_existing && has_had_team_file(&project);
+    let request = TeamRequest { bank, remote, new, take_over, ..TeamRequest::default() };
     enter(Entry::Start, &project, request, member, context).await
 }
 
@@ -129,6 +135,13 @@ pub(super) async fn join(JoinArgs { ci, moved, member, .. }: JoinArgs, context: 
     };
     let request = TeamRequest { bank, remote, ci, moved, ..TeamRequest::default() };
     enter(Entry::Join, &project, request, MemberArgs { yes: member.yes || ci, ..member }, context).await
+}
+
+/// Whether a missing team file was deleted. A branch from before the team never had it.
+fn has_had_team_file(project: &Project) -> bool {
+    let mut git = std::process::Command::new("git");
+    git.arg("-C").arg(&project.root).args(["rev-list", "--max-count=1", "HEAD", "--", TeamFile::NAME]);
+    git.output().is_ok_and(|listed| !listed.stdout.is_empty())
 }
 
 fn checkout(context: &Context) -> Answer<Project> {

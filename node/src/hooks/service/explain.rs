@@ -34,9 +34,15 @@ struct Occurrence<'a> {
 }
 
 impl Hooks {
+    pub(crate) fn project_history(&self) -> &project::ProjectHistory {
+        self.mailboxes.history()
+    }
+
     /// Explains the latest conversation that matches. `only` restricts them to one bank.
     pub(crate) fn why(&self, request: &WhyRequest, only: Option<BankId>) -> Answer<WhyResponse> {
-        let projects = request.project.as_ref().map(|name| project::tags(name, &[]));
+        let projects = request.project.as_ref().map(|name| {
+            project::tags(name, &[]).iter().flat_map(|tag| self.project_history().synonyms(tag)).collect::<Vec<_>>()
+        });
         let is_named = |run: &RunSummary, name: &str| {
             run.name == name || !name.is_empty() && [&run.id, &run.task_key].iter().any(|id| id.starts_with(name))
         };

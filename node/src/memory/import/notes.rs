@@ -159,6 +159,15 @@ impl<'a> Reader<'a> {
         if options.shard.is_none() && notes::is_note(&origin.file) {
             let read = |tags| ReadFile { tags, name: name.clone(), project: origin.project_tags() };
             self.note_files.files.extend(files.into_iter().map(read));
+            // The file's earlier lessons may be stored under a former name of its project.
+            if let [file, _] = &origin.file[..] {
+                let former = self.note_files.importer.mailboxes.history().former_tags(&origin.project_tags());
+                for tag in former {
+                    let earlier =
+                        ReadFile { tags: vec![file.clone(), tag.clone()], name: name.clone(), project: vec![tag] };
+                    self.note_files.files.insert(earlier);
+                }
+            }
         }
         if lessons.is_empty() {
             self.notes.add(NoteKind::PassedOver, NO_ADVICE, &name);

@@ -19,7 +19,6 @@ use crate::{
     project,
     recall::{Advice, Audience},
     sanitize::redacted,
-    sharing::credited_author,
 };
 
 /// Lessons that are read under one hold of the catalogue's lock.
@@ -52,7 +51,7 @@ impl Lessons {
             Some(total) => (rows.into_iter().map(|row| vec![row]).collect(), total),
             None => {
                 let project =
-                    query.project.as_deref().map(|name| self.project_tag(name, &banks).ok_or(name.to_lowercase()));
+                    query.project.as_deref().map(|name| self.project_tags(name, &banks).ok_or(name.to_lowercase()));
                 rows.retain(|row| is_of_project(&row.listed.lesson, project.as_ref()) && self.passes(row, query));
                 let groups = self.sorted(self.fold(rows), query.sort);
                 let total = groups.len();
@@ -84,22 +83,28 @@ impl Lessons {
             }
             return Ok((rows, Some(total), 0));
         }
-        let tag = query.project.as_deref().and_then(|name| self.project_tag(name, banks));
+        let tags = query.project.as_deref().and_then(|name| self.project_tags(name, banks));
+        let tags = tags.map_or(vec![None], |tags| tags.into_iter().map(Some).collect());
         for bank in banks {
-            let (found, older) = self.window(&bank.id, tag.as_deref(), &options, query.window)?;
-            unsearched += older;
-            for listed in found {
-                rows.extend(self.row(listed, bank)?);
+            let mut ids = BTreeSet::new();
+            for tag in &tags {
+                let (found, older) = self.window(&bank.id, tag.as_deref(), &options, query.window)?;
+                unsearched += older;
+                for listed in found.into_iter().filter(|it| ids.insert(it.lesson.id())) {
+                    rows.extend(self.row(listed, bank)?);
+                }
             }
         }
         Ok((rows, None, unsearched))
     }
 
-    /// The tag of the project that has exactly this name, if it has lessons in `banks`.
-    fn project_tag(&self, name: &str, banks: &[BankInfo]) -> Option<String> {
+    /// The tags of the project that has or had exactly this name, if it has lessons in `banks`.
+    fn project_tags(&self, name: &str, banks: &[BankInfo]) -> Option<Vec<String>> {
         let catalogue = &self.banks.catalogue;
         let is_visible = |id: &LessonId| banks.iter().any(|bank| catalogue.teaches(&bank.id, id));
-        project::tags(name, &[]).into_iter().find(|tag| catalogue.tagged_ids(&[tag]).iter().any(is_visible))
+        let has_lessons = |tag: &String| catalogue.tagged_ids(&[tag]).iter().any(is_visible);
+        let mut candidates = project::tags(name, &[]).into_iter().map(|tag| self.mailboxes.history().synonyms(&tag));
+        candidates.find(|tags| tags.iter().any(has_lessons))
     }
 
     /// One window of a bank's recallable lessons, or of those with `tag`, newest first, and the number of older ones.
@@ -159,7 +164,7 @@ impl Lessons {
                 && !records.iter().any(takes_back)
         };
         let credit = |record: &Record| match record.claim() {
-            Claim::Taught { evidence, .. } => credited_author(evidence).map(redacted),
+            Claim::Taught { evidence, .. } => evidence.credited_author().map(redacted),
             _ => None,
         };
         // The author's own record comes before that of a member who brought the lesson along from an earlier team.
@@ -178,15 +183,16 @@ impl Lessons {
         let is_by = |wanted: &str| {
             let roster = self.banks.roster(row.bank);
             let me = &self.banks.me;
-            let is_author = |(key, evidence): (&AuthorId, _)| match credited_author(evidence) {
-                Some(name) => {
-                    is_called(&api::Author { name: Some(name.into()), node: String::new(), own: false }, wanted)
-                }
-                None => {
-                    let own = key == me || roster.share_name(key, me);
-                    is_called(&api::Author { own, ..to_author(&roster, key, me) }, wanted)
-                }
-            };
+            let is_author =
+                |(key, evidence): (&AuthorId, &folklore_protocol::Evidence)| match evidence.credited_author() {
+                    Some(name) => {
+                        is_called(&api::Author { name: Some(name.into()), node: String::new(), own: false }, wanted)
+                    }
+                    None => {
+                        let own = key == me || roster.share_name(key, me);
+                        is_called(&api::Author { own, ..to_author(&roster, key, me) }, wanted)
+                    }
+                };
             standing.authors.iter().zip(&standing.evidence).any(is_author)
         };
         let has_words = |words: &str| {
@@ -301,11 +307,11 @@ pub(super) fn share_project(one: &Lesson, other: &Lesson) -> bool {
     projects(one).any(|name| projects(other).any(|it| it == name)) || projects(one).chain(projects(other)).count() == 0
 }
 
-/// `filter` is a project's tag, or else a part of a name.
-fn is_of_project(lesson: &Lesson, filter: Option<&Result<String, String>>) -> bool {
+/// `filter` is a project's tags, or else a part of a name.
+fn is_of_project(lesson: &Lesson, filter: Option<&Result<Vec<String>, String>>) -> bool {
     match filter {
         None => true,
-        Some(Ok(tag)) => lesson.tags.contains(tag),
+        Some(Ok(tags)) => tags.iter().any(|tag| lesson.tags.contains(tag)),
         Some(Err(part)) if part.is_empty() => projects(lesson).next().is_none(),
         Some(Err(part)) => projects(lesson).any(|name| name.contains(part)),
     }

@@ -109,7 +109,10 @@ impl Lessons {
         let mut wanted = BTreeMap::<_, BTreeMap<Advice, Lesson>>::new();
         for Target { lesson, bank, standing, .. } in targets.iter().filter(|_| with_copies) {
             let Some(lesson) = lesson.as_ref().filter(|_| !standing.withdrawn) else { continue };
-            let mut tags: Vec<_> = projects(lesson).map(|name| Some(format!("{PROJECT_PREFIX}{name}"))).collect();
+            let mut tags: Vec<_> = projects(lesson)
+                .flat_map(|name| self.mailboxes.history().synonyms(&format!("{PROJECT_PREFIX}{name}")))
+                .map(Some)
+                .collect();
             tags.resize(tags.len().max(1), None);
             for searched in [bank].into_iter().chain(local.filter(|_| !bank.is_public())) {
                 for tag in &tags {
@@ -121,7 +124,8 @@ impl Lessons {
             for bank in banks.iter().filter(|bank| bank.id == *searched) {
                 for listed in self.window(&bank.id, tag.as_deref(), &Wish::default(), 0)?.0 {
                     let (id, lesson, standing) = (listed.lesson.id(), listed.lesson, listed.standing);
-                    let is_copy = named.get(&Advice::of(&lesson)).is_some_and(|it| share_project(it, &lesson));
+                    let is_copy =
+                        named.get(&Advice::of(&lesson)).is_some_and(|it| tag.is_some() || share_project(it, &lesson));
                     if is_copy && known.insert((bank.id, id)) {
                         targets.push(Target { id, lesson: Some(lesson), bank: bank.clone(), standing, is_copy });
                     }

@@ -3,33 +3,45 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{Evidence, Lesson, LessonId, Standing, State};
-use folklore_store::bank::BankInfo;
+use folklore_store::{bank::BankInfo, catalogue::Wish};
 
 use super::Teams;
 use crate::{
     api::{self, Answer},
     mailbox::Settings,
     sanitize::redacted,
-    sharing::{self, Readers, Source},
+    sharing::{Readers, Source},
 };
 
 #[derive(Default)]
 pub(super) struct Earlier {
     pub shareable: Vec<(Lesson, Evidence)>,
     pub withheld: Vec<api::WithheldLesson>,
-    /// This node's lessons in the earlier team that another member has already brought along.
+    /// This node's lessons in the earlier team that go along unasked.
     pub carried: Vec<(Lesson, Evidence)>,
 }
 
 impl Teams {
-    /// Sorts the live lessons that have one of the project's current or former `tags`.
-    pub(super) fn earlier_lessons(&self, team: &BankInfo, settings: &Settings, tags: &[String]) -> Answer<Earlier> {
+    /// Sorts the live lessons that have one of the project's current or former `tags`, and the earlier team's that
+    /// have no project. With `keeps_own`, this node's lessons in the earlier team need no consent.
+    pub(super) fn earlier_lessons(
+        &self,
+        team: &BankInfo,
+        settings: &Settings,
+        tags: &[String],
+        keeps_own: bool,
+    ) -> Answer<Earlier> {
         let (catalogue, history) = (&self.banks.catalogue, self.mailboxes.history());
         let is_predecessor = |bank: &BankInfo| settings.predecessor == Some(bank.id.to_string());
         let predecessor = self.banks.store.banks().into_iter().find(is_predecessor);
         let mut others = history.former_tags(tags);
-        others.extend(history.team_names(tags).unwrap_or_default().tags);
-        let ids: BTreeSet<_> = tags.iter().chain(&others).flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
+        others.extend(history.team_names(tags).unwrap_or_default());
+        let mut ids: BTreeSet<_> = tags.iter().chain(&others).flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
+        if let Some(bank) = &predecessor {
+            let (all, _) = catalogue.newest(&Wish { bank: Some(bank.id), ..Wish::default() }, 0, usize::MAX);
+            let general = all.iter().filter(|it| Source::of_tags(&it.lesson.tags) == Source::Unknown);
+            ids.extend(general.map(|it| it.lesson.id()));
+        }
         let mut projects = settings.projects.clone();
         projects.extend(history.former_tags(tags).into_iter().map(|tag| vec![tag]));
         let readers = Readers::Team(projects);
@@ -46,6 +58,9 @@ impl Teams {
                     earlier.carried.extend(self.own_evidence(before).map(|evidence| (lesson, evidence)));
                 }
                 (Some(_), _) => {}
+                (None, Some((_, before))) if keeps_own && before.authors.contains(&self.banks.me) => {
+                    earlier.carried.extend(self.own_evidence(before).map(|evidence| (lesson, evidence)));
+                }
                 (None, Some((bank, before))) => {
                     earlier.shareable.extend(self.inherited_evidence(bank, before).map(|evidence| (lesson, evidence)));
                 }
@@ -89,6 +104,6 @@ impl Teams {
         }
         let (author, evidence) = standing.authors.into_iter().zip(standing.evidence).next()?;
         let name = self.banks.roster(bank).name(&author).map_or_else(|| author.to_string(), str::to_owned);
-        Some(sharing::credit(evidence, &name))
+        Some(evidence.crediting(&name))
     }
 }

@@ -52,8 +52,18 @@ impl Teams {
         let keys: Vec<_> = keys.into_iter().map(|(key, _)| key).filter(is_candidate).collect();
         if keys.is_empty() {
             return Err(ApiError::refused(format!(
-                "no other machine is in the team as '{}': run 'folklore team join' there first",
+                "no other machine is in the team as '{}': run 'folklore team join' there first, or 'folklore bank \
+                 admit' here if it was removed",
                 brief(&request.name)
+            )));
+        }
+        let new: Vec<_> = keys.iter().filter(|key| !roster.owners().contains(key)).collect();
+        if new.len() > 1 && !request.all {
+            let ids: Vec<_> = new.iter().map(ToString::to_string).collect();
+            return Err(ApiError::refused(format!(
+                "several machines have that name, which any member can take: give one id, or --all. 'folklore status' \
+                 shows a machine its own. They are: {}",
+                ids.join(", ")
             )));
         }
         self.governance.name_owners(&bank, &keys, request.hand_over)?;
@@ -67,8 +77,8 @@ impl Teams {
         for (link, bank) in self.links(bank)? {
             sync(&link, environment);
             let roster = self.banks.roster(&bank);
-            let named =
-                roster.roles().filter(|(key, role)| role.current_key == **key && roster.name(key) == Some(name));
+            let is_meant = |key: &AuthorId| roster.name(key) == Some(name) || key.to_string() == name;
+            let named = roster.roles().filter(|(key, role)| role.current_key == **key && is_meant(key));
             let keys: Vec<_> = named.map(|(key, role)| (*key, role.status)).collect();
             if !keys.is_empty() {
                 teams.push(Named { link, bank, keys });

@@ -50,6 +50,31 @@ struct TeachingHistory {
     erases: bool,
 }
 
+/// Each member's latest valid claim in each register.
+type Latest<'a> = BTreeMap<(AuthorId, Register), (&'a Entry, Role)>;
+
+/// Drops the teachings for which another member of a team speaks, by its name. `teachers` includes former ones.
+///
+/// A person may withdraw on one machine what they taught on another. Anyone can take a name, so this is no stronger than
+/// a dispute: an endorsement by the teacher or a curator overrules it. A teaching that credits an author lasts until
+/// that author teaches the lesson itself.
+fn drop_replaced_teachings(latest: &mut Latest<'_>, teachers: &BTreeSet<AuthorId>, roster: &Roster) {
+    let members_that = |kind: VoteKind| -> Vec<(AuthorId, bool)> {
+        let claims = latest.values().filter(|(entry, _)| entry.kind == kind);
+        claims.map(|(_, role)| (role.current_key, role.curator)).collect()
+    };
+    let (withdrawers, endorsers) = (members_that(VoteKind::Withdrew), members_that(VoteKind::Endorsed));
+    latest.retain(|(key, _), (entry, _)| {
+        let Some(evidence) = &entry.evidence else { return true };
+        let is_proxy = |other: &AuthorId| !teachers.contains(other) && roster.share_name(other, key);
+        let is_withdrawn = withdrawers.iter().any(|(other, _)| is_proxy(other))
+            && !endorsers.iter().any(|(other, is_curator)| other == key || *is_curator);
+        let has_signed = |name: &str| teachers.iter().any(|other| other != key && roster.name(other) == Some(name));
+        let is_reclaimed = evidence.credited_author().is_some_and(has_signed);
+        !is_withdrawn && !is_reclaimed
+    });
+}
+
 /// A claim in force.
 pub(super) struct Ballot<'a> {
     pub vote: Vote,
@@ -126,7 +151,7 @@ impl LessonClaims {
 
     /// Each member's latest valid claim per register, ascending by the member's current key.
     pub(super) fn ballots(&self, roster: &Roster, viewer: &Viewer) -> Vec<Ballot<'_>> {
-        let mut latest: BTreeMap<(AuthorId, Register), (&Entry, Role)> = BTreeMap::new();
+        let mut latest = Latest::new();
         // Includes former teachers, so that withdrawing does not turn an author into an independent rater.
         let (mut teachers, mut teaching_voices) = (BTreeSet::new(), BTreeSet::new());
         for entries in self.0.chunk_by(|a, b| a.author == b.author) {
@@ -142,12 +167,7 @@ impl LessonClaims {
                 }
             }
         }
-        // A person may withdraw on one machine what they taught on another.
-        let withdrawals = latest.iter().filter(|(_, (entry, _))| entry.kind == VoteKind::Withdrew);
-        let proxies: Vec<_> = withdrawals.map(|((key, _), _)| *key).filter(|key| !teachers.contains(key)).collect();
-        latest.retain(|(key, _), (entry, _)| {
-            entry.kind != VoteKind::Taught || !proxies.iter().any(|proxy| roster.share_name(proxy, key))
-        });
+        drop_replaced_teachings(&mut latest, &teachers, roster);
         let ballots = latest.into_values().map(|(entry, role)| {
             let (author, own) = (role.current_key, role.current_key == viewer.me);
             let discount = match entry.kind {
