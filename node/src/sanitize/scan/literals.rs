@@ -46,7 +46,9 @@ impl<'t> Scan<'t> {
         }
         let groups = || word.split('-').filter(|group| (4..=6).contains(&group.len()));
         let is_mixed = |group: &&str| group.contains(char::is_alphabetic) && group.contains(char::is_numeric);
-        if groups().count() >= 3 && groups().filter(is_mixed).count() >= 2 && !word.contains(char::is_lowercase) {
+        // Names in lower case have such groups too, but seldom three.
+        let needed = if word.contains(char::is_lowercase) { 3 } else { 2 };
+        if groups().count() >= 3 && groups().filter(is_mixed).count() >= needed {
             self.add(word, "", Reason::Opaque);
         }
     }

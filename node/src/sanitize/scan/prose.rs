@@ -180,6 +180,8 @@ impl<'t> Scan<'t> {
                 let range = self.range_of(word.text).start..self.range_of(last.text).end;
                 self.add(&self.text[range], name, Reason::Credential);
             } else if looks_chosen(word.text)
+                || is_password && is_value && has_every_class(word.text)
+                || is_password && previous == "to" && matches!(Shape::of(word.text), Shape::Number(6..))
                 || at <= 3
                     && is_digits(word.text)
                     && word.text.len() >= 4
@@ -326,6 +328,12 @@ fn could_be_chosen(word: &Word<'_>) -> bool {
         }
         Shape::Inert | Shape::Location => false,
     }
+}
+
+/// Whether a word has the capital, the small letter and the digit that password rules demand.
+fn has_every_class(word: &str) -> bool {
+    let is_word = word.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
+    is_word && [char::is_uppercase, char::is_lowercase, char::is_numeric].iter().all(|class| word.contains(*class))
 }
 
 /// Whether a word anywhere near a cue looks like a password: uncommon words with a number, or several of them joined.
