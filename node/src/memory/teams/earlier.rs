@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{Evidence, Lesson, LessonId, Standing, State};
-use folklore_store::{bank::BankInfo, catalogue::Wish};
+use folklore_store::bank::BankInfo;
 
 use super::Teams;
 use crate::{
@@ -12,6 +12,8 @@ use crate::{
     sanitize::redacted,
     sharing::{Readers, Source},
 };
+
+const RECORDS_PER_READ: usize = 512;
 
 #[derive(Default)]
 pub(super) struct Earlier {
@@ -38,9 +40,7 @@ impl Teams {
         others.extend(history.team_names(tags).unwrap_or_default());
         let mut ids: BTreeSet<_> = tags.iter().chain(&others).flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
         if let Some(bank) = &predecessor {
-            let (all, _) = catalogue.newest(&Wish { bank: Some(bank.id), ..Wish::default() }, 0, usize::MAX);
-            let general = all.iter().filter(|it| Source::of_tags(&it.lesson.tags) == Source::Unknown);
-            ids.extend(general.map(|it| it.lesson.id()));
+            ids.extend(self.lessons_without_project(bank)?);
         }
         let mut projects = settings.projects.clone();
         projects.extend(history.former_tags(tags).into_iter().map(|tag| vec![tag]));
@@ -68,6 +68,16 @@ impl Teams {
             }
         }
         Ok(earlier)
+    }
+
+    /// Reads the records, because the catalogue lists nothing of a bank that this node has left.
+    fn lessons_without_project(&self, bank: &BankInfo) -> Answer<Vec<LessonId>> {
+        let (store, mut ids) = (&self.banks.store, Vec::new());
+        for records in store.record_ids(&bank.id).chunks(RECORDS_PER_READ) {
+            let lessons = store.records(records)?.into_iter().filter_map(|(_, lesson)| lesson);
+            ids.extend(lessons.filter(|it| Source::of_tags(&it.tags) == Source::Unknown).map(|it| it.id()));
+        }
+        Ok(ids)
     }
 
     /// Adds a lesson if this node has taught it. One bank from which it may be shared is enough.
