@@ -46,6 +46,9 @@ def markdown(results: Results) -> str:
     )
 
 
+PLACEHOLDER = r"…|<\w+>|\[REDACTED:\w+\]"
+
+
 def coverage(results: Results) -> Counter[str]:
     """For the scripted agent, whose step after an error is the call that it forgot."""
     counts: Counter[str] = Counter()
@@ -64,9 +67,9 @@ def coverage(results: Results) -> Counter[str]:
 
 
 def _answers(line: str, failure: Result, forgotten: Call) -> bool:
-    """Whether a lesson quotes this very error, with `…` or `<name>` for any text, and names the forgotten call."""
+    """Whether a lesson quotes this very error, with a placeholder for any text, and names the forgotten call."""
     lesson = re.match(rf"\| If `{failure.call.name}` fails with `(.+?)`.*`{forgotten.name}`", line)
-    return bool(lesson and re.search(".*".join(map(re.escape, re.split(r"…|<\w+>", lesson[1]))), failure.output))
+    return bool(lesson and re.search(".*".join(map(re.escape, re.split(PLACEHOLDER, lesson[1]))), failure.output))
 
 
 def scripted_markdown(results: Results) -> str:

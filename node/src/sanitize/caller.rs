@@ -26,6 +26,8 @@ const MIN_DIGITS: usize = 3;
 const MAX_SETTING_DIGITS: usize = 5;
 /// What precedes the choices that an error lists for an argument.
 const CHOICES: [&str; 4] = ["one of", "valid values", "allowed values", "supported values"];
+/// Words in the names of the fields in which a service says why a call failed.
+const MESSAGE_FIELDS: [&str; 5] = ["error", "errors", "message", "msg", "detail"];
 
 #[derive(Debug, Default, Clone)]
 pub(super) struct CallerData {
@@ -77,17 +79,18 @@ impl CallerData {
 
     fn read_call(&mut self, tool: &str, arguments: &Json, step: &Step) {
         self.add_schema(tool);
-        self.read_json("", arguments);
+        self.read_json("", arguments, false);
         let output = &step.observation;
+        let is_failure = failure(&step.action, output).is_some();
         let body = output.find(['{', '[']).and_then(|at| Some((at, serde_json::from_str(&output[at..]).ok()?)));
         match body {
             Some((at, body)) => {
                 self.read_text(&output[..at]);
-                self.read_json("", &body);
+                self.read_json("", &body, is_failure);
             }
             None => self.read_text(&scan::unescape(output).0),
         }
-        if failure(&step.action, output).is_some() {
+        if is_failure {
             let lower = output.to_lowercase();
             let lists = CHOICES.iter().filter_map(|lead| lower.split_once(lead)?.1.split(['\n', '.', ';']).next());
             lists.for_each(|choices| self.add_schema(choices));
@@ -98,7 +101,7 @@ impl CallerData {
         }
     }
 
-    fn read_json(&mut self, key: &str, value: &Json) {
+    fn read_json(&mut self, key: &str, value: &Json, is_failure: bool) {
         match value {
             Json::Object(fields) => {
                 for (key, value) in fields {
@@ -109,13 +112,14 @@ impl CallerData {
                     } else {
                         self.read_text(key);
                     }
-                    self.read_json(key, value);
+                    self.read_json(key, value, is_failure);
                 }
             }
-            Json::Array(items) => items.iter().for_each(|item| self.read_json(key, item)),
+            Json::Array(items) => items.iter().for_each(|item| self.read_json(key, item, is_failure)),
             Json::String(text) => {
                 self.read_text(text);
-                if Role::of(key) != Role::Setting || key.to_lowercase().ends_with("name") {
+                let is_data = Role::of(key) != Role::Setting || key.to_lowercase().ends_with("name");
+                if is_data && !(is_failure && is_error_message(key, text)) {
                     self.values.insert(text.clone());
                 }
                 if key.to_lowercase().ends_with("name") {
@@ -179,6 +183,13 @@ fn service_call(action: &str) -> Option<(&str, Json)> {
     let has = |keys: [&str; 2]| keys.iter().any(|key| arguments.get(key).is_some());
     let is_shell = ToolKind::of_tool(tool) == ToolKind::Execute && has(["command", "cmd"]);
     (!is_shell && !has(["path", "file_path"])).then_some((tool, arguments))
+}
+
+/// Whether a field of a failed call's result holds the application's own sentence. Like an error in plain text, it
+/// loses only the words that may be the caller's.
+fn is_error_message(key: &str, text: &str) -> bool {
+    let is_message = pieces(key).any(|word| MESSAGE_FIELDS.contains(&word.to_lowercase().as_str()));
+    is_message && text.split_whitespace().count() > 2
 }
 
 /// Whether a word tells nothing: it is made of words of the vocabulary, or is a small number.

@@ -35,6 +35,15 @@ fn the_rules_quote_an_error_without_the_callers_data() {
 }
 
 #[test]
+fn an_error_in_json_keeps_its_sentence() {
+    let node = Node::started("a");
+    let refund = r#"refund {"invoice_id":"310"}"#;
+    let error = r#"{"error": "The card of Mark Green is blocked after a dispute: request a review first"}"#;
+    converse(&node, "Refund my visit.", &[(refund, error), ("request_review {}", "passed"), (refund, "refunded")]);
+    assert_only(&learned(&node), &["request_review", "is blocked after a dispute"], &["Mark", "Green"]);
+}
+
+#[test]
 fn the_rules_do_not_advise_one_callers_argument_to_another() {
     let node = Node::started("a");
     let steps = [
