@@ -203,6 +203,20 @@ impl Experiment<'_> {
         }
     }
 
+    /// Says that a node's records are not those of node `other`, and whether the scenario gave them too little time.
+    fn describe_difference(&self, other: usize) -> String {
+        // A record waits for its author's push, and then for the reader's next fetch.
+        let mailbox = self.options.mailbox.filter(|_| self.mailbox.is_some());
+        match mailbox.map(|setup| setup.delay_ms.saturating_add(setup.every_ms)) {
+            Some(needed_ms) if self.scenario.run.settle_ms <= needed_ms => format!(
+                "the run ended before the mailbox could deliver the same records as to node {other}: make run.settle \
+                 longer than mailbox.every plus mailbox.delay, which is {} s",
+                needed_ms.div_ceil(1_000)
+            ),
+            _ => format!("final records differ from node {other}"),
+        }
+    }
+
     fn check_converged(&mut self) {
         let expect = &self.scenario.expect;
         if !expect.convergence {
@@ -223,7 +237,7 @@ impl Experiment<'_> {
                 self.hold_the_same(first, n)
             };
             if !is_equal {
-                self.audit.found(ROOTS_ARE_EQUAL, n, format!("final records differ from node {first}"));
+                self.audit.found(ROOTS_ARE_EQUAL, n, self.describe_difference(first));
             }
         }
         // Agents that go on teaching keep nodes apart; what is bounded is the time from when both they and faults ended.
