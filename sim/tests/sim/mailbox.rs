@@ -65,7 +65,7 @@ fn nodes_that_are_never_awake_together_converge_only_through_the_mailbox() {
 
 #[test]
 fn a_run_that_ends_before_the_next_exchange_names_the_setting() {
-    let hurried = APART.replace(r#"settle = "2h""#, r#"settle = "1m""#);
+    let hurried = APART.replace(r#"duration = "2h", settle = "2h""#, r#"duration = "110m", settle = "1m""#);
     let violations = row(&study(&hurried)).violations;
     assert!(
         !violations.is_empty() && violations.iter().all(|it| it.contains("make run.settle longer")),
