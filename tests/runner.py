@@ -31,6 +31,7 @@ BROWSERS = (
     "google-chrome",
     "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
 )
+TEAM_TESTS = "tests/team/"
 MANUAL = "manual tests run only by name"
 CAUSE_LINES = 30
 
@@ -185,13 +186,13 @@ def parse_junit(report: Path) -> Tally:
     return tally
 
 
-def run_python(report: Path, name_filter: str) -> Tally:
-    print("\n== pytest")
+def run_python(report: Path, name_filter: str, selection: str) -> tuple[Tally, str]:
+    """`selection` is one argument for pytest. Also return the output, which would otherwise mix with another run's."""
+    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", f"--junitxml={report}", "-k", name_filter, selection]
     # Without cached bytecode, every subprocess would compile the frameworks again.
-    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", f"--junitxml={report}", "-k", name_filter]
-    status, output = run(command, PYTHONDONTWRITEBYTECODE="")
+    status, output = run(command, echo=False, PYTHONDONTWRITEBYTECODE="")
     no_match = status == 5 and name_filter
-    return Tally() if no_match else parse_junit(report).require_failure("pytest", status, output)
+    return Tally() if no_match else parse_junit(report).require_failure("pytest", status, output), output
 
 
 def run_dashboard(report: Path, name_filter: str) -> tuple[Tally, str]:
@@ -239,14 +240,18 @@ def run_suites(suites: Sequence[str], name_filter: str) -> Tally:
     os.environ["FOLKLORE_PROGRAM"] = str(ROOT / os.environ["FOLKLORE_PROGRAM"])
     if "rust" in suites:
         total.add(run_rust(executables, name_filter))
-    # pytest uses one core, so the browser tests run beside it.
-    with tempfile.TemporaryDirectory() as reports, ThreadPoolExecutor() as pool:
-        dashboard = "dashboard" in suites and pool.submit(run_dashboard, Path(reports, "dashboard.xml"), name_filter)
+    # Each of these uses one core at most, or mostly waits, so two run at a time.
+    with tempfile.TemporaryDirectory() as reports, ThreadPoolExecutor(2) as pool:
+        runs = {}
         if "python" in suites:
-            total.add(run_python(Path(reports, "pytest.xml"), name_filter))
-        if dashboard:
-            tally, output = dashboard.result()
-            print(f"\n== dashboard\n{output}")
+            for name, selection in (("teams", TEAM_TESTS), ("others", f"--deselect={TEAM_TESTS}")):
+                runs[f"pytest, {name}"] = pool.submit(run_python, Path(reports, f"{name}.xml"), name_filter, selection)
+        if "dashboard" in suites:
+            runs["dashboard"] = pool.submit(run_dashboard, Path(reports, "dashboard.xml"), name_filter)
+        for name, finished in runs.items():
+            print(f"\n== {name}")
+            tally, output = finished.result()
+            print(output)
             total.add(tally)
     return total
 
