@@ -24,10 +24,8 @@ use crate::{
     api::json::strip_bom,
     client::{CallError, Client, detach, outdated::Outdated, remote::Remote},
     config::home::Home,
-    mailbox::Drift,
-    mailbox::{Invitation, team_bank},
-    project::ProjectHistory,
-    project::{Project, TeamFile},
+    mailbox::{Drift, Invitation, team_bank},
+    project::{Project, ProjectHistory, TeamFile},
 };
 
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;

@@ -66,7 +66,7 @@ impl Publisher<'_> {
         Ok(if is_worthwhile { ids } else { Vec::new() })
     }
 
-    /// The undelivered records that this node wrote, apart from ratings, which nobody waits for.
+    /// The undelivered records that this node wrote, apart from ratings, whose delay does no harm.
     pub fn waiting(&self, delivered: &Delivered) -> Result<Vec<Record>> {
         let mut records = Vec::new();
         for id in self.undelivered(delivered)? {

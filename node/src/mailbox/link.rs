@@ -48,7 +48,7 @@ const MAX_WARNINGS: usize = 4;
 const FETCHED: &str = "fetched-at";
 /// A file in the copy with the reason why this node only follows.
 const FOLLOWING: &str = "following";
-/// A file in the copy with the time at which a conversation was last told of undelivered lessons.
+/// A file in the copy with the time of the last notice about undelivered lessons.
 const TOLD: &str = "told-at";
 /// For so long, a lesson counts as new to the conversations that began before it arrived.
 const ARRIVAL_LIFETIME: Duration = Duration::from_secs(24 * 3600);
@@ -105,7 +105,7 @@ pub(crate) struct Link {
     schedule: Mutex<Schedule>,
     /// When each recent lesson was received.
     arrivals: Mutex<HashMap<LessonId, TimeMs>>,
-    /// The hook event whose reply last told of undelivered lessons.
+    /// The hook event whose reply had the last notice about undelivered lessons.
     told_by: Mutex<String>,
 }
 
@@ -284,7 +284,7 @@ impl Link {
         self.learn_project_names(exchange)?;
         self.schedule.lock().records = self.own_records(bank);
         let pushed = self.deliver(exchange);
-        // Whoever cannot push is no member, and must not hand its lessons to one directly either.
+        // A node without push access is a follower, and must not send its lessons to a member directly either.
         if bank.is_public() || self.settings.ci || exchange.publisher.is_known_to_push(exchange.contents) {
             self.introduce(bank, exchange.contents)?;
         }

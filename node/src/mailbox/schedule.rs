@@ -154,7 +154,7 @@ impl Schedule {
         if self.is_awaited { pause.min(self.interval / START_DIVISOR) } else { pause }
     }
 
-    /// The pace of a sync that nobody asked for. A retry does not yield, which would hide whether the failure lasts.
+    /// The pace of a background sync. A retry does not yield, which would hide whether the failure lasts.
     pub fn pace(&self) -> Pace {
         if self.failures > 0 || self.deferrals >= MAX_DEFERRALS { Pace::Spaced } else { Pace::Yielding }
     }

@@ -73,7 +73,10 @@ impl Teams {
     /// Checks that the repository can be reached, and unless `is_wanted`, that no teammate has started a team there.
     fn check_no_rival(&self, location: &Location, request: &TeamRequest, is_wanted: bool) -> Answer<()> {
         let teams = self.mailboxes.teams_at(location, &request.environment, request.ci)?;
-        for id in teams.into_iter().filter(|_| !is_wanted) {
+        if is_wanted {
+            return Ok(());
+        }
+        for id in teams {
             // A repository that is given as `--remote` may serve the teams of several projects.
             if request.remote.is_some() {
                 let mailbox = Location { slot: id.clone(), ..location.clone() };

@@ -124,7 +124,7 @@ impl Approvals {
     fn has_secret(&self, lesson: &Lesson) -> bool {
         let standing = self.ingest.catalogue().standing(&lesson.id(), None);
         let is_automatic = standing.is_some_and(|(_, _, standing)| standing.evidence.iter().any(is_automatic));
-        let shown = LessonDraft { applies_when: triggers::condition(lesson), ..lesson.fields().clone() };
+        let shown = triggers::without_phrases(lesson.fields());
         private_values_of(&shown, is_automatic).iter().any(|reason| *reason <= Reason::Opaque)
             || fires(&text(lesson.fields()), Classes::CREDENTIAL).is_some()
     }

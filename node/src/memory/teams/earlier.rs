@@ -36,14 +36,15 @@ impl Teams {
         let (catalogue, history) = (&self.banks.catalogue, self.mailboxes.history());
         let is_predecessor = |bank: &BankInfo| settings.predecessor == Some(bank.id.to_string());
         let predecessor = self.banks.store.banks().into_iter().find(is_predecessor);
-        let mut others = history.former_tags(tags);
-        others.extend(history.team_names(tags).unwrap_or_default());
-        let mut ids: BTreeSet<_> = tags.iter().chain(&others).flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
+        let former = history.former_tags(tags);
+        let team_names = history.team_names(tags).unwrap_or_default();
+        let mut ids: BTreeSet<_> =
+            tags.iter().chain(&former).chain(&team_names).flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
         if let Some(bank) = &predecessor {
             ids.extend(self.lessons_without_project(bank)?);
         }
         let mut projects = settings.projects.clone();
-        projects.extend(history.former_tags(tags).into_iter().map(|tag| vec![tag]));
+        projects.extend(former.into_iter().map(|tag| vec![tag]));
         let readers = Readers::Team(projects);
         let mut earlier = Earlier::default();
         for id in ids {
