@@ -38,6 +38,24 @@ pub(super) fn literal(text: &str) -> Option<Value> {
     rest.trim().is_empty().then_some(value)
 }
 
+/// Reads the keyword arguments of a Python call, `key=literal, ...`, as an object.
+pub(super) fn keywords(text: &str) -> Option<Value> {
+    let mut rest = text;
+    let mut map = Map::new();
+    while !rest.trim().is_empty() {
+        let (key, after) = rest.split_once('=')?;
+        let key = key.trim();
+        rest = after;
+        let is_key = !key.is_empty() && key.chars().all(|c| c.is_alphanumeric() || c == '_');
+        map.insert(key.to_owned(), literal_value(&mut rest, 0)?);
+        let is_separated = eat(&mut rest, ',') || rest.trim().is_empty();
+        if !is_key || !is_separated {
+            return None;
+        }
+    }
+    Some(Value::Object(map))
+}
+
 fn literal_value(rest: &mut &str, depth: usize) -> Option<Value> {
     if depth > MAX_LITERAL_DEPTH {
         return None;

@@ -1,7 +1,12 @@
 //! Splits the messages of a model request into turns, for a caller that follows a conversation as it grows.
 
+#[cfg(test)]
+mod tests;
+mod written;
+
 use serde_json::{Value, json};
 
+use self::written::WrittenAction;
 use super::{
     arguments::literal,
     chat::{CALL_IDS, Role, ToolCall, inline, is_result, is_tool_output},
@@ -102,26 +107,40 @@ impl Reply {
         self.calls.push((string(part, &CALL_IDS).to_owned(), action));
     }
 
-    /// The command in a code fence, or after ReAct's `Action:`.
-    fn written_action(&self) -> String {
+    /// The action that ends the text: a code fence, an XML-like element, a list of calls, or what follows `Action:`.
+    /// Empty if there is none.
+    pub fn written_action(&self) -> String {
+        WrittenAction::of(&self.text).map(|written| written.action).unwrap_or_default()
+    }
+
+    /// The action that `text` is the result of, unless `text` is a prompt.
+    fn action_answered_by(&self, text: &str, system_prompt: &str) -> Option<String> {
+        let is_output = is_tool_output(text) || text.starts_with("<exception>") || text.contains("\"returncode\":");
+        match WrittenAction::of(&self.text) {
+            Some(written) if is_output || written.is_answered_by(text, system_prompt) => Some(written.action),
+            _ if is_output => Some(self.action_in_prose()),
+            _ => None,
+        }
+    }
+
+    /// The last command or `Action:` of a reply that goes on after it. Only a result shows that it was run.
+    fn action_in_prose(&self) -> String {
         let (_, command) = mini_swe_agent::thought_and_command(&self.text);
-        let labelled = self.text.rsplit_once("Action:").filter(|_| command.is_empty());
-        let Some((_, action)) = labelled else { return command };
-        match action.split_once("Action Input:") {
-            Some((tool, input)) => steps::action(tool.trim(), &input.trim().into()),
-            None => action.trim().to_owned(),
+        match self.text.rsplit_once("Action:") {
+            Some((_, action)) if command.is_empty() => written::action_after_label(action),
+            _ => command,
         }
     }
 }
 
 /// The turns of `messages`. `earlier` is the reply that they follow, if a server keeps the history.
 pub fn read(messages: &[Value], earlier: Option<Reply>) -> Vec<Turn> {
-    let mut reader = Reader { turns: Vec::from_iter(earlier.map(Turn::Reply)), open: Vec::new() };
+    let mut reader = Reader { turns: Vec::from_iter(earlier.map(Turn::Reply)), ..Reader::default() };
     for (at, message) in messages.iter().enumerate() {
         let place = Place { message: at, part: None };
         match Role::of(message) {
             _ if is_result(message) => reader.result(message, place),
-            Some(Role::System) => {}
+            Some(Role::System) => join(&mut reader.system_prompt, &text_of(&message["content"])),
             Some(Role::Tool) => reader.result(message, place),
             Some(Role::User) => reader.user(&message["content"], place),
             _ => reader.reply(message),
@@ -132,7 +151,9 @@ pub fn read(messages: &[Value], earlier: Option<Reply>) -> Vec<Turn> {
     reader.turns
 }
 
+#[derive(Default)]
 struct Reader {
+    system_prompt: String,
     turns: Vec<Turn>,
     /// The calls of the latest reply that have no result yet.
     open: Vec<(String, String)>,
@@ -146,11 +167,11 @@ impl Reader {
         self.turns.push(Turn::Reply(Reply::of(std::slice::from_ref(item))));
     }
 
-    /// Call it before each input. Returns the reply that the input follows directly.
-    fn begin_input(&mut self) -> Option<&Reply> {
-        let Some(Turn::Reply(reply)) = self.turns.last() else { return None };
-        self.open.clone_from(&reply.calls);
-        Some(reply)
+    /// Call it before each input.
+    fn begin_input(&mut self) {
+        if let Some(Turn::Reply(reply)) = self.turns.last() {
+            self.open.clone_from(&reply.calls);
+        }
     }
 
     fn user(&mut self, content: &Value, place: Place) {
@@ -166,15 +187,17 @@ impl Reader {
 
     /// Without function calling, results come back in the user's role.
     fn user_text(&mut self, text: &str, place: Place) {
-        let is_output = is_tool_output(text) || text.starts_with("<exception>") || text.contains("\"returncode\":");
-        let written = self.begin_input().filter(|_| is_output).map(Reply::written_action);
+        self.begin_input();
+        let written = match self.turns.last() {
+            Some(Turn::Reply(reply)) => reply.action_answered_by(text, &self.system_prompt),
+            _ => None,
+        };
         if self.open.first().is_some_and(|(id, _)| id.is_empty()) {
             inline::results(text).iter().for_each(|result| self.close("", text_of(result), false, place));
             self.open.clear();
         } else if let Some(action) = written {
-            let label = ["Observation:", "OBSERVATION:"].iter().find_map(|label| text.strip_prefix(label));
-            let output = label.unwrap_or(text).trim().to_owned();
-            self.turns.push(Turn::Result(ToolResult { action, output, is_error: false }, place));
+            let (output, is_error) = written::result_of(text);
+            self.turns.push(Turn::Result(ToolResult { action, output: output.to_owned(), is_error }, place));
         } else if let Some(Turn::Prompt(prompt, last)) = self.turns.last_mut() {
             join(prompt, text);
             *last = place;
