@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use folklore_fixes::{Analysis, EPISODE_STEPS, EpisodeTracker, Progress, same_goal};
 use folklore_store::run::Step;
 
-use crate::recall::Errors;
+use crate::{ingest::unattended::refused_call, recall::Errors};
 
 /// An [`EpisodeTracker`] with the texts and errors of the steps that its episodes can refer to.
 #[derive(Default)]
@@ -44,7 +44,8 @@ impl Watch {
         let is_cured = |(age, (step, errors)): (usize, &(Step, Option<Errors>))| {
             errors.is_some() && (age == 0 || same_goal(&step.action, &last.action))
         };
-        !progress.episodes.is_empty() || progress.succeeded && steps.enumerate().any(is_cured)
+        let was_refused = || refused_call(&Vec::from_iter(self.recent())).is_some();
+        !progress.episodes.is_empty() || progress.succeeded && (steps.enumerate().any(is_cured) || was_refused())
     }
 
     pub fn step(&self, index: usize) -> Option<&Step> {

@@ -15,6 +15,7 @@ mod pipeline;
 mod relabel;
 mod sightings;
 mod transcripts;
+pub(crate) mod unattended;
 pub(crate) mod upload;
 mod writer;
 

@@ -19,7 +19,7 @@ use super::{
     error::Result,
     extract::{Backend, is_label_free, is_unconfirmed, jobs_for_run},
     journal::ImportLog,
-    sightings, transcripts,
+    sightings, transcripts, unattended,
     writer::Ingest,
 };
 use crate::{
@@ -27,7 +27,7 @@ use crate::{
     induction::{Ask, Plan, Work, prompt, trace},
     notes,
     runs::archive,
-    sanitize::{Redactions, Supplied},
+    sanitize::{GATEWAY_AGENT, Redactions, Supplied},
     sharing,
 };
 
@@ -169,10 +169,21 @@ impl<'a> Pipeline<'a> {
 
     /// Stages only a run's recoveries and corrections. `session` identifies a run that is still growing.
     pub fn extract_label_free(&mut self, run: &Run, session: Option<&str>) {
-        let drafts = learn::from_run(run, &|id| self.ingest.injected_lesson(id)).lessons;
+        let given = |id: &str| self.ingest.injected_lesson(id);
+        let mut drafts = learn::from_run(run, &given).lessons;
+        if run.agent == GATEWAY_AGENT {
+            drafts.extend(unattended::unmarked_fixes(run, &given));
+        }
         for draft in drafts.into_iter().filter(|draft| is_label_free(&draft.fields)) {
             self.add_label_free(draft, &[run], session);
         }
+    }
+
+    /// Stages only the lessons that rest on a run's outcome.
+    pub fn extract_labelled(&mut self, run: &Run) {
+        let mut drafts = learn::from_run(run, &|id| self.ingest.injected_lesson(id)).lessons;
+        drafts.retain(|draft| !is_label_free(&draft.fields));
+        self.add_drafts(drafts, [run]);
     }
 
     /// Stages a recovery or correction unless the bank has it or it awaits confirmation, and counts its runs.
@@ -185,9 +196,13 @@ impl<'a> Pipeline<'a> {
             draft.fields.tags.sort();
             draft.fields.tags.dedup();
         }
-        let needs_confirmation = is_unconfirmed(&draft.fields);
+        // Nobody will explain what a gateway's agent did, so its uncertain fix is offered at once, with a caveat.
+        let is_observation = is_unconfirmed(&draft.fields) && runs.iter().any(|run| run.agent == GATEWAY_AGENT);
+        let needs_confirmation = is_unconfirmed(&draft.fields) && !is_observation;
         draft.fields.tags.retain(|tag| tag != UNCONFIRMED);
         let Some((lesson, evidence)) = self.validate(draft, &Supplied::of_runs(runs.first().copied())) else { return };
+        let worded = if is_observation { unattended::as_observation(&lesson) } else { Some(lesson) };
+        let Some(lesson) = worded else { return };
         let mut uncommitted = || self.dry.as_mut().map(|dry| take(&mut dry.sightings)).unwrap_or_default();
         let sightings = self.sightings.get_or_insert_with(|| self.ingest.sightings.update(uncommitted()));
         let identity = |run: &Run| session.map_or_else(|| transcripts::sighting_id(run), Vec::from);
@@ -287,7 +302,10 @@ impl<'a> Pipeline<'a> {
     /// Stages outcome-based lessons that rules or a model made of `runs`, merging near-duplicates.
     pub fn add_drafts<'r>(&mut self, drafts: Vec<Draft>, runs: impl IntoIterator<Item = &'r Run>) {
         let supplied = LazyCell::new(|| Supplied::of_runs(runs));
-        for draft in drafts {
+        for mut draft in drafts {
+            if draft.evidence.agent == GATEWAY_AGENT && draft.evidence.induced_by == learn::INDUCED_BY {
+                unattended::drop_quotations(&mut draft.fields);
+            }
             if let Some((lesson, evidence)) = self.validate(draft, &supplied)
                 && !self.dedup.is_claimed(&lesson.id())
             {

@@ -31,6 +31,7 @@ use crate::{
         reflection::{Digest, Source},
     },
     ingest::{Ingest, IngestError, Journal, Reflected},
+    sanitize::GATEWAY_AGENT,
 };
 
 /// The directory in a home.
@@ -219,7 +220,7 @@ fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> V
         return Vec::new();
     }
     let mut new = transcript.clone().after(covered);
-    if new.is_trivial(source.is_unattended) {
+    if new.is_trivial(source.is_unattended) && !(source.agent == GATEWAY_AGENT && new.may_have_unmarked_failure()) {
         return Vec::new();
     }
     // All of a caller's data is needed to keep it out of the lessons.

@@ -4,10 +4,11 @@
 //! result is private unless it is in the vocabulary, or is the application's own: the name of a tool or of a field.
 //! The output of a shell is a program's text rather than a caller's, so there only proper names are private.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{collections::BTreeSet, ops::Range, sync::LazyLock};
 
 use folklore_fixes::{ToolKind, failure};
 use folklore_store::run::Step;
+use regex::Regex;
 use serde_json::Value as Json;
 
 use super::{
@@ -52,6 +53,10 @@ impl CallerData {
                 prompts.extend([step.action.trim_start_matches("respond:"), &step.observation]);
             } else if let Some((tool, arguments)) = service_call(&step.action) {
                 self.read_call(tool, &arguments, step);
+            } else if let Some(calls) = step.action.lines().map(service_call).collect::<Option<Vec<_>>>() {
+                calls.iter().for_each(|(tool, arguments)| self.read_call(tool, arguments, step));
+            } else if is_code(&step.action) {
+                self.read_code(step);
             } else {
                 has_shell = true;
                 self.read_shell(step);
@@ -70,6 +75,20 @@ impl CallerData {
     fn read_shell(&mut self, step: &Step) {
         self.add_unlisted_names(&step.action);
         self.add_unlisted_names(&step.observation);
+    }
+
+    /// Code that calls the application's tools handles a caller's data as any call does.
+    fn read_code(&mut self, step: &Step) {
+        static NAME: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(r#""[^"]*"|'[^']*'|#.*|([A-Za-z_]\w*)\(|[(,]\s*([A-Za-z_]\w*)="#).expect("the pattern is valid")
+        });
+        for found in NAME.captures_iter(&step.action) {
+            match found.get(1).or(found.get(2)) {
+                Some(name) => self.add_schema(name.as_str()),
+                None => self.read_json("", &found[0].trim_matches(['"', '\'']).into(), false),
+            }
+        }
+        self.read_call("", &step.action.as_str().into(), step);
     }
 
     fn add_unlisted_names(&mut self, text: &str) {
@@ -183,6 +202,15 @@ fn service_call(action: &str) -> Option<(&str, Json)> {
     let has = |keys: [&str; 2]| keys.iter().any(|key| arguments.get(key).is_some());
     let is_shell = ToolKind::of_tool(tool) == ToolKind::Execute && has(["command", "cmd"]);
     (!is_shell && !has(["path", "file_path"])).then_some((tool, arguments))
+}
+
+/// Whether an action begins with an assignment or a function call, as no shell command does.
+fn is_code(action: &str) -> bool {
+    static STATEMENT: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"^(\w+(, \w+)* = |[\w.]+\(($|[^)]|\)$)|(for|if|try|with|def)\b.*:$)").expect("the pattern is valid")
+    });
+    let is_preamble = |line: &&str| line.is_empty() || ["#", "import ", "from "].iter().any(|it| line.starts_with(it));
+    action.lines().map(str::trim).find(|line| !is_preamble(line)).is_some_and(|line| STATEMENT.is_match(line))
 }
 
 /// Whether a field of a failed call's result holds the application's own sentence. Like an error in plain text, it

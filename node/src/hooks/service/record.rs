@@ -84,7 +84,7 @@ impl Hooks {
         let (bar, mut entries) = (self.bar_to_asking(session), Vec::new());
         // The prompt of a subagent is another model's, not the user's.
         let may_ask = bar.is_none() && (call.is_some() || subagent.is_none());
-        let learns_now = session.origin.unattended && !event.urgent && watch.has_overcome(&progress);
+        let learns_now = session.origin.unattended && watch.has_overcome(&progress);
         let mut unasked = |error: &str, reason| {
             let reason = bar.filter(|_| reason == Reason::OtherRequest).unwrap_or(reason);
             entries.push(Entry::Unasked { error: error.to_owned(), reason });

@@ -5,7 +5,7 @@ use folklore_protocol::{BankId, Outcome};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
-use crate::induction::render;
+use crate::{induction::render, ingest::unattended::is_bare_message};
 
 /// A conversation with fewer calls is trivial, unless one failed or the user said something of substance.
 const MIN_CALLS: usize = 3;
@@ -109,6 +109,11 @@ impl Transcript {
         let replies: usize = self.steps.iter().filter(|step| !is_call(step)).map(|step| step.observation.len()).sum();
         let task = if self.earlier_steps == 0 { self.task.len() } else { 0 };
         is_unattended || task + replies < MIN_USER_BYTES
+    }
+
+    /// Whether a result may be the bare message of an exception, which only a model can tell from an answer.
+    pub fn may_have_unmarked_failure(&self) -> bool {
+        self.steps.iter().any(|step| is_call(step) && is_bare_message(&step.observation))
     }
 
     /// Splits it into equal parts that are each readable in `prompt_bytes`. Most conversations are one part.

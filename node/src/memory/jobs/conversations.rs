@@ -8,14 +8,15 @@ use crate::{
     api::{Answer, ModelRequest},
     hooks::{Ended, Ending, Finished, Hooks, Judge},
     induction::Ask,
-    ingest::Backend,
+    ingest::{Backend, unattended},
     runs::archive,
     sanitize::Redactions,
     service::{ChatProvider, Endpoint},
 };
 
 impl Jobs {
-    /// Without a judge, a labelled run goes to the configured model. The rules have already learned from its steps.
+    /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
+    /// learned and counted while it ran.
     pub fn end_conversation(&self, hooks: &Hooks, Ending { mut event, answer, judge }: Ending) -> Answer<Ended> {
         let has_judge = judge.is_some();
         let backend = judge.map_or_else(|| Ok(Backend::for_ended_runs(&self.induction)), |it| self.backend_of(it))?;
@@ -32,6 +33,10 @@ impl Jobs {
             return Ok(Ended::default());
         };
         run.steps.extend(answer.map(|text| Step { action: format!("respond: {text}"), ..Step::default() }));
+        // The rules for outcomes skip a coding run, whose patch decides it.
+        if unattended::has_only_tool_calls(&run) {
+            run.domain.clear();
+        }
         run.tidy();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = archive::run_in_bank(&bank, &run.digest());
@@ -44,7 +49,14 @@ impl Jobs {
             {
                 pipeline.add_job(plan.work(bank, Ask::Lessons, vec![digest]), &[]);
             }
+            let is_by_rules = backend == Backend::Extractive;
+            if is_by_rules {
+                pipeline.extract_labelled(&run);
+            }
             pipeline.finish()?;
+            if is_by_rules {
+                self.ingest.contrast_task(&bank, &run.task_key)?;
+            }
         }
         Ok(Ended { run: Some(digest_hex(&digest)) })
     }

@@ -21,5 +21,6 @@ mod sharing;
 mod slow_disk;
 mod triggers;
 mod unasked;
+pub(crate) mod unattended;
 mod upkeep;
 mod why;

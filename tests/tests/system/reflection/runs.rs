@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{STALE, Site, add_refresh};
+use crate::hooks::unattended::{FIRE, Unattended};
 
 fn post(site: &Site, route: &str, request: &Value) -> Value {
     let (status, reply) = site.node.door().post(route, request);
@@ -69,4 +70,19 @@ fn a_customer_states_no_rule_and_leaves_no_data_in_a_lesson() {
     let lessons = json!(site.lessons()).to_string();
     assert!(lessons.contains("Call check_consent before"), "{lessons}");
     assert!(["Marisol", "Quenneville", "refund"].iter().all(|private| !lessons.contains(private)), "{lessons}");
+}
+
+#[test]
+fn a_bare_message_that_was_never_overcome_teaches_by_its_phrase() {
+    let site = Site::new("a");
+    let message = "the shelf of Ingrid Halvorsen is too full for one batch";
+    let text = "`fire_batch` refuses a full shelf, as for Ingrid Halvorsen. Do not retry it.";
+    site.answer(&[json!({"quote": message, "action": "add", "kind": "pitfall", "text": text, "when": [message]})]);
+    let mut second = Unattended::new(&site.node, "second", "The mugs are ready");
+    let mut first = Unattended::new(&site.node, "first", "Fire batch 12");
+    first.call("result = fire_batch(batch_id='12')\nprint(result)", message);
+    first.end(None);
+    assert!(site.reflected(1).contains("no mark of an error"));
+    let reply = second.call(FIRE, "the shelf of Tom Oakes is too full for one batch");
+    assert!(reply.contains("`fire_batch` refuses") && !reply.contains("Halvorsen"), "{reply}");
 }

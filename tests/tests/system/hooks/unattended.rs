@@ -1,0 +1,128 @@
+//! What the gateway's conversations teach, although nobody can be asked.
+
+use folklore_tests::Node;
+use serde_json::{Value, json};
+
+pub(crate) const COLD: &str = "kiln is cold: preheat the kiln first";
+pub(crate) const FIRE: &str = r#"fire_batch {"batch_id":"12"}"#;
+
+/// A conversation as the gateway reports it.
+pub(crate) struct Unattended<'a> {
+    node: &'a Node,
+    session: &'a str,
+    events: usize,
+}
+
+impl<'a> Unattended<'a> {
+    pub(crate) fn new(node: &'a Node, session: &'a str, prompt: &str) -> Self {
+        let mut conversation = Self { node, session, events: 0 };
+        let event = conversation.event(json!({"type": "prompt", "text": prompt}));
+        conversation.post("hook", &event);
+        conversation
+    }
+
+    /// Returns the daemon's reply.
+    pub(crate) fn call(&mut self, action: &str, result: &str) -> String {
+        let event = self.event(json!({"type": "tool", "action": action, "observation": result}));
+        self.post("hook", &event)
+    }
+
+    pub(crate) fn end(&mut self, outcome: Option<&str>) {
+        self.end_with(outcome, None);
+    }
+
+    fn end_with(&mut self, outcome: Option<&str>, answer: Option<&str>) {
+        let mut event = self.event(json!({"type": "session-end"}));
+        event["outcome"] = json!(outcome);
+        self.post("hook/end", &json!({"event": event, "answer": answer}));
+    }
+
+    fn event(&mut self, kind: Value) -> Value {
+        self.events += 1;
+        let origin = json!({"agent": "gateway", "session": self.session, "project": "gateway", "bank": null, "unattended": true});
+        json!({"id": self.events.to_string(), "origin": origin, "kind": kind})
+    }
+
+    fn post(&self, route: &str, request: &Value) -> String {
+        let (status, reply) = self.node.door().post(route, request);
+        assert_eq!(status, 200, "{reply}");
+        reply.to_string()
+    }
+}
+
+fn play(node: &Node, session: &str, prompt: &str, steps: &[(&str, &str)], outcome: Option<&str>) {
+    let mut conversation = Unattended::new(node, session, prompt);
+    for (action, result) in steps {
+        conversation.call(action, result);
+    }
+    conversation.end(outcome);
+}
+
+fn lessons(node: &Node) -> String {
+    node.run(["export"]).ok().stdout
+}
+
+#[test]
+fn an_uncertain_fix_reaches_the_second_run_with_a_caveat() {
+    let node = Node::started("a");
+    let blank = "<returncode>1</returncode>\nThe atlas would print with blank pages.";
+    let mut second = Unattended::new(&node, "second", "Make the spring edition");
+    let steps = [("sh print.sh", blank), ("sh tools/tiles.sh", ""), ("sh print.sh", "printed")];
+    play(&node, "first", "Print the atlas", &steps, None);
+    let reply = second.call("sh print.sh", blank);
+    assert!(reply.contains("Not confirmed") && reply.contains("tools/tiles.sh"), "{reply}");
+}
+
+#[test]
+fn a_bare_message_that_names_its_remedy_teaches_and_brings_the_lesson_up() {
+    let node = Node::started("a");
+    let mut second = Unattended::new(&node, "second", "The mugs are ready");
+    play(&node, "first", "Fire batch 12", &[(FIRE, COLD), ("preheat_kiln {}", "ready"), (FIRE, "fired")], None);
+    let reply = second.call(r#"fire_batch {"batch_id":"40"}"#, COLD);
+    assert!(reply.contains("Not confirmed") && reply.contains("preheat_kiln"), "{reply}");
+}
+
+#[test]
+fn a_result_that_merely_changes_is_no_failure() {
+    let node = Node::started("a");
+    let steps = [
+        ("get_status {}", "the kiln is cold"),
+        ("preheat_kiln {}", "ready"),
+        ("get_status {}", "hot"),
+        (FIRE, "the first half is done"),
+        ("turn_shelf {}", "turned"),
+        (FIRE, "all of it is done"),
+    ];
+    play(&node, "first", "Fire batch 12", &steps, None);
+    assert_eq!(lessons(&node), "");
+}
+
+#[test]
+fn a_failed_outcome_teaches_without_the_callers_request() {
+    let node = Node::started("a");
+    let steps = [(r#"update_lease {"lease_id":"L4","plot":"9"}"#, "Error: deposit balance is not enough")];
+    play(&node, "unlabelled", "Move my lease, I lost my job", &steps, None);
+    assert_eq!(lessons(&node), "");
+    play(&node, "labelled", "Move my lease, I lost my job", &steps, Some("failure"));
+    let learned = lessons(&node);
+    assert!(learned.contains("`update_lease` can be rejected") && !learned.contains("job"), "{learned}");
+}
+
+#[test]
+fn an_outcome_does_not_learn_a_fix_again() {
+    let node = Node::started("a");
+    let error = format!("Error: {COLD}");
+    let steps = [(FIRE, error.as_str()), ("preheat_kiln {}", "ready"), (FIRE, "fired")];
+    play(&node, "first", "Fire batch 12", &steps, Some("success"));
+    assert_eq!(node.json(["list"])["total"], 1);
+}
+
+#[test]
+fn a_correct_refusal_teaches_without_what_the_caller_was_told() {
+    let node = Node::started("a");
+    let mut conversation = Unattended::new(&node, "first", "Cancel my lease");
+    conversation.call(r#"get_lease {"lease_id":"L4"}"#, r#"{"lease_id":"L4","plan":"basic"}"#);
+    conversation.end_with(Some("success"), Some("A basic lease cannot be ended because you lost your job."));
+    let learned = lessons(&node);
+    assert!(learned.contains("check the policy") && !learned.contains("job"), "{learned}");
+}
