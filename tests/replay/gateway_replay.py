@@ -5,6 +5,7 @@ it: at the error, or earlier in the run. Other options, such as `--wait-ms 5000`
 """
 
 import argparse
+import functools
 import json
 import re
 import subprocess
@@ -24,7 +25,7 @@ from . import replay
 
 Json = dict[str, Any]
 
-LESSON = re.compile(r"^\[\w{16}\]\n((?:\| .*\n)+)", re.M)
+LESSON = re.compile(r"^\[\w{16}\]\n(?:\| .*\n)+", re.M)
 CLIENT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -135,6 +136,21 @@ def play_all(args: argparse.Namespace, url: str, model: Model) -> Iterator[tuple
             post(f"{url}/folklore/end", {}, headers)
 
 
+@functools.cache
+def stored_text(binary: str, home: Path, shown: str) -> str:
+    """A lesson with all its fields. What the model is shown has placeholders for one task's names."""
+    lesson_id = shown[1 : shown.index("]")]
+    command = [binary, "--data", str(home), "show", lesson_id, "--json"]
+    return shown + subprocess.run(command, check=True, capture_output=True, text=True).stdout.replace("\\n", " ")
+
+
+def with_stored_text(errors: Iterator[tuple[str, Error]], binary: str, home: Path) -> Iterator[tuple[str, Error]]:
+    for name, error in errors:
+        earlier = [stored_text(binary, home, lesson) for lesson in error.earlier_lessons]
+        new = [stored_text(binary, home, lesson) for lesson in error.new_lessons]
+        yield name, Error(error.line, earlier, new)
+
+
 def summarize(errors: Iterator[tuple[str, Error]], is_verbose: bool) -> str:
     seen: set[tuple[str, str]] = set()
     kinds: dict[tuple[str, str], bool] = {}
@@ -180,7 +196,10 @@ def main() -> None:
         tempfile.TemporaryDirectory() as scratch,
         gateway(args.binary, args.home or Path(scratch), model, gateway_options) as url,
     ):
-        print("gateway:", summarize(play_all(args, url, model), args.list), flush=True)
+        errors = list(play_all(args, url, model))
+        stored = with_stored_text(iter(errors), args.binary, args.home or Path(scratch))
+        print("gateway:", summarize(stored, args.list))
+        print("by the shown text alone:", summarize(iter(errors), False), flush=True)
     if args.baseline:
         print("import: ", end=" ", flush=True)
         options = ["--outcomes", str(args.outcomes)] if args.outcomes else []
