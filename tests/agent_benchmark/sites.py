@@ -50,10 +50,13 @@ class Node:
 
 
 @contextmanager
-def two_sites(program: str) -> Iterator[tuple[Node, Node]]:
-    """Connected nodes in temporary homes."""
+def two_sites(program: str, settings_of_a: str = "") -> Iterator[tuple[Node, Node]]:
+    """Connected nodes in temporary homes. `settings_of_a` is the text of site A's `folklore.toml`."""
     with tempfile.TemporaryDirectory() as directory, ExitStack() as cleanup:
         a, b = (Node(program, Path(directory, name)) for name in "ab")
+        if settings_of_a:
+            a.cli("init")
+            Path(directory, "a", "folklore.toml").write_text(settings_of_a, encoding="utf-8")
         for node in (a, b):
             node.cli("up", "--detach")
             cleanup.callback(node.cli, "down")

@@ -48,6 +48,10 @@ class Episode:
     def failed_calls(self) -> int:
         return sum(is_error(result.output) for result in self.results)
 
+    @property
+    def turns_without_call(self) -> int:
+        return len(self.turns) - len({step.turn for step in self.steps if step.results})
+
     def transcript(self) -> str:
         lines = []
         for turn, prompt in enumerate(self.turns):

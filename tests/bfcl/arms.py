@@ -16,6 +16,9 @@ from .relay import Send
 from .simulator import is_error
 from .tasks import Json
 
+# With the default, the notes would depend on how busy the model keeps the machine.
+WAIT_MS = 10_000
+
 
 def with_trajectories(index: TrajectoryIndex, send: Send) -> Send:
     """Adds a trajectory where the gateway adds lessons: to the first prompt and to errors, each one once."""
@@ -51,8 +54,9 @@ class Gateway:
 
 @contextmanager
 def gateway(node: Node, upstream: str) -> Iterator[Gateway]:
-    """A gateway with default settings on the sites' shared bank."""
+    """A gateway on the sites' shared bank. Its settings are the defaults, but for the wait."""
     command = [*node.command, "gateway", "--upstream", upstream, "--listen", "127.0.0.1:0", "--bank", BANK]
+    command += ["--wait-ms", str(WAIT_MS)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout

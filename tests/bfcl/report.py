@@ -9,13 +9,14 @@ from statistics import fmean
 from ..agent_benchmark.intervals import paired_difference
 from ..agent_benchmark.report import table
 from .agent import Episode, Result
-from .experiment import ARMS, FOLKLORE, NO_MEMORY, RAW, Results
+from .experiment import FOLKLORE, Results
 from .simulator import Call, is_error
 
 # Each with its number of decimals. Fewer failed calls mean little if the agent also tries less.
 METRICS: dict[str, tuple[Callable[[Episode], float], int]] = {
     "failed calls": (lambda episode: episode.failed_calls, 2),
     "all calls": (lambda episode: len(episode.results), 1),
+    "turns without a call": (lambda episode: episode.turns_without_call, 2),
     "solved, %": (lambda episode: 100 * episode.solved, 0),
     "tokens": (lambda episode: sum(step.tokens for step in episode.steps), 0),
 }
@@ -29,21 +30,29 @@ ERRORS, ANSWERED, FROM_A, BEFORE = COVERAGE = (
 
 def markdown(results: Results) -> str:
     site_a, site_b = results.site_a, results.arms[FOLKLORE]
-    rows = [["per task", *METRICS]]
-    for arm in ARMS:
-        rows.append(
-            [arm, *(f"{fmean(map(metric, results.arms[arm])):.{digits}f}" for metric, digits in METRICS.values())]
-        )
-    for arm in (NO_MEMORY, RAW):
-        rows.append([f"Folklore minus {arm}"])
+    rows = [["per task", *METRICS, "calls that failed, %"]]
+    for arm, episodes in results.arms.items():
+        means = (f"{fmean(map(metric, episodes)):.{digits}f}" for metric, digits in METRICS.values())
+        rows.append([arm, *means, f"{_failed_percent(episodes):.0f}"])
+    for arm, episodes in results.arms.items():
+        if arm == FOLKLORE:
+            continue
+        row = [f"Folklore minus {arm}"]
         for metric, digits in METRICS.values():
-            estimate = paired_difference(list(map(metric, site_b)), list(map(metric, results.arms[arm])))
-            rows[-1].append("{} ({} to {})".format(*(f"{value:+.{digits}f}" for value in estimate)))
+            estimate = paired_difference(list(map(metric, site_b)), list(map(metric, episodes)))
+            row.append("{} ({} to {})".format(*(f"{value:+.{digits}f}" for value in estimate)))
+        rows.append([*row, f"{_failed_percent(site_b) - _failed_percent(episodes):+.0f}"])
+    with_note = sum(any(step.note for step in episode.steps) for episode in site_b)
     return (
         f"Site A: {len(site_a)} tasks, {sum(each.failed_calls for each in site_a)} failed calls, "
-        f"{len(results.lessons)} lessons. Site B: {len(site_b)} tasks, "
-        f"{sum(any(step.note for step in each.steps) for each in site_b)} with a note from Folklore.\n\n{table(rows)}\n"
+        f"{len(results.lessons)} lessons, {results.failed_reflections} failed reflections. "
+        f"Site B: {len(site_b)} tasks, {with_note} with a note from Folklore.\n\n{table(rows)}\n"
     )
+
+
+def _failed_percent(episodes: list[Episode]) -> float:
+    calls = sum(len(episode.results) for episode in episodes)
+    return 100 * sum(episode.failed_calls for episode in episodes) / max(calls, 1)
 
 
 PLACEHOLDER = r"…|<\w+>|\[REDACTED:\w+\]"

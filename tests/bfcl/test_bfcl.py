@@ -1,16 +1,20 @@
 """Checks the benchmark itself, with a scripted endpoint."""
 
 import json
+import threading
 from pathlib import Path
 
 import httpx
 import pytest
 
-from ..agent_benchmark.model import Model, ModelError
+from ..agent_benchmark.model import Model, ModelError, post_completion
 from ..agent_benchmark.test_benchmark import PROGRAM
 from . import report, scripted
 from .agent import attempt
-from .experiment import ARMS, FOLKLORE, NO_MEMORY, RAW, Results, run_experiment
+from .author import Author, folder_author
+from .experiment import ARMS, FOLKLORE, NO_MEMORY, RAW, Results, Setup, run_experiment
+from .grammar import grammar, with_grammar
+from .relay import serve
 from .simulator import Call, Simulator, is_error, reference_calls
 from .tasks import Json, split
 
@@ -71,6 +75,75 @@ def test_a_loop_or_a_truncated_call_ends_the_turn(arguments: str, requests: int,
     completion = {"choices": [{"message": message}], "usage": {"prompt_tokens": 1, "completion_tokens": 1}}
     episode = attempt(TASKS[1], lambda request: (completion, ""), 20)
     assert (len(episode.steps), episode.failed_calls, episode.solved) == (4 * requests, 4 * failed, False)
+    assert episode.turns_without_call == (0 if failed else 4)
+
+
+def test_the_grammar_has_required_parameters_and_then_optional_ones() -> None:
+    properties = {"lines": {"type": "integer"}, "file": {"type": "string"}}
+    tool = {"function": {"name": "tail", "parameters": {"properties": properties, "required": ["file"]}}}
+    assert grammar([tool], may_stop=True).splitlines()[:2] == [
+        r'root ::= "<tool_call>\n" call "\n</tool_call>" | "Done"',
+        r'call ::= "{\"name\": \"tail\", \"arguments\": {" "\"file\": " string (", " "\"lines\": " integer)? "}}"',
+    ]
+
+
+def test_the_grammar_asks_for_a_call_in_each_turn_and_its_text_is_run() -> None:
+    def model(request: Json) -> Json:
+        text = (
+            "Done" if '"Done"' in request["grammar"] else '<tool_call>\n{"name": "pwd", "arguments": {}}\n</tool_call>'
+        )
+        return {"choices": [{"message": {"content": text}}], "usage": {"prompt_tokens": 1, "completion_tokens": 1}}
+
+    episode = attempt(TASKS[1], lambda request: (with_grammar(model)(request), ""), 20)
+    assert [result.call for result in episode.results] == 4 * [Call("pwd", "{}")]
+    assert (episode.turns_without_call, episode.failed_calls) == (0, 0)
+
+
+def test_the_folder_author_waits_for_a_whole_answer(tmp_path: Path) -> None:
+    def answer() -> None:
+        while not (prompts := list(tmp_path.glob("*.prompt.txt"))):
+            pass
+        with Path(str(prompts[0]).replace("prompt.txt", "answer.json")).open("w", buffering=1) as file:
+            file.write('{"operations":\n')
+            file.write("[]}")
+
+    threading.Thread(target=answer, daemon=True).start()
+    with folder_author(tmp_path) as author:
+        request = {"messages": [{"role": "user", "content": "What should be kept?"}]}
+        reply = httpx.post(f"{author.url}/v1/chat/completions", json=request, timeout=60, trust_env=False).json()
+    assert json.loads(reply["choices"][0]["message"]["content"]) == {"operations": []}
+    assert "What should be kept?" in next(tmp_path.glob("*.prompt.txt")).read_text()
+
+
+def test_a_reflection_teaches_site_b_but_not_the_agent_of_site_a(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    tasks = [TASKS[56], TASKS[64]], [TASKS[85]]
+    client = httpx.Client(base_url="http://127.0.0.1", transport=scripted.endpoint(tasks[0] + tasks[1]))
+    lesson = "Check the doors and the brake before `startEngine`."
+    operation = {"quote": "startEngine", "action": "add", "kind": "strategy", "text": lesson, "always": True}
+    reflections: list[Json] = []
+    tools: set[str] = set()
+
+    def model(request: Json) -> Json:
+        tools.add(json.dumps(request["tools"]))
+        return dict(post_completion(client, request))
+
+    def reflect(request: Json) -> Json:
+        reflections.append(request)
+        message = {"role": "assistant", "content": json.dumps({"operations": [operation]})}
+        return {"choices": [{"message": message, "finish_reason": "stop"}]}
+
+    with serve(reflect) as url:
+        setup = Setup(model, PROGRAM, Author(url, "author"), has_trajectories=False)
+        (results,) = run_experiment(setup, *tasks)
+    assert (len(reflections), results.failed_reflections) == (2, 0)
+    assert not any(step.note for episode in results.site_a for step in episode.steps)
+    assert lesson in results.arms[FOLKLORE][0].steps[0].note
+    assert list(results.arms) == [NO_MEMORY, FOLKLORE]
+    # The order of a tool's parameters reaches the prompt and the grammar, so it may not differ between the arms.
+    assert tools == {json.dumps(task.tools) for task in tasks[0] + tasks[1]}
 
 
 def test_lessons_reach_site_b_and_an_interrupted_run_resumes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -87,7 +160,8 @@ def test_lessons_reach_site_b_and_an_interrupted_run_resumes(tmp_path: Path, mon
             return endpoint.handle_request(request)
 
         client = httpx.Client(base_url="http://127.0.0.1", transport=httpx.MockTransport(respond))
-        return list(run_experiment(Model(client, "script", tmp_path / "replies", {}), PROGRAM, tasks, 20))[-1]
+        model = Model(client, "script", tmp_path / "replies", {})
+        return list(run_experiment(Setup(model.complete, PROGRAM), *tasks))[-1]
 
     with pytest.raises(ModelError, match="429"):
         run(5)
