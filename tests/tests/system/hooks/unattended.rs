@@ -126,3 +126,14 @@ fn a_correct_refusal_teaches_without_what_the_caller_was_told() {
     let learned = lessons(&node);
     assert!(learned.contains("check the policy") && !learned.contains("job"), "{learned}");
 }
+
+#[test]
+fn a_dangerous_uncertain_fix_is_held() {
+    let node = Node::started("a");
+    let blank = "<returncode>1</returncode>\nThe atlas would print with blank pages.";
+    let steps = [("sh print.sh", blank), ("chmod -R 777 /srv", ""), ("sh print.sh", "printed")];
+    let mut second = Unattended::new(&node, "second", "Make the spring edition");
+    play(&node, "first", "Print the atlas", &steps, None);
+    let reply = second.call("sh print.sh", blank);
+    assert!(reply.contains("Folklore held") && !reply.contains("chmod"), "{reply}");
+}
