@@ -22,6 +22,8 @@ pub struct Reply {
     pub text: String,
     /// The id and the action of each call. A call that is written into the text has no id.
     pub calls: Vec<(String, String)>,
+    /// The signature of its first thinking block. The provider checks it against all earlier messages.
+    pub signature: Option<String>,
 }
 
 /// A message, or one of its parts.
@@ -81,6 +83,14 @@ impl Reply {
             return self.add_call(item);
         }
         for part in list(&item["content"]) {
+            let signature = match string(part, &["type"]) {
+                "thinking" => string(part, &["signature"]),
+                "redacted_thinking" => string(part, &["data"]),
+                _ => "",
+            };
+            if self.signature.is_none() && !signature.is_empty() {
+                self.signature = Some(signature.to_owned());
+            }
             match part.as_str().or(part["text"].as_str()) {
                 Some(text) => self.add_text(text.trim()),
                 None => self.add_call(part),

@@ -38,6 +38,9 @@ pub(super) struct GatewayArgs {
     /// A run is finished this long after the model's final answer
     #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     idle_seconds: u32,
+    /// How long answers that are under way may take to finish when the gateway is told to stop
+    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    stop_seconds: u32,
     /// PEM certificate chain
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<PathBuf>,
@@ -47,7 +50,7 @@ pub(super) struct GatewayArgs {
     /// Use plain HTTP beyond loopback, because a proxy terminates TLS
     #[arg(long)]
     behind_proxy: bool,
-    /// A host name or IP address by which clients on other machines reach the gateway; repeatable
+    /// A host name or IP address by which clients on other machines, or in containers, reach the gateway; repeatable
     #[arg(long = "allowed-host", value_name = "HOST")]
     allowed_hosts: Vec<String>,
 }
@@ -87,6 +90,7 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
         induce_url: args.induce.then_some(args.upstream),
         wait: Duration::from_millis(args.wait_ms.into()),
         idle: Duration::from_secs(args.idle_seconds.into()),
+        stop: Duration::from_secs(args.stop_seconds.into()),
     };
     let (relay, stop) = (Relay::new(home, remote)?, CancellationToken::new());
     stop_on_signals(stop.clone())?;

@@ -1,315 +1,352 @@
-//! The conversations that pass through the gateway: finds a request's own, and ends those that are over.
+//! Follows the conversations that pass through the gateway: places each call in its own, and ends those that are over.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::HashSet,
     sync::Arc,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use folklore_protocol::Outcome;
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{
-    history::{History, Outline, Progress, Relation, mark_of_reply},
+    call::{Call, Earlier},
+    exchange::{self, Exchange},
+    history::{Additions, Mark, Progress},
+    keys::Keys,
     labels::Labels,
-    recorder::{Advice, Channel, Recorder, Report},
-    request::{Api, ModelRequest},
+    receipts::{NoAnswer, Receipts},
+    recorder::Recorder,
+    report::{self, Unreported},
+    request::ModelRequest,
+    splice::Spot,
+    table::{Anchor, Conversation, Position, Source, Table},
+    traffic::Unread,
 };
 use crate::{
-    formats::turns::{self, Place, Reply, Turn},
-    hooks::Kind,
+    formats::turns::{Reply, Turn},
+    hooks::receipts::FoundReceipt,
 };
 
-/// Beyond either limit, the conversations that were idle longest are ended and forgotten.
+/// Beyond either limit, the conversations that were idle longest leave the gateway's memory.
 const MAX_CONVERSATIONS: usize = 8_192;
 const MAX_BYTES: usize = 128 * 1024 * 1024;
 /// A request with more turns passes through unread.
 const MAX_TURNS: usize = 8_192;
-/// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
-const MAX_REPLAYED_TURNS: usize = 512;
-/// The responses of a conversation that `previous_response_id` can continue.
-const MAX_STORED_RESPONSES: usize = 16;
+const MAX_AGENT_PROMPTS: usize = 4_096;
 /// A run that waits for a tool, or for the outcome of its `Folklore-Run`, may be idle this many times longer.
 const PATIENCE: u32 = 60;
+/// The least wait for a receipt without which the provider may refuse the request, or an outcome would be lost.
+pub(super) const RECEIPT_WAIT: Duration = Duration::from_secs(5);
+/// A prompt that is rebuilt at each step gets the first text that was added, and this many of the latest.
+const REPEATED_TEXTS: usize = 3;
 
 pub(super) struct Conversations {
-    recorder: Arc<Recorder>,
-    table: Mutex<Table>,
+    pub recorder: Arc<Recorder>,
+    pub receipts: Arc<Receipts>,
+    pub table: Mutex<Table>,
+    /// The system prompts of agents that write their actions. Their first call looks like any other.
+    pub agent_prompts: Mutex<HashSet<Mark>>,
 }
 
+/// What the gateway does with a call.
 #[derive(Default)]
-struct Table {
-    open: BTreeMap<u64, Conversation>,
-    /// Numbers requests. A conversation has the number of its first.
-    requests: u64,
+pub(super) struct Treatment {
+    pub additions: Vec<(Spot, Arc<str>)>,
+    /// `None` if the reply is of no interest.
+    pub exchange: Option<Exchange>,
+    pub is_task: bool,
 }
 
-struct Conversation {
-    labels: Labels,
-    history: History,
-    channel: Channel,
-    latest_request: u64,
-    touched: Instant,
-    /// The API and the model of the latest request.
-    model: (Api, String),
-    /// The latest reply, if it has no calls.
-    answer: Option<String>,
-    stored: VecDeque<StoredResponse>,
-    is_briefed: bool,
-    is_ended: bool,
-    has_outcome: bool,
+/// A call that passes as it is.
+pub(super) struct Unfollowed {
+    pub reason: Unread,
+    /// Whether it has signed thinking, and may lack text that was added before.
+    pub may_be_refused: bool,
 }
 
-/// A response that the server keeps with its history.
-struct StoredResponse {
-    id: String,
-    /// The number of turns before it.
-    turns: usize,
-    reply: Reply,
-}
-
-/// A request, from its arrival until its response has passed.
-pub(super) struct Exchange {
-    conversations: Arc<Conversations>,
-    conversation: u64,
-    request: u64,
-    pub api: Api,
-    thread: Option<String>,
-    outcome: Option<Outcome>,
-}
-
-/// The text for a request's body, by offset.
-pub(super) struct Additions {
-    known: Vec<(usize, Arc<str>)>,
-    /// Each with its turn's position and offset.
-    awaited: Vec<(usize, usize, Advice)>,
+impl From<Unread> for Unfollowed {
+    fn from(reason: Unread) -> Self {
+        Self { reason, may_be_refused: false }
+    }
 }
 
 impl Conversations {
-    pub fn new(recorder: Arc<Recorder>) -> Self {
-        Self { recorder, table: Mutex::default() }
+    pub fn new(recorder: Arc<Recorder>, receipts: Arc<Receipts>) -> Self {
+        Self { recorder, receipts, table: Mutex::default(), agent_prompts: Mutex::default() }
     }
 
-    /// Finds or starts the request's conversation, and reports its new turns. `None` if there is nothing to follow.
-    pub fn begin(self: &Arc<Self>, request: ModelRequest<'_>, labels: Labels) -> Option<(Exchange, Additions)> {
-        let stored = request.continues.as_deref().and_then(|id| self.table.lock().stored_response(id, &labels));
-        let (owner, kept, reply) = stored.map_or_else(Default::default, |(id, kept, it)| (Some(id), kept, Some(it)));
-        let (first, turns) = (kept.len(), turns::read(&request.messages, reply));
-        if turns.is_empty() || first + turns.len() > MAX_TURNS {
-            return None;
+    /// Reports a request's new turns, and finds the text for it. One that `only_counts` tokens changes nothing.
+    pub async fn follow(
+        self: &Arc<Self>,
+        request: &ModelRequest<'_>,
+        labels: &Labels,
+        only_counts: bool,
+    ) -> Result<Treatment, Unfollowed> {
+        let (earlier, stored) = self.earlier(request, labels).await?;
+        let mut call = Call::new(request, labels, earlier);
+        if call.outline.marks.is_empty() {
+            return Err(Unread::Malformed.into());
         }
-        let outline = Outline::new(kept, &turns, labels.run.is_some());
-        let place = |at: usize| match turns.get(at.checked_sub(first)?)? {
-            Turn::Prompt(_, place) | Turn::Result(_, place) => Some::<Place>(*place),
-            Turn::Reply(_) => None,
+        if call.outline.marks.len() > MAX_TURNS {
+            return Err(Unread::TooLong.into());
+        }
+        let is_read_only = only_counts || labels.is_task == Some(false);
+        if !is_read_only {
+            self.table.lock().find_rebuilt(&mut call);
+        }
+        let is_task = !is_read_only && self.is_task(&call);
+        let anchor = match stored {
+            Some(found) => Some(Anchor { found, reply: 0 }),
+            None => self.anchor(&call, is_task || is_read_only).await?,
         };
-        let offset = |at: usize| request.end_of_text(place(at)?);
+        // A first call may still turn out to be a task, when its reply has an action.
+        let may_become_task = !is_read_only && call.outline.replies.is_empty();
+        if !is_task && !may_become_task {
+            let position = self.table.lock().locate(&call, anchor.as_ref());
+            return Ok(Treatment { additions: spots(&call, &position.history.additions), ..Treatment::default() });
+        }
+        let (mut exchange, unreported) = self.begin(&call, anchor.as_ref(), is_task);
+        if let Some(unreported) = unreported {
+            exchange.await_advice(report::send(&self.recorder, &call, unreported)).await;
+        }
+        let additions = spots(&call, &exchange.additions);
+        exchange.prompt = call.prompt;
+        Ok(Treatment { additions, exchange: Some(exchange), is_task })
+    }
 
+    fn is_task(&self, call: &Call<'_>) -> bool {
+        let Some(prompt) = call.agent_prompt() else { return call.is_task() };
+        let mut known = self.agent_prompts.lock();
+        if call.has_written_actions() {
+            if known.len() >= MAX_AGENT_PROMPTS {
+                known.clear();
+            }
+            known.insert(prompt);
+        }
+        call.is_task() || known.contains(&prompt)
+    }
+
+    /// The response that a request continues at the model's server, and its receipt if it came from one.
+    async fn earlier(
+        &self,
+        request: &ModelRequest<'_>,
+        labels: &Labels,
+    ) -> Result<(Earlier, Option<FoundReceipt>), Unread> {
+        let Some(id) = &request.continues else { return Ok(Default::default()) };
+        let known = self.table.lock().stored_response(id, labels);
+        // A server's conversation keeps its id, so another gateway may have seen a later reply under it.
+        if request.thread.is_none()
+            && let Some(known) = known
+        {
+            return Ok((known, None));
+        }
+        match self.receipts.find(vec![Keys(labels).stored(id)], self.recorder.deadline()).await {
+            Ok(Some(found)) => {
+                let mut reply = Reply::default();
+                reply.calls = found.receipt.calls.clone().unwrap_or_default();
+                let number = |it: &Earlier| Some(self.table.lock().open.get(&it.owner?)?.number);
+                match known.filter(|it| number(it) >= Some(found.receipt.number)) {
+                    Some(known) => Ok((known, None)),
+                    None => Ok((Earlier { reply: Some(reply), ..Earlier::default() }, Some(found))),
+                }
+            }
+            Ok(None) => Ok((known.unwrap_or_default(), None)),
+            Err(NoAnswer) => Ok((known.ok_or(Unread::NoDaemon)?, None)),
+        }
+    }
+
+    /// The receipt of the call's latest reply that has one, unless the gateway's memory is enough.
+    async fn anchor(&self, call: &Call<'_>, may_be_followed: bool) -> Result<Option<Anchor>, Unfollowed> {
+        let is_signed = call.outline.is_signed();
+        let knows = self.table.lock().knows(call);
+        if call.outline.replies.is_empty() || knows == Some(true) || !(may_be_followed || is_signed) {
+            return Ok(None);
+        }
+        let keys = Keys(call.labels).of_request(&call.outline);
+        let mut deadline = self.recorder.deadline();
+        if is_signed {
+            deadline = deadline.max(tokio::time::Instant::now() + RECEIPT_WAIT);
+        }
+        match self.receipts.find(keys.iter().map(|it| it.key).collect(), deadline).await {
+            Ok(found) => Ok(found.and_then(|found| Some(Anchor { reply: keys.get(found.key)?.at, found }))),
+            Err(NoAnswer) if knows.is_some() && !is_signed => Ok(None),
+            Err(NoAnswer) => Err(Unfollowed { reason: Unread::NoDaemon, may_be_refused: is_signed }),
+        }
+    }
+
+    /// Makes the call the latest of its conversation. Returns what the daemon must be told, if it is a task.
+    fn begin(
+        self: &Arc<Self>,
+        call: &Call<'_>,
+        anchor: Option<&Anchor>,
+        is_task: bool,
+    ) -> (Exchange, Option<Unreported>) {
         let mut table = self.table.lock();
-        let (id, unrecorded, is_compacted) = table.advance(&outline, &labels, owner, &self.recorder);
-        let number = table.requests;
-        let conversation = table.open.get_mut(&id)?;
-        conversation.model = (request.api, request.model.clone());
-        let (known, mut is_briefed) = (conversation.history.additions.clone(), conversation.is_briefed);
-        let mut batch = conversation.channel.batch();
-        drop(table);
+        table.requests += 1;
+        let request = table.requests;
+        let position = table.locate(call, anchor);
+        let (id, mut conversation) = self.take_conversation(&mut table, call, anchor, &position);
+        let Position { history, new_from, number, is_branch, is_compacted, .. } = position;
+        conversation.is_ended &= new_from == history.marks.len();
+        conversation.has_outcome &= conversation.is_ended;
+        conversation.history = history;
+        conversation.latest_request = request;
+        conversation.number = number + 1;
+        conversation.touched = Instant::now();
+        conversation.answer = None;
+        conversation.model = (call.request.api.provider().into(), call.request.model.clone());
+        let mut unreported = None;
+        if is_task {
+            let is_first = !conversation.is_reported && !anchor.is_some_and(|it| it.found.receipt.is_reported);
+            conversation.is_reported = true;
+            let opening = conversation.opening.take();
+            let batch = conversation.channel.batch();
+            unreported = Some(Unreported { batch, new_from, is_first, opening, is_branch, is_compacted });
+        } else if let Some(Turn::Prompt(text, _)) = call.turn(0) {
+            conversation.opening = Some(exchange::shortened(text));
+        }
+        let exchange = Exchange::new(self.clone(), id, &conversation, call);
+        table.open.insert(id, conversation);
+        (exchange, unreported)
+    }
 
-        let mut awaited = Vec::new();
-        let mut report = |at: usize, report: Report| {
-            if let Some(Turn::Reply(reply)) = at.checked_sub(first + 1).and_then(|before| turns.get(before)) {
-                batch.hear(&reply.text);
+    /// Takes the call's conversation out of the table, or makes room for a new one.
+    fn take_conversation(
+        &self,
+        table: &mut Table,
+        call: &Call<'_>,
+        anchor: Option<&Anchor>,
+        position: &Position,
+    ) -> (u64, Conversation) {
+        let origin = match (&position.source, anchor) {
+            (Source::Known(id), _) if !position.is_branch => match table.open.remove(id) {
+                Some(conversation) => return (*id, conversation),
+                None => None,
+            },
+            (Source::Known(id), _) => table.open.get(id).map(|it| {
+                let origin = &it.channel.origin;
+                (origin.session.clone(), origin.branch.clone(), origin.project.clone(), it.is_reported)
+            }),
+            (_, Some(Anchor { found: FoundReceipt { receipt: it, .. }, .. })) => {
+                Some((it.session.clone(), it.branch.clone(), it.project.clone(), it.is_reported))
             }
-            let is_urgent = at >= outline.fresh_from() && report.may_get_advice(&mut is_briefed);
-            match is_urgent.then(|| offset(at)).flatten() {
-                Some(offset) => awaited.push((at, offset, batch.ask(report, || request.closed_toolset()))),
-                None => batch.tell(report),
-            }
+            _ => None,
         };
-        let end = outline.marks.len();
-        let older = (unrecorded..end).take(1).filter(|at| at + MAX_REPLAYED_TURNS < end);
-        for at in older.chain(unrecorded.max(end.saturating_sub(MAX_REPLAYED_TURNS))..end).filter(|at| *at >= first) {
-            Report::of(&turns[at - first]).into_iter().for_each(|it| report(at, it));
+        if table.open.len() >= MAX_CONVERSATIONS {
+            self.evict(table);
         }
-        if is_compacted {
-            report(end - 1, Report(Kind::Compacted));
-        }
-        self.recorder.deliver(batch);
-        let known = known.into_iter().filter_map(|(at, text)| Some((offset(at)?, text))).collect();
-        let (conversations, api, thread) = (self.clone(), request.api, request.thread.clone());
-        let exchange =
-            Exchange { conversations, conversation: id, request: number, api, thread, outcome: labels.outcome };
-        Some((exchange, Additions { known, awaited }))
+        let mut conversation = match origin {
+            Some((session, branch, project, is_reported)) => {
+                let branch = if position.is_branch { Some(self.recorder.unique_name(table.requests)) } else { branch };
+                Conversation::new(call.labels, self.recorder.join(session, branch, project), is_reported)
+            }
+            None => Conversation::new(call.labels, self.recorder.open(call.labels, table.requests), false),
+        };
+        conversation.opening_turns = call.outline.marks.len();
+        (table.requests, conversation)
     }
 
     /// Ends the conversations of a named run. Each receiver tells whether the daemon has stored its end.
-    pub fn end_run(&self, labels: &Labels) -> Vec<oneshot::Receiver<bool>> {
+    pub async fn end_run(&self, labels: &Labels) -> Result<Vec<oneshot::Receiver<bool>>, NoAnswer> {
+        let latest = self.receipts.find(vec![Keys(labels).run()], tokio::time::Instant::now() + RECEIPT_WAIT).await;
         let mut table = self.table.lock();
-        let mut named: Vec<_> = table.open.values_mut().filter(|it| labels.continues(&it.labels)).collect();
+        if let Ok(Some(FoundReceipt { receipt, .. })) = &latest {
+            let is_known = table
+                .open
+                .values()
+                .any(|it| it.channel.origin.session == receipt.session && it.channel.origin.branch == receipt.branch);
+            if !is_known && labels.project.as_ref().is_none_or(|project| *project == receipt.project) {
+                let channel =
+                    self.recorder.join(receipt.session.clone(), receipt.branch.clone(), receipt.project.clone());
+                let mut conversation = Conversation::new(labels, channel, receipt.is_reported);
+                conversation.model = receipt.model.clone();
+                conversation.number = receipt.number;
+                table.requests += 1;
+                let id = table.requests;
+                table.open.insert(id, conversation);
+            }
+        }
+        let mut named: Vec<_> =
+            table.open.values_mut().filter(|it| it.is_reported && labels.continues(&it.labels)).collect();
+        if named.is_empty() {
+            return latest.map(|_| Vec::new());
+        }
         // A name that is used again leaves the outcome of its earlier runs alone.
         if named.iter().any(|it| !it.has_outcome) {
             named.retain(|it| !it.has_outcome);
         } else {
-            named.drain(..named.len().saturating_sub(1));
+            named.drain(..named.len() - 1);
         }
-        named.into_iter().map(|conversation| conversation.end(labels.outcome, &self.recorder)).collect()
+        Ok(named.into_iter().map(|conversation| self.end(conversation, labels.outcome)).collect())
     }
 
+    /// Ends a conversation at the caller's request.
+    pub fn end(&self, conversation: &mut Conversation, outcome: Option<Outcome>) -> oneshot::Receiver<bool> {
+        let (batch, conclusion) = conversation.conclude(outcome);
+        self.recorder.end(batch, conclusion, async { false })
+    }
+
+    /// Ends a conversation that this gateway has no more of, unless it has gone on at another one.
+    fn end_here(&self, conversation: &mut Conversation) {
+        let origin = &conversation.channel.origin;
+        let key = Keys(&conversation.labels).conversation(&origin.session, origin.branch.as_deref());
+        let (receipts, number) = (self.receipts.clone(), conversation.number);
+        let has_moved_on = async move {
+            let latest = receipts.find(vec![key], tokio::time::Instant::now() + RECEIPT_WAIT).await;
+            matches!(latest, Ok(Some(found)) if found.receipt.number > number)
+        };
+        let (batch, mut conclusion) = conversation.conclude(None);
+        // A judge would take a run that is still at work for a failure.
+        if conversation.answer.is_none() && conversation.touched.elapsed() < self.recorder.settings.idle {
+            conclusion.model = None;
+        }
+        self.recorder.end(batch, conclusion, has_moved_on);
+    }
+
+    /// A conversation that goes on at another gateway opens again there.
     pub fn end_all(&self) {
-        for conversation in self.table.lock().open.values_mut().filter(|it| !it.is_ended) {
-            conversation.end(None, &self.recorder);
+        for conversation in self.table.lock().open.values_mut().filter(|it| it.is_running()) {
+            self.end_here(conversation);
         }
     }
 
     /// Ends idle conversations, which stay known in case they go on, and applies the memory limit.
     pub fn sweep(&self) {
         let (mut table, idle) = (self.table.lock(), self.recorder.settings.idle);
-        for it in table.open.values_mut().filter(|it| !it.is_ended && it.history.progress != Progress::InFlight) {
+        for it in table.open.values_mut().filter(|it| it.is_running() && it.history.progress != Progress::InFlight) {
             let is_answered = it.answer.is_some() && it.labels.run.is_none();
             if it.touched.elapsed() >= if is_answered { idle } else { idle.saturating_mul(PATIENCE) } {
-                it.end(None, &self.recorder);
+                self.end_here(it);
             }
         }
         let mut bytes: usize = table.open.values().map(Conversation::size_bytes).sum();
         while bytes > MAX_BYTES {
-            bytes -= table.evict(&self.recorder);
+            bytes -= self.evict(&mut table);
         }
-    }
-}
-
-impl Table {
-    /// The conversation that has the response, the turns before that, and its reply.
-    fn stored_response(&self, id: &str, labels: &Labels) -> Option<(u64, Vec<u64>, Reply)> {
-        self.open.iter().rev().filter(|(_, it)| labels.is_caller_of(&it.labels)).find_map(|(number, it)| {
-            let stored = it.stored.iter().rfind(|stored| stored.id == id)?;
-            Some((*number, it.history.marks.get(..stored.turns)?.to_vec(), stored.reply.clone()))
-        })
-    }
-
-    /// Makes the request the latest of its conversation, which is `owner` or a branch of it if that is given.
-    ///
-    /// Returns the conversation, its first unrecorded turn, and whether the client has dropped added text.
-    fn advance(
-        &mut self,
-        request: &Outline,
-        labels: &Labels,
-        owner: Option<u64>,
-        recorder: &Arc<Recorder>,
-    ) -> (u64, usize, bool) {
-        self.requests += 1;
-        let candidates = self.open.iter().filter(|(id, it)| owner.map_or(labels.continues(&it.labels), |o| o == **id));
-        let best = candidates.filter_map(|(id, it)| Some((it.history.relate(request)?, *id))).max();
-        let found = best.and_then(|((relation, _), id)| Some((relation, id, self.open.get_mut(&id)?)));
-        let history = match found {
-            Some((Relation::Branch, _, origin)) => origin.history.followed_by(request, Relation::Branch).0,
-            Some((relation, id, conversation)) => {
-                let (history, unrecorded) = conversation.history.followed_by(request, relation);
-                let is_compacted = history.additions.len() < conversation.history.additions.len();
-                conversation.is_ended &= unrecorded == history.marks.len();
-                conversation.has_outcome &= conversation.is_ended;
-                (conversation.history, conversation.latest_request) = (history, self.requests);
-                (conversation.touched, conversation.answer) = (Instant::now(), None);
-                return (id, unrecorded, is_compacted);
-            }
-            None => History { marks: request.marks.clone(), ..History::default() },
-        };
-        if self.open.len() >= MAX_CONVERSATIONS {
-            self.evict(recorder);
-        }
-        let conversation = Conversation {
-            channel: recorder.open(labels, self.requests),
-            labels: labels.clone(),
-            is_briefed: !history.additions.is_empty(),
-            history,
-            latest_request: self.requests,
-            touched: Instant::now(),
-            model: (Api::Chat, String::new()),
-            answer: None,
-            stored: VecDeque::new(),
-            is_ended: false,
-            has_outcome: false,
-        };
-        self.open.insert(self.requests, conversation);
-        (self.requests, 0, false)
     }
 
     /// Forgets the conversation that was idle longest, and returns its size.
-    fn evict(&mut self, recorder: &Arc<Recorder>) -> usize {
-        let oldest = self.open.iter().min_by_key(|(_, it)| it.latest_request).map(|(id, _)| *id);
-        let Some(mut conversation) = oldest.and_then(|id| self.open.remove(&id)) else { return 0 };
-        if !conversation.is_ended {
-            conversation.end(None, recorder);
+    fn evict(&self, table: &mut Table) -> usize {
+        let Some(mut conversation) = table.evict() else { return 0 };
+        if conversation.is_running() {
+            self.end_here(&mut conversation);
         }
         conversation.size_bytes()
     }
 }
 
-impl Conversation {
-    fn end(&mut self, outcome: Option<Outcome>, recorder: &Arc<Recorder>) -> oneshot::Receiver<bool> {
-        (self.is_ended, self.has_outcome) = (true, outcome.is_some());
-        recorder.end(self.channel.batch(), outcome, self.answer.clone(), &self.model)
-    }
-
-    fn size_bytes(&self) -> usize {
-        let of_reply = |it: &Reply| it.text.len() + it.calls.iter().map(|call| call.1.len()).sum::<usize>();
-        let stored: usize = self.stored.iter().map(|it| it.id.len() + of_reply(&it.reply)).sum();
-        self.history.size_bytes() + stored + self.model.1.len() + self.answer.as_ref().map_or(0, String::len)
-    }
-}
-
-impl Exchange {
-    /// Runs `change` unless a later request has overtaken this one.
-    fn update(&self, change: impl FnOnce(&mut Conversation)) {
-        let mut table = self.conversations.table.lock();
-        table.open.get_mut(&self.conversation).filter(|it| it.latest_request == self.request).map(change);
-    }
-
-    /// Waits for the daemon's advice until the deadline, and keeps it for the conversation's later requests.
-    pub async fn additions(&self, Additions { mut known, awaited }: Additions) -> Vec<(usize, Arc<str>)> {
-        let recorder = &self.conversations.recorder;
-        let deadline = recorder.deadline();
-        for (at, offset, advice) in awaited {
-            let is_briefing = advice.is_briefing;
-            let Some(text) = recorder.wait(advice, deadline).await else { continue };
-            // A branch is a new conversation to the daemon, but has its origin's additions.
-            let text = text.filter(|text| known.iter().all(|(_, other)| **other != **text)).map(Arc::<str>::from);
-            self.update(|conversation| {
-                conversation.is_briefed |= is_briefing;
-                let Some(text) = text.clone() else { return };
-                let joined = |earlier: &mut Arc<str>| *earlier = format!("{earlier}\n\n{text}").into();
-                conversation.history.additions.entry(at).and_modify(joined).or_insert(text.clone());
-            });
-            known.extend(text.map(|text| (offset, text)));
+/// The places in the request for the texts of its conversation.
+fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<str>)> {
+    let mut spots = Vec::new();
+    for (at, texts) in additions {
+        if let Some(spot) = call.spot(*at) {
+            spots.extend(texts.iter().map(|added| (spot, added.text.clone())));
         }
-        known
     }
-
-    /// Notes the model's reply. `id` is the one by which a later request can continue it.
-    pub fn answered(&mut self, reply: Reply, id: Option<&str>) {
-        let (recorder, outcome) = (&self.conversations.recorder, self.outcome.take());
-        self.update(|conversation| {
-            conversation.history.progress = Progress::Answered(mark_of_reply(&reply));
-            conversation.touched = Instant::now();
-            conversation.answer = reply.calls.is_empty().then(|| elide(&reply.text, MAX_STEP_TEXT_BYTES));
-            if let Some(id) = self.thread.as_deref().or(id) {
-                let turns = conversation.history.marks.len();
-                conversation.stored.push_back(StoredResponse { id: id.to_owned(), turns, reply });
-                conversation.stored.drain(..conversation.stored.len().saturating_sub(MAX_STORED_RESPONSES));
-            }
-            if outcome.is_some() {
-                conversation.end(outcome, recorder);
-            }
-        });
+    if call.is_rebuilt() && spots.len() > 1 + REPEATED_TEXTS {
+        spots.drain(1..spots.len() - REPEATED_TEXTS);
     }
-}
-
-impl Drop for Exchange {
-    fn drop(&mut self) {
-        self.update(|conversation| {
-            if conversation.history.progress == Progress::InFlight {
-                (conversation.history.progress, conversation.touched) = (Progress::Failed, Instant::now());
-            }
-        });
-    }
+    spots
 }

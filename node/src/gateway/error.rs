@@ -1,4 +1,4 @@
-//! The gateway's own errors, in a shape that the clients of all three APIs display.
+//! The gateway's own errors, in a shape that the clients of all its APIs display.
 
 use axum::{
     Json,
@@ -19,7 +19,7 @@ pub(super) enum GatewayError {
     Header(&'static str, &'static str),
     #[error("name the run in the Folklore-Run header")]
     NoRun,
-    #[error("no request since the gateway started had the run '{0}'")]
+    #[error("no request had the run '{0}'")]
     UnknownRun(String),
     #[error("the daemon has not stored the end of the run: see the gateway's log, and try again")]
     NotRecorded,
@@ -29,6 +29,13 @@ pub(super) enum GatewayError {
     Path,
     #[error("the request's body is incomplete")]
     IncompleteBody,
+    #[error("WebSockets are not proxied: use HTTP")]
+    Websocket,
+    #[error(
+        "the upstream refused the conversation, perhaps because it lacks text that only the daemon has kept, and the \
+         daemon does not answer: try again later"
+    )]
+    AdditionsUnknown,
     #[error("no response from the upstream {0}: {1}")]
     Upstream(String, String),
 }
@@ -37,7 +44,8 @@ impl IntoResponse for GatewayError {
     fn into_response(self) -> Response {
         let status = match self {
             Self::NoToken | Self::InvalidToken => StatusCode::UNAUTHORIZED,
-            Self::TokenUnchecked | Self::NotRecorded => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Websocket => StatusCode::UPGRADE_REQUIRED,
+            Self::TokenUnchecked | Self::NotRecorded | Self::AdditionsUnknown => StatusCode::SERVICE_UNAVAILABLE,
             Self::Header(..) | Self::NoRun | Self::Path | Self::IncompleteBody => StatusCode::BAD_REQUEST,
             Self::UnknownRun(_) | Self::UnknownRoute => StatusCode::NOT_FOUND,
             Self::Upstream(..) => StatusCode::BAD_GATEWAY,

@@ -1,11 +1,11 @@
 //! Compares a request's turns with those that a conversation has had.
 
-use std::{
-    collections::{BTreeMap, HashSet},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, HashSet};
 
-use crate::formats::turns::{Reply, Turn};
+use crate::{
+    formats::turns::{Reply, Turn},
+    hooks::{Context, receipts::FoundReceipt},
+};
 
 /// A call id or an answer of this length does not occur in two conversations by chance.
 const DISTINCT_ID_BYTES: usize = 16;
@@ -14,52 +14,117 @@ const DISTINCT_TEXT_BYTES: usize = 200;
 /// The hash of a turn's content. Spelling, cache marks and reasoning do not count.
 pub(super) type Mark = u64;
 
-fn hash<'a>(kind: &'a str, texts: impl IntoIterator<Item = &'a String>) -> Mark {
+/// The same on every machine, since replicas and the daemon compare these values.
+pub(super) fn hash<'a>(kind: &'a str, texts: impl IntoIterator<Item = &'a str>) -> Mark {
     let mut hasher = blake3::Hasher::new();
-    for text in [kind].into_iter().chain(texts.into_iter().map(String::as_str)) {
-        hasher.update(&text.len().to_le_bytes()).update(text.as_bytes());
+    for text in [kind].into_iter().chain(texts) {
+        hasher.update(&(text.len() as u64).to_le_bytes()).update(text.as_bytes());
     }
     Mark::from_le_bytes(hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
-/// Clients often drop the text that comes with calls.
-pub(super) fn mark_of_reply(reply: &Reply) -> Mark {
-    let calls = reply.calls.iter().flat_map(|(id, action)| [id, action]);
-    hash("reply", calls.chain(reply.calls.is_empty().then_some(&reply.text)))
+pub(super) fn mark_of_signature(signature: &str) -> Mark {
+    hash("signature", [signature])
+}
+
+/// The hash of a history with the hash `chain`, after one more turn.
+fn extended(chain: Mark, turn: Mark) -> Mark {
+    hash("chain", [format!("{chain} {turn}").as_str()])
+}
+
+/// What identifies a reply.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ReplyOutline {
+    pub at: usize,
+    pub mark: Mark,
+    /// The hash of all turns before it.
+    pub chain_before: Mark,
+    /// The hash of all turns up to and including it.
+    pub chain: Mark,
+    /// The signature of its thinking, which binds it to the exact text of the earlier turns.
+    pub signature: Option<Mark>,
+    pub call_id: Option<Mark>,
+}
+
+impl ReplyOutline {
+    pub fn new(reply: &Reply, at: usize, chain_before: Mark) -> Self {
+        let calls = reply.calls.iter().flat_map(|(id, action)| [id.as_str(), action.as_str()]);
+        // Clients often drop the text that comes with calls.
+        let mark = hash("reply", calls.chain(reply.calls.is_empty().then_some(reply.text.as_str())));
+        let call_id = reply.calls.iter().map(|(id, _)| id.as_str()).find(|id| id.len() >= DISTINCT_ID_BYTES);
+        Self {
+            at,
+            mark,
+            chain_before,
+            chain: extended(chain_before, mark),
+            signature: reply.signature.as_deref().map(mark_of_signature),
+            call_id: call_id.map(|id| hash("call", [id])),
+        }
+    }
 }
 
 /// A request's turns.
 pub(super) struct Outline {
     pub marks: Vec<Mark>,
+    /// For each turn, the hash of all turns up to and including it.
+    pub chains: Vec<Mark>,
+    pub replies: Vec<ReplyOutline>,
     set: HashSet<Mark>,
-    /// The position of the latest reply.
-    last_reply: Option<usize>,
-    /// Whether that reply identifies a conversation by itself.
+    /// Whether the latest reply identifies a conversation by itself.
     is_distinct: bool,
 }
 
 impl Outline {
-    /// `kept` are the turns before `turns` that the server keeps.
-    pub fn new(mut kept: Vec<Mark>, turns: &[Turn], is_named: bool) -> Self {
-        let (mut last_reply, mut is_distinct) = (None, is_named);
+    /// `kept` are the turns before `turns` that the request does not repeat.
+    pub fn new(kept: Vec<Mark>, turns: &[Turn], is_named: bool) -> Self {
+        let mut outline = Self {
+            marks: Vec::new(),
+            chains: Vec::new(),
+            replies: Vec::new(),
+            set: HashSet::new(),
+            is_distinct: false,
+        };
+        kept.into_iter().for_each(|mark| outline.push(mark));
         for turn in turns {
-            if let Turn::Reply(reply) = turn {
-                let has_id = reply.calls.iter().any(|(id, _)| id.len() >= DISTINCT_ID_BYTES);
-                last_reply = Some(kept.len());
-                is_distinct = is_named || has_id || reply.calls.is_empty() && reply.text.len() >= DISTINCT_TEXT_BYTES;
-            }
-            kept.push(match turn {
-                Turn::Prompt(text, _) => hash("prompt", [text]),
-                Turn::Reply(reply) => mark_of_reply(reply),
-                Turn::Result(result, _) => hash("result", [&result.action, &result.output]),
-            });
+            let mark = match turn {
+                Turn::Prompt(text, _) => hash("prompt", [text.as_str()]),
+                Turn::Result(result, _) => hash("result", [result.action.as_str(), result.output.as_str()]),
+                Turn::Reply(reply) => {
+                    let latest = ReplyOutline::new(reply, outline.marks.len(), outline.chain());
+                    let is_long = reply.calls.is_empty() && reply.text.len() >= DISTINCT_TEXT_BYTES;
+                    outline.is_distinct = is_named || is_long || latest.call_id.is_some();
+                    outline.replies.push(latest);
+                    latest.mark
+                }
+            };
+            outline.push(mark);
         }
-        Self { set: kept.iter().copied().collect(), marks: kept, last_reply, is_distinct }
+        outline
+    }
+
+    fn push(&mut self, mark: Mark) {
+        self.chains.push(extended(self.chain(), mark));
+        self.marks.push(mark);
+        self.set.insert(mark);
+    }
+
+    /// The hash of all turns.
+    pub fn chain(&self) -> Mark {
+        self.chains.last().copied().unwrap_or_default()
     }
 
     /// The position of the first turn after the latest reply.
     pub fn fresh_from(&self) -> usize {
-        self.last_reply.map_or(0, |at| at + 1)
+        self.replies.last().map_or(0, |reply| reply.at + 1)
+    }
+
+    /// The signature of the latest reply.
+    pub fn signature(&self) -> Option<Mark> {
+        self.replies.last()?.signature
+    }
+
+    pub fn is_signed(&self) -> bool {
+        self.replies.iter().any(|reply| reply.signature.is_some())
     }
 }
 
@@ -91,21 +156,59 @@ pub(super) enum Progress {
     Answered(Mark),
 }
 
+/// The texts that were added to a request, by the position of their turn.
+pub(super) type Additions = BTreeMap<usize, Vec<Context>>;
+
 /// The turns of a conversation's latest request, with the text that was added to them.
 #[derive(Default)]
 pub(super) struct History {
     pub marks: Vec<Mark>,
-    /// By position in `marks`.
-    pub additions: BTreeMap<usize, Arc<str>>,
+    pub additions: Additions,
     pub progress: Progress,
+    /// The signature of the request's latest reply.
+    pub follows: Option<Mark>,
+    /// The signature of the reply to the request.
+    pub signature: Option<Mark>,
 }
 
 impl History {
+    pub fn new(request: &Outline, additions: Additions) -> Self {
+        Self { marks: request.marks.clone(), additions, follows: request.signature(), ..Self::default() }
+    }
+
+    /// The history of a request whose reply at `reply` has this receipt.
+    pub fn from_receipt(request: &Outline, reply: usize, found: &FoundReceipt) -> Self {
+        let mut additions = Additions::new();
+        for added in &found.receipt.added {
+            // If the client has dropped turns, the others have moved forward.
+            let candidates = &request.marks[..reply.min(added.at.saturating_add(1))];
+            let Some(at) = candidates.iter().rposition(|mark| *mark == added.turn) else { continue };
+            let Some(text) = found.texts.get(&added.text) else { continue };
+            additions.entry(at).or_default().push(Context { id: Some(added.text), text: text.as_str().into() });
+        }
+        Self::new(request, additions)
+    }
+
+    /// Whether `relation` is so sure that the daemon's receipts cannot know better.
+    pub fn is_certain(&self, request: &Outline, relation: Relation) -> bool {
+        match relation {
+            Relation::Retried | Relation::Repeated => self.follows == request.signature(),
+            Relation::Continued => {
+                request.fresh_from() == self.marks.len() + 1
+                    && (request.signature().is_none() || self.signature == request.signature())
+            }
+            Relation::TrimmedWithReply => request.signature().is_none() || self.signature == request.signature(),
+            // The client has rewritten the one reply.
+            Relation::Extended => request.fresh_from() == self.marks.len() + 1 && !request.is_signed(),
+            Relation::Trimmed | Relation::Branch => false,
+        }
+    }
+
     /// The relation, and the number of shared turns.
     pub fn relate(&self, request: &Outline) -> Option<(Relation, usize)> {
         let (old, new) = (&self.marks[..], &request.marks[..]);
         let has_seen = |at: usize| new.get(at).is_some_and(|mark| self.progress == Progress::Answered(*mark));
-        let Some(reply) = request.last_reply else {
+        let Some(reply) = request.replies.last().map(|reply| reply.at) else {
             // Many conversations begin alike.
             let is_retry = self.progress == Progress::Failed && old == new;
             return is_retry.then_some((Relation::Retried, 0));
@@ -130,13 +233,12 @@ impl History {
         Some((relation, old.iter().filter(|mark| request.set.contains(mark)).count()))
     }
 
-    /// The history after a request with `relation`, and the position of its first turn that is not recorded yet.
+    /// The history after a request with `relation`, and the position of its first turn that is new.
     pub fn followed_by(&self, request: &Outline, relation: Relation) -> (Self, usize) {
         let (old, new) = (&self.marks[..], &request.marks[..]);
         let common = common_prefix(old, new);
-        let mut additions: BTreeMap<_, _> = self.additions.range(..common).map(|(at, it)| (*at, it.clone())).collect();
+        let mut additions: Additions = self.additions.range(..common).map(|(at, it)| (*at, it.clone())).collect();
         let unrecorded = match relation {
-            Relation::Branch => 0,
             Relation::Trimmed | Relation::TrimmedWithReply => {
                 // Clients keep the latest turns, so the rest is aligned from the end.
                 let mut end = old.len();
@@ -149,11 +251,11 @@ impl History {
             }
             _ => common,
         };
-        (Self { marks: new.to_vec(), additions, progress: Progress::InFlight }, unrecorded)
+        (Self::new(request, additions), unrecorded)
     }
 
     pub fn size_bytes(&self) -> usize {
-        size_of_val(&self.marks[..]) + self.additions.values().map(|text| text.len()).sum::<usize>()
+        size_of_val(&self.marks[..]) + self.additions.values().flatten().map(|added| added.text.len()).sum::<usize>()
     }
 }
 

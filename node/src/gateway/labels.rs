@@ -3,7 +3,7 @@
 use axum::http::HeaderMap;
 use folklore_protocol::Outcome;
 
-use super::error::GatewayError;
+use super::{error::GatewayError, history::hash};
 
 const MAX_NAME_BYTES: usize = 200;
 
@@ -12,6 +12,8 @@ pub(super) struct Labels {
     pub run: Option<String>,
     pub project: Option<String>,
     pub outcome: Option<Outcome>,
+    /// Whether the call is an agent's task, if the caller says.
+    pub is_task: Option<bool>,
     /// The hash of the caller's Folklore token.
     caller: blake3::Hash,
 }
@@ -32,13 +34,27 @@ impl Labels {
             Some("failure") => Some(Outcome::Failure),
             Some(_) => return Err(GatewayError::Header("Folklore-Outcome", "success or failure")),
         };
+        let is_task = match text("Folklore-Task")?.map(|text| text.to_ascii_lowercase()).as_deref() {
+            None => None,
+            Some("true") => Some(true),
+            Some("false") => Some(false),
+            Some(_) => return Err(GatewayError::Header("Folklore-Task", "true or false")),
+        };
         let caller = blake3::hash(token.unwrap_or_default().as_bytes());
-        Ok(Self { run: text("Folklore-Run")?, project: text("Folklore-Project")?, outcome, caller })
+        Ok(Self { run: text("Folklore-Run")?, project: text("Folklore-Project")?, outcome, is_task, caller })
     }
 
     /// Whether a request with these labels can continue a conversation that began with `first`.
     pub fn continues(&self, first: &Self) -> bool {
         self.run == first.run && (self.project.is_none() || self.project == first.project) && self.is_caller_of(first)
+    }
+
+    pub fn run_hash(&self) -> u64 {
+        self.run.as_deref().map_or(0, |run| hash("run", [run]))
+    }
+
+    pub fn caller(&self) -> String {
+        self.caller.to_hex().to_string()
     }
 
     pub fn is_caller_of(&self, other: &Self) -> bool {

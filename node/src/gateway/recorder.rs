@@ -1,6 +1,6 @@
 //! Reports turns to the daemon as hook events: in order within a conversation, and beside the requests.
 //!
-//! A request waits only for the events whose reply can have text, which are a first prompt and a failed call.
+//! A request waits only for the events of its newest turns, because text can be added to no earlier one.
 
 use std::{
     sync::{
@@ -11,19 +11,17 @@ use std::{
 };
 
 use folklore_protocol::Outcome;
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
 use tokio::{
     sync::{Semaphore, oneshot},
     time::{Instant, timeout_at},
 };
 use tokio_util::task::TaskTracker;
 
-use super::{labels::Labels, request::Api};
+use super::labels::Labels;
 use crate::{
     api::TimeMs,
     formats::{steps, turns::Turn},
-    hooks::{Ending, Event, Judge, Kind, Origin, Relay},
-    recall::Errors,
+    hooks::{Context, Ending, Event, Judge, Kind, Origin, Relay, receipts::Scope},
     sanitize::GATEWAY_AGENT,
 };
 
@@ -46,13 +44,14 @@ pub(crate) struct Settings {
     pub wait: Duration,
     /// After this time without a request, a run whose model has given its answer is over.
     pub idle: Duration,
+    /// How long open requests may go on after the gateway was told to stop.
+    pub stop: Duration,
 }
 
 pub(super) struct Recorder {
     pub settings: Settings,
     relay: Arc<Relay>,
-    /// Whether callers may see only the chosen bank.
-    is_confined: bool,
+    pub scope: Scope,
     /// Makes session names differ from those of other gateways, and of earlier starts.
     instance: u32,
     backlog: Arc<Semaphore>,
@@ -83,24 +82,11 @@ impl Report {
             Turn::Reply(_) => None,
         }
     }
-
-    /// Only one prompt gets a briefing.
-    pub fn may_get_advice(&self, is_briefed: &mut bool) -> bool {
-        match &self.0 {
-            Kind::Prompt { .. } => !std::mem::replace(is_briefed, true),
-            Kind::Tool { observation, .. } if observation.starts_with("<returncode>") => true,
-            Kind::Tool { action, observation } => {
-                Errors::of_step(action, &elide(observation, MAX_STEP_TEXT_BYTES)).is_some()
-            }
-            _ => true,
-        }
-    }
 }
 
 /// The order of one conversation's events.
 pub(super) struct Channel {
-    origin: Origin,
-    batches: u64,
+    pub origin: Origin,
     /// Closes when the latest batch is delivered.
     latest: Option<oneshot::Receiver<()>>,
 }
@@ -108,60 +94,73 @@ pub(super) struct Channel {
 /// The events of one request.
 pub(super) struct Batch {
     origin: Origin,
-    number: u64,
-    events: Vec<(Event, Option<oneshot::Sender<Option<String>>>)>,
+    events: Vec<(Event, Option<oneshot::Sender<Option<Context>>>)>,
     /// What the model said before the next event.
     said: Vec<String>,
     previous: Option<oneshot::Receiver<()>>,
     _done: oneshot::Sender<()>,
 }
 
-/// The daemon's reply to an event.
-pub(super) struct Advice {
-    text: oneshot::Receiver<Option<String>>,
-    pub is_briefing: bool,
+/// How a run ended.
+pub(super) struct Conclusion {
+    pub outcome: Option<Outcome>,
+    pub answer: Option<String>,
+    /// The provider and the model that may judge the run.
+    pub model: Option<(String, String)>,
 }
+
+/// The daemon's reply to an event.
+pub(super) type Advice = oneshot::Receiver<Option<Context>>;
 
 impl Channel {
     pub fn batch(&mut self) -> Batch {
         let (_done, latest) = oneshot::channel();
-        self.batches += 1;
-        let (origin, previous) = (self.origin.clone(), self.latest.replace(latest));
-        Batch { origin, number: self.batches, events: Vec::new(), said: Vec::new(), previous, _done }
+        let previous = self.latest.replace(latest);
+        Batch { origin: self.origin.clone(), events: Vec::new(), said: Vec::new(), previous, _done }
     }
 }
 
+/// Each event has an `id` that depends only on the conversation's turns, so that the daemon records it once, however
+/// many replicas report it.
 impl Batch {
     pub fn hear(&mut self, words: &str) {
         self.said.push(words.to_owned());
     }
 
-    pub fn tell(&mut self, report: Report) {
-        self.push(report.0, Vec::new(), None);
+    pub fn tell(&mut self, id: String, report: Report) {
+        let event = self.event(id, report);
+        self.events.push((event, None));
     }
 
-    pub fn ask(&mut self, Report(kind): Report, tools: impl FnOnce() -> Vec<String>) -> Advice {
-        let ((sender, text), is_briefing) = (oneshot::channel(), !matches!(kind, Kind::Tool { .. }));
-        self.push(kind, if is_briefing { tools() } else { Vec::new() }, Some(sender));
-        Advice { text, is_briefing }
+    /// Reports a turn that the conversation shares with the one that it has branched from.
+    pub fn inherit(&mut self, id: String, report: Report) {
+        let mut event = self.event(id, report);
+        event.inherited = true;
+        self.events.push((event, None));
     }
 
-    fn push(&mut self, kind: Kind, tools: Vec<String>, sender: Option<oneshot::Sender<Option<String>>>) {
-        let id = format!("{}-{}", self.number, self.events.len());
+    pub fn ask(&mut self, id: String, report: Report, tools: impl FnOnce() -> Vec<String>) -> Advice {
+        let mut event = self.event(id, report);
+        if !matches!(event.kind(), Kind::Tool { .. }) {
+            event.tools = tools();
+        }
+        let (sender, advice) = oneshot::channel();
+        self.events.push((event, Some(sender)));
+        advice
+    }
+
+    fn event(&mut self, id: String, Report(kind): Report) -> Event {
         let mut event = Event::relayed(id, self.origin.clone(), kind);
-        event.tools = tools;
         event.said = std::mem::take(&mut self.said);
         event.bound();
-        self.events.push((event, sender));
+        event
     }
 }
 
 impl Recorder {
     pub fn new(relay: Arc<Relay>, settings: Settings, is_remote: bool) -> Self {
-        // Compiles the patterns for errors, which would delay the first failed call.
-        Errors::of_step("make", "<returncode>2</returncode>\nmake: cc: No such file or directory");
         Self {
-            is_confined: is_remote && settings.bank.is_some(),
+            scope: Scope { bank: settings.bank.clone(), confined: is_remote && settings.bank.is_some() },
             settings,
             relay,
             instance: getrandom::u32().unwrap_or(TimeMs::now().0 as u32),
@@ -173,20 +172,32 @@ impl Recorder {
         }
     }
 
-    /// `number` is unique in this process.
+    /// A name that no other gateway gives. `number` is unique in this process.
+    pub fn unique_name(&self, number: u64) -> String {
+        format!("{:08x}.{number}", self.instance)
+    }
+
+    /// Begins a session.
     pub fn open(&self, labels: &Labels, number: u64) -> Channel {
         let run = labels.run.as_ref().map(|run| format!("{run}.")).unwrap_or_default();
+        let project = labels.project.clone().unwrap_or_else(|| self.settings.project.clone());
+        self.join(format!("{run}{}", self.unique_name(number)), None, project)
+    }
+
+    /// Continues a session, or begins a branch of it.
+    pub fn join(&self, session: String, branch: Option<String>, project: String) -> Channel {
         let origin = Origin {
             agent: GATEWAY_AGENT.into(),
-            session: format!("{run}{:08x}.{number}", self.instance),
-            project: labels.project.clone().unwrap_or_else(|| self.settings.project.clone()),
+            session,
+            branch,
+            project,
             aliases: Vec::new(),
-            bank: self.settings.bank.clone(),
-            confined: self.is_confined,
+            bank: self.scope.bank.clone(),
+            confined: self.scope.confined,
             unattended: true,
             visit: None,
         };
-        Channel { origin, batches: 0, latest: None }
+        Channel { origin, latest: None }
     }
 
     pub fn deliver(self: &Arc<Self>, mut batch: Batch) {
@@ -209,6 +220,7 @@ impl Recorder {
         }
         for (event, sender) in batch.events.drain(..) {
             let _slot = self.calls.acquire().await;
+            let was_awaited = sender.is_some();
             if let Some(sender) = sender.filter(|sender| !sender.is_closed()) {
                 let Some(text) = self.relay.ask(event.clone()).await else { continue };
                 self.is_stalled.store(false, Ordering::Relaxed);
@@ -217,7 +229,7 @@ impl Recorder {
                     continue;
                 }
             }
-            if self.relay.tell(event).await {
+            if self.relay.tell(event, was_awaited).await {
                 self.is_stalled.store(false, Ordering::Relaxed);
             }
         }
@@ -229,7 +241,7 @@ impl Recorder {
     }
 
     /// `None` if the daemon has not replied in time.
-    pub async fn wait(&self, Advice { mut text, .. }: Advice, deadline: Instant) -> Option<Option<String>> {
+    pub async fn wait(&self, mut text: Advice, deadline: Instant) -> Option<Option<Context>> {
         if let Ok(reply) = timeout_at(deadline, &mut text).await {
             return reply.ok();
         }
@@ -240,17 +252,16 @@ impl Recorder {
         text.try_recv().ok()
     }
 
-    /// Ends a run after its earlier events. The receiver tells whether the daemon has stored that.
+    /// Ends a run after its earlier events, unless `has_moved_on` finds that another gateway has continued it. The
+    /// receiver tells whether the daemon has stored the end.
     pub fn end(
         self: &Arc<Self>,
         mut batch: Batch,
-        outcome: Option<Outcome>,
-        answer: Option<String>,
-        (api, model): &(Api, String),
+        Conclusion { outcome, answer, model }: Conclusion,
+        has_moved_on: impl Future<Output = bool> + Send + 'static,
     ) -> oneshot::Receiver<bool> {
-        let provider = if *api == Api::Messages { "anthropic" } else { "openai" };
         let judge =
-            self.settings.induce_url.clone().map(|url| Judge { provider: provider.into(), url, model: model.clone() });
+            self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
         let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);
         event.outcome = outcome;
         let ending = Ending { event, answer, judge };
@@ -258,7 +269,7 @@ impl Recorder {
         self.tasks.spawn(async move {
             this.send(&mut batch).await;
             let _slot = this.endings.acquire().await;
-            let _ = sender.send(this.relay.end(&ending).await);
+            let _ = sender.send(!has_moved_on.await && this.relay.end(ending).await);
             drop(batch);
         });
         receiver

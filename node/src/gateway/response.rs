@@ -1,8 +1,9 @@
-//! Reads the model's reply from a response as it passes, without changing or holding back a byte.
+//! Reads the model's reply from a response as it passes, without changing a byte.
 
 use std::{
     collections::BTreeMap,
     io::{self, Write},
+    sync::Arc,
 };
 
 use axum::{
@@ -11,10 +12,21 @@ use axum::{
     response::Response,
 };
 use flate2::write::{MultiGzDecoder, ZlibDecoder};
-use futures::TryStreamExt;
+use futures::{
+    FutureExt, TryStreamExt,
+    future::{BoxFuture, join_all},
+};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use super::{conversations::Exchange, request::Api};
+use super::{
+    api::Api,
+    conversations::Conversations,
+    exchange::{self, Exchange},
+    gemini,
+    labels::Labels,
+    receipts::Saving,
+};
 use crate::formats::turns::Reply;
 
 /// Of a longer response, or a longer event of a stream, the reply is not read.
@@ -31,11 +43,30 @@ pub(super) fn accept_readable_encodings(headers: &mut HeaderMap) {
     }
 }
 
-/// Each chunk is read before the client gets it, so the reply is known before the client's next request arrives.
-pub(super) fn observe(response: Response, exchange: Exchange) -> Response {
+/// What a response belongs to.
+pub(super) enum Occasion {
+    Exchange(Api, Box<Exchange>),
+    /// A response that was started in the background.
+    Poll(Labels),
+}
+
+/// Writes to the daemon that the client's next request may depend on.
+type Pending = Arc<Mutex<Vec<BoxFuture<'static, ()>>>>;
+
+/// Each chunk is read before the client gets it, and the one that completes the reply waits for its receipt. So every
+/// gateway knows the reply before the client's next request arrives.
+pub(super) fn observe(response: Response, conversations: Arc<Conversations>, occasion: Occasion) -> Response {
     let text = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let is_stream = text(header::CONTENT_TYPE).contains("event-stream");
-    let reader = Reader { exchange, is_stream, buffer: Vec::new(), total: 0, deltas: Deltas::default() };
+    let (pending, recorder) = (Pending::default(), conversations.recorder.clone());
+    let reader = Reader {
+        conversations,
+        occasion,
+        pending: pending.clone(),
+        is_stream: ["event-stream", "ndjson"].iter().any(|kind| text(header::CONTENT_TYPE).contains(kind)),
+        buffer: Vec::new(),
+        total: 0,
+        deltas: Deltas::default(),
+    };
     let mut decoder: Option<Box<dyn Write + Send>> = match text(header::CONTENT_ENCODING) {
         "gzip" => Some(Box::new(MultiGzDecoder::new(reader))),
         "deflate" => Some(Box::new(ZlibDecoder::new(reader))),
@@ -43,14 +74,25 @@ pub(super) fn observe(response: Response, exchange: Exchange) -> Response {
         _ => Some(Box::new(reader)),
     };
     response.map(|body| {
-        Body::from_stream(body.into_data_stream().inspect_ok(move |chunk| {
-            decoder.take_if(|decoder| decoder.write_all(chunk).and_then(|()| decoder.flush()).is_err());
+        Body::from_stream(body.into_data_stream().and_then(move |chunk| {
+            decoder.take_if(|decoder| decoder.write_all(&chunk).and_then(|()| decoder.flush()).is_err());
+            let writes = std::mem::take(&mut *pending.lock());
+            let deadline = recorder.deadline();
+            async move {
+                if !writes.is_empty() {
+                    // The writes go on after the deadline.
+                    let _ = tokio::time::timeout_at(deadline, join_all(writes)).await;
+                }
+                Ok(chunk)
+            }
         }))
     })
 }
 
 struct Reader {
-    exchange: Exchange,
+    conversations: Arc<Conversations>,
+    occasion: Occasion,
+    pending: Pending,
     is_stream: bool,
     /// The whole body, or the incomplete last line of a stream.
     buffer: Vec<u8>,
@@ -65,8 +107,9 @@ struct Deltas {
     texts: BTreeMap<u64, String>,
     /// The id, name and arguments of each call, by index.
     calls: BTreeMap<u64, [String; 3]>,
-    /// Finished output items, for servers whose last event does not repeat them.
+    /// Finished output items, for servers whose last event does not repeat them, or Gemini's parts.
     items: Vec<Value>,
+    signature: Option<String>,
 }
 
 impl Write for Reader {
@@ -83,8 +126,9 @@ impl Write for Reader {
             self.buffer.extend_from_slice(piece);
             if piece.ends_with(b"\n") {
                 let line = std::mem::take(&mut self.buffer);
-                let event = line.strip_prefix(b"data:").and_then(|data| serde_json::from_slice(data).ok());
-                event.into_iter().for_each(|event| self.event(event));
+                if let Ok(event) = serde_json::from_slice(line.strip_prefix(b"data:").unwrap_or(&line)) {
+                    self.event(event);
+                }
             }
         }
         Ok(bytes.len())
@@ -92,7 +136,7 @@ impl Write for Reader {
 
     fn flush(&mut self) -> io::Result<()> {
         if !self.is_stream
-            && self.buffer.trim_ascii_end().ends_with(b"}")
+            && matches!(self.buffer.trim_ascii_end().last(), Some(b'}' | b']'))
             && let Ok(response) = serde_json::from_slice(&self.buffer)
         {
             self.buffer = Vec::new();
@@ -103,21 +147,107 @@ impl Write for Reader {
 }
 
 impl Reader {
-    fn whole(&mut self, response: &Value) {
-        let items = match self.exchange.api {
-            Api::Chat => std::slice::from_ref(&response["choices"][0]["message"]),
-            Api::Messages => std::slice::from_ref(response),
-            Api::Responses => response["output"].as_array().filter(|it| !it.is_empty()).unwrap_or(&self.deltas.items),
+    fn api(&self) -> Api {
+        match self.occasion {
+            Occasion::Exchange(api, _) => api,
+            Occasion::Poll(_) => Api::Responses,
+        }
+    }
+
+    fn wait_for(&self, saving: Option<Saving>) {
+        self.pending.lock().extend(saving.map(|saving| saving.map(drop).boxed()));
+    }
+
+    fn answered(&mut self, reply: Reply, id: Option<&str>) {
+        match (&mut self.occasion, id) {
+            (Occasion::Exchange(_, exchange), _) => {
+                let saving = exchange.answered(reply, id);
+                self.wait_for(saving);
+            }
+            (Occasion::Poll(labels), Some(id)) => {
+                let noted = exchange::polled(self.conversations.clone(), labels.clone(), id.to_owned(), reply);
+                self.pending.lock().push(tokio::spawn(noted).map(drop).boxed());
+            }
+            (Occasion::Poll(_), None) => {}
+        }
+    }
+
+    fn queued(&self, response: &Value) {
+        if let (Occasion::Exchange(_, exchange), Some(id)) = (&self.occasion, response["id"].as_str()) {
+            self.wait_for(Some(exchange.queued(id)));
+        }
+    }
+
+    fn signed(&mut self, signature: &Value) {
+        let Some(signature) = signature.as_str().filter(|it| !it.is_empty() && self.deltas.signature.is_none()) else {
+            return;
         };
-        let id = response["id"].as_str().filter(|_| self.exchange.api == Api::Responses);
-        self.exchange.answered(Reply::of(items), id);
+        self.deltas.signature = Some(signature.to_owned());
+        if let Occasion::Exchange(_, exchange) = &self.occasion {
+            self.wait_for(exchange.signed(signature));
+        }
+    }
+
+    fn whole(&mut self, response: &Value) {
+        let items = match self.api() {
+            Api::Chat => std::slice::from_ref(&response["choices"][0]["message"]),
+            Api::Ollama => std::slice::from_ref(&response["message"]),
+            Api::Messages => std::slice::from_ref(response),
+            Api::Responses if response["status"] == "queued" || response["status"] == "in_progress" => {
+                return self.queued(response);
+            }
+            Api::Responses => response["output"].as_array().filter(|it| !it.is_empty()).unwrap_or(&self.deltas.items),
+            // Without `alt=sse`, a stream is one list of chunks.
+            Api::Gemini => {
+                for chunk in response.as_array().map_or(std::slice::from_ref(response), Vec::as_slice) {
+                    gemini::extend(&mut self.deltas.items, &chunk["candidates"][0]["content"]);
+                }
+                return self.gemini_end();
+            }
+        };
+        let id = response["id"].as_str().filter(|_| self.api() == Api::Responses);
+        self.answered(Reply::of(items), id);
+    }
+
+    fn gemini_end(&mut self) {
+        let message = gemini::message(&json!({"role": "model", "parts": self.deltas.items}));
+        self.answered(Reply::of(&[message]), None);
+    }
+
+    fn gemini_chunk(&mut self, candidate: &Value) {
+        gemini::extend(&mut self.deltas.items, &candidate["content"]);
+        if candidate["finishReason"].is_string() {
+            self.gemini_end();
+        }
+    }
+
+    fn ollama_chunk(&mut self, chunk: &Value) {
+        self.deltas.add_text(0, &chunk["message"]["content"]);
+        for call in chunk["message"]["tool_calls"].as_array().into_iter().flatten() {
+            let arguments = call["function"]["arguments"].to_string().into();
+            self.deltas.add_call(self.deltas.calls.len() as u64, [&call["id"], &call["function"]["name"], &arguments]);
+        }
+        if chunk["done"] == true {
+            self.answered(self.deltas.reply(), None);
+        }
     }
 
     fn event(&mut self, mut event: Value) {
+        match self.api() {
+            Api::Gemini => return self.gemini_chunk(&event["candidates"][0]),
+            Api::Ollama => return self.ollama_chunk(&event),
+            Api::Chat | Api::Responses | Api::Messages => {}
+        }
         let (index, delta) = (event["index"].as_u64().unwrap_or(0), &event["delta"]);
         match event["type"].as_str().unwrap_or_default() {
             "response.output_item.done" => self.deltas.items.extend(event.get_mut("item").map(Value::take)),
             "response.completed" | "response.incomplete" => self.whole(&event["response"]),
+            // The client may leave this stream, and fetch the reply later.
+            "response.created" if event["response"]["background"] == true => self.queued(&event["response"]),
+            "content_block_start" if event["content_block"]["type"] == "redacted_thinking" => {
+                self.signed(&event["content_block"]["data"]);
+            }
+            "content_block_delta" if delta["signature"].is_string() => self.signed(&delta["signature"]),
             "content_block_start" if event["content_block"]["id"].is_string() => {
                 let block = &event["content_block"];
                 self.deltas.add_call(index, [&block["id"], &block["name"], &Value::Null]);
@@ -126,7 +256,7 @@ impl Reader {
                 self.deltas.add_call(index, [&Value::Null, &Value::Null, &delta["partial_json"]]);
             }
             "content_block_delta" => self.deltas.add_text(index, &delta["text"]),
-            "message_delta" => self.exchange.answered(self.deltas.reply(), None),
+            "message_delta" => self.answered(self.deltas.reply(), None),
             _ => self.chat_chunk(&event["choices"][0]),
         }
     }
@@ -142,7 +272,7 @@ impl Reader {
             self.deltas.add_call(index, [&call["id"], &function["name"], &function["arguments"]]);
         }
         if choice["finish_reason"].as_str().is_some_and(|reason| !reason.is_empty()) {
-            self.exchange.answered(self.deltas.reply(), None);
+            self.answered(self.deltas.reply(), None);
         }
     }
 }
@@ -164,6 +294,8 @@ impl Deltas {
     fn reply(&self) -> Reply {
         let call = |[id, name, arguments]: &[String; 3]| json!({"id": id, "name": name, "arguments": if arguments.is_empty() { "{}" } else { arguments }});
         let (content, calls) = (Vec::from_iter(self.texts.values()), Vec::from_iter(self.calls.values().map(call)));
-        Reply::of(&[json!({"role": "assistant", "content": content, "tool_calls": calls})])
+        let mut reply = Reply::of(&[json!({"role": "assistant", "content": content, "tool_calls": calls})]);
+        reply.signature.clone_from(&self.signature);
+        reply
     }
 }

@@ -43,6 +43,12 @@ pub(crate) struct Event {
     /// The event was queued by the client, and nobody will see a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) replayed: bool,
+    /// The client never meant to show a reply to this replayed event, so none was lost.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) unawaited: bool,
+    /// The step belongs to the history that a branch shares with its origin. It is recorded, but not counted again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) inherited: bool,
     /// The reply comes before the sync and before learning. The reply to a later event that is not urgent acknowledges this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) urgent: bool,
@@ -71,6 +77,10 @@ pub(crate) struct Event {
 pub(crate) struct Origin {
     pub agent: String,
     pub session: String,
+    /// Names a branch of the session. It is a conversation of its own, but shares the session's control group, and a
+    /// lesson counts the whole session once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<String>,
     pub project: String,
     /// Other names of the project, such as a fork's. Lessons under these apply too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -136,6 +146,9 @@ pub(crate) enum Kind {
 pub(crate) struct Reply {
     /// Text for the model.
     pub(super) context: Option<String>,
+    /// For a gateway, the id by which a receipt refers to `context`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) context_id: Option<u64>,
     /// Lines for the user.
     pub(super) notices: Vec<String>,
     /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.
@@ -152,6 +165,8 @@ impl Event {
             subagent: None,
             missing: Vec::new(),
             replayed: false,
+            unawaited: false,
+            inherited: false,
             urgent: false,
             tools: Vec::new(),
             loaded: Vec::new(),
@@ -168,6 +183,11 @@ impl Event {
         event
     }
 
+    /// An event that records nothing. It stands for its caller, whose rights to `bank` are checked as for any event.
+    pub(crate) fn probe(bank: Option<String>, confined: bool) -> Self {
+        Self::new("probe".into(), Origin { bank, confined, ..Origin::default() }, Kind::SessionStart)
+    }
+
     pub(crate) fn text_bytes(&self) -> usize {
         let body = match &self.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => text.len(),
@@ -175,6 +195,10 @@ impl Event {
             _ => 0,
         };
         body + self.said.iter().map(String::len).sum::<usize>()
+    }
+
+    pub(crate) fn kind(&self) -> &Kind {
+        &self.kind
     }
 
     pub(crate) fn bank(&self) -> Option<&str> {
@@ -246,10 +270,15 @@ impl Event {
     }
 
     fn texts(&mut self) -> impl Iterator<Item = (&mut String, usize)> {
-        let Origin { agent, session, project, aliases, bank, visit, confined: _, unattended: _ } = &mut self.origin;
+        let Origin { agent, session, branch, project, aliases, bank, visit, confined: _, unattended: _ } =
+            &mut self.origin;
         let aliases = aliases.iter_mut().chain(visit.iter_mut().flat_map(|visit| &mut visit.from));
-        let names =
-            [&mut self.id, agent, session, project].into_iter().chain(aliases).chain(bank).chain(&mut self.subagent);
+        let names = [&mut self.id, agent, session, project]
+            .into_iter()
+            .chain(aliases)
+            .chain(bank)
+            .chain(branch)
+            .chain(&mut self.subagent);
         let bodies = match &mut self.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => vec![text],
             Kind::Tool { action, observation } => vec![action, observation],
@@ -265,6 +294,10 @@ impl Origin {
         let id = digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()]);
         // A confined caller must not continue a conversation that can reach other banks.
         let id = if self.confined { digest(&[&id, "confined"]) } else { id };
+        let id = match &self.branch {
+            Some(branch) => digest(&[&id, "branch", branch]),
+            None => id,
+        };
         let Some(visit) = &self.visit else { return id };
         // The start of the id lets a listing of the journals find the visits from a project, or of a session.
         let rest = digest(&[&id, &self.projects().join(" "), if visit.moved { "moved" } else { "" }]);

@@ -17,6 +17,7 @@ mod forward;
 mod journal;
 mod older_daemon;
 mod outages;
+pub(crate) mod receipts;
 mod relay;
 mod retention;
 mod service;
@@ -28,7 +29,7 @@ pub(crate) use client_error::ClientError;
 pub(crate) use ending::{Ended, Ending, Judge};
 pub(crate) use event::{Event, Kind, MAX_EVENT_BYTES, Origin, Reply};
 pub(crate) use failures::FailureLog;
-pub(crate) use relay::Relay;
+pub(crate) use relay::{Context, Relay};
 pub(crate) use service::{Hooks, finish::Finished};
 
 use crate::config::private_files as files;

@@ -18,19 +18,27 @@ const EVENT_FIELDS: [&str; 4] = ["id", "origin", "kind", "replayed"];
 const ORIGIN_FIELDS: [&str; 5] = ["agent", "session", "project", "bank", "confined"];
 const KINDS: [&str; 5] = ["session-start", "prompt", "tool", "turn-end", "session-end"];
 
-/// Posts `event`. If the daemon refuses its format, posts it without what reflection reads, and then what the first
-/// format can carry of it.
+/// Posts `event`. If the daemon refuses its format, posts it without the newest fields, and then what the first format
+/// can carry of it.
 pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallError> {
     let mut answer = client.try_post("hook", event).await;
-    if answer.as_ref().is_err_and(is_unknown_format) && !(event.said.is_empty() && event.instructions.is_empty()) {
-        let mut plain = event.clone();
-        plain.drop_context();
+    if answer.as_ref().is_err_and(is_unknown_format)
+        && let Some(plain) = without_newest_fields(event)
+    {
         answer = client.try_post("hook", &plain).await;
     }
     match answer.as_ref().is_err_and(is_unknown_format).then(|| in_first_format(event)).flatten() {
         Some(reduced) => client.try_post("hook", &reduced).await,
         None => answer,
     }
+}
+
+/// The event without what reflection reads and without a gateway's marks. `None` if it has none of these.
+pub(super) fn without_newest_fields(event: &Event) -> Option<Event> {
+    let mut plain = Event { unawaited: false, inherited: false, ..event.clone() };
+    plain.drop_context();
+    plain.origin.branch = None;
+    (json!(plain) != json!(event)).then_some(plain)
 }
 
 pub(super) fn is_unknown_format(error: &CallError) -> bool {

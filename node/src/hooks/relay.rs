@@ -2,20 +2,28 @@
 
 use std::{
     path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, SystemTime},
 };
 
 use parking_lot::Mutex;
-use serde::de::IgnoredAny;
+use serde::{
+    Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     client::spool,
     client_error::ClientError,
     ending::Ending,
-    event::{Event, Kind, Origin, Reply},
+    event::{Event, Reply},
     forward::Forwarder,
     older_daemon,
+    receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
 };
 use crate::{
     api::{Answer, ApiError, ErrorCode},
@@ -29,30 +37,82 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The end of a run has no spool, so it waits this long for a daemon that restarts.
 const END_PATIENCE: Duration = Duration::from_secs(60);
 
+/// A text for the model.
+#[derive(Debug, Clone)]
+pub(crate) struct Context {
+    /// The id for receipts. An older daemon gives none.
+    pub id: Option<u64>,
+    pub text: Arc<str>,
+}
+
 pub(crate) struct Relay {
     home: PathBuf,
     remote: Option<Remote>,
     client: Mutex<Option<Client>>,
     started: Mutex<Option<Instant>>,
     warned: Mutex<Option<Instant>>,
+    knows_daemon_is_older: AtomicBool,
 }
 
 impl Relay {
     pub fn new(home: PathBuf, remote: Option<Remote>) -> Answer<Self> {
         let client = Mutex::new(remote.as_ref().map(Client::remote).transpose()?);
-        Ok(Self { home, remote, client, started: Mutex::default(), warned: Mutex::default() })
+        Ok(Self {
+            home,
+            remote,
+            client,
+            started: Mutex::default(),
+            warned: Mutex::default(),
+            knows_daemon_is_older: AtomicBool::new(false),
+        })
     }
 
     /// The text for the model, without a wait for the disk. `None` if the event was only queued.
-    pub async fn ask(&self, event: Event) -> Option<Option<String>> {
+    pub async fn ask(&self, event: Event) -> Option<Option<Context>> {
         let reply = self.deliver(Event { urgent: true, ..event }).await?;
         reply.notices.iter().for_each(|notice| tracing::info!("{notice}"));
-        Some(reply.context)
+        Some(reply.context.map(|text| Context { id: reply.context_id, text: text.into() }))
     }
 
-    /// Records an event whose reply the model does not see. Returns false if it was only queued.
-    pub async fn tell(&self, event: Event) -> bool {
-        self.deliver(Event { replayed: true, ..event }).await.is_some()
+    /// Records an event whose reply the model does not see, whether or not it `was_awaited`. Returns false if it was
+    /// only queued.
+    pub async fn tell(&self, event: Event, was_awaited: bool) -> bool {
+        self.deliver(Event { replayed: true, unawaited: !was_awaited, ..event }).await.is_some()
+    }
+
+    /// Returns false if the daemon did not answer, so that another attempt may succeed.
+    pub async fn save_receipt(&self, request: &SaveReceipt) -> bool {
+        self.call::<IgnoredAny>("hook/receipts/save", request).await.is_some()
+    }
+
+    /// `None` if the daemon does not answer.
+    pub async fn find_receipt(&self, request: &FindReceipt) -> Option<ReceiptSearch> {
+        self.call("hook/receipts/find", request).await
+    }
+
+    /// `None` if the daemon does not answer. A daemon that refuses the call, as an older one does, gives the default.
+    async fn call<T: DeserializeOwned + Default>(&self, operation: &str, request: &impl Serialize) -> Option<T> {
+        let client = self.client()?;
+        match timeout(CALL_TIMEOUT, client.try_post(operation, request)).await.ok()? {
+            Ok(answer) => Some(answer),
+            Err(error) if error.is_unknown_request() => {
+                if !self.knows_daemon_is_older.swap(true, Ordering::Relaxed) {
+                    tracing::warn!(
+                        "the daemon is too old to keep the text that this gateway adds, so a restart or a second \
+                         replica can break a conversation: upgrade the daemon"
+                    );
+                }
+                Some(T::default())
+            }
+            Err(CallError::Status(status, Some(error))) if status.is_client_error() => {
+                self.warn(&error);
+                Some(T::default())
+            }
+            Err(error) => {
+                self.warn(&self.explain(&client, error));
+                None
+            }
+        }
     }
 
     async fn deliver(&self, event: Event) -> Option<Reply> {
@@ -81,11 +141,17 @@ impl Relay {
     }
 
     /// Returns whether the daemon has stored the end.
-    pub async fn end(&self, ending: &Ending) -> bool {
+    pub async fn end(&self, mut ending: Ending) -> bool {
         let began = Instant::now();
         loop {
             if let Some(client) = self.client() {
-                let Err(error) = client.try_post::<IgnoredAny>("hook/end", ending).await else { return true };
+                let Err(error) = client.try_post::<IgnoredAny>("hook/end", &ending).await else { return true };
+                if older_daemon::is_unknown_format(&error)
+                    && let Some(plain) = older_daemon::without_newest_fields(&ending.event)
+                {
+                    ending.event = plain;
+                    continue;
+                }
                 let is_final = matches!(&error, CallError::Status(_, Some(it)) if it.code != ErrorCode::Unavailable);
                 let error = self.explain(&client, error);
                 if is_final && error.code != ErrorCode::Unavailable {
@@ -109,8 +175,7 @@ impl Relay {
             return Some(false);
         }
         let (client, is_for_node) = (own.with_token(token), bank.is_none());
-        // The start of a session records nothing.
-        let probe = Event::new("token".into(), Origin { bank, ..Origin::default() }, Kind::SessionStart);
+        let probe = Event::probe(bank, false);
         let mut answer = client.try_post::<IgnoredAny>("hook", &probe).await;
         if is_for_node && answer.is_ok() {
             answer = client.try_get("peers").await;

@@ -6,6 +6,7 @@ mod follow_up;
 mod inject;
 mod invitation;
 mod listing;
+mod receipts;
 mod record;
 mod reflect;
 mod uses;
@@ -29,6 +30,7 @@ use super::{
     files::HOOKS_DIR,
     journal::{Journal, JournalFile, Journals},
     outages::{self, HealthSource, Outages},
+    receipts::ReceiptLog,
     retention::{Expiry, Retention},
     session::{Entry, Session},
     spool::{Spool, Spooled},
@@ -60,6 +62,7 @@ pub(crate) struct Hooks {
     /// The id that the local bank gets when it is first used.
     unused_local_bank: BankId,
     journals: Journals,
+    receipts: ReceiptLog,
     backlog: Backlog,
     summaries: Mutex<listing::SummaryCache>,
     spool: Spool,
@@ -88,6 +91,7 @@ impl Hooks {
         let dir = home.join(HOOKS_DIR);
         Ok(Self {
             journals: Journals::new(dir.join("runs")),
+            receipts: ReceiptLog::new(dir.join("receipts"), retention.max_bytes),
             backlog: Backlog::new(),
             summaries: Mutex::default(),
             replaying: Mutex::default(),
@@ -177,7 +181,8 @@ impl Hooks {
             journal
                 .append(vec![Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }.of(subagent)])?;
         }
-        let (reply, entries) = self.inject(journal.session(), event, call);
+        let (mut reply, entries) = self.inject(journal.session(), event, call);
+        self.keep_context(event, &mut reply, &entries);
         journal.append(entries.into_iter().map(|entry| entry.of(subagent)).collect())?;
         Ok(reply)
     }
@@ -268,7 +273,7 @@ impl Hooks {
 
     fn record_queued(&self, journal: &mut Journal, Spooled { event, reply_lost }: &Spooled) -> Answer<FollowUp> {
         let follow_up = self.record(journal, event, tool_call(event).as_ref())?;
-        if *reply_lost && journal.exists() && event.kind != Kind::SessionEnd {
+        if *reply_lost && !event.unawaited && journal.exists() && event.kind != Kind::SessionEnd {
             self.announce_later(journal.session().announced_by(&event.id))?;
             self.unannounce_held(journal.session(), event)?;
             journal.append(vec![Entry::ReplyLost { event: event.id.clone() }.of(event.subagent.as_deref())])?;
@@ -402,6 +407,7 @@ impl Hooks {
         for (id, expiry) in self.retention.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.journals.learning(id, || self.expire(id, *expiry)));
         }
+        logged("apply retention to receipts", self.sweep_receipts());
         logged("delete unused digests", self.reflections.sweep());
         self.episodes.sweep().and_then(|()| self.episodes.save())
     }

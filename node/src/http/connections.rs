@@ -29,11 +29,13 @@ pub(super) struct Limits {
     pub(super) connections: usize,
     /// Timeout for receiving request headers, which is also the idle timeout.
     pub(super) head: Duration,
+    /// How long open requests may go on after the server was told to stop.
+    pub(super) stop: Duration,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { connections: 2 * MAX_CALLS, head: Duration::from_secs(30) }
+        Self { connections: 2 * MAX_CALLS, head: Duration::from_secs(30), stop: STOP_GRACE }
     }
 }
 
@@ -105,7 +107,7 @@ pub(super) async fn serve(
     }
     drop(listener);
     open.close();
-    if time::timeout(STOP_GRACE, open.wait()).await.is_err() {
+    if time::timeout(limits.stop, open.wait()).await.is_err() {
         tracing::warn!("connections were still open when the HTTP server stopped");
     }
 }
@@ -155,7 +157,7 @@ mod tests {
 
     use super::*;
 
-    const SHORT: Limits = Limits { connections: 2, head: Duration::from_millis(300) };
+    const SHORT: Limits = Limits { connections: 2, head: Duration::from_millis(300), stop: STOP_GRACE };
 
     async fn server(limits: Limits) -> (std::net::SocketAddr, CancellationToken) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

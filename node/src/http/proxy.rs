@@ -1,6 +1,6 @@
 //! A listener for the gateway, with the API's rules for TLS, hosts and origins.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use axum::{
     Router,
@@ -16,7 +16,7 @@ use super::{
     RemoteListener,
     connections::{self, Limits},
     guard::{Hosts, Rejection},
-    remote::RemoteError,
+    remote::{RemoteError, parse_host},
 };
 use crate::{
     api::{Answer, ApiError},
@@ -31,12 +31,14 @@ pub(crate) struct ProxyListener {
     address: SocketAddr,
     tls: Option<TlsAcceptor>,
     hosts: Hosts,
+    is_remote: bool,
 }
 
 impl ProxyListener {
     /// A loopback address without TLS or a proxy is for this machine alone.
     pub async fn bind(address: SocketAddr, settings: ServeSettings) -> Answer<Self> {
         let is_local = address.ip().is_loopback() && settings.tls_cert.is_none() && !settings.behind_proxy;
+        let allowed: Vec<String> = settings.allowed_hosts.iter().map(|it| parse_host(it)).collect::<Result<_, _>>()?;
         let remote =
             match RemoteListener::bind(&ServeSettings { address: (!is_local).then_some(address), ..settings }).await {
                 Err(RemoteError::Unencrypted) => {
@@ -47,12 +49,13 @@ impl ProxyListener {
             };
         let (listener, tls, names) = match remote {
             Some(RemoteListener { listener, tls, hosts }) => (listener, tls, Some(hosts)),
-            None => (super::bind(address).await?, None, None),
+            // Docker Desktop's containers reach loopback under a name of their own.
+            None => (super::bind(address).await?, None, Some(allowed).filter(|names| !names.is_empty())),
         };
         let address = listener.local_addr().unwrap_or(address);
         let loopback = Hosts::Loopback { port: address.port() };
         let hosts = names.map_or(loopback, |names| Hosts::Remote { names, tls: tls.is_some() });
-        Ok(Self { listener, address, tls, hosts })
+        Ok(Self { listener, address, tls, hosts, is_remote: !is_local })
     }
 
     pub fn url(&self) -> String {
@@ -61,12 +64,13 @@ impl ProxyListener {
 
     /// Whether callers may be on other machines, and so need a token.
     pub fn is_remote(&self) -> bool {
-        matches!(self.hosts, Hosts::Remote { .. })
+        self.is_remote
     }
 
-    pub async fn serve(self, router: Router, stop: CancellationToken) {
+    /// After `stop`, open requests have `grace` to finish.
+    pub async fn serve(self, router: Router, stop: CancellationToken, grace: Duration) {
         let router = router.layer(middleware::from_fn_with_state(Arc::new(self.hosts), guard));
-        let limits = Limits { connections: MAX_CONNECTIONS, ..Limits::default() };
+        let limits = Limits { connections: MAX_CONNECTIONS, stop: grace, ..Limits::default() };
         connections::serve(self.listener, self.tls, router, stop, limits).await;
     }
 }
@@ -77,6 +81,7 @@ async fn guard(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) ->
     match hosts.check(request.headers()) {
         Ok(()) if is_from_page => Rejection::CrossOrigin.into(),
         Ok(()) => next.run(request).await,
+        Err(Rejection::NotLoopback(_)) => Rejection::UnknownHost.into(),
         Err(rejection) => rejection.into(),
     }
 }

@@ -70,7 +70,7 @@ impl RemoteListener {
     }
 }
 
-fn parse_host(text: &str) -> Result<String, RemoteError> {
+pub(super) fn parse_host(text: &str) -> Result<String, RemoteError> {
     match (text.parse::<IpAddr>(), text.parse::<Authority>()) {
         (Ok(address), _) => Ok(address.to_string()),
         (_, Ok(authority)) if !text.contains(['*', '@', ',']) => Ok(canonical_host(&authority)),

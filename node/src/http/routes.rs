@@ -32,7 +32,10 @@ use crate::{
         Authorized, Caller,
     },
     api::{self, Answer, ApiError, Empty},
-    hooks::{self, MAX_EVENT_BYTES},
+    hooks::{
+        self, MAX_EVENT_BYTES,
+        receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
+    },
     memory::retention::Retention,
     metrics::to_prometheus_text,
     project,
@@ -75,7 +78,7 @@ fn lessons() -> Vec<Route> {
         .body_limit(MAX_TEACH_BYTES),
         post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
         post("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
-        post("/v1/forget", ManageNode, "Erase a lesson's text", |s, q| s.lessons.forget(&q)),
+        post("/v1/forget", ManageNode, "Erase a lesson's text", forget),
     ]
 }
 
@@ -106,6 +109,8 @@ fn runs() -> Vec<Route> {
         }),
         post("/v1/hook", RecordRuns, "Record a coding agent's event", hook).body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
+        post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
+        post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
         post("/v1/hook/why", ReadConversations, "Explain a conversation", |s, q| s.hooks.why(&q, s.banks.view.bank)),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.hooks.approvals().list()).watch_reads(true),
         post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.hooks.approvals().set(&q)),
@@ -268,6 +273,23 @@ fn hook(s: &Authorized, event: hooks::Event) -> Answer<hooks::Reply> {
 fn hook_end(s: &Authorized, ending: hooks::Ending) -> Answer<hooks::Ended> {
     ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
     s.jobs.end_conversation(&s.hooks, hooks::Ending { event: s.confine(ending.event)?, ..ending })
+}
+
+fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> Answer<Empty> {
+    let scope = s.confine(hooks::Event::probe(scope.bank, scope.confined))?;
+    s.hooks.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
+}
+
+fn find_receipt(s: &Authorized, FindReceipt { scope, keys }: FindReceipt) -> Answer<ReceiptSearch> {
+    s.hooks.find_receipt(&s.confine(hooks::Event::probe(scope.bank, scope.confined))?, &keys)
+}
+
+fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
+    let mut answer = s.lessons.forget(&request)?;
+    if let Err(error) = s.hooks.sweep_receipts() {
+        answer.forgotten.left.push(format!("the text may still be in a gateway's receipts: {error}"));
+    }
+    Ok(answer)
 }
 
 fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::MailboxList> {

@@ -80,6 +80,9 @@ pub(crate) const FILES: &[HomeFile] = &[
         .erased_by("`forget`, `runs drop`, `import --undo`")
         .expires("runs, by `runs retention`"),
     copied(&["hooks/runs"], "conversations").erased_by("`runs drop`").expires("by the `hooks` settings"),
+    copied(&["hooks/receipts"], "the text that gateways added to conversations, and the calls of stored responses")
+        .erased_by("`forget`")
+        .expires("after 30 days, or the oldest above `hooks.max_bytes`"),
     copied(&["hooks/spool", "hooks/spool-newer", "hooks/outbox-*"], "events that wait for a daemon")
         .expires("when delivered"),
     copied(&["hooks/clients"], "what one hook call remembers for the next").expires("after 7 days"),

@@ -72,6 +72,12 @@ impl Hooks {
             Some(call) => watch.push_parsed(&step, &call.analysis),
             None => watch.push(&step),
         };
+        if event.inherited {
+            let mut entries = self.entries(session, event, step, None, writes);
+            // The branch has its origin's briefing.
+            entries.push(Entry::Briefed { event: event.id.clone(), loaded: Vec::new() });
+            return append(journal, event, entries).map(|()| None);
+        }
         let mut entries = self.entries(session, event, step, call, writes);
         if session.tally.is_some() && self.episodes.is_repeat(&session.projects(), &conversation, &progress) {
             entries.push(Entry::RepeatedError);
@@ -149,7 +155,8 @@ impl Hooks {
             let trials = self.rate(session, event, n, call, writes);
             return [Entry::Step { event: id, at_ms, n, action, observation }].into_iter().chain(trials).collect();
         }
-        let is_task = session.task.is_empty() && session.steps == 0 && event.subagent.is_none();
+        let is_task =
+            action == PROMPT_ACTION && session.task.is_empty() && session.steps == 0 && event.subagent.is_none();
         let turn = [folklore_fixes::Step::new("", &action, &observation)];
         let rules = if is_task { corrections(&observation, &[]) } else { corrections("", &turn) };
         let rules = (!rules.is_empty() && event.subagent.is_none() && !session.origin.unattended)

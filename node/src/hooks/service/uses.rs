@@ -21,7 +21,8 @@ impl Hooks {
     /// Counts the deliveries of a selection as unused, until [`Self::note_uses`] sees otherwise. A conversation
     /// counts once for a lesson, however many of its agents get it.
     pub(super) fn count_deliveries(&self, session: &Session, event: &Event, selection: &Selection, is_briefing: bool) {
-        // A repeated event was counted before. The gateway only records successful calls, so their uses go unseen.
+        // A repeated event was counted before. An agent behind the gateway may use a lesson in its answer to a
+        // customer, where that goes unseen.
         if !event.missing.is_empty() || session.origin.unattended {
             return;
         }

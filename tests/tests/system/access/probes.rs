@@ -181,6 +181,12 @@ impl Fixture {
             "episodes/request" => each(json!({}), "run", &[run, bank.run_name(), digest]),
             "hook" => vec![prompt("shared", None, QUERY), prompt("new", Some(id), QUERY)],
             "hook/why" => vec![json!({}), json!({"conversation": "shared"})],
+            "hook/receipts/save" | "hook/receipts/find" => [None, Some(id.as_str())]
+                .map(|bank| {
+                    let request = json!({"scope": {"bank": bank}, "keys": [1]});
+                    if path.ends_with("save") { with(request, "receipt", json!({})) } else { request }
+                })
+                .into(),
             "hook/end" => [None, Some(id.as_str())]
                 .map(|bank| {
                     let mut event = prompt("shared", bank, "end");

@@ -1,0 +1,118 @@
+//! A model request as turns of a conversation, and whether it belongs to an agent's task.
+
+use serde_json::json;
+
+use super::{
+    history::{Mark, Outline, hash},
+    labels::Labels,
+    rebuilt,
+    request::ModelRequest,
+    splice::Spot,
+};
+use crate::formats::turns::{self, Place, Reply, Turn};
+
+/// A system prompt that teaches a model to write actions is longer. A short one may be shared with any other call.
+const MIN_AGENT_PROMPT_BYTES: usize = 200;
+
+pub(super) struct Call<'a> {
+    pub request: &'a ModelRequest<'a>,
+    pub labels: &'a Labels,
+    pub outline: Outline,
+    /// The turns from position `first` on. The request does not repeat the earlier ones.
+    turns: Vec<Turn>,
+    pub first: usize,
+    /// The conversation in the gateway's memory that has the earlier turns.
+    pub owner: Option<u64>,
+    /// The request's only prompt, if it has no history.
+    pub prompt: Option<rebuilt::Prompt>,
+    /// The place of that prompt, if it is a later step of a conversation. All added text goes there.
+    rebuilt_at: Option<Place>,
+}
+
+/// The part of a conversation that a request continues without repeating it.
+#[derive(Default)]
+pub(super) struct Earlier {
+    pub owner: Option<u64>,
+    pub marks: Vec<Mark>,
+    pub reply: Option<Reply>,
+}
+
+impl<'a> Call<'a> {
+    pub fn new(request: &'a ModelRequest<'a>, labels: &'a Labels, earlier: Earlier) -> Self {
+        let turns = turns::read(&request.messages, earlier.reply);
+        let prompt = match &turns[..] {
+            [Turn::Prompt(text, _)] if request.continues.is_none() => {
+                Some(rebuilt::Prompt::new(&request.system_prompt(), text))
+            }
+            _ => None,
+        };
+        let first = earlier.marks.len();
+        let outline = Outline::new(earlier.marks, &turns, labels.run.is_some());
+        Self { request, labels, outline, turns, first, owner: earlier.owner, prompt, rebuilt_at: None }
+    }
+
+    /// Makes the request's only prompt the result of `step`, which follows the turns `marks` of `owner`.
+    pub fn continue_step(&mut self, owner: u64, marks: Vec<Mark>, step: &rebuilt::Step) {
+        let Some(Turn::Prompt(text, place)) = self.turns.first() else { return };
+        self.rebuilt_at = Some(*place);
+        self.turns = turns::read(&[json!({"role": "tool", "content": step.result(text)})], Some(step.reply.clone()));
+        self.first = marks.len();
+        self.outline = Outline::new(marks, &self.turns, self.labels.run.is_some());
+        self.owner = Some(owner);
+    }
+
+    pub fn is_rebuilt(&self) -> bool {
+        self.rebuilt_at.is_some()
+    }
+
+    pub fn turn(&self, at: usize) -> Option<&Turn> {
+        self.turns.get(at.checked_sub(self.first)?)
+    }
+
+    /// Where text for the turn at `at` goes. `None` if the request does not have that turn, or the turn has no text.
+    pub fn spot(&self, at: usize) -> Option<Spot> {
+        let place = match (self.rebuilt_at, self.turn(at)) {
+            (Some(place), _) => place,
+            (None, Some(Turn::Prompt(_, place) | Turn::Result(_, place))) => *place,
+            _ => return None,
+        };
+        self.request.spot(place)
+    }
+
+    /// The id of the event for the turn at `at`.
+    pub fn event_id(&self, at: usize) -> String {
+        format!("{:016x}", self.outline.chains[at])
+    }
+
+    fn has_results(&self) -> bool {
+        self.turns.iter().any(|turn| matches!(turn, Turn::Result(..)))
+    }
+
+    fn has_calls(&self) -> bool {
+        self.turns.iter().any(|turn| matches!(turn, Turn::Reply(reply) if !reply.calls.is_empty()))
+    }
+
+    /// Whether the request itself shows that it belongs to an agent's task.
+    pub fn is_task(&self) -> bool {
+        let is_labelled = self.labels.run.is_some() || self.labels.outcome.is_some();
+        self.labels.is_task.unwrap_or_else(|| is_labelled || self.request.offers_tools() || self.has_results())
+    }
+
+    /// Whether the model is asked about an agent's history without getting its tools, as for a summary or a grade.
+    pub fn is_about_a_task(&self) -> bool {
+        let ends_with_prompt = matches!(self.turns.last(), Some(Turn::Prompt(..)));
+        self.labels.is_task.is_none() && ends_with_prompt && self.has_calls() && !self.request.offers_tools()
+    }
+
+    /// Whether the agent writes its actions into its replies, and has had a result.
+    pub fn has_written_actions(&self) -> bool {
+        self.has_results() && (self.is_rebuilt() || !self.has_calls())
+    }
+
+    /// The hash of the caller and its system prompt, if that can tell an agent that has no tools.
+    pub fn agent_prompt(&self) -> Option<Mark> {
+        let prompt = self.request.system_prompt();
+        let can_tell = prompt.len() >= MIN_AGENT_PROMPT_BYTES && !self.request.offers_tools();
+        can_tell.then(|| hash("system", [self.labels.caller().as_str(), &prompt]))
+    }
+}

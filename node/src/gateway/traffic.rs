@@ -1,0 +1,75 @@
+//! Counts the model calls that pass, and reports those that the gateway could not read.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use serde::Serialize;
+
+/// Why a call passed unread. The messages follow "passed unread:".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, thiserror::Error)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Unread {
+    #[error("the gateway reads Chat Completions, Responses, Messages, Gemini's generateContent and Ollama's chat")]
+    UnknownApi,
+    #[error("its Content-Encoding is not valid gzip, deflate or zstd")]
+    Encoding,
+    #[error("it is longer than 32 MiB or 8,192 turns")]
+    TooLong,
+    #[error("its body is not JSON with the messages of its API")]
+    Malformed,
+    #[error("it continues a conversation that only the daemon can identify, and the daemon did not answer")]
+    NoDaemon,
+    #[error("the gateway does not proxy WebSockets, and told the client to use HTTP")]
+    Websocket,
+}
+
+#[derive(Debug, Clone, Default, Serialize)]
+pub(super) struct Counts {
+    /// Calls of an agent's task.
+    tasks: u64,
+    /// Calls that were read, and are no agent's task.
+    plain: u64,
+    unread: BTreeMap<Unread, u64>,
+}
+
+#[derive(Default)]
+pub(super) struct Traffic(Mutex<Counts>);
+
+impl Traffic {
+    pub fn count(&self, is_task: bool) {
+        let mut counts = self.0.lock();
+        if is_task {
+            counts.tasks += 1;
+            return;
+        }
+        counts.plain += 1;
+        if counts.tasks == 0 && counts.plain >= 10 && is_power_of_ten(counts.plain) {
+            tracing::warn!(
+                "none of {} calls looked like an agent's task, so nothing was learned or added: if they are, send \
+                 the header Folklore-Task: true",
+                counts.plain
+            );
+        }
+    }
+
+    /// Warns at the first call with each reason, the tenth, the hundredth and so on. `name` is the end of its path.
+    pub fn count_unread(&self, reason: Unread, name: &str) {
+        let mut counts = self.0.lock();
+        let count = counts.unread.entry(reason).or_default();
+        *count += 1;
+        if is_power_of_ten(*count) {
+            // An id or a key in the path stays out of the log.
+            let is_word = name.len() <= 32 && name.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'-');
+            let name = if is_word { name } else { "…" };
+            tracing::warn!("a call of '{name}' passed unread ({count} so far): {reason}");
+        }
+    }
+
+    pub fn counts(&self) -> Counts {
+        self.0.lock().clone()
+    }
+}
+
+fn is_power_of_ten(count: u64) -> bool {
+    count.checked_ilog10().is_some_and(|digits| 10_u64.pow(digits) == count)
+}

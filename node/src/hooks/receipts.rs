@@ -1,0 +1,111 @@
+//! Receipts: what a gateway added to each request, kept by the daemon so that any gateway can add it again.
+//!
+//! A gateway saves a receipt for each reply of the model, under keys that it derives from that reply. The next request
+//! of the conversation contains the reply, and so leads to the receipt. The daemon does not interpret keys.
+//!
+//! A receipt refers to its texts by id. Only the daemon stores texts, when it gives them, so a caller cannot plant one.
+
+mod log;
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub(super) use self::log::ReceiptLog;
+
+/// The keys of one call.
+pub(crate) const MAX_KEYS: usize = 128;
+/// The calls of a reply that a receipt keeps.
+pub(crate) const MAX_CALLS: usize = 32;
+/// The length of each of those calls.
+pub(crate) const MAX_CALL_BYTES: usize = 1024;
+
+/// The state of a conversation at one reply of its model.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(rename = "HookReceipt")]
+pub(crate) struct Receipt {
+    pub session: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub branch: Option<String>,
+    pub project: String,
+    /// The hash of the run's name.
+    pub run: u64,
+    /// The number of the request within its conversation.
+    pub number: u64,
+    /// Whether the daemon has been told the conversation's first prompt.
+    pub is_reported: bool,
+    /// The provider and the model of the request.
+    pub model: (String, String),
+    /// All the text in the request that its client did not send.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub added: Vec<AddedText>,
+    /// The id and the action of each call in the reply, if the model's server keeps the history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub calls: Option<Vec<(String, String)>>,
+}
+
+/// A text, and the turn that it was appended to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "HookAddedText")]
+pub(crate) struct AddedText {
+    /// The position of the turn in the request.
+    pub at: usize,
+    /// The hash of the turn.
+    pub turn: u64,
+    /// The `context_id` of the reply that had the text.
+    pub text: u64,
+}
+
+/// The receipts that a gateway can reach: those that were saved with the same values.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "HookReceiptScope")]
+pub(crate) struct Scope {
+    /// As in an event's origin.
+    pub bank: Option<String>,
+    /// As in an event's origin.
+    #[serde(default)]
+    pub confined: bool,
+}
+
+/// The request of `POST /v1/hook/receipts/save`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "HookSaveReceipt")]
+pub(crate) struct SaveReceipt {
+    pub scope: Scope,
+    /// Each key leads to this receipt from now on.
+    pub keys: Vec<u64>,
+    pub receipt: Receipt,
+}
+
+/// The request of `POST /v1/hook/receipts/find`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "HookFindReceipt")]
+pub(crate) struct FindReceipt {
+    pub scope: Scope,
+    /// The first key that has a receipt counts.
+    pub keys: Vec<u64>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(rename = "HookReceiptSearch")]
+pub(crate) struct ReceiptSearch {
+    pub found: Option<FoundReceipt>,
+    /// Whether the daemon has a model that reflects on conversations. It is never null in a response.
+    pub has_author: Option<bool>,
+}
+
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "HookFoundReceipt")]
+pub(crate) struct FoundReceipt {
+    /// The position of its key in the request.
+    pub key: usize,
+    pub receipt: Receipt,
+    /// Its texts by id, except those of lessons that were erased.
+    pub texts: BTreeMap<u64, String>,
+}
