@@ -12,16 +12,14 @@ import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import httpx
 import pytest
 
 from daemons import PROGRAM, TIMEOUT, Daemon, wait_for
+from gateway_agents import CHAT, HTTP, Conversation, learn, steps_by_run
 from gateways import KEY, LESSON, Handler, Json, Received, Upstream, chat, gateway, link_error, serving
 
-CHAT = "/v1/chat/completions"
-HTTP = httpx.Client(timeout=TIMEOUT, trust_env=False, headers={"Authorization": f"Bearer {KEY}"})
 unix_only = pytest.mark.skipif(os.name != "posix", reason="needs Unix")
 
 
@@ -35,53 +33,6 @@ def upstream() -> Iterator[Upstream]:
 def url(daemon: Daemon, upstream: Upstream) -> Iterator[str]:
     with gateway(daemon, upstream.url) as url:
         yield url
-
-
-class Conversation:
-    """A Chat Completions agent. `sent` is what the upstream got in its latest request."""
-
-    def __init__(self, url: str, upstream: Upstream, task: str, **labels: str) -> None:
-        self.url, self.upstream = url, upstream
-        self.headers = {f"Folklore-{name}": value for name, value in labels.items()}
-        self.messages: list[Json] = [{"role": "user", "content": task}]
-        self.sent: list[Json] = []
-
-    def ask(self) -> "Conversation":
-        tag = random.random()
-        response = HTTP.post(
-            self.url + CHAT, json={"model": "m", "messages": self.messages, "tag": tag}, headers=self.headers
-        )
-        self.messages.append(response.raise_for_status().json()["choices"][0]["message"])
-        self.sent = next(it for it in reversed(self.upstream.received) if str(tag).encode() in it.body).json["messages"]
-        return self
-
-    def result(self, content: str, call: tuple[str, Json] | None = None) -> "Conversation":
-        """Answer the model's call, or another `call` that takes its place."""
-        if call:
-            function = {"name": call[0], "arguments": json.dumps(call[1])}
-            self.messages[-1] = {"role": "assistant", "tool_calls": [{"id": "call_0", "function": function}]}
-        identifier = self.messages[-1]["tool_calls"][0]["id"]
-        self.messages.append({"role": "tool", "tool_call_id": identifier, "content": content})
-        return self.ask()
-
-    def fail(self, library: str = "geo") -> "Conversation":
-        return self.result(json.dumps({"exit_code": 1, "output": link_error(library)}))
-
-    def end(self, **labels: str) -> None:
-        headers = self.headers | {f"Folklore-{name}": value for name, value in labels.items()}
-        HTTP.post(f"{self.url}/folklore/end", headers=headers).raise_for_status()
-
-
-def learn(url: str, upstream: Upstream, library: str = "geo", project: str = "elsewhere") -> None:
-    teacher = Conversation(url, upstream, f"Build {library}", Run=f"teacher-{library}", Project=project)
-    teacher.ask().fail(library).result("linked").end()
-
-
-def steps_by_run(daemon: Daemon) -> list[list[Json]]:
-    def steps(run: Json) -> Any:
-        return HTTP.post(f"{daemon.url}/v1/runs/show", json={"id": run["id"]}, headers=daemon.headers).json()["steps"]
-
-    return [steps(run) for run in daemon.cli("runs", "--all")["runs"] if "teacher" not in run["name"]]
 
 
 def test_a_request_with_nothing_to_add_passes_byte_for_byte(url: str, upstream: Upstream) -> None:
@@ -142,7 +93,9 @@ def test_added_text_keeps_its_place_and_nothing_else_changes(url: str, upstream:
         content = messages[-1]["content"]
         block = {"type": "text", "text": content} if isinstance(content, str) else content[0]
         marked = {"role": "user", "content": [{**block, "cache_control": {"type": "ephemeral"}}]}
-        body = json.dumps({"messages": [*messages[:-1], marked], "model": "m"}, indent=1).encode()
+        body = json.dumps(
+            {"messages": [*messages[:-1], marked], "model": "m", "tools": [{"name": "bash"}]}, indent=1
+        ).encode()
         reply = HTTP.post(f"{url}/v1/messages", content=body).json()
         first, *rest = upstream.received[-1].body.split(b"\\n\\n" + LESSON.encode())
         added = [part.split(b"END FOLKLORE") for part in rest]
@@ -173,7 +126,7 @@ def test_a_briefing_has_only_lessons_about_tools_that_the_agent_has(url: str, up
         (["tweet"], (False, False)),
         (["tweet", "startEngine"], (True, False)),
         (["tweet", "bash"], (True, True)),
-        ([], (True, True)),
+        ([], (False, False)),
     ]:
         tools = [{"type": "function", "function": {"name": name}} for name in names]
         HTTP.post(url + CHAT, json={"messages": [{"role": "user", "content": "Begin"}], "tools": tools})
