@@ -79,6 +79,8 @@ services:
   gateway:
     <<: *folklore
     profiles: [gateway]
+    # Answers that are under way may take ten minutes to finish.
+    stop_grace_period: 615s
     healthcheck: { disable: true }
     command:
       - sh

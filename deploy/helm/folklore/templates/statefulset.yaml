@@ -20,7 +20,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 45
+      # A gateway lets answers finish for up to ten minutes.
+      terminationGracePeriodSeconds: {{ if .Values.gateway.upstream }}615{{ else }}45{{ end }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
