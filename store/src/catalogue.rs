@@ -189,6 +189,12 @@ impl Catalogue {
         policy_changed
     }
 
+    /// A number that grows whenever a lesson or its standing may have changed. What was read from this catalogue after
+    /// a call is current for as long as further calls give the same number.
+    pub fn revision(&self) -> u64 {
+        self.index.read().revision
+    }
+
     /// Whether the lesson's body is stored.
     pub fn holds(&self, id: &LessonId) -> bool {
         self.index.read().slot(id).is_some()

@@ -18,6 +18,7 @@ mod paraphrase;
 mod prompt_injection;
 mod set_aside;
 mod state;
+mod tag_cache;
 pub(crate) mod triggers;
 mod validity;
 
@@ -494,9 +495,11 @@ impl<'a> Selector<'a> {
 
     fn tagged(&self, tags: &[&str], kinds: &[LessonKind]) -> Vec<Candidate> {
         let in_bank = |&bank: &BankId| {
-            let options = Wish { k: CANDIDATES, bank: Some(bank), kinds: kinds.to_vec(), ..Wish::default() };
-            let listed = self.ingest.catalogue().tagged(tags, &options).into_iter();
-            let trusted = listed.filter(move |listed| self.trusts(bank, &listed.lesson.id()));
+            let listed = match self.state {
+                Some(state) => state.tagged.get(self.ingest, bank, tags, kinds),
+                None => tag_cache::look_up(self.ingest, bank, tags, kinds),
+            };
+            let trusted = listed.into_iter().filter(move |listed| self.trusts(bank, &listed.lesson.id()));
             trusted.map(move |listed| Candidate { lesson: listed.lesson, bank, standing: listed.standing })
         };
         let remote = self.remote.iter().filter(|RemoteLesson { offer, .. }| {

@@ -24,7 +24,9 @@ impl Index {
     }
 
     pub fn write(&self) -> RwLockWriteGuard<'_, Inner> {
-        self.inner.write()
+        let mut inner = self.inner.write();
+        inner.revision += 1;
+        inner
     }
 
     pub fn learn(&self, bank: &BankId, records: &[Record], lessons: &[Lesson]) -> bool {

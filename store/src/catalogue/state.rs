@@ -53,6 +53,8 @@ pub(super) struct Inner {
     pub unsettled: Unsettled,
     /// The lessons used from query-only banks.
     pub cache: Cache,
+    /// See [`Catalogue::revision`](super::Catalogue::revision).
+    pub revision: u64,
 }
 
 /// The lessons whose claims changed in a way that may concern their body.
@@ -115,6 +117,7 @@ impl Inner {
             summaries: SummaryCache::default(),
             unsettled: Unsettled::default(),
             cache: Default::default(),
+            revision: 0,
         }
     }
 

@@ -28,7 +28,14 @@ pub(super) struct Trigger {
 
 /// The phrases of all stored lessons. It knows nothing of trust or withdrawal, so the caller checks each hit.
 #[derive(Default)]
-pub(crate) struct TriggerIndex(Mutex<Arc<Snapshot>>);
+pub(crate) struct TriggerIndex(Mutex<Latest>);
+
+#[derive(Default)]
+struct Latest {
+    /// The catalogue's revision when the snapshot was last compared with it.
+    revision: Option<u64>,
+    snapshot: Arc<Snapshot>,
+}
 
 #[derive(Default)]
 pub(super) struct Snapshot {
@@ -43,13 +50,17 @@ pub(super) struct Snapshot {
 impl TriggerIndex {
     /// The phrases that the catalogue has now.
     pub(super) fn current(&self, catalogue: &Catalogue) -> Arc<Snapshot> {
-        let mut ids = catalogue.tagged_ids(&[TRIGGERS]);
-        ids.drain(..ids.len().saturating_sub(MAX_LESSONS));
-        let mut snapshot = self.0.lock();
-        if snapshot.ids != ids {
-            *snapshot = Arc::new(snapshot.updated(ids, catalogue));
+        let mut latest = self.0.lock();
+        let revision = Some(catalogue.revision());
+        if latest.revision != revision {
+            let mut ids = catalogue.tagged_ids(&[TRIGGERS]);
+            ids.drain(..ids.len().saturating_sub(MAX_LESSONS));
+            if latest.snapshot.ids != ids {
+                latest.snapshot = Arc::new(latest.snapshot.updated(ids, catalogue));
+            }
+            latest.revision = revision;
         }
-        snapshot.clone()
+        latest.snapshot.clone()
     }
 }
 

@@ -622,12 +622,22 @@ struct CandidateFeatures<'a> {
     vectors: BTreeMap<Source, Option<Vec<f32>>>,
     bags: BTreeMap<Source, Bag>,
     strangers: Strangers,
+    /// Similar candidates are compared in pairs, and share most of their terms.
+    term_weights: foldhash::HashMap<u32, f32>,
 }
 
 impl<'a> CandidateFeatures<'a> {
     fn new(ranker: &'a Ranker, space: &'a Space, outside: &'a ExternalCandidates) -> Self {
         let (vectors, bags, strangers) = (BTreeMap::new(), BTreeMap::new(), Strangers::default());
-        CandidateFeatures { ranker, space, outside, vectors, bags, strangers }
+        CandidateFeatures {
+            ranker,
+            space,
+            outside,
+            vectors,
+            bags,
+            strangers,
+            term_weights: foldhash::HashMap::default(),
+        }
     }
 
     /// Loads the text vector, or the task vector if there is none.
@@ -662,7 +672,8 @@ impl Similarity for CandidateFeatures<'_> {
     fn overlap(&mut self, a: Source, b: Source) -> f32 {
         self.read(a);
         self.read(b);
-        self.bags.get(&a).zip(self.bags.get(&b)).map_or(0.0, |(a, b)| self.ranker.lexical.overlap(a, b))
+        let Some((a, b)) = self.bags.get(&a).zip(self.bags.get(&b)) else { return 0.0 };
+        self.ranker.lexical.overlap_with(a, b, &mut self.term_weights)
     }
 }
 

@@ -193,3 +193,25 @@ fn a_pin_overrides_no_hold_removal_or_size_limit() {
     in_shop(&node).prompt("Rename a button").gives("-lzip");
     assert!(node.run(["pin", "--project", SHOP]).code(1).stdout.contains("delete the file"));
 }
+
+#[test]
+fn each_briefing_follows_the_latest_change_of_its_lessons() {
+    let node = Node::started("a");
+    let agent = || Conversation::new(&node, "shop");
+    agent().remote("git@example.com:acme/shop");
+    let briefing = || agent().prompt("Rename a button").context().to_owned();
+    let teach = |fact| text(&agent().teach(&["--json", "--when", "ledger is sealed", fact]).ok().json()["id"]);
+
+    let first = teach("Unseal the ledger with `bookctl reopen` before posting.");
+    assert!(briefing().contains("bookctl reopen"));
+    assert!(briefing().contains("bookctl reopen"));
+    let second = teach("Invoices need the fonts from `make assets`.");
+    let both = briefing();
+    assert!(both.contains("bookctl reopen") && both.contains("make assets"), "{both}");
+
+    node.json(["withdraw", &first]);
+    let rest = briefing();
+    assert!(!rest.contains("bookctl reopen") && rest.contains("make assets"), "{rest}");
+    node.json(["forget", &second]);
+    assert_eq!(briefing(), "");
+}

@@ -49,7 +49,12 @@ impl LexicalIndex {
     /// The idf-weighted Jaccard similarity of two documents, from 0 to 1.
     #[must_use]
     pub fn overlap(&self, a: &Bag, b: &Bag) -> f32 {
-        let weight = |id: u32| {
+        self.overlap_with(a, b, &mut foldhash::HashMap::default())
+    }
+
+    /// Like [`Self::overlap`]. `weights` keeps each term's idf for further comparisons, until the index changes.
+    pub(crate) fn overlap_with(&self, a: &Bag, b: &Bag, weights: &mut foldhash::HashMap<u32, f32>) -> f32 {
+        let weigh = |id: u32| {
             let known = self.term_at(id);
             let documents = known.map_or(0, |term| term.documents as usize);
             idf(known.map_or(0.0, |term| term.background), documents.max(1), self.len().max(1))
@@ -64,8 +69,9 @@ impl LexicalIndex {
             };
             let of_a = a.next_if(|(x, _)| *x == id).map_or(0, |(_, count)| count);
             let of_b = b.next_if(|(x, _)| *x == id).map_or(0, |(_, count)| count);
-            both += weight(id) * of_a.min(of_b) as f32;
-            either += weight(id) * of_a.max(of_b) as f32;
+            let weight = *weights.entry(id).or_insert_with(|| weigh(id));
+            both += weight * of_a.min(of_b) as f32;
+            either += weight * of_a.max(of_b) as f32;
         }
         if either > 0.0 { both / either } else { 0.0 }
     }

@@ -1,0 +1,66 @@
+//! Keeps the lessons with given tags until the catalogue changes. Finding the best of a project's lessons takes a pass
+//! over all of them, and every briefing needs the same ones.
+//!
+//! Only the catalogue's answer is kept. Trust, pins, approvals, expiry and counts are applied to it at each use.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{BankId, LessonKind};
+use folklore_store::catalogue::{Listed, Wish};
+use parking_lot::Mutex;
+
+use super::CANDIDATES;
+use crate::ingest::Ingest;
+
+/// The cache starts again when it has this many lookups, each of at most [`CANDIDATES`] lessons.
+const MAX_LOOKUPS: usize = 256;
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Lookup {
+    bank: BankId,
+    tags: Vec<String>,
+    kinds: Vec<LessonKind>,
+}
+
+#[derive(Default)]
+pub(crate) struct TagCache(Mutex<Kept>);
+
+#[derive(Default)]
+struct Kept {
+    revision: u64,
+    lookups: BTreeMap<Lookup, Vec<Listed>>,
+}
+
+impl TagCache {
+    /// Gives the same as [`look_up`].
+    pub fn get(&self, ingest: &Ingest, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
+        let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect(), kinds: kinds.to_vec() };
+        let revision = ingest.catalogue().revision();
+        {
+            let mut kept = self.0.lock();
+            if kept.revision < revision || kept.lookups.len() >= MAX_LOOKUPS {
+                kept.revision = kept.revision.max(revision);
+                kept.lookups.clear();
+            }
+            if let Some(listed) = kept.lookups.get(&lookup) {
+                return listed.clone();
+            }
+        }
+        let reads = ingest.store().watch_reads();
+        let listed = look_up(ingest, bank, tags, kinds);
+        // Most lookups find nothing, which is quick. A failed read may have left a lesson out.
+        if !listed.is_empty() && reads.check().is_ok() {
+            let mut kept = self.0.lock();
+            if kept.revision == revision {
+                kept.lookups.insert(lookup, listed.clone());
+            }
+        }
+        listed
+    }
+}
+
+/// A bank's best supported lessons that have all of `tags`, and one of `kinds` unless that is empty.
+pub(super) fn look_up(ingest: &Ingest, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
+    let options = Wish { k: CANDIDATES, bank: Some(bank), kinds: kinds.to_vec(), ..Wish::default() };
+    ingest.catalogue().tagged(tags, &options)
+}
