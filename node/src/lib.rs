@@ -29,6 +29,7 @@ mod runs;
 mod sanitize;
 mod scan;
 mod sharing;
+mod tick;
 mod transfer;
 mod usage;
 

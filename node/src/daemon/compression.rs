@@ -1,16 +1,18 @@
 //! Turns on the store's compression once a home is large. A small home keeps the layout that every release opens.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use folklore_store::bank::Store;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
-use crate::config::home::{Home, HomeLock};
+use crate::{
+    config::home::{Home, HomeLock},
+    tick::until_next_tick,
+};
 
 /// About 30 MB of database.
 const LARGE_LESSONS: usize = 20_000;
-const POLL: Duration = Duration::from_secs(1);
 
 pub(super) async fn enable_once_large(home: Home, lock: Arc<HomeLock>, store: Store, stop: CancellationToken) {
     loop {
@@ -20,7 +22,7 @@ pub(super) async fn enable_once_large(home: Home, lock: Arc<HomeLock>, store: St
             is_large.then(|| home.allow_compression(&lock).map(|()| store.compress_packs()))
         };
         match spawn_blocking(enable).await {
-            Ok(None) if tokio::time::timeout(POLL, stop.cancelled()).await.is_err() => {}
+            Ok(None) if tokio::time::timeout(until_next_tick(), stop.cancelled()).await.is_err() => {}
             Ok(Some(Err(error))) => return tracing::warn!(%error, "lessons are not compressed until the next start"),
             _ => return,
         }

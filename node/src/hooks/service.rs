@@ -44,9 +44,9 @@ use crate::{
     mailbox::{Link, Mailboxes},
     recall::{Approvals, Audience, compact::short_id, redacted},
     reflections::Reflections,
+    tick::until_next_tick,
 };
 
-const SPOOL_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 const MAX_EPISODE_INTERVAL: Duration = Duration::from_secs(60);
 /// As much of a bank's id as `install` puts into a hook's command.
@@ -247,7 +247,7 @@ impl Hooks {
     /// Records the spooled events: all of them, or those of the conversation that `next` continues.
     fn replay(&self, next: Option<&Event>) -> Answer<()> {
         let (only, is_urgent) = (next.map(|event| event.origin.run_id()), next.is_some_and(|event| event.urgent));
-        self.spool.for_each(|mut spooled, path| {
+        self.spool.for_each(next.map(|event| &event.origin), |mut spooled, path| {
             self.route_to_team(&mut spooled.event.origin);
             let id = spooled.event.origin.run_id();
             if only.as_ref().is_some_and(|only| *only != id) {
@@ -382,7 +382,7 @@ impl Hooks {
         let mut next_episodes = Instant::now();
         while tokio::time::timeout(pause, stop.cancelled()).await.is_err() {
             let replayed = self.clone().blocking(|hooks| hooks.replay(None)).await;
-            pause = if replayed.is_ok() { SPOOL_INTERVAL } else { RETRY_INTERVAL };
+            pause = if replayed.is_ok() { until_next_tick() } else { RETRY_INTERVAL };
             logged("replay queued events", replayed);
             if Instant::now() >= next_poll {
                 logged("check the banks' health", self.clone().blocking(|hooks| hooks.outages.poll()).await);

@@ -9,7 +9,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    event::Event,
+    event::{Event, Origin},
     files::{self, FileError, HOOKS_DIR},
     older_daemon,
 };
@@ -19,6 +19,8 @@ use crate::api::Answer;
 const MAX_EVENTS: usize = 4_000;
 /// Beside the spool. The first daemons do not look here, and later ones leave what they cannot read to a successor.
 const NEWER_FORMATS: &str = "spool-newer";
+/// In a file's name, it precedes the key of the event's session. Earlier releases wrote no key.
+const SESSION_MARK: &str = "-session-";
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Spooled {
@@ -59,7 +61,8 @@ impl Spool {
         spooled.event.urgent = false;
         let waiting = files::list(&self.0)?.len();
         let nanos = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
-        let path = self.0.join(format!("{nanos:020}-{}-{}.json", spooled.event.id, u8::from(spooled.reply_lost)));
+        let start = format!("{nanos:020}-{}-{}", spooled.event.id, u8::from(spooled.reply_lost));
+        let path = self.0.join(format!("{start}{SESSION_MARK}{}.json", spooled.event.origin.session_key()));
         files::at(&self.0, || {
             if waiting >= MAX_EVENTS {
                 return Err(io::Error::other(format!("{MAX_EVENTS} events are waiting; run `folklore up`")));
@@ -71,10 +74,19 @@ impl Spool {
     }
 
     /// Passes each event, oldest first, to `record`, which deletes its file when it is done. Stops at the first error.
-    pub fn for_each(&self, mut record: impl FnMut(Spooled, &Path) -> Answer<()>) -> Answer<()> {
+    ///
+    /// With `session`, the files whose names show that they belong to another session are not read.
+    pub fn for_each(
+        &self,
+        session: Option<&Origin>,
+        mut record: impl FnMut(Spooled, &Path) -> Answer<()>,
+    ) -> Answer<()> {
         let newer = self.newer_formats();
         let mut waiting: Vec<_> = self.names()?.into_iter().map(|name| (name, self)).collect();
         waiting.extend(newer.names()?.into_iter().map(|name| (name, &newer)));
+        if let Some(key) = session.map(Origin::session_key) {
+            waiting.retain(|(name, _)| session_key_in(name).is_none_or(|other| other == key));
+        }
         waiting.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
         for (name, spool) in waiting {
             // Valid JSON of a later format.
@@ -108,4 +120,10 @@ impl Spool {
     pub fn remove(&self, name: &str) -> Result<(), FileError> {
         files::remove(&self.0.join(name)).map(drop)
     }
+}
+
+fn session_key_in(name: &str) -> Option<&str> {
+    let (_, key) = name.strip_suffix(".json")?.rsplit_once(SESSION_MARK)?;
+    // An event's id may have the mark too, but a name without a key ends in "-0" or "-1".
+    (key.len() > 1 && !key.contains('-')).then_some(key)
 }

@@ -19,7 +19,7 @@ mod repository;
 mod schedule;
 mod settings;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc};
 
 use folklore_protocol::BankId;
 use folklore_store::bank::BankInfo;
@@ -45,11 +45,11 @@ use crate::{
     project::{ProjectHistory, TeamFile},
     recall::Approvals,
     sharing::Readers,
+    tick::until_next_tick,
 };
 
 /// The directory in a home with the copies of its mailboxes.
 const DIR: &str = "mailboxes";
-const TICK: Duration = Duration::from_secs(1);
 
 /// A node's mailboxes. Unless they are `async`, its methods block.
 pub(crate) struct Mailboxes {
@@ -216,7 +216,7 @@ impl Mailboxes {
             for link in self.all().into_iter().filter(|link| link.take_turn()) {
                 running.spawn_blocking(move || link.sync_in_background());
             }
-            if tokio::time::timeout(TICK, stop.cancelled()).await.is_ok() {
+            if tokio::time::timeout(until_next_tick(), stop.cancelled()).await.is_ok() {
                 break;
             }
         }

@@ -15,13 +15,13 @@ use crate::{
     hooks::Hooks,
     ingest::Ingest,
     runs::archive,
+    tick::until_next_tick,
 };
 
 /// Names of store settings.
 const POLICY: &str = "run-retention";
 const TIMELINE: &str = "run-timeline";
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const SWEEP_SECONDS: u64 = 60;
 const MAX_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 /// Erasing compacts the database, so a sweep is followed by a pause this many times as long.
@@ -79,7 +79,7 @@ impl Retention {
     /// Dates new runs and applies the policy until `stop`.
     pub async fn maintain(self, stop: CancellationToken) {
         let (mut last, mut pause, mut is_first) = (Instant::now(), Duration::ZERO, true);
-        while tokio::time::timeout(POLL_INTERVAL, stop.cancelled()).await.is_err() {
+        while tokio::time::timeout(until_next_tick(), stop.cancelled()).await.is_err() {
             let (retention, waited, began) = (self.clone(), last.elapsed(), Instant::now());
             let sweep = move || (waited >= retention.interval(is_first).max(pause)).then(|| retention.sweep());
             let Ok(Some(result)) = tokio::task::spawn_blocking(sweep).await else { continue };

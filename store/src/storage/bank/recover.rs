@@ -8,6 +8,7 @@
 //! Every stage reports its actions. Damaged files are kept.
 
 mod salvage;
+mod timer_slack;
 
 pub(crate) use salvage::{Salvage, SalvagedValue, authentic, joined};
 
@@ -354,6 +355,9 @@ fn attempt(
 
 /// Opens sled with background flushing off: acknowledged writes are synced explicitly, and no others need to be.
 pub(crate) fn open_sled(path: &Path) -> Result<sled::Db, sled::Error> {
+    // Opening an existing database starts seven threads that never end. Work wakes them, and so does a needless
+    // timeout each second. A new database starts them at its first flush, so those keep the usual slack.
+    let _inherited = timer_slack::TimerSlack::raise();
     sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None).segment_size(SEGMENT_BYTES).open()
 }
 

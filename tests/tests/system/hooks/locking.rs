@@ -22,7 +22,7 @@ fn a_stalled_conversation_delays_no_other() {
     assert!(Command::new("mkfifo").arg(&journal).status().unwrap().success());
     assert!(stalled.call(&stalled.tool_event("echo 1", 0, "1")).stderr.contains("folklore:"));
     let pipe = fs::File::options().write(true).open(&journal).unwrap();
-    // The event is in the spool too, which every other event looks through first.
+    // The event is in the spool too, whose names every other event looks through first.
     for _ in 0..40 {
         Conversation::new(&node, "app").prompt("Rename a button");
     }
