@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""What the daemon spends on a hook event with 10,000 lessons, for one or more programs. Linux only.
+
+A quarter of the lessons are fixes that the rules learned, a quarter are facts with three trigger phrases each, and the
+rest are prose. Fixes and facts belong to the conversations' project. Each program gets a copy of one home and the same
+events. Exits with 1 if a lesson was not given, or if two programs replied differently.
+"""
+
+import argparse
+import json
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any
+
+from busy import BUILD, error, fix, name, sentence
+
+PROJECT = "example.com/team/app"
+WARM_UP_CONVERSATIONS = 3
+# Lets the daemon sync an event and learn from it, which counts towards that event's CPU time.
+PAUSE_SECONDS = 0.02
+
+Json = dict[str, Any]
+
+
+def transcript(number: int, checkout: Path) -> Iterator[Json]:
+    """A session of Claude Code that overcomes one error."""
+    messages: list[tuple[str, Any]] = [("user", "Build it")]
+    for call, (command, output) in enumerate([(BUILD, f"Exit code 1\n{error(number)}"), (fix(number), "")]):
+        use = {"type": "tool_use", "id": str(call), "name": "Bash", "input": {"command": command}}
+        result = {"type": "tool_result", "tool_use_id": str(call), "content": output, "is_error": bool(output)}
+        messages += [("assistant", [use]), ("user", [result])]
+    for at, (role, content) in enumerate(messages):
+        place = {"uuid": f"{number}-{at}", "parentUuid": f"{number}-{at - 1}" if at else None, "sessionId": str(number)}
+        yield place | {"type": role, "cwd": str(checkout), "message": {"role": role, "content": content}}
+
+
+def phrase(number: int, which: int = 0) -> str:
+    return f"cannot load {name(number)}_{name(which)}"
+
+
+def fact(number: int) -> Json:
+    rng = random.Random(number)
+    return {
+        "kind": "strategy",
+        "title": f"Generate {name(number)}",
+        "applies_when": "\n".join(f'"{phrase(number, which)}"' for which in range(3)),
+        "content": f"Run `make {name(number)}` first, because {sentence(rng)}.",
+        "tags": [f"project:{PROJECT}", "project-fact", "triggers"],
+    }
+
+
+def prose(number: int) -> Json:
+    task, title, *content = map(sentence, [random.Random(number)] * 6)
+    return {"kind": "strategy", "title": title, "task": task, "content": ". ".join(content)}
+
+
+@contextmanager
+def daemon(program: Path, home: Path) -> Iterator[int]:
+    """Runs a daemon, and gives its process id."""
+    with subprocess.Popen([program, "--data", home, "up", "--no-listen", "--json"], stdout=subprocess.PIPE) as process:
+        try:
+            if not (process.stdout and process.stdout.readline()):
+                raise SystemExit("the daemon did not start")
+            yield process.pid
+        finally:
+            process.terminate()
+
+
+def fill(program: Path, home: Path, lessons: int) -> None:
+    checkout = home.with_name("app")
+    subprocess.run(["git", "init", "--quiet", checkout], check=True)
+    subprocess.run(["git", "-C", checkout, "remote", "add", "origin", f"https://{PROJECT}.git"], check=True)
+    files = {
+        "sessions.jsonl": [line for number in range(lessons // 4) for line in transcript(number, checkout)],
+        "lessons.jsonl": [*map(fact, range(lessons // 4)), *map(prose, range(lessons // 2))],
+    }
+    subprocess.run([program, "--data", home, "init"], check=True, capture_output=True)
+    with daemon(program, home):
+        for file, lines in files.items():
+            path = home.with_name(file)
+            path.write_text("".join(json.dumps(line) + "\n" for line in lines))
+            subprocess.run([program, "--data", home, "import", path], check=True, stdout=subprocess.DEVNULL)
+
+
+def conversation(number: int, lessons: int) -> Iterator[tuple[str, Json, str]]:
+    """Each event with its label, and a text that the conversation must have been given by then."""
+
+    def call(action: str, observation: str) -> Json:
+        return {"type": "tool", "action": action, "observation": observation}
+
+    rng = random.Random(-number)
+    known = number % (lessons // 4)
+    listing = "\n".join(sentence(rng) for _ in range(20))
+    yield "first prompt", {"type": "prompt", "text": sentence(rng)}, ""
+    yield "successful call", call("cat notes.txt", listing), ""
+    yield "call with a phrase", call("./run", f"{listing}\n{phrase(known)}"), f"make {name(known)}"
+    yield "known error", call(BUILD, f"Exit code 1\n{error(known)}"), f"-l{name(known)}"
+    yield "call that rates a lesson", call(fix(known), ""), ""
+    yield "new error", call(BUILD, f"Exit code 1\n{error(lessons + number)}"), ""
+    yield "later prompt", {"type": "prompt", "text": sentence(rng)}, ""
+
+
+def cpu_seconds(pid: int) -> float:
+    """Reads the clock that `clock_getcpuclockid` names on Linux."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+@dataclass
+class Measurement:
+    cpu_ms: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    reply_ms: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    replies: list[str] = field(default_factory=list)
+    missed: int = 0
+
+
+def measure(home: Path, pid: int, lessons: int, conversations: int) -> Measurement:
+    notice = json.loads((home / "daemon.json").read_text())
+    connection = HTTPConnection(notice["http"])
+    headers = {"Authorization": f"Bearer {notice['token']}", "Content-Type": "application/json"}
+    measured = Measurement()
+    for number in range(WARM_UP_CONVERSATIONS + conversations):
+        origin = {"agent": "claude-code", "session": f"measured-{number}", "project": PROJECT, "bank": None}
+        given = ""
+        for label, kind, expected in conversation(number, lessons):
+            body = json.dumps({"id": label, "origin": origin, "kind": kind, "urgent": True}).encode()
+            cpu_before = cpu_seconds(pid)
+            start = time.perf_counter()
+            connection.request("POST", "/v1/hook", body, headers)
+            reply = json.load(connection.getresponse())
+            seconds = time.perf_counter() - start
+            time.sleep(PAUSE_SECONDS)
+            if number >= WARM_UP_CONVERSATIONS:
+                measured.reply_ms[label].append(1000 * seconds)
+                measured.cpu_ms[label].append(1000 * (cpu_seconds(pid) - cpu_before))
+            context = reply["context"] or ""
+            measured.replies.append(context)
+            given += context
+            measured.missed += expected not in given
+    return measured
+
+
+def quantile(values: list[float], share: float) -> float:
+    return sorted(values)[int(share * len(values))]
+
+
+def report(program: Path, measured: Measurement) -> None:
+    print(f"\n{program}: {measured.missed} expected lessons were not given\n")
+    print("| event | CPU p50 | reply p50 | reply p95 |\n| --- | --- | --- | --- |")
+    for label, times in measured.reply_ms.items():
+        figures = [quantile(measured.cpu_ms[label], 0.5), quantile(times, 0.5), quantile(times, 0.95)]
+        print(f"| {label} | {' | '.join(f'{figure:.1f} ms' for figure in figures)} |")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("programs", type=Path, nargs="+", help="the oldest first, because it makes the home")
+    parser.add_argument("--lessons", type=int, default=10_000)
+    parser.add_argument("--conversations", type=int, default=200)
+    options = parser.parse_args()
+    results = []
+    with tempfile.TemporaryDirectory() as scratch:
+        original = Path(scratch) / "home"
+        fill(options.programs[0].resolve(), original, options.lessons)
+        for number, program in enumerate(options.programs):
+            home = Path(shutil.copytree(original, f"{original}-{number}"))
+            with daemon(program.resolve(), home) as pid:
+                results.append(measure(home, pid, options.lessons, options.conversations))
+            report(program, results[-1])
+    differing = sum(len(set(replies)) > 1 for replies in zip(*(result.replies for result in results), strict=True))
+    print(f"\n{differing} of {len(results[0].replies)} events got different replies")
+    return int(differing > 0 or any(result.missed for result in results))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
