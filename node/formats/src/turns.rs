@@ -59,6 +59,17 @@ pub struct ToolResult {
 }
 
 impl ToolResult {
+    /// A result that came as text in the user's role.
+    pub fn written(action: String, text: &str) -> Self {
+        let (output, is_error) = written::result_of(text);
+        Self { action, output: output.to_owned(), is_error }
+    }
+
+    /// Whether the client has marked it as an error.
+    pub fn is_error(&self) -> bool {
+        self.is_error
+    }
+
     /// The result as a step's observation.
     pub fn observation(&self) -> String {
         if self.output.starts_with("<returncode>") || self.output.starts_with("<exception>") {
@@ -206,8 +217,7 @@ impl Reader {
             inline::results(text).iter().for_each(|result| self.close("", text_of(result), false, place));
             self.open.clear();
         } else if let Some(action) = written {
-            let (output, is_error) = written::result_of(text);
-            self.turns.push(Turn::Result(ToolResult { action, output: output.to_owned(), is_error }, place));
+            self.turns.push(Turn::Result(ToolResult::written(action, text), place));
         } else if let Some(Turn::Prompt(prompt, last)) = self.turns.last_mut() {
             join(prompt, text);
             *last = place;

@@ -136,9 +136,7 @@ def test_replicas_record_one_run(daemon: Daemon, upstream: Upstream, rewrites_re
             agent.url = third
             agent.end(Outcome="success")
     runs = [run for run in daemon.cli("runs", "--all")["runs"] if "teacher" not in run["name"]]
-    assert [(run["outcome"], run["steps"]) for run in runs] == [("success", 5)] * 2, (
-        "its conversation and its stored run"
-    )
+    assert [(run["outcome"], run["steps"]) for run in runs] == [("success", 5)]
     assert daemon.cli("stats", "--bank=hooks-local")["totals"]["errors"] == 2, "one is the teacher's"
     assert LESSON in told[2]["content"]
 

@@ -150,6 +150,22 @@ def test_agents_that_rebuild_their_prompt_make_one_run_each(url: str, upstream: 
     assert sorted([(it["action"], it["observation"]) for it in run] for run in steps_by_run(daemon)) == expected
 
 
+def test_a_failed_call_that_the_history_leaves_out_is_recorded(url: str, upstream: Upstream, daemon: Daemon) -> None:
+    def ask(messages: list[Json]) -> Json:
+        return HTTP.post(url + CHAT, json={"messages": messages, "tools": SHELL}).json()["choices"][0]["message"]
+
+    learn(url, upstream)
+    ask(turns("Build geo"))
+    messages = turns(f"Build geo\nError:\n{link_error('geo')}")
+    upstream.respond = says("```bash\ncc geo.c -lgeo\n```")
+    reply = ask(messages)
+    told = upstream.received[-1].json["messages"]
+    ask([*messages, reply, {"role": "user", "content": "Observation:\nlinked"}])
+    assert "add `-lgeo`" in told[0]["content"]
+    assert upstream.received[-1].json["messages"][:1] == told
+    assert [[step["action"] for step in run] for run in steps_by_run(daemon)] == [["cc geo.c", "cc geo.c -lgeo"]]
+
+
 def test_a_container_reaches_loopback_under_an_allowed_name(daemon: Daemon, upstream: Upstream) -> None:
     upstream.respond = says("Fine.")
     with gateway(daemon, upstream.url, "--allowed-host=host.docker.internal") as url:

@@ -9,7 +9,7 @@ use super::{
     request::ModelRequest,
     splice::Spot,
 };
-use crate::formats::turns::{self, Place, Reply, Turn};
+use crate::formats::turns::{self, Place, Reply, ToolResult, Turn};
 
 /// A system prompt that teaches a model to write actions is longer. A short one may be shared with any other call.
 const MIN_AGENT_PROMPT_BYTES: usize = 200;
@@ -25,7 +25,9 @@ pub(super) struct Call<'a> {
     pub owner: Option<u64>,
     /// The request's only prompt, if it has no history.
     pub prompt: Option<rebuilt::Prompt>,
-    /// The place of that prompt, if it is a later step of a conversation. All added text goes there.
+    /// The failure of a call that the request leaves out. It stands at the end of the last turn.
+    pub dropped: Option<ToolResult>,
+    /// The place of the only prompt, if it is a later step of a conversation. All added text goes there.
     rebuilt_at: Option<Place>,
 }
 
@@ -48,7 +50,7 @@ impl<'a> Call<'a> {
         };
         let first = earlier.marks.len();
         let outline = Outline::new(earlier.marks, &turns, labels.run.is_some());
-        Self { request, labels, outline, turns, first, owner: earlier.owner, prompt, rebuilt_at: None }
+        Self { request, labels, outline, turns, first, owner: earlier.owner, prompt, dropped: None, rebuilt_at: None }
     }
 
     /// Makes the request's only prompt the result of `step`, which follows the turns `marks` of `owner`.
@@ -79,13 +81,19 @@ impl<'a> Call<'a> {
         self.request.spot(place)
     }
 
+    /// The text of the request's last message, as the client wrote it.
+    pub fn last_text(&self) -> Option<&str> {
+        let content = &self.request.messages.last()?["content"];
+        content.as_str().or_else(|| content.as_array()?.last()?["text"].as_str())
+    }
+
     /// The id of the event for the turn at `at`.
     pub fn event_id(&self, at: usize) -> String {
         format!("{:016x}", self.outline.chains[at])
     }
 
     fn has_results(&self) -> bool {
-        self.turns.iter().any(|turn| matches!(turn, Turn::Result(..)))
+        self.dropped.is_some() || self.turns.iter().any(|turn| matches!(turn, Turn::Result(..)))
     }
 
     fn has_calls(&self) -> bool {

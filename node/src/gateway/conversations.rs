@@ -94,7 +94,9 @@ impl Conversations {
         }
         let is_read_only = only_counts || labels.is_task == Some(false);
         if !is_read_only {
-            self.table.lock().find_rebuilt(&mut call);
+            let table = self.table.lock();
+            table.find_dropped(&mut call);
+            table.find_rebuilt(&mut call);
         }
         let is_task = !is_read_only && self.is_task(&call);
         let anchor = match stored {
@@ -189,13 +191,14 @@ impl Conversations {
         let position = table.locate(call, anchor);
         let (id, mut conversation) = self.take_conversation(&mut table, call, anchor, &position);
         let Position { history, new_from, number, is_branch, is_compacted, .. } = position;
-        conversation.is_ended &= new_from == history.marks.len();
+        conversation.is_ended &= new_from == history.marks.len() && call.dropped.is_none();
         conversation.has_outcome &= conversation.is_ended;
         conversation.history = history;
         conversation.latest_request = request;
         conversation.number = number + 1;
         conversation.touched = Instant::now();
         conversation.answer = None;
+        conversation.open_call = None;
         conversation.model = (call.request.api.provider().into(), call.request.model.clone());
         let mut unreported = None;
         if is_task {

@@ -7,6 +7,7 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
 use super::{
     call::Call,
     conversations::{Conversations, RECEIPT_WAIT},
+    dropped::{LastText, OpenCall},
     history::{Additions, Mark, Progress, ReplyOutline, mark_of_signature},
     keys::Keys,
     labels::Labels,
@@ -31,6 +32,7 @@ pub(super) struct Exchange {
     thread: Option<String>,
     marks: Vec<Mark>,
     chain: Mark,
+    last_text: Option<LastText>,
     /// The receipt, without the texts.
     receipt: Receipt,
     /// The system prompt, if this is a first call and that prompt may be known as an agent's.
@@ -65,6 +67,7 @@ impl Exchange {
             thread: call.request.thread.clone(),
             marks: call.outline.marks.clone(),
             chain: call.outline.chain(),
+            last_text: call.last_text().map(LastText::of),
             receipt,
             agent_prompt: if call.outline.replies.is_empty() { call.agent_prompt() } else { None },
             additions: conversation.history.additions.clone(),
@@ -100,7 +103,8 @@ impl Exchange {
 
     /// Notes the model's reply. `id` is the one by which a later request can continue it.
     pub fn answered(&mut self, reply: Reply, id: Option<&str>) -> Option<Saving> {
-        let is_action = !reply.calls.is_empty() || !reply.written_action().is_empty();
+        let action = reply.calls.first().map_or_else(|| reply.written_action(), |(_, action)| shortened(action));
+        let is_action = !reply.calls.is_empty() || !action.is_empty();
         if !is_action {
             self.conversations.agent_prompts.lock().retain(|known| Some(*known) != self.agent_prompt);
         }
@@ -115,6 +119,7 @@ impl Exchange {
         let own_keys = keys.of_reply(&outline).into_iter().chain(id.map(|id| keys.stored(id)));
         let saving = self.save(own_keys.chain(self.latest_keys()).collect(), id.map(|_| calls_of(&reply)));
         let step = self.prompt.take().and_then(|prompt| prompt.answered(reply.clone(), outline.at));
+        let open_call = self.last_text.filter(|_| is_action).map(|before| OpenCall { before, action });
         let outcome = self.labels.outcome.take();
         self.update(|conversation| {
             conversation.history.progress = Progress::Answered(outline.mark);
@@ -122,6 +127,7 @@ impl Exchange {
             conversation.touched = Instant::now();
             conversation.answer = reply.calls.is_empty().then(|| shortened(&reply.text));
             conversation.step = step;
+            conversation.open_call = open_call;
             if let Some(id) = id {
                 store(conversation, id, Some(reply));
             }

@@ -14,6 +14,7 @@ mod api;
 mod body;
 mod call;
 mod conversations;
+mod dropped;
 mod error;
 mod exchange;
 mod gemini;

@@ -20,7 +20,7 @@ use tokio_util::task::TaskTracker;
 use super::labels::Labels;
 use crate::{
     api::TimeMs,
-    formats::{steps, turns::Turn},
+    formats::{steps, turns::{ToolResult, Turn}},
     hooks::{Context, Ending, Event, Judge, Kind, Origin, Relay, receipts::Scope},
     sanitize::GATEWAY_AGENT,
 };
@@ -71,16 +71,15 @@ impl Report {
             Turn::Prompt(text, _) => {
                 Some(steps::user_text(text)).filter(|text| !text.is_empty()).map(|text| Self(Kind::Prompt { text }))
             }
-            Turn::Result(result, _) => {
-                // The output of a tool must not pass for the user's turn.
-                let prefix = if result.action.starts_with("respond:") { "command " } else { "" };
-                Some(Self(Kind::Tool {
-                    action: format!("{prefix}{}", result.action),
-                    observation: result.observation(),
-                }))
-            }
+            Turn::Result(result, _) => Some(Self::of_result(result)),
             Turn::Reply(_) => None,
         }
+    }
+
+    pub fn of_result(result: &ToolResult) -> Self {
+        // The output of a tool must not pass for the user's turn.
+        let prefix = if result.action.starts_with("respond:") { "command " } else { "" };
+        Self(Kind::Tool { action: format!("{prefix}{}", result.action), observation: result.observation() })
     }
 }
 

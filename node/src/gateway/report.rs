@@ -61,6 +61,9 @@ pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unrepo
             report(&mut batch, call.event_id(at), event, if is_late_briefing { end - 1 } else { at });
         }
     }
+    if let Some(failure) = &call.dropped {
+        report(&mut batch, format!("{}-dropped", call.event_id(end - 1)), Report::of_result(failure), end - 1);
+    }
     if is_compacted {
         report(&mut batch, format!("{}-compacted", call.event_id(end - 1)), Report(Kind::Compacted), end - 1);
     }

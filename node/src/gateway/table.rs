@@ -11,6 +11,7 @@ use folklore_protocol::Outcome;
 
 use super::{
     call::{Call, Earlier},
+    dropped::OpenCall,
     history::{Additions, History, Relation},
     labels::Labels,
     rebuilt,
@@ -43,6 +44,8 @@ pub(super) struct Conversation {
     pub stored: VecDeque<StoredResponse>,
     /// The latest step, if its request had no history.
     pub step: Option<rebuilt::Step>,
+    /// The latest reply's action, until the next request.
+    pub open_call: Option<OpenCall>,
     /// False until a call shows that the conversation is an agent's task. The daemon hears nothing before that.
     pub is_reported: bool,
     /// The first prompt, until it is reported.
@@ -110,6 +113,21 @@ impl Table {
         }
     }
 
+    /// Joins a call to the conversation whose latest request it repeats with an error appended, if there is one.
+    pub fn find_dropped(&self, call: &mut Call<'_>) {
+        let (Some(text), Some((_, earlier))) = (call.last_text(), call.outline.marks.split_last()) else { return };
+        let found = self.open.iter().rev().find_map(|(id, it)| {
+            let open_call = it.open_call.as_ref().filter(|_| call.labels.continues(&it.labels))?;
+            let is_alike = it.history.marks.split_last().is_some_and(|(_, own)| own == earlier);
+            Some((*id, is_alike.then(|| open_call.failure_in(text))??))
+        });
+        if let Some((owner, failure)) = found {
+            call.owner = Some(owner);
+            call.dropped = Some(failure);
+            call.prompt = None;
+        }
+    }
+
     /// The conversation that is most like the call's, and whether that is certain.
     fn closest(&self, call: &Call<'_>) -> Option<(bool, Relation, u64)> {
         let is_candidate = |id: u64, it: &Conversation| match call.owner {
@@ -117,6 +135,9 @@ impl Table {
             None => call.labels.continues(&it.labels),
         };
         let related = self.open.iter().filter(|(id, it)| is_candidate(**id, it)).filter_map(|(id, it)| {
+            if call.dropped.is_some() {
+                return Some((true, Relation::Repeated, 0, *id));
+            }
             let (relation, shared) = it.history.relate(&call.outline)?;
             // Conversations that share only their first request, perhaps with examples in it, are not related.
             if relation == Relation::Branch && shared <= it.opening_turns {
@@ -157,7 +178,11 @@ impl Table {
             };
         };
         let known = &self.open[&id];
-        let (history, new_from) = known.history.followed_by(&call.outline, relation);
+        let (history, new_from) = match call.dropped {
+            // Only the last turn differs, and it keeps its text.
+            Some(_) => (History::new(&call.outline, known.history.additions.clone()), call.outline.marks.len()),
+            None => known.history.followed_by(&call.outline, relation),
+        };
         let is_branch = relation == Relation::Branch;
         let is_compacted = !is_branch && history.additions.len() < known.history.additions.len();
         Position { source: Source::Known(id), is_branch, history, new_from, number: known.number, is_compacted }
@@ -205,6 +230,7 @@ impl Conversation {
             answer: None,
             stored: VecDeque::new(),
             step: None,
+            open_call: None,
             is_reported,
             opening: None,
             is_ended: false,
@@ -229,6 +255,7 @@ impl Conversation {
         let stored: usize = self.stored.iter().map(|it| it.id.len() + it.reply.as_ref().map_or(0, of_reply)).sum();
         let texts: usize = [&self.answer, &self.opening].into_iter().flatten().map(String::len).sum();
         let step = self.step.as_ref().map_or(0, rebuilt::Step::size_bytes);
-        self.history.size_bytes() + stored + texts + step + self.model.1.len()
+        let open_call = self.open_call.as_ref().map_or(0, |it| it.action.len());
+        self.history.size_bytes() + stored + texts + step + open_call + self.model.1.len()
     }
 }

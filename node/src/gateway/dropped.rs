@@ -1,0 +1,34 @@
+//! Follows an agent that leaves a failed call out of its history, and appends the error to the message before it.
+
+use super::history::{Mark, hash};
+use crate::formats::turns::ToolResult;
+
+/// The last text of a request.
+#[derive(Clone, Copy)]
+pub(super) struct LastText {
+    bytes: usize,
+    hash: Mark,
+}
+
+/// A call that the next request may leave out.
+pub(super) struct OpenCall {
+    pub before: LastText,
+    pub action: String,
+}
+
+impl LastText {
+    pub fn of(text: &str) -> Self {
+        Self { bytes: text.len(), hash: hash("text", [text]) }
+    }
+}
+
+impl OpenCall {
+    /// The call's result, if `text` is the text before the call and then lines that report a failure.
+    pub fn failure_in(&self, text: &str) -> Option<ToolResult> {
+        let (start, rest) = text.split_at_checked(self.before.bytes)?;
+        if !rest.starts_with('\n') || LastText::of(start).hash != self.before.hash {
+            return None;
+        }
+        Some(ToolResult::written(self.action.clone(), rest.trim())).filter(ToolResult::is_error)
+    }
+}
