@@ -118,7 +118,8 @@ fn main() {
             ("known error", step(format!("{at}c"), FAILING, &error_and_fix(at).0), true),
         ] {
             messages.extend(turns);
-            let body = json!({"model": "m", "stream": true, "messages": messages, "tools": [{"name": "bash"}]}).to_string();
+            let body =
+                json!({"model": "m", "stream": true, "messages": messages, "tools": [{"name": "bash"}]}).to_string();
             let (baseline, (time, now)) = (direct.ask(&body).0, proxied.ask(&body));
             missed += usize::from(has_lesson && now == blocks);
             blocks = now;

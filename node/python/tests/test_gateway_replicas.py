@@ -81,6 +81,26 @@ def test_signed_thinking_survives_restarts_replicas_and_token_counts(daemon: Dae
         assert upstream.received[-1].json["messages"][0] == briefing
 
 
+def test_a_plain_chat_borrows_no_text_from_a_task_that_began_alike(daemon: Daemon, upstream: Upstream) -> None:
+    with gateway(daemon, upstream.url) as url:
+        learn(url, upstream, project="gateway")
+        upstream.respond = thinking_model
+        Thinker().ask(url)
+        messages = Thinker().messages
+        for _ in range(2):
+            reply = HTTP.post(f"{url}/v1/messages", json={"messages": messages}).raise_for_status().json()
+            messages += [reply, {"role": "user", "content": "Go on"}]
+
+
+def test_conversations_that_begin_alike_at_two_replicas_stay_apart(daemon: Daemon, upstream: Upstream) -> None:
+    with gateway(daemon, upstream.url) as first, gateway(daemon, upstream.url) as second:
+        agents = [Conversation(url, upstream, "Build geo", Task="true").ask() for url in (first, second)]
+        for number, (agent, url) in enumerate(zip(agents, (second, first), strict=True)):
+            agent.url = url
+            agent.result(f"step {number}")
+    assert sorted([step["observation"] for step in run] for run in steps_by_run(daemon)) == [["step 0"], ["step 1"]]
+
+
 def test_thinking_from_an_interrupted_stream_can_be_continued(daemon: Daemon, upstream: Upstream) -> None:
     with gateway(daemon, upstream.url) as first, gateway(daemon, upstream.url) as second:
         learn(first, upstream, project="gateway")

@@ -53,6 +53,20 @@ def test_only_an_agents_task_gets_text(url: str, upstream: Upstream, daemon: Dae
     assert HTTP.get(f"{url}/folklore/health").json()["calls"] == {"tasks": 6, "plain": 4, "unread": {}}
 
 
+def test_a_grade_of_a_run_under_way_is_no_part_of_it(url: str, upstream: Upstream, daemon: Daemon) -> None:
+    def ask(messages: list[Json], **more: list[Json]) -> Json:
+        response = HTTP.post(url + CHAT, json={"messages": messages, **more}, headers={"Folklore-Run": "r"})
+        return response.json()["choices"][0]["message"]
+
+    messages = turns("Build geo")
+    for output in ("compiled", "linked"):
+        reply = ask(messages, tools=SHELL)
+        messages += [reply, {"role": "tool", "tool_call_id": reply["tool_calls"][0]["id"], "content": output}]
+        ask([*messages, {"role": "user", "content": "Grade this run."}])
+    ask(messages, tools=SHELL)
+    assert [[step["observation"] for step in run] for run in steps_by_run(daemon)] == [["compiled", "linked"]]
+
+
 def test_an_agent_without_tools_is_briefed_once_it_has_acted(url: str, upstream: Upstream) -> None:
     def briefed(*texts: str) -> list[bool]:
         system = {"role": "system", "content": "Answer with one command in a bash block, and nothing after it. " * 5}

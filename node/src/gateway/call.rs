@@ -21,6 +21,8 @@ pub(super) struct Call<'a> {
     /// The turns from position `first` on. The request does not repeat the earlier ones.
     turns: Vec<Turn>,
     pub first: usize,
+    /// Whether the call is taken for an agent's task.
+    pub is_followed: bool,
     /// The conversation in the gateway's memory that has the earlier turns.
     pub owner: Option<u64>,
     /// The request's only prompt, if it has no history.
@@ -50,7 +52,18 @@ impl<'a> Call<'a> {
         };
         let first = earlier.marks.len();
         let outline = Outline::new(earlier.marks, &turns, labels.run.is_some());
-        Self { request, labels, outline, turns, first, owner: earlier.owner, prompt, dropped: None, rebuilt_at: None }
+        Self {
+            request,
+            labels,
+            outline,
+            turns,
+            first,
+            is_followed: false,
+            owner: earlier.owner,
+            prompt,
+            dropped: None,
+            rebuilt_at: None,
+        }
     }
 
     /// Makes the request's only prompt the result of `step`, which follows the turns `marks` of `owner`.
@@ -106,10 +119,14 @@ impl<'a> Call<'a> {
         self.labels.is_task.unwrap_or_else(|| is_labelled || self.request.offers_tools() || self.has_results())
     }
 
-    /// Whether the model is asked about an agent's history without getting its tools, as for a summary or a grade.
-    pub fn is_about_a_task(&self) -> bool {
+    /// Whether it has calls and then a prompt, but offers no tools, as a request for a summary or a grade does.
+    pub fn may_be_about_a_task(&self) -> bool {
         let ends_with_prompt = matches!(self.turns.last(), Some(Turn::Prompt(..)));
-        self.labels.is_task.is_none() && ends_with_prompt && self.has_calls() && !self.request.offers_tools()
+        self.labels.is_task.is_none()
+            && self.labels.outcome.is_none()
+            && ends_with_prompt
+            && self.has_calls()
+            && !self.request.offers_tools()
     }
 
     /// Whether the agent writes its actions into its replies, and has had a result.

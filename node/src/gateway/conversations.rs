@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use super::{
     call::{Call, Earlier},
     exchange::{self, Exchange},
-    history::{Additions, Mark, Progress},
+    history::{Additions, Mark, Progress, Relation},
     keys::Keys,
     labels::Labels,
     receipts::{NoAnswer, Receipts},
@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     formats::turns::{Reply, Turn},
-    hooks::receipts::FoundReceipt,
+    hooks::receipts::{FoundReceipt, Receipt},
 };
 
 /// Beyond either limit, the conversations that were idle longest leave the gateway's memory.
@@ -98,11 +98,15 @@ impl Conversations {
             table.find_dropped(&mut call);
             table.find_rebuilt(&mut call);
         }
-        let is_task = !is_read_only && self.is_task(&call);
+        call.is_followed = !is_read_only && self.is_task(&call);
         let anchor = match stored {
             Some(found) => Some(Anchor { found, reply: 0 }),
-            None => self.anchor(&call, is_task || is_read_only).await?,
+            None => self.anchor(&call, call.is_followed || is_read_only).await?,
         };
+        if call.may_be_about_a_task() && self.table.lock().has_offered_tools(&call, anchor.as_ref()) != Some(false) {
+            call.is_followed = false;
+        }
+        let is_task = call.is_followed;
         // A first call may still turn out to be a task, when its reply has an action.
         let may_become_task = !is_read_only && call.outline.replies.is_empty();
         if !is_task && !may_become_task {
@@ -162,18 +166,19 @@ impl Conversations {
     /// The receipt of the call's latest reply that has one, unless the gateway's memory is enough.
     async fn anchor(&self, call: &Call<'_>, may_be_followed: bool) -> Result<Option<Anchor>, Unfollowed> {
         let is_signed = call.outline.is_signed();
-        let knows = self.table.lock().knows(call);
-        if call.outline.replies.is_empty() || knows == Some(true) || !(may_be_followed || is_signed) {
+        let known = self.table.lock().relation(call);
+        let is_certain = matches!(known, Some((_, true)));
+        if call.outline.replies.is_empty() || is_certain || !(may_be_followed || is_signed) {
             return Ok(None);
         }
-        let keys = Keys(call.labels).of_request(&call.outline);
+        let keys = Keys(call.labels).of_request(&call.outline, !matches!(known, Some((Relation::Extended, _))));
         let mut deadline = self.recorder.deadline();
         if is_signed {
             deadline = deadline.max(tokio::time::Instant::now() + RECEIPT_WAIT);
         }
         match self.receipts.find(keys.iter().map(|it| it.key).collect(), deadline).await {
             Ok(found) => Ok(found.and_then(|found| Some(Anchor { reply: keys.get(found.key)?.at, found }))),
-            Err(NoAnswer) if knows.is_some() && !is_signed => Ok(None),
+            Err(NoAnswer) if known.is_some() => Ok(None),
             Err(NoAnswer) => Err(Unfollowed { reason: Unread::NoDaemon, may_be_refused: is_signed }),
         }
     }
@@ -197,6 +202,7 @@ impl Conversations {
         conversation.latest_request = request;
         conversation.number = number + 1;
         conversation.touched = Instant::now();
+        conversation.has_tools |= call.request.offers_tools() || anchor.is_some_and(|it| it.found.receipt.has_tools);
         conversation.answer = None;
         conversation.open_call = None;
         conversation.model = (call.request.api.provider().into(), call.request.model.clone());
@@ -287,6 +293,10 @@ impl Conversations {
 
     /// Ends a conversation at the caller's request.
     pub fn end(&self, conversation: &mut Conversation, outcome: Option<Outcome>) -> oneshot::Receiver<bool> {
+        // Other gateways that have seen the conversation must not end it again.
+        let origin = &conversation.channel.origin;
+        let key = Keys(&conversation.labels).conversation(&origin.session, origin.branch.as_deref());
+        self.receipts.save(vec![key], Receipt { number: u64::MAX, ..Receipt::default() });
         let (batch, conclusion) = conversation.conclude(outcome);
         self.recorder.end(batch, conclusion, async { false })
     }

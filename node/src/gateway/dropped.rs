@@ -1,4 +1,4 @@
-//! Follows an agent that leaves a failed call out of its history, and appends the error to the message before it.
+//! Follows an agent that leaves a failed call out of its history, and sends only its error in the user's role.
 
 use super::history::{Mark, hash};
 use crate::formats::turns::ToolResult;
@@ -24,11 +24,16 @@ impl LastText {
 
 impl OpenCall {
     /// The call's result, if `text` is the text before the call and then lines that report a failure.
-    pub fn failure_in(&self, text: &str) -> Option<ToolResult> {
+    pub fn failure_after(&self, text: &str) -> Option<ToolResult> {
         let (start, rest) = text.split_at_checked(self.before.bytes)?;
         if !rest.starts_with('\n') || LastText::of(start).hash != self.before.hash {
             return None;
         }
-        Some(ToolResult::written(self.action.clone(), rest.trim())).filter(ToolResult::is_error)
+        self.failure(rest)
+    }
+
+    /// The call's result, if `text` reports a failure.
+    pub fn failure(&self, text: &str) -> Option<ToolResult> {
+        Some(ToolResult::written(self.action.clone(), text.trim())).filter(ToolResult::is_error)
     }
 }

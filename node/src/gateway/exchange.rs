@@ -38,6 +38,8 @@ pub(super) struct Exchange {
     /// The system prompt, if this is a first call and that prompt may be known as an agent's.
     agent_prompt: Option<Mark>,
     pub additions: Additions,
+    /// Whether it has text that no earlier receipt has.
+    pub has_new_text: bool,
     pub prompt: Option<rebuilt::Prompt>,
 }
 
@@ -56,6 +58,7 @@ impl Exchange {
             run: call.labels.run_hash(),
             number: conversation.number,
             is_reported: conversation.is_reported,
+            has_tools: conversation.has_tools,
             model: conversation.model.clone(),
             ..Receipt::default()
         };
@@ -71,6 +74,7 @@ impl Exchange {
             receipt,
             agent_prompt: if call.outline.replies.is_empty() { call.agent_prompt() } else { None },
             additions: conversation.history.additions.clone(),
+            has_new_text: false,
             prompt: None,
         }
     }
@@ -90,6 +94,7 @@ impl Exchange {
             // A branch is a new conversation to the daemon, but has its origin's texts.
             if self.additions.values().flatten().all(|known| known.text != new.text) {
                 self.additions.entry(at).or_default().push(new);
+                self.has_new_text = true;
             }
         }
         self.update(|conversation| conversation.history.additions = self.additions.clone());
@@ -97,7 +102,7 @@ impl Exchange {
 
     /// Saves the receipt as soon as thinking is signed, because a client may keep that from an interrupted answer.
     pub fn signed(&self, signature: &str) -> Option<Saving> {
-        let key = Keys(&self.labels).unique(mark_of_signature(signature));
+        let key = Keys(&self.labels).signature(mark_of_signature(signature));
         self.receipt.is_reported.then(|| self.save(vec![key], None))
     }
 
@@ -123,7 +128,7 @@ impl Exchange {
         let outcome = self.labels.outcome.take();
         self.update(|conversation| {
             conversation.history.progress = Progress::Answered(outline.mark);
-            conversation.history.signature = outline.signature;
+            conversation.history.signature = outline.signature.or(conversation.history.follows);
             conversation.touched = Instant::now();
             conversation.answer = reply.calls.is_empty().then(|| shortened(&reply.text));
             conversation.step = step;
@@ -152,8 +157,10 @@ impl Exchange {
     /// The keys that lead to the latest receipt of the conversation, and of its run.
     fn latest_keys(&self) -> impl Iterator<Item = u64> + use<> {
         let keys = Keys(&self.labels);
-        let conversation = keys.conversation(&self.receipt.session, self.receipt.branch.as_deref());
-        [conversation].into_iter().chain(self.labels.run.as_ref().map(|_| keys.run()))
+        // A request with an outcome ends its conversation, which then marks this key as ended.
+        let goes_on = self.labels.outcome.is_none();
+        let conversation = goes_on.then(|| keys.conversation(&self.receipt.session, self.receipt.branch.as_deref()));
+        conversation.into_iter().chain(self.labels.run.as_ref().map(|_| keys.run()))
     }
 
     fn save(&self, keys: Vec<u64>, calls: Option<Vec<(String, String)>>) -> Saving {

@@ -118,13 +118,13 @@ impl Outline {
         self.replies.last().map_or(0, |reply| reply.at + 1)
     }
 
-    /// The signature of the latest reply.
+    /// The latest signature of a reply.
     pub fn signature(&self) -> Option<Mark> {
-        self.replies.last()?.signature
+        self.replies.iter().rev().find_map(|reply| reply.signature)
     }
 
     pub fn is_signed(&self) -> bool {
-        self.replies.iter().any(|reply| reply.signature.is_some())
+        self.signature().is_some()
     }
 }
 
@@ -165,9 +165,9 @@ pub(super) struct History {
     pub marks: Vec<Mark>,
     pub additions: Additions,
     pub progress: Progress,
-    /// The signature of the request's latest reply.
+    /// The latest signature in the request.
     pub follows: Option<Mark>,
-    /// The signature of the reply to the request.
+    /// The latest signature in the request and its reply.
     pub signature: Option<Mark>,
 }
 
@@ -198,10 +198,14 @@ impl History {
                     && (request.signature().is_none() || self.signature == request.signature())
             }
             Relation::TrimmedWithReply => request.signature().is_none() || self.signature == request.signature(),
-            // The client has rewritten the one reply.
-            Relation::Extended => request.fresh_from() == self.marks.len() + 1 && !request.is_signed(),
-            Relation::Trimmed | Relation::Branch => false,
+            Relation::Extended | Relation::Trimmed | Relation::Branch => false,
         }
+    }
+
+    /// Whether the request has a signature that belongs to this conversation.
+    pub fn shares_signature(&self, request: &Outline) -> bool {
+        let mut signatures = request.replies.iter().filter_map(|reply| reply.signature);
+        signatures.any(|signature| [self.follows, self.signature].contains(&Some(signature)))
     }
 
     /// The relation, and the number of shared turns.

@@ -17,14 +17,20 @@ pub(super) struct ReplyKey {
 pub(super) struct Keys<'a>(pub &'a Labels);
 
 impl Keys<'_> {
-    /// A signature or a call's id belongs to one reply, even if the client goes on under another run's name.
-    pub fn unique(&self, id: Mark) -> u64 {
-        self.derive("unique", &id.to_string())
+    /// Only the conversation's client has a signature, so it holds even after that client's token has changed.
+    pub fn signature(&self, signature: Mark) -> u64 {
+        signature
     }
 
-    /// A history can be the same in several runs.
+    /// A call's id belongs to one reply, even if the client goes on under another run's name.
+    fn call(&self, id: Mark) -> u64 {
+        self.derive("call", &id.to_string())
+    }
+
+    /// A history can be the same in several runs and projects.
     fn history(&self, chain: Mark) -> u64 {
-        self.derive("history", &format!("{} {chain}", self.0.run_hash()))
+        let project = self.0.project.as_deref().unwrap_or_default();
+        self.derive("history", &format!("{} {chain} {project}", self.0.run_hash()))
     }
 
     /// A response or conversation that the model's server keeps.
@@ -44,19 +50,23 @@ impl Keys<'_> {
 
     /// The keys of a reply, the most exact one first. The last is for a client that rewrites the reply.
     pub fn of_reply(&self, reply: &ReplyOutline) -> Vec<u64> {
-        let unique = [reply.signature, reply.call_id].into_iter().flatten().map(|id| self.unique(id));
+        let unique =
+            [reply.signature.map(|it| self.signature(it)), reply.call_id.map(|id| self.call(id))].into_iter().flatten();
         unique.chain([self.history(reply.chain), self.history(reply.chain_before)]).collect()
     }
 
     /// The keys of a request's replies, from the latest backwards.
-    pub fn of_request(&self, request: &Outline) -> Vec<ReplyKey> {
+    ///
+    /// A rewritten reply is known only by the turns before it, which many conversations may share. That key is used
+    /// only for the latest reply, and only `as_last_resort`.
+    pub fn of_request(&self, request: &Outline, as_last_resort: bool) -> Vec<ReplyKey> {
         let mut keys = Vec::new();
         for (age, reply) in request.replies.iter().rev().enumerate() {
             let mut own = self.of_reply(reply);
             if reply.signature.is_some() {
                 // The same history may have had other text in another conversation, which the signature would expose.
                 own.truncate(own.len() - 2);
-            } else if age > 0 {
+            } else if age > 0 || !as_last_resort {
                 own.pop();
             }
             keys.extend(own.into_iter().map(|key| ReplyKey { key, at: reply.at }));

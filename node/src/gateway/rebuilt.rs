@@ -75,8 +75,8 @@ impl Step {
         }
         let is_distinct = self.action.len() >= MIN_ACTION_BYTES && self.action.contains([' ', '(', '[', '{']);
         let is_quoted = is_distinct && next.text.matches(&self.action).count() > self.quotations;
-        let kept = self.lines.intersection(&next.lines).count();
-        (is_named || is_quoted).then(|| kept * 1_000_000 / self.lines.len().max(1))
+        (is_named || is_quoted)
+            .then(|| self.lines.intersection(&next.lines).count() * 1_000_000 / self.lines.len().max(1))
     }
 
     /// The lines of the next prompt that are new, without the quotation of the action.

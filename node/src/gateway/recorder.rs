@@ -20,7 +20,10 @@ use tokio_util::task::TaskTracker;
 use super::labels::Labels;
 use crate::{
     api::TimeMs,
-    formats::{steps, turns::{ToolResult, Turn}},
+    formats::{
+        steps,
+        turns::{ToolResult, Turn},
+    },
     hooks::{Context, Ending, Event, Judge, Kind, Origin, Relay, receipts::Scope},
     sanitize::GATEWAY_AGENT,
 };

@@ -32,7 +32,7 @@ pub(super) struct Unreported {
 pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unreported) -> Vec<(usize, Advice)> {
     let Unreported { mut batch, new_from, is_first, opening, is_branch, is_compacted } = unreported;
     let (fresh_from, end) = (call.outline.fresh_from(), call.outline.marks.len());
-    let takes_text = |at: usize| at >= fresh_from && !call.is_about_a_task() && call.spot(at).is_some();
+    let takes_text = |at: usize| at >= fresh_from && call.spot(at).is_some();
     let mut awaited = Vec::new();
     let mut report = |batch: &mut Batch, id: String, report: Report, target: usize| {
         if takes_text(target) {

@@ -49,6 +49,9 @@ struct Envelope<'a> {
     functions: Option<&'a RawValue>,
     #[serde(default, alias = "toolConfig", alias = "tool_config")]
     tool_choice: Value,
+    /// The request whose tokens Gemini is asked to count.
+    #[serde(borrow, rename = "generateContentRequest")]
+    counted: Option<&'a RawValue>,
     model: Option<String>,
     previous_response_id: Option<String>,
     #[serde(default)]
@@ -57,7 +60,10 @@ struct Envelope<'a> {
 
 impl<'a> ModelRequest<'a> {
     pub fn parse(api: Api, path: &str, body: &'a [u8]) -> Option<Self> {
-        let envelope: Envelope = serde_json::from_slice(body).ok()?;
+        let mut envelope: Envelope = serde_json::from_slice(body).ok()?;
+        if let Some(inner) = envelope.counted {
+            envelope = serde_json::from_str(inner.get()).ok()?;
+        }
         let one_or_more = |value: &'a RawValue| elements(value).unwrap_or_else(|| vec![value]);
         let raw = match api {
             Api::Responses => one_or_more(envelope.input?),

@@ -18,10 +18,11 @@ use futures::{
 };
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::{
     api::Api,
-    conversations::Conversations,
+    conversations::{Conversations, RECEIPT_WAIT},
     exchange::{self, Exchange},
     gemini,
     labels::Labels,
@@ -58,6 +59,7 @@ type Pending = Arc<Mutex<Vec<BoxFuture<'static, ()>>>>;
 pub(super) fn observe(response: Response, conversations: Arc<Conversations>, occasion: Occasion) -> Response {
     let text = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let (pending, recorder) = (Pending::default(), conversations.recorder.clone());
+    let has_new_text = matches!(&occasion, Occasion::Exchange(_, exchange) if exchange.has_new_text);
     let reader = Reader {
         conversations,
         occasion,
@@ -77,7 +79,7 @@ pub(super) fn observe(response: Response, conversations: Arc<Conversations>, occ
         Body::from_stream(body.into_data_stream().and_then(move |chunk| {
             decoder.take_if(|decoder| decoder.write_all(&chunk).and_then(|()| decoder.flush()).is_err());
             let writes = std::mem::take(&mut *pending.lock());
-            let deadline = recorder.deadline();
+            let deadline = if has_new_text { Instant::now() + RECEIPT_WAIT } else { recorder.deadline() };
             async move {
                 if !writes.is_empty() {
                     // The writes go on after the deadline.

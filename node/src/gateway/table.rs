@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use folklore_protocol::Outcome;
@@ -17,7 +17,15 @@ use super::{
     rebuilt,
     recorder::{Batch, Channel, Conclusion},
 };
-use crate::{formats::turns::Reply, hooks::receipts::FoundReceipt};
+use crate::{
+    formats::turns::{Reply, Turn},
+    hooks::receipts::FoundReceipt,
+};
+
+/// The time after a rebuilt prompt within which an unnamed run's next step can come.
+const MAX_STEP_TIME: Duration = Duration::from_secs(300);
+/// The conversations whose latest step a rebuilt prompt is compared with.
+const MAX_COMPARED_STEPS: usize = 512;
 
 #[derive(Default)]
 pub(super) struct Table {
@@ -39,6 +47,8 @@ pub(super) struct Conversation {
     pub touched: Instant,
     /// The provider and the model of the latest request.
     pub model: (String, String),
+    /// Whether any of its requests has offered tools.
+    pub has_tools: bool,
     /// The latest reply, if it has no calls.
     pub answer: Option<String>,
     pub stored: VecDeque<StoredResponse>,
@@ -104,8 +114,13 @@ impl Table {
     /// Joins a call without history to the conversation whose next step it is, if there is one.
     pub fn find_rebuilt(&self, call: &mut Call<'_>) {
         let Some(prompt) = &call.prompt else { return };
-        let steps = self.open.iter().filter(|(_, it)| !it.has_outcome && call.labels.continues(&it.labels));
-        let likeness = |it: &Conversation| it.step.as_ref()?.likeness(prompt, call.labels.run.is_some());
+        let is_named = call.labels.run.is_some();
+        let is_waiting = |it: &Conversation| {
+            let is_recent = is_named || it.touched.elapsed() < MAX_STEP_TIME;
+            it.step.is_some() && is_recent && !it.has_outcome && call.labels.continues(&it.labels)
+        };
+        let steps = self.open.iter().rev().filter(|(_, it)| is_waiting(it)).take(MAX_COMPARED_STEPS);
+        let likeness = |it: &Conversation| it.step.as_ref()?.likeness(prompt, is_named);
         let Some((_, id)) = steps.filter_map(|(id, it)| Some((likeness(it)?, *id))).max() else { return };
         let Conversation { step: Some(step), history, .. } = &self.open[&id] else { return };
         if let Some(marks) = history.marks.get(..step.turns) {
@@ -113,15 +128,25 @@ impl Table {
         }
     }
 
-    /// Joins a call to the conversation whose latest request it repeats with an error appended, if there is one.
+    /// Joins a call to the conversation whose latest action it has left out, if it ends with that action's error.
     pub fn find_dropped(&self, call: &mut Call<'_>) {
-        let (Some(text), Some((_, earlier))) = (call.last_text(), call.outline.marks.split_last()) else { return };
-        let found = self.open.iter().rev().find_map(|(id, it)| {
+        let (Some(text), marks) = (call.last_text(), &call.outline.marks) else { return };
+        let last = marks.len() - 1;
+        let ends_with_prompt = matches!(call.turn(last), Some(Turn::Prompt(..)));
+        let failure = |it: &Conversation| {
             let open_call = it.open_call.as_ref().filter(|_| call.labels.continues(&it.labels))?;
-            let is_alike = it.history.marks.split_last().is_some_and(|(_, own)| own == earlier);
-            Some((*id, is_alike.then(|| open_call.failure_in(text))??))
-        });
-        if let Some((owner, failure)) = found {
+            let own = &it.history.marks;
+            if own.len() == marks.len() && own[..last] == marks[..last] {
+                // The whole reply is gone.
+                open_call.failure_after(text)
+            } else if ends_with_prompt && own.len() + 2 == marks.len() && marks.starts_with(own) {
+                // The reply's text is left.
+                open_call.failure(text)
+            } else {
+                None
+            }
+        };
+        if let Some((owner, failure)) = self.open.iter().rev().find_map(|(id, it)| Some((*id, failure(it)?))) {
             call.owner = Some(owner);
             call.dropped = Some(failure);
             call.prompt = None;
@@ -144,14 +169,25 @@ impl Table {
                 return None;
             }
             let is_certain = call.owner.is_some() || it.history.is_certain(&call.outline, relation);
-            Some((is_certain, relation, shared, *id))
+            // A guess must not put another conversation's text into a plain call, or before signed thinking.
+            let is_harmless = call.is_followed && !call.outline.is_signed();
+            let may_guess = is_harmless || relation == Relation::Retried || it.history.shares_signature(&call.outline);
+            (is_certain || may_guess).then_some((is_certain, relation, shared, *id))
         });
         related.max().map(|(is_certain, relation, _, id)| (is_certain, relation, id))
     }
 
-    /// Whether the table knows the call's conversation: `Some(true)` for certain, `Some(false)` probably.
-    pub fn knows(&self, call: &Call<'_>) -> Option<bool> {
-        self.closest(call).map(|(is_certain, ..)| is_certain)
+    /// Whether the call's conversation has offered tools. `None` if it has no earlier request.
+    pub fn has_offered_tools(&self, call: &Call<'_>, anchor: Option<&Anchor>) -> Option<bool> {
+        match anchor {
+            Some(anchor) => Some(anchor.found.receipt.has_tools),
+            None => self.closest(call).map(|(.., id)| self.open[&id].has_tools),
+        }
+    }
+
+    /// How the call relates to the conversation that is most like its own, and whether that is certain.
+    pub fn relation(&self, call: &Call<'_>) -> Option<(Relation, bool)> {
+        self.closest(call).map(|(is_certain, relation, _)| (relation, is_certain))
     }
 
     pub fn locate(&self, call: &Call<'_>, anchor: Option<&Anchor>) -> Position {
@@ -167,7 +203,8 @@ impl Table {
             return self.locate_by_receipt(call, anchor);
         }
         let Some((_, relation, id)) = closest else {
-            let history = History::new(&call.outline, Additions::new());
+            // Its receipt may still be on its way to the daemon, so a retry looks for it again.
+            let history = History { follows: None, ..History::new(&call.outline, Additions::new()) };
             return Position {
                 source: Source::New,
                 is_branch: false,
@@ -185,7 +222,8 @@ impl Table {
         };
         let is_branch = relation == Relation::Branch;
         let is_compacted = !is_branch && history.additions.len() < known.history.additions.len();
-        Position { source: Source::Known(id), is_branch, history, new_from, number: known.number, is_compacted }
+        let number = known.number - u64::from(known.history.marks == history.marks && known.number > 0);
+        Position { source: Source::Known(id), is_branch, history, new_from, number, is_compacted }
     }
 
     fn locate_by_receipt(&self, call: &Call<'_>, Anchor { found, reply }: &Anchor) -> Position {
@@ -227,6 +265,7 @@ impl Conversation {
             opening_turns: 0,
             touched: Instant::now(),
             model: Default::default(),
+            has_tools: false,
             answer: None,
             stored: VecDeque::new(),
             step: None,

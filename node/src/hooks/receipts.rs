@@ -36,6 +36,8 @@ pub(crate) struct Receipt {
     pub number: u64,
     /// Whether the daemon has been told the conversation's first prompt.
     pub is_reported: bool,
+    /// Whether any request of the conversation has offered tools.
+    pub has_tools: bool,
     /// The provider and the model of the request.
     pub model: (String, String),
     /// All the text in the request that its client did not send.

@@ -10,6 +10,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use reqwest::StatusCode;
 use serde::{
     Serialize,
     de::{DeserializeOwned, IgnoredAny},
@@ -104,7 +105,10 @@ impl Relay {
                 }
                 Some(T::default())
             }
-            Err(CallError::Status(status, Some(error))) if status.is_client_error() => {
+            Err(CallError::Status(
+                StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::PAYLOAD_TOO_LARGE,
+                Some(error),
+            )) => {
                 self.warn(&error);
                 Some(T::default())
             }

@@ -23,8 +23,8 @@ const EXTENSION: &str = ".jsonl";
 const SEGMENTS: u64 = 16;
 /// A segment is deleted this long after its last write.
 const KEEP: Duration = Duration::from_secs(30 * 24 * 3600);
-/// A segment that was idle this long is closed, so that new receipts do not keep its old ones from expiring.
-const CLOSE_AFTER: Duration = Duration::from_secs(6 * 3600);
+/// A segment of this age is closed, so that new receipts do not keep its old ones from expiring.
+const CLOSE_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 pub(in crate::hooks) struct ReceiptLog {
     dir: PathBuf,
@@ -127,7 +127,7 @@ impl ReceiptLog {
     fn writable<'a>(&self, segments: &'a mut Vec<Segment>) -> Result<(&'a mut Segment, &'a [Segment]), FileError> {
         // Offsets have 32 bits.
         let limit = (self.max_bytes / SEGMENTS).min(u64::from(u32::MAX / 2));
-        if segments.last().is_none_or(|latest| latest.bytes >= limit || latest.idle() >= CLOSE_AFTER) {
+        if segments.last().is_none_or(|latest| latest.bytes >= limit || latest.age() >= CLOSE_AFTER) {
             let mut total: u64 = segments.iter().map(|segment| segment.bytes).sum();
             // The latest one stays, since the next receipt may need its texts.
             while segments.len() > 1 && total + limit > self.max_bytes {
@@ -175,6 +175,12 @@ impl Segment {
         Ok(segment)
     }
 
+    /// A file system that has no time of creation gives the time since the last write.
+    fn age(&self) -> Duration {
+        let created = fs::metadata(&self.path).and_then(|file| file.created());
+        created.ok().and_then(|time| time.elapsed().ok()).unwrap_or_else(|| self.idle())
+    }
+
     fn idle(&self) -> Duration {
         fs::metadata(&self.path).map_or(KEEP, |file| files::age(&file))
     }
@@ -213,10 +219,12 @@ impl Segment {
         }
         files::at(&self.path, || {
             let file = fs::File::options().write(true).open(&self.path)?;
+            let written = file.metadata()?.modified()?;
             for (_, span) in &doomed {
                 // The line's end stays.
                 file.write_all_at(&vec![b' '; span.bytes as usize - 1], span.offset.into())?;
             }
+            file.set_modified(written)?;
             file.sync_data()
         })?;
         for (id, _) in doomed {

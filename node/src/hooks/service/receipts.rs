@@ -48,7 +48,10 @@ impl Hooks {
     pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[Entry]) {
         let Some(text) = reply.context.as_ref().filter(|_| event.origin.agent == GATEWAY_AGENT) else { return };
         let offered = |entry: &Entry| match entry {
-            Entry::Offer { offer, .. } => Some(offer.lesson),
+            // A lesson that is held or withheld is not in the text.
+            Entry::Offer { offer, .. } if offer.trial.is_some() && !offer.withheld && offer.event == event.id => {
+                Some(offer.lesson)
+            }
             _ => None,
         };
         let lessons: Vec<LessonId> = entries.iter().filter_map(offered).collect();

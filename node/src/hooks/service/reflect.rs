@@ -75,7 +75,8 @@ impl Hooks {
             serves_callers: session.origin.unattended,
             is_control: session.is_control(),
             began_ms: session.began_ms,
-            ended_ms: session.touched_ms,
+            // The rules learn after an unattended conversation's last step, and its author may replace what they wrote.
+            ended_ms: if session.origin.unattended { self.ingest.now_ms() } else { session.touched_ms },
             outcome: reported.unwrap_or(Outcome::Unknown),
             instructions: session.instructions.clone(),
             import_stamp_ms: None,

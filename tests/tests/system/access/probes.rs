@@ -183,8 +183,11 @@ impl Fixture {
             "hook/why" => vec![json!({}), json!({"conversation": "shared"})],
             "hook/receipts/save" | "hook/receipts/find" => [None, Some(id.as_str())]
                 .map(|bank| {
-                    let request = json!({"scope": {"bank": bank}, "keys": [1]});
-                    if path.ends_with("save") { with(request, "receipt", json!({})) } else { request }
+                    let mut request = json!({"scope": {"bank": bank}, "keys": [1]});
+                    if path.ends_with("save") {
+                        request["receipt"] = json!({});
+                    }
+                    request
                 })
                 .into(),
             "hook/end" => [None, Some(id.as_str())]
