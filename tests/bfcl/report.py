@@ -83,4 +83,4 @@ def _answers(line: str, failure: Result, forgotten: Call) -> bool:
 
 def scripted_markdown(results: Results) -> str:
     counts = coverage(results)
-    return f"{markdown(results)}\n{table([list(COVERAGE), [str(counts[column]) for column in COVERAGE]])}\n"
+    return f"{markdown(results)}\n{table([list(COVERAGE), [f'{counts[column]:d}' for column in COVERAGE]])}\n"
