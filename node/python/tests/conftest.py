@@ -9,6 +9,7 @@ import pytest
 
 from daemons import PROGRAM, Daemon
 from folklore_memory import Memory
+from gateways import Upstream, gateway, serving
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -80,3 +81,16 @@ def absent(tmp_path: Path) -> Memory:
 @pytest.fixture(autouse=True)
 def _separate_run_locks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+
+
+@pytest.fixture
+def upstream() -> Iterator[Upstream]:
+    with serving() as upstream:
+        yield upstream
+
+
+@pytest.fixture
+def url(daemon: Daemon, upstream: Upstream) -> Iterator[str]:
+    """The address of a gateway in front of `upstream`."""
+    with gateway(daemon, upstream.url) as url:
+        yield url

@@ -9,7 +9,7 @@ import signal
 import socket
 import ssl
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -21,18 +21,6 @@ from gateway_agents import CHAT, HTTP, Conversation, learn, steps_by_run
 from gateways import KEY, LESSON, Handler, Json, Received, Upstream, chat, gateway, link_error, serving
 
 unix_only = pytest.mark.skipif(os.name != "posix", reason="needs Unix")
-
-
-@pytest.fixture
-def upstream() -> Iterator[Upstream]:
-    with serving() as upstream:
-        yield upstream
-
-
-@pytest.fixture
-def url(daemon: Daemon, upstream: Upstream) -> Iterator[str]:
-    with gateway(daemon, upstream.url) as url:
-        yield url
 
 
 def test_a_request_with_nothing_to_add_passes_byte_for_byte(url: str, upstream: Upstream) -> None:

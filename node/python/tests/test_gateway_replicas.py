@@ -6,7 +6,6 @@ import os
 import subprocess
 import threading
 import uuid
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import httpx
@@ -14,13 +13,7 @@ import pytest
 
 from daemons import PROGRAM, TIMEOUT, Daemon, wait_for
 from gateway_agents import CHAT, HTTP, Conversation, learn, steps_by_run
-from gateways import LESSON, Handler, Json, Received, Upstream, gateway, link_error, log_of, responses, serving
-
-
-@pytest.fixture
-def upstream() -> Iterator[Upstream]:
-    with serving() as upstream:
-        yield upstream
+from gateways import LESSON, Handler, Json, Received, Upstream, gateway, link_error, log_of, responses
 
 
 def signature(messages: list[Json]) -> str:

@@ -3,27 +3,15 @@
 import gzip
 import json
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 
 from daemons import Daemon, wait_for
 from gateway_agents import CHAT, HTTP, Conversation, learn, steps_by_run
-from gateways import LESSON, Handler, Json, Received, Upstream, chat, gateway, link_error, log_of, serving
+from gateways import LESSON, Handler, Json, Received, Upstream, chat, gateway, link_error, log_of
 
 SHELL = [{"type": "function", "function": {"name": "bash"}}]
-
-
-@pytest.fixture
-def upstream() -> Iterator[Upstream]:
-    with serving() as upstream:
-        yield upstream
-
-
-@pytest.fixture
-def url(daemon: Daemon, upstream: Upstream) -> Iterator[str]:
-    with gateway(daemon, upstream.url) as url:
-        yield url
 
 
 def says(text: str) -> Callable[[Handler, Received], None]:

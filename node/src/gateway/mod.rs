@@ -15,6 +15,7 @@ mod body;
 mod call;
 mod conversations;
 mod dropped;
+mod ending;
 mod error;
 mod exchange;
 mod gemini;

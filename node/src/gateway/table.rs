@@ -13,13 +13,14 @@ use super::{
     call::{Call, Earlier},
     dropped::OpenCall,
     history::{Additions, History, Relation},
+    keys::Keys,
     labels::Labels,
     rebuilt,
     recorder::{Batch, Channel, Conclusion},
 };
 use crate::{
     formats::turns::{Reply, Turn},
-    hooks::receipts::FoundReceipt,
+    hooks::receipts::{FoundReceipt, Receipt},
 };
 
 /// The time after a rebuilt prompt within which an unnamed run's next step can come.
@@ -228,9 +229,7 @@ impl Table {
 
     fn locate_by_receipt(&self, call: &Call<'_>, Anchor { found, reply }: &Anchor) -> Position {
         let receipt = &found.receipt;
-        let known = self.open.iter().rfind(|(_, it)| {
-            it.channel.origin.session == receipt.session && it.channel.origin.branch == receipt.branch
-        });
+        let known = self.open.iter().rfind(|(_, it)| it.is_named_in(receipt));
         let was_continued = known.is_some_and(|(_, it)| it.number > receipt.number);
         let is_branch = was_continued || receipt.run != call.labels.run_hash();
         let history = History::from_receipt(&call.outline, *reply, found);
@@ -275,6 +274,15 @@ impl Conversation {
             is_ended: false,
             has_outcome: false,
         }
+    }
+
+    pub fn is_named_in(&self, receipt: &Receipt) -> bool {
+        self.channel.origin.session == receipt.session && self.channel.origin.branch == receipt.branch
+    }
+
+    /// The key of its latest receipt.
+    pub fn key(&self) -> u64 {
+        Keys(&self.labels).conversation(&self.channel.origin.session, self.channel.origin.branch.as_deref())
     }
 
     /// Marks the conversation as ended, and returns what the daemon is to be told.
