@@ -333,6 +333,21 @@ def test_the_upstream_model_judges_runs_and_writes_lessons_with_the_daemons_key(
     assert {(it.headers["Authorization"], it.json["model"]) for it in asked} == {("Bearer key-of-the-daemon", "m")}
 
 
+def test_an_author_may_replace_what_the_rules_learned_from_the_same_run(
+    new_daemon: Callable[[], Daemon], upstream: Upstream
+) -> None:
+    with serving() as author:
+        author.respond = lambda handler, _: handler.reply(
+            json.dumps(chat("id", None, '{"operations": []}')[0]).encode()
+        )
+        daemon = new_daemon().start("--induce=openai", f"--induce-url={author.url}", "--induce-model=m")
+        with gateway(daemon, upstream.url) as url:
+            learn(url, upstream)
+        prompt = wait_for(lambda: author.received, "the reflection")[0].json["messages"][-1]["content"]
+    assert "EXISTING LESSONS\nL1" in prompt
+    assert "newer than this conversation" not in prompt
+
+
 def test_beyond_loopback_callers_need_tls_and_a_token(daemon: Daemon, upstream: Upstream, tmp_path: Path) -> None:
     plain = [str(PROGRAM), "--data", str(daemon.home), "gateway", "--upstream", upstream.url, "--listen", "0.0.0.0:0"]
     refused = subprocess.run(plain, capture_output=True, text=True, timeout=TIMEOUT, check=False)
