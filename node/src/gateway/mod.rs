@@ -1,7 +1,7 @@
 //! A proxy for model APIs that gives any agent a memory. See `docs/gateway.md`.
 //!
 //! ```text
-//! client ─→ access ─→ body ─→ request ─→ conversations ─→ splice ─→ upstream ─→ response ─→ client
+//! client ─→ access ─→ body ─→ request ─→    follow     ─→ splice ─→ upstream ─→ response ─→ client
 //!                                          │ recorder   ↑                           │ exchange
 //!                                          ↓ events     │ receipts                  ↓ receipts
 //!                                          the daemon's hook service ───────────────┘
@@ -18,6 +18,7 @@ mod dropped;
 mod ending;
 mod error;
 mod exchange;
+mod follow;
 mod gemini;
 mod history;
 mod keys;
@@ -50,8 +51,9 @@ use self::{
     access::Access,
     api::{Api, Operation},
     body::Received,
-    conversations::{Conversations, RECEIPT_WAIT, Unfollowed},
+    conversations::{Conversations, RECEIPT_WAIT},
     error::GatewayError,
+    follow::Unfollowed,
     labels::Labels,
     receipts::Receipts,
     recorder::Recorder,
