@@ -111,7 +111,7 @@ mod tests {
         assert_eq!(own.result(next), "The click was intercepted");
         assert_eq!(likeness(&own, "# Goal\nPay the fine"), None);
         assert_eq!(likeness(&own, "Grade this run.\nRenew the card\nstep 0: click('31')"), None);
-        let verdict = step("Review:\nA fine book", "<verdict>positive</verdict>");
-        assert_eq!(likeness(&verdict, "Review:\nI am positive that it is dull"), None);
+        let label = step("Review:\nA fine book", "<sentiment>positive</sentiment>");
+        assert_eq!(likeness(&label, "Review:\nI am positive that it is dull"), None);
     }
 }

@@ -246,7 +246,7 @@ mod tests {
     }
 
     fn lesson() -> LessonId {
-        "ab".repeat(32).parse().unwrap()
+        LessonId::of(b"a lesson")
     }
 
     fn number_and_texts(log: &ReceiptLog, keys: &[u64]) -> Option<(u64, Vec<String>)> {
