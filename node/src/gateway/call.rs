@@ -136,8 +136,11 @@ impl<'a> Call<'a> {
 
     /// The hash of the caller and its system prompt, if that can tell an agent that has no tools.
     pub fn agent_prompt(&self) -> Option<Mark> {
+        if self.request.offers_tools() {
+            return None;
+        }
         let prompt = self.request.system_prompt();
-        let can_tell = prompt.len() >= MIN_AGENT_PROMPT_BYTES && !self.request.offers_tools();
+        let can_tell = prompt.len() >= MIN_AGENT_PROMPT_BYTES;
         can_tell.then(|| hash("system", [self.labels.caller().as_str(), &prompt]))
     }
 }

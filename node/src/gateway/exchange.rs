@@ -110,8 +110,8 @@ impl Exchange {
     pub fn answered(&mut self, reply: Reply, id: Option<&str>) -> Option<Saving> {
         let action = reply.calls.first().map_or_else(|| reply.written_action(), |(_, action)| shortened(action));
         let is_action = !reply.calls.is_empty() || !action.is_empty();
-        if !is_action {
-            self.conversations.agent_prompts.lock().retain(|known| Some(*known) != self.agent_prompt);
+        if !is_action && let Some(prompt) = &self.agent_prompt {
+            self.conversations.agent_prompts.lock().remove(prompt);
         }
         if !is_action && !self.receipt.is_reported {
             // The call was no agent's, so it takes no room.

@@ -13,7 +13,7 @@ use super::{
     report::{self, Unreported},
     request::ModelRequest,
     splice::Spot,
-    table::{Anchor, Conversation, Position, Source, Table},
+    table::{Anchor, Conversation, Position, Table},
     traffic::Unread,
 };
 use crate::{
@@ -204,12 +204,13 @@ impl Conversations {
         anchor: Option<&Anchor>,
         position: &Position,
     ) -> (u64, Conversation) {
-        let origin = match (&position.source, anchor) {
-            (Source::Known(id), _) if !position.is_branch => match table.open.remove(id) {
-                Some(conversation) => return (*id, conversation),
-                None => None,
-            },
-            (Source::Known(id), _) => table.open.get(id).map(|it| {
+        if !position.is_branch
+            && let Some(continued) = position.known.and_then(|id| table.open.remove_entry(&id))
+        {
+            return continued;
+        }
+        let origin = match (position.known, anchor) {
+            (Some(id), _) => table.open.get(&id).map(|it| {
                 let origin = &it.channel.origin;
                 (origin.session.clone(), origin.branch.clone(), origin.project.clone(), it.is_reported)
             }),

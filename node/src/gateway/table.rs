@@ -80,17 +80,10 @@ pub(super) struct Anchor {
     pub reply: usize,
 }
 
-/// The conversation that a call continues or branches from.
-pub(super) enum Source {
-    Known(u64),
-    /// Only the daemon's receipt knows it.
-    Receipt,
-    New,
-}
-
 /// Where a call stands.
 pub(super) struct Position {
-    pub source: Source,
+    /// The conversation that the call continues or branches from, if the table has it.
+    pub known: Option<u64>,
     pub is_branch: bool,
     /// The history with this call.
     pub history: History,
@@ -206,14 +199,7 @@ impl Table {
         let Some((_, relation, id)) = closest else {
             // Its receipt may still be on its way to the daemon, so a retry looks for it again.
             let history = History { follows: None, ..History::new(&call.outline, Additions::new()) };
-            return Position {
-                source: Source::New,
-                is_branch: false,
-                history,
-                new_from: 0,
-                number: 0,
-                is_compacted: false,
-            };
+            return Position { known: None, is_branch: false, history, new_from: 0, number: 0, is_compacted: false };
         };
         let known = &self.open[&id];
         let (history, new_from) = match call.dropped {
@@ -224,7 +210,7 @@ impl Table {
         let is_branch = relation == Relation::Branch;
         let is_compacted = !is_branch && history.additions.len() < known.history.additions.len();
         let number = known.number - u64::from(known.history.marks == history.marks && known.number > 0);
-        Position { source: Source::Known(id), is_branch, history, new_from, number, is_compacted }
+        Position { known: Some(id), is_branch, history, new_from, number, is_compacted }
     }
 
     fn locate_by_receipt(&self, call: &Call<'_>, Anchor { found, reply }: &Anchor) -> Position {
@@ -236,7 +222,7 @@ impl Table {
         let is_kept_by_server = call.request.continues.is_some();
         let has_lost_text = history.additions.values().flatten().count() < receipt.added.len();
         Position {
-            source: known.map_or(Source::Receipt, |(id, _)| Source::Known(*id)),
+            known: known.map(|(id, _)| *id),
             is_branch,
             history,
             new_from: reply + 1,
@@ -292,7 +278,7 @@ impl Conversation {
         (self.channel.batch(), Conclusion { outcome, answer: self.answer.clone(), model: Some(self.model.clone()) })
     }
 
-    /// Whether the daemon is yet to be told of its end.
+    /// Whether the daemon has recorded the conversation, and has had no end event for it.
     pub fn is_running(&self) -> bool {
         self.is_reported && !self.is_ended
     }

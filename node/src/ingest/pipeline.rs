@@ -196,7 +196,7 @@ impl<'a> Pipeline<'a> {
             draft.fields.tags.sort();
             draft.fields.tags.dedup();
         }
-        // Nobody will explain what a gateway's agent did, so its uncertain fix is offered at once, with a caveat.
+        // A gateway's agent cannot be asked for a lesson, so its uncertain fix is offered at once, with a caveat.
         let is_observation = is_unconfirmed(&draft.fields) && runs.iter().any(|run| run.agent == GATEWAY_AGENT);
         let needs_confirmation = is_unconfirmed(&draft.fields) && !is_observation;
         draft.fields.tags.retain(|tag| tag != UNCONFIRMED);

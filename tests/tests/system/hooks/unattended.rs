@@ -1,4 +1,4 @@
-//! What the gateway's conversations teach, although nobody can be asked.
+//! What the gateway's conversations teach, although their agents cannot be asked for a lesson.
 
 use folklore_tests::Node;
 use serde_json::{Value, json};
