@@ -6,6 +6,7 @@ pub mod api;
 pub mod cli;
 mod client;
 mod config;
+mod conversations;
 mod cure;
 pub mod daemon;
 pub mod demo;

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     api::Answer,
-    hooks::{Event, Hooks},
+    conversations::{Event, Hooks},
     ingest::upload::Uploads,
     memory::{Memory, Services, short_bank_id},
 };

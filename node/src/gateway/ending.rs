@@ -11,7 +11,7 @@ use super::{
     receipts::NoAnswer,
     table::{Conversation, Table},
 };
-use crate::hooks::receipts::{FoundReceipt, Receipt};
+use crate::conversations::receipts::{FoundReceipt, Receipt};
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
 const MAX_BYTES: usize = 128 * 1024 * 1024;

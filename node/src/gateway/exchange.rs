@@ -17,8 +17,8 @@ use super::{
     table::{Conversation, StoredResponse},
 };
 use crate::{
+    conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, Receipt},
     formats::turns::Reply,
-    hooks::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, Receipt},
 };
 
 /// The responses of a conversation that `previous_response_id` can continue without a receipt.

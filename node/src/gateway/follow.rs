@@ -17,8 +17,8 @@ use super::{
     traffic::Unread,
 };
 use crate::{
+    conversations::receipts::FoundReceipt,
     formats::turns::{Reply, Turn},
-    hooks::receipts::FoundReceipt,
 };
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, HashSet};
 
 use crate::{
+    conversations::receipts::FoundReceipt,
     formats::turns::{Reply, Turn},
-    hooks::{Context, receipts::FoundReceipt},
+    hooks::Context,
 };
 
 /// A call id or an answer of this length does not occur in two conversations by chance.

@@ -4,7 +4,7 @@ use super::{
     history::{Mark, Outline, ReplyOutline, hash},
     labels::Labels,
 };
-use crate::hooks::receipts::MAX_KEYS;
+use crate::conversations::receipts::MAX_KEYS;
 
 /// A key in a request, and the reply that it stands for.
 #[derive(Clone, Copy)]

@@ -1,4 +1,4 @@
-//! Saves and finds [receipts](crate::hooks::receipts) at the daemon.
+//! Saves and finds [receipts](crate::conversations::receipts) at the daemon.
 
 use std::{
     sync::{
@@ -15,9 +15,9 @@ use tokio::{
 };
 use tokio_util::task::TaskTracker;
 
-use crate::hooks::{
-    Relay,
-    receipts::{FindReceipt, FoundReceipt, Receipt, SaveReceipt, Scope},
+use crate::{
+    conversations::receipts::{FindReceipt, FoundReceipt, Receipt, SaveReceipt, Scope},
+    hooks::Relay,
 };
 
 /// Calls at once.

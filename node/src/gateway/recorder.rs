@@ -20,11 +20,12 @@ use tokio_util::task::TaskTracker;
 use super::labels::Labels;
 use crate::{
     api::TimeMs,
+    conversations::{Ending, Event, Judge, Kind, Origin, receipts::Scope},
     formats::{
         steps,
         turns::{ToolResult, Turn},
     },
-    hooks::{Context, Ending, Event, Judge, Kind, Origin, Relay, receipts::Scope},
+    hooks::{Context, Relay},
     sanitize::GATEWAY_AGENT,
 };
 

@@ -7,8 +7,8 @@ use super::{
     recorder::{Advice, Batch, Recorder, Report},
 };
 use crate::{
+    conversations::Kind,
     formats::{steps, turns::Turn},
-    hooks::Kind,
 };
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.

@@ -19,8 +19,8 @@ use super::{
     recorder::{Batch, Channel, Conclusion},
 };
 use crate::{
+    conversations::receipts::{FoundReceipt, Receipt},
     formats::turns::{Reply, Turn},
-    hooks::receipts::{FoundReceipt, Receipt},
 };
 
 /// The time after a rebuilt prompt within which an unnamed run's next step can come.

@@ -17,8 +17,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::event::Reply;
-use crate::project::{Project, native};
+use crate::{
+    conversations::Reply,
+    project::{Project, native},
+};
 use state::StateFile;
 pub(super) use translation::Report;
 use translation::Translation;

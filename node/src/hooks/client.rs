@@ -13,17 +13,16 @@ use super::{
     Agent,
     agent::{Input, Place, Report},
     client_error::ClientError,
-    event::{Event, Kind, Origin, Reply, digest},
     failures::FailureLog,
     files::FileError,
     forward::Forwarder,
     older_daemon,
-    spool::{Spool, Spooled},
 };
 use crate::{
     api::json::strip_bom,
     client::{CallError, Client, detach, outdated::Outdated, remote::Remote},
     config::home::Home,
+    conversations::{Event, Kind, Origin, Reply, Spool, Spooled, digest},
     mailbox::{Drift, Invitation, team_bank},
     project::{Project, ProjectHistory, TeamFile},
 };

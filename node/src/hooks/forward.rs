@@ -5,14 +5,11 @@ use std::{path::Path, time::SystemTime};
 use reqwest::StatusCode;
 use tokio::time::{Instant, timeout_at};
 
-use super::{
-    client_error::ClientError,
-    event::{Event, Reply, digest},
-    files::FileError,
-    older_daemon,
-    spool::{Spool, Spooled},
+use super::{client_error::ClientError, files::FileError, older_daemon};
+use crate::{
+    client::{CallError, Client, remote::Remote},
+    conversations::{Event, Reply, Spool, Spooled, digest},
 };
-use crate::client::{CallError, Client, remote::Remote};
 
 pub(super) struct Forwarder<'a> {
     remote: &'a Remote,

@@ -17,18 +17,14 @@ use serde::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{
-    client::spool,
-    client_error::ClientError,
-    ending::Ending,
-    event::{Event, Reply},
-    forward::Forwarder,
-    older_daemon,
-    receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
-};
+use super::{client::spool, client_error::ClientError, forward::Forwarder, older_daemon};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
     client::{CallError, Client, detach, remote::Remote},
+    conversations::{
+        Ending, Event, Reply,
+        receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
+    },
 };
 
 /// After this time an event is spooled.

@@ -32,7 +32,7 @@ use crate::{
         Authorized, Caller,
     },
     api::{self, Answer, ApiError, Empty},
-    hooks::{
+    conversations::{
         self, MAX_EVENT_BYTES,
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
@@ -266,22 +266,22 @@ fn context(s: &Authorized, request: api::ContextRequest) -> Answer<api::ContextR
     s.contexts.select(&request)
 }
 
-fn hook(s: &Authorized, event: hooks::Event) -> Answer<hooks::Reply> {
+fn hook(s: &Authorized, event: conversations::Event) -> Answer<conversations::Reply> {
     s.hooks.handle(s.confine(event)?)
 }
 
-fn hook_end(s: &Authorized, ending: hooks::Ending) -> Answer<hooks::Ended> {
+fn hook_end(s: &Authorized, ending: conversations::Ending) -> Answer<conversations::Ended> {
     ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
-    s.jobs.end_conversation(&s.hooks, hooks::Ending { event: s.confine(ending.event)?, ..ending })
+    s.jobs.end_conversation(&s.hooks, conversations::Ending { event: s.confine(ending.event)?, ..ending })
 }
 
 fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> Answer<Empty> {
-    let scope = s.confine(hooks::Event::probe(scope.bank, scope.confined))?;
+    let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
     s.hooks.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
 }
 
 fn find_receipt(s: &Authorized, FindReceipt { scope, keys }: FindReceipt) -> Answer<ReceiptSearch> {
-    s.hooks.find_receipt(&s.confine(hooks::Event::probe(scope.bank, scope.confined))?, &keys)
+    s.hooks.find_receipt(&s.confine(conversations::Event::probe(scope.bank, scope.confined))?, &keys)
 }
 
 fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {

@@ -10,8 +10,8 @@ use folklore_protocol::{BankId, LessonId, State};
 use super::{banks::Banks, lessons::Lessons};
 use crate::{
     api::{self, Answer, ApiError},
+    conversations::{Hooks, Origin},
     episodes::Episodes,
-    hooks::{Hooks, Origin},
     mailbox::Mailboxes,
     project,
     recall::{Approvals, Audience, BUDGET, compact},

@@ -11,7 +11,7 @@ use folklore_protocol::{BankId, LessonId};
 use super::Services;
 use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
-    hooks::Hooks,
+    conversations::Hooks,
     project,
     recall::{Audience, Candidate, Errors, Selector},
     usage::{CountedError, Source},

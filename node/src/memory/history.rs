@@ -18,8 +18,8 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
+    conversations::Hooks,
     episodes::Episodes,
-    hooks::Hooks,
     reflections::{Reflections, imported_conversation},
     runs::archive,
     sanitize::{brief, redacted},

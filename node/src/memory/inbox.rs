@@ -7,8 +7,8 @@ use folklore_fixes::{Step, corrections};
 use super::{banks::Banks, briefings::project_name, history::to_detail};
 use crate::{
     api::{self, Answer, ApiError, OtherBanks, RunSummary, TimeMs},
+    conversations::Hooks,
     episodes::{Authored, Episode, Episodes, State, unknown_episode},
-    hooks::Hooks,
     recall::{Audience, Errors},
     sanitize::redacted,
 };

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     activity::Pacer,
     api::{Answer, ApiError, RetentionPolicy, RetentionReport, RetentionRequest},
-    hooks::Hooks,
+    conversations::Hooks,
     ingest::Ingest,
     runs::archive,
 };

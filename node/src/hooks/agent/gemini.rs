@@ -15,8 +15,8 @@ use super::{
     translation::{Call, Translation},
 };
 use crate::{
+    conversations::{Kind, digest},
     formats::{gemini_cli::typed_text, steps},
-    hooks::event::{Kind, digest},
 };
 
 pub(super) const SUBAGENT_TOOL: &str = "invoke_agent";

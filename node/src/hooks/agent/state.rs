@@ -13,9 +13,9 @@ use folklore_os::{file::FileExt, lock};
 use serde::{Deserialize, Serialize};
 
 use super::{Agent, transcript, visits::Itinerary};
-use crate::hooks::{
-    event::{Event, Kind, digest},
-    files::{self, HOOKS_DIR},
+use crate::{
+    config::private_files::{self as files, HOOKS_DIR},
+    conversations::{Event, Kind, digest},
 };
 
 const MAX_LIST_LEN: usize = 64;

@@ -10,8 +10,8 @@ use super::{
     text, words,
 };
 use crate::{
+    conversations::Kind,
     formats::steps,
-    hooks::event::Kind,
     project::{Project, touches_excluded_folder},
 };
 

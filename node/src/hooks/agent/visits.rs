@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::translation::Report;
 use crate::{
-    hooks::event::{Kind, Visit},
+    conversations::{Kind, Visit},
     project::{Project, native},
 };
 

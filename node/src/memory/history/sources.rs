@@ -8,8 +8,8 @@ use folklore_store::run::{Run, digest_hex};
 use super::History;
 use crate::{
     api::{self, Answer, RunSummary, TimeMs},
+    conversations::Hooks,
     episodes::State,
-    hooks::Hooks,
     memory::{
         briefings::main_tag,
         inbox::{live_runs, run_of, to_view},

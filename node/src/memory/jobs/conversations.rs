@@ -6,7 +6,7 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Step, digest_hex};
 use super::Jobs;
 use crate::{
     api::{Answer, ModelRequest},
-    hooks::{Ended, Ending, Finished, Hooks, Judge},
+    conversations::{Ended, Ending, Finished, Hooks, Judge},
     induction::Ask,
     ingest::{Backend, unattended},
     runs::archive,

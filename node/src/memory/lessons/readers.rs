@@ -6,8 +6,8 @@ use folklore_store::bank::BankInfo;
 use super::Lessons;
 use crate::{
     api::{self, Answer},
+    conversations::Hooks,
     engine::local_bank,
-    hooks::Hooks,
     sharing::{PRIVATE_TAG, Readers, Source},
 };
 

@@ -9,8 +9,8 @@ use crate::{
     api::{
         self, Answer, ApiError, ErrorCode, LessonState, SupersedeEffect, SupersedeRequest, SupersedeResponse, supersede,
     },
+    conversations::Hooks,
     episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
-    hooks::Hooks,
     memory::visibility::short_bank_id,
     project,
     recall::{ALL_PROJECTS, DECISION, FACT, is_project_lesson, supersedes_tag, triggers},

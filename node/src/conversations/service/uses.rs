@@ -4,7 +4,7 @@ use folklore_protocol::{Lesson, Verdict};
 
 use super::Hooks;
 use crate::{
-    hooks::{
+    conversations::{
         event::Event,
         session::{Context, Entry, Offer, Session},
     },

@@ -8,8 +8,8 @@ use folklore_store::run::{Run, one_line};
 use super::{Hooks, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
+    conversations::{event::Origin, journal::JournalFile, session::Session},
     engine::local_bank,
-    hooks::{event::Origin, journal::JournalFile, session::Session},
     project,
     recall::Audience,
 };

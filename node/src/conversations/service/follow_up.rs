@@ -17,8 +17,8 @@ use tokio_util::sync::CancellationToken;
 use super::{Hooks, logged};
 use crate::{
     api::Answer,
+    conversations::{files, retention::Expiry},
     episodes::Deferred,
-    hooks::{files, retention::Expiry},
 };
 
 /// Beyond this many follow-ups, an urgent event waits for its own.

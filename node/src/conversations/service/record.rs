@@ -15,13 +15,13 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, Reason},
-    engine::local_bank,
-    episodes::{Deferred, Scene, trial::ToolCall},
-    hooks::{
+    conversations::{
         event::{Event, Kind, Origin},
         journal::Journal,
         session::{Entry, Offer, PROMPT_ACTION, Session},
     },
+    engine::local_bank,
+    episodes::{Deferred, Scene, trial::ToolCall},
     usage::Row,
 };
 
@@ -203,7 +203,7 @@ impl Hooks {
         Ok(chosen.map_or_else(|| self.local_bank(), |bank| bank.id))
     }
 
-    /// Call it within [`Journals::learning`](crate::hooks::journal::Journals::learning). After an error the steps stay
+    /// Call it within [`Journals::learning`](crate::conversations::journal::Journals::learning). After an error the steps stay
     /// unlearned, and the next turn or the idle timeout tries again.
     pub(super) fn learn(&self, id: &str) -> Answer<Vec<LessonId>> {
         let unlearned = self.journals.with(id, |journal| {

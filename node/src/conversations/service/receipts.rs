@@ -9,7 +9,7 @@ use folklore_store::{
 use super::{Hooks, logged};
 use crate::{
     api::{Answer, ApiError},
-    hooks::{
+    conversations::{
         event::{Event, Kind, Origin, Reply},
         receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, Receipt, ReceiptSearch},
         session::Entry,

@@ -2,7 +2,7 @@
 
 use super::Hooks;
 use crate::{
-    hooks::{
+    conversations::{
         event::{Event, Kind},
         session::Session,
     },

@@ -8,7 +8,7 @@ use std::{
 use tokio_util::sync::CancellationToken;
 
 use super::{Hooks, logged};
-use crate::{activity::Pacer, hooks::outages};
+use crate::{activity::Pacer, conversations::outages};
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(1);
 /// A hook that spools has usually reached the daemon first, which is activity. This finds the events of the others,

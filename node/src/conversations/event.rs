@@ -31,33 +31,33 @@ pub(crate) const MAX_EVENT_BYTES: usize = 15 * MAX_SENT_BYTES;
 #[schemars(rename = "HookEvent")]
 pub(crate) struct Event {
     /// An event that is delivered again with the same id is recorded once.
-    pub(super) id: String,
-    pub(super) origin: Origin,
-    pub(super) kind: Kind,
+    pub(crate) id: String,
+    pub(crate) origin: Origin,
+    pub(crate) kind: Kind,
     /// The subagent that the event belongs to. A subagent shares its parent's session, but not its context.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) subagent: Option<String>,
+    pub(crate) subagent: Option<String>,
     /// What the project lacks of a reply's `needs`. Repeating the event with it replaces that reply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) missing: Vec<String>,
+    pub(crate) missing: Vec<String>,
     /// The event was queued by the client, and nobody will see a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) replayed: bool,
+    pub(crate) replayed: bool,
     /// The client never meant to show a reply to this replayed event, so none was lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) unawaited: bool,
+    pub(crate) unawaited: bool,
     /// The step belongs to the history that a branch shares with its origin. It is recorded, but not counted again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) inherited: bool,
     /// The reply comes before the sync and before learning. The reply to a later event that is not urgent acknowledges this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) urgent: bool,
+    pub(crate) urgent: bool,
     /// The names of all the agent's tools, if it has no shell. Its briefing then has no lesson about another tool.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) tools: Vec<String>,
     /// The tags of the notes that the client loads by itself. Their lessons are not injected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) loaded: Vec<String>,
+    pub(crate) loaded: Vec<String>,
     /// How the conversation's task ended, if the caller knows. The latest one other than `unknown` counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::api::schema::Outcome>")]
@@ -67,7 +67,7 @@ pub(crate) struct Event {
     pub(crate) said: Vec<String>,
     /// The text of the project's instruction files. It is recorded only if reflection is on.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(super) instructions: String,
+    pub(crate) instructions: String,
 }
 
 /// The conversation that an event belongs to.
@@ -145,19 +145,19 @@ pub(crate) enum Kind {
 #[schemars(rename = "HookReply")]
 pub(crate) struct Reply {
     /// Text for the model.
-    pub(super) context: Option<String>,
+    pub(crate) context: Option<String>,
     /// For a gateway, the id by which a receipt refers to `context`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) context_id: Option<u64>,
+    pub(crate) context_id: Option<u64>,
     /// Lines for the user.
-    pub(super) notices: Vec<String>,
+    pub(crate) notices: Vec<String>,
     /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) needs: Vec<String>,
+    pub(crate) needs: Vec<String>,
 }
 
 impl Event {
-    pub(super) fn new(id: String, origin: Origin, kind: Kind) -> Self {
+    pub(crate) fn new(id: String, origin: Origin, kind: Kind) -> Self {
         Self {
             id,
             origin,
@@ -176,7 +176,7 @@ impl Event {
         }
     }
 
-    /// An event for a [`Relay`](super::Relay), cut to a size that the daemon accepts.
+    /// An event for a relay, cut to a size that the daemon accepts.
     pub(crate) fn relayed(id: String, origin: Origin, kind: Kind) -> Self {
         let mut event = Self::new(id, origin, kind);
         event.bound();
@@ -227,13 +227,13 @@ impl Event {
     }
 
     /// Removes what only reflection reads.
-    pub(super) fn drop_context(&mut self) {
+    pub(crate) fn drop_context(&mut self) {
         self.said.clear();
         self.instructions.clear();
     }
 
     /// Normalises, redacts and shortens the texts, as they are written to disk.
-    pub(super) fn redact(&mut self) {
+    pub(crate) fn redact(&mut self) {
         self.bound_context();
         for text in self.said.iter_mut().chain([&mut self.instructions]).filter(|text| !text.is_empty()) {
             strip_injected(text);
@@ -341,6 +341,6 @@ fn shorten(text: &str, limit: usize) -> String {
 }
 
 /// 128 bits of the hash of `parts`, in hex.
-pub(super) fn digest(parts: &[&str]) -> String {
+pub(crate) fn digest(parts: &[&str]) -> String {
     blake3::hash(parts.join("\0").as_bytes()).to_hex()[..32].to_owned()
 }

@@ -15,8 +15,8 @@ use crate::{
         Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason, RequestReport,
         RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest, WhyResponse,
     },
+    conversations::session::{Context, Offer, PROMPT_ACTION, Session},
     episodes::{Episode, MAX_REQUESTS, State, Watch, trial::Trial},
-    hooks::session::{Context, Offer, PROMPT_ACTION, Session},
     project,
     recall::{Audience, Errors, redacted, triggers::Place},
 };

@@ -16,7 +16,7 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::{FoundReceipt, Receipt};
-use crate::hooks::files::{self, FileError};
+use crate::conversations::files::{self, FileError};
 
 const EXTENSION: &str = ".jsonl";
 /// The log's size limit is divided among this many segments.
@@ -26,7 +26,7 @@ const KEEP: Duration = Duration::from_secs(30 * 24 * 3600);
 /// A segment of this age is closed, so that new receipts do not keep its old ones from expiring.
 const CLOSE_AFTER: Duration = Duration::from_secs(24 * 3600);
 
-pub(in crate::hooks) struct ReceiptLog {
+pub(in crate::conversations) struct ReceiptLog {
     dir: PathBuf,
     max_bytes: u64,
     /// Oldest first. They are read at the first use.
@@ -237,7 +237,7 @@ impl Segment {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hooks::receipts::AddedText;
+    use crate::conversations::receipts::AddedText;
 
     const BRIEFING: u64 = 7;
 

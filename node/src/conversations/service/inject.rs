@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::{Hooks, notice, uses};
 use crate::{
     api::{Answer, TimeMs},
-    episodes::trial::{ToolCall, Trial},
-    hooks::{
+    conversations::{
         event::{Event, Kind, Reply},
         session::{Entry, Offer, Session},
     },
+    episodes::trial::{ToolCall, Trial},
     recall::{Audience, BUDGET, Candidate, Seen, Selection, compact::short_id, identity, needs},
 };
 

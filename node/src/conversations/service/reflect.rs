@@ -7,7 +7,7 @@ use folklore_protocol::Outcome;
 use super::{Hooks, logged};
 use crate::{
     api::Answer,
-    hooks::{
+    conversations::{
         event::Event,
         journal::Journal,
         session::{Entry, Session},

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     event::{Event, Origin},
     files::{self, FileError, HOOKS_DIR},
-    older_daemon,
+    first_format,
 };
 use crate::api::Answer;
 
@@ -23,13 +23,13 @@ const NEWER_FORMATS: &str = "spool-newer";
 const SESSION_MARK: &str = "-session-";
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Spooled {
+pub(crate) struct Spooled {
     pub event: Event,
     /// The client gave up on the reply, so nobody saw what the daemon may have put in it.
     pub reply_lost: bool,
 }
 
-pub(super) struct Spool(PathBuf);
+pub(crate) struct Spool(PathBuf);
 
 impl Spool {
     pub fn new(home: &Path) -> Self {
@@ -39,11 +39,7 @@ impl Spool {
     /// The spool from which no daemon, however old, would drop `event`.
     pub fn for_event(home: &Path, event: &Event) -> Self {
         let spool = Self::new(home);
-        if older_daemon::is_in_first_format(&Event { urgent: false, ..event.clone() }) {
-            spool
-        } else {
-            spool.newer_formats()
-        }
+        if first_format::can_carry(&Event { urgent: false, ..event.clone() }) { spool } else { spool.newer_formats() }
     }
 
     fn newer_formats(&self) -> Self {

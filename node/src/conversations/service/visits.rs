@@ -9,7 +9,7 @@ use folklore_store::run::Run;
 use super::Hooks;
 use crate::{
     api::Answer,
-    hooks::{
+    conversations::{
         event::{Origin, project_key},
         session::PROMPT_ACTION,
     },

@@ -6,7 +6,7 @@ use folklore_store::run::{Run, RunStatus};
 use super::{Hooks, logged, record::without_user};
 use crate::{
     api::{Answer, ApiError},
-    hooks::event::{Event, Kind},
+    conversations::event::{Event, Kind},
     induction::Plan,
 };
 

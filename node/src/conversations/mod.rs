@@ -1,0 +1,25 @@
+//! The daemon's side of an agent's conversation: records what the agent does, learns from it, and injects lessons.
+//!
+//! Hooks and the gateway send the same neutral [`Event`], or leave it in the [`Spool`] if the daemon does not answer.
+//! The service folds the events of a conversation into a `session`, and reads no path that a client names.
+//!
+//! Conversations are kept in `journal` files outside the store. Peers are served from the store alone, so no peer
+//! request can reach a transcript. See `docs/concepts/hooks.md`.
+
+mod ending;
+mod event;
+pub(crate) mod first_format;
+mod journal;
+mod outages;
+pub(crate) mod receipts;
+mod retention;
+mod service;
+mod session;
+mod spool;
+
+pub(crate) use ending::{Ended, Ending, Judge};
+pub(crate) use event::{Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
+pub(crate) use service::{Hooks, finish::Finished};
+pub(crate) use spool::{Spool, Spooled};
+
+use crate::config::private_files as files;
