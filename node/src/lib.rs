@@ -5,6 +5,7 @@ mod activity;
 pub mod api;
 pub mod cli;
 mod client;
+mod coding_agents;
 mod config;
 mod conversations;
 mod cure;

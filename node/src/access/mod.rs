@@ -12,4 +12,4 @@ mod tokens;
 
 pub(crate) use authorized::{Authority, Authorized, Caller};
 pub(crate) use policy::{Access, Action};
-pub(crate) use tokens::{Tokens, has_tokens};
+pub(crate) use tokens::Tokens;

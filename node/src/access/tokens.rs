@@ -13,12 +13,11 @@ use crate::{
     api::{
         Answer, ApiError, Check, CreatedToken, ErrorCode, TimeMs, TokenCreateRequest, TokenInfo, TokenRevokeRequest,
     },
-    config::home::{Home, HomeError},
+    config::home::{Home, HomeError, TOKENS},
     memory::Services,
     sanitize::brief,
 };
 
-const FILE: &str = "tokens.json";
 /// Lets people and secret scanners recognise a token.
 const PREFIX: &str = "flk_";
 const MAX_TOKENS: usize = 1000;
@@ -54,7 +53,7 @@ pub(crate) struct Tokens {
 impl Tokens {
     pub(crate) fn open(home: &Home) -> Result<Self, HomeError> {
         let remedy = "restore it, or remove it to revoke all tokens";
-        let stored: Vec<StoredToken> = home.read_json(FILE, remedy)?.unwrap_or_default();
+        let stored: Vec<StoredToken> = home.read_json(TOKENS, remedy)?.unwrap_or_default();
         let grants = RwLock::new(stored.iter().map(StoredToken::grant).collect());
         Ok(Self {
             home: home.clone(),
@@ -148,7 +147,7 @@ impl Tokens {
     }
 
     fn save(&self, tokens: Vec<&StoredToken>) -> Result<(), HomeError> {
-        self.home.write_json(FILE, &tokens)
+        self.home.write_json(TOKENS, &tokens)
     }
 }
 
@@ -168,12 +167,4 @@ fn check_name(name: &str) -> Answer<()> {
         return Ok(());
     }
     Err(ApiError::bad_request(format!("a token's name has 1 to {MAX_NAME_BYTES} letters, digits, '.', '_' or '-'")))
-}
-
-/// Whether the node has lasting tokens. A file that cannot be read may have some.
-pub(crate) fn has_tokens(home: &std::path::Path) -> bool {
-    match std::fs::read(home.join(FILE)) {
-        Ok(bytes) => !serde_json::from_slice::<Vec<StoredToken>>(&bytes).is_ok_and(|tokens| tokens.is_empty()),
-        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
-    }
 }

@@ -412,3 +412,8 @@ pub struct StandingResponse {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub redacted: Vec<Redacted>,
 }
+
+/// A prefix of a lesson id that `show`, `rate` and `withdraw` accept.
+pub(crate) fn short_id(id: &str) -> &str {
+    id.get(..super::SHORT_ID_CHARS).unwrap_or(id)
+}

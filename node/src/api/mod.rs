@@ -79,6 +79,9 @@ pub(crate) use why::*;
 
 /// Minimum length of an id prefix. All lesson ids share their first 7 characters (`b` and the CID header).
 pub const MIN_ID_PREFIX: usize = 8;
+/// The length of a lesson id as agents see it. It has the CID header and 43 bits of the hash: among a million lessons,
+/// one id in eight million is ambiguous.
+pub(crate) const SHORT_ID_CHARS: usize = 16;
 /// Default number of recall hits. Additional lessons hurt more often than they help (ReasoningBank, arXiv 2509.25140,
 /// where k = 1 solves the most tasks).
 pub const DEFAULT_K: usize = 1;

@@ -4,7 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{DEFAULT_INDUCE, Shard};
-use crate::notes::NoteOrigin;
 
 /// Maximum size of an upload, with its manifest.
 pub(crate) const MAX_UPLOAD_BYTES: usize = 1024 * 1024 * 1024;
@@ -68,4 +67,23 @@ pub(crate) struct UploadFile {
     /// For a note such as `CLAUDE.md`, where it is on the sender's machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<NoteOrigin>,
+}
+
+/// Where a note file is on its machine.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct NoteOrigin {
+    /// The tags that identify the file. Importing it again withdraws the lessons with these that it no longer has.
+    pub file: Vec<String>,
+    /// A tag with the file's name.
+    pub name: String,
+    /// The tag of its project.
+    pub project: Option<String>,
+    /// The project's further tags, such as a fork's own. An upload has none.
+    #[serde(skip)]
+    pub aliases: Vec<String>,
+    /// The subfolder of the project that it is limited to.
+    pub subfolder: Option<String>,
+    /// Whether it holds one user's own instructions, or is about a project that may be excluded.
+    pub personal: bool,
 }

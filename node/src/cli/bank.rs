@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankCreateRequest, BankInfo, BankRequest, CommunityRequest, DefaultChange, DetailedBankList,
-        JoinRequest, Joined, LeftBank, NamedBankRequest, ResolvedBank,
+        Answer, ApiError, BankCreateRequest, BankInfo, CommunityRequest, DefaultChange, DetailedBankList, JoinRequest,
+        Joined, LeftBank, NamedBankRequest, ResolvedBank,
     },
     client::{Client, typed},
 };
@@ -118,7 +118,7 @@ pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u
         BankCommand::Use { bank: Some(bank) } => {
             context.post("bank/use", &NamedBankRequest { bank }, default_bank).await
         }
-        BankCommand::Use { bank: None } => context.show_own(&resolve(&context.client()?, None).await?, default_bank),
+        BankCommand::Use { bank: None } => context.show_own(&context.client()?.resolve_bank(None).await?, default_bank),
         BankCommand::List => context.get("banks", list).await,
     }
 }
@@ -126,10 +126,6 @@ pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u
 /// Neither a ticket nor a node id has a colon or a dot, or starts with a slash.
 fn is_repository(text: &str) -> bool {
     text.starts_with('/') || text.split('/').next().is_some_and(|start| start.contains(':') || start.starts_with('.'))
-}
-
-pub(super) async fn resolve(client: &Client, bank: Option<String>) -> Answer<ResolvedBank> {
-    typed(&client.post("bank/resolve", &BankRequest { bank }).await?)
 }
 
 fn created(bank: &BankInfo) -> String {

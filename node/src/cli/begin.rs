@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::{
-    Context, bank,
+    Context,
     input::read_text,
     words::{bank_label, removed},
 };
@@ -50,7 +50,7 @@ pub(super) async fn run(args: BeginArgs, context: &mut Context) -> Answer<u8> {
     if !context.out.is_json() {
         // Use stderr, because scripts read the handle from stdout.
         let begun: BeginResponse = client::typed(&answer)?;
-        if let Ok(target) = bank::resolve(&client, Some(begun.bank)).await {
+        if let Ok(target) = client.resolve_bank(Some(begun.bank)).await {
             context.out.note(&format!("lessons from this run go to {}", bank_label(&target.bank)));
         }
         removed(&begun.redacted).for_each(|line| context.out.note(&format!("folklore: {line}")));

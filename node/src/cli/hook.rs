@@ -13,7 +13,8 @@ use clap::{Args, CommandFactory};
 use super::{Cli, Context};
 use crate::{
     api::{Answer, ApiError},
-    hooks::{Agent, ClientError, FailureLog, client},
+    coding_agents::Agent,
+    hooks::{ClientError, FailureLog, client},
 };
 
 const STDIN_TIMEOUT: Duration = Duration::from_millis(1_200);

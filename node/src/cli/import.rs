@@ -99,7 +99,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
     }
     // The import itself reports an unknown bank.
-    let mut target = super::bank::resolve(&client, request.bank.clone()).await.ok();
+    let mut target = client.resolve_bank(request.bank.clone()).await.ok();
     let is_other = |team: &ResolvedBank| target.as_ref().is_some_and(|it| it.bank.bank != team.bank.bank);
     let mut team = team::of_paths(&client, &request, context).await.filter(is_other);
     let mut request = ShardedImportRequest { request, shard, personal };

@@ -12,7 +12,8 @@ use serde::Serialize;
 use super::{Context, EXIT_SKIPPED, reachability};
 use crate::{
     api::{Answer, ApiError},
-    hooks::{Agent, FailureLog},
+    coding_agents::Agent,
+    hooks::FailureLog,
     install::{
         HookCommand, McpCommand, Scope, Setup, hooks_file, mcp_file, remove_duplicates, set_hooks, set_mcp_server,
         set_up_checkout,

@@ -9,9 +9,9 @@ use super::background;
 use crate::{
     api::Answer,
     client::{Client, detach},
+    coding_agents::Agent,
     config::{home::Home, private_files as files},
     engine::local_bank,
-    hooks::Agent,
     install::{InstalledHook, Scope, hooks_file, installed_hooks},
 };
 

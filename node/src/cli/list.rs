@@ -85,7 +85,7 @@ enum Listing {
 pub(super) async fn preview_bank(bank: Option<String>, destination: &str, context: &mut Context) {
     let contents = async {
         let client = context.client()?;
-        let bank = super::bank::resolve(&client, bank).await?.bank;
+        let bank = client.resolve_bank(bank).await?.bank;
         let query = LessonQuery { bank: Some(bank.bank), limit: 1, ..LessonQuery::default() };
         Answer::Ok((bank.bank_name, typed::<LessonPage>(&client.post("lessons", &query).await?)?))
     };

@@ -14,9 +14,9 @@ use super::{Context, background::await_ready};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
     client::{Client, detach::Invocation, outdated, remote::Remote, typed},
+    coding_agents::Agent,
     config::environment::STARTED_BY_MCP,
     engine::local_bank,
-    hooks::Agent,
     mcp::{Backend, Operation, Server, Workspace},
 };
 

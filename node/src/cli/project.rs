@@ -1,7 +1,6 @@
 //! `folklore project`: show the names under which the current project's lessons are found, and correct them.
 
 use clap::Args;
-use folklore_fixes::tags::PROJECT_PREFIX;
 use serde::Serialize;
 
 use super::{Context, team::current_project, words::fields};
@@ -51,8 +50,7 @@ pub(super) fn run(ProjectArgs { was, was_not }: ProjectArgs, context: &mut Conte
         let saved = history.set_former_tags(&tags, former);
         saved.map_err(|error| ApiError::failed(format!("cannot save the project's names: {error}")))?;
     }
-    let names =
-        |tags: Vec<String>| tags.iter().map(|tag| tag.strip_prefix(PROJECT_PREFIX).unwrap_or(tag).to_owned()).collect();
+    let names = |tags: Vec<String>| tags.iter().map(|tag| project::name_in(tag).to_owned()).collect();
     let report = Report {
         name: project.name,
         former_names: names(history.former_tags(&tags)),

@@ -1,10 +1,11 @@
-//! Warnings on stderr about tickets and banks that may not reach another machine. They never fail a command.
+//! Warnings on stderr about tickets and banks that may not reach another machine, and about a daemon that has begun to
+//! listen beyond loopback.
 
 use folklore_protocol::AuthorId;
 
 use super::Context;
 use crate::{
-    api::{BankState, NetworkHealth, PeersResponse, ticket::Ticket},
+    api::{Answer, BankState, NetworkHealth, PeersResponse, ticket::Ticket},
     client::{Client, typed},
     config::home::Home,
     memory::advice::{REMEDY, limitation},
@@ -13,6 +14,16 @@ use crate::{
 
 fn warn(context: &mut Context, warning: &str) {
     context.out.note(&format!("folklore: warning: {warning}"));
+}
+
+/// Shows the local daemon's warning that it has begun to listen beyond loopback, if it has one.
+pub(super) fn warn_of_listening(context: &mut Context) -> Answer<()> {
+    if context.remote()?.is_none()
+        && let Some(warning) = Home::at(&context.data()?).listening_warning()
+    {
+        warn(context, &warning);
+    }
+    Ok(())
 }
 
 /// For the inviter and the invited alike.

@@ -8,7 +8,7 @@ use super::{Command, Context};
 use crate::{
     api::{Answer, ApiError},
     client::remote::Remote,
-    hooks::Agent,
+    coding_agents::Agent,
     install::Setup,
 };
 

@@ -15,10 +15,9 @@ use self::{
 use super::{Context, EXIT_SKIPPED};
 use crate::{
     api::{Answer, ApiError},
+    coding_agents::{Agent, find_transcripts, transcripts_dir},
+    config::induction::PROVIDERS,
     formats::{self, Found},
-    hooks::Agent,
-    induction::config::PROVIDERS,
-    install::{find_transcripts, transcripts_dir},
     project::{OPT_OUT_FILE, Project},
     scan::{self, Options, Scan},
 };

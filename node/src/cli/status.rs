@@ -2,27 +2,15 @@
 
 use super::{
     Context, bank, peers,
+    reachability::warn_of_listening,
     words::{bytes, count, fields, indent, short_node, table, with_lines},
 };
-use crate::{
-    api::{Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo},
-    config::home::Home,
-};
+use crate::api::{Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo};
 
 pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     let code = context.get("status", text).await?;
     warn_of_listening(context)?;
     Ok(code)
-}
-
-/// Shows the local daemon's warning that it has begun to listen beyond loopback, if it has one.
-pub(super) fn warn_of_listening(context: &mut Context) -> Answer<()> {
-    if context.remote()?.is_none()
-        && let Some(warning) = Home::at(&context.data()?).listening_warning()
-    {
-        context.out.note(&format!("folklore: warning: {warning}"));
-    }
-    Ok(())
 }
 
 pub(super) fn text(StatusResponse { status: s, commit }: &StatusResponse) -> String {

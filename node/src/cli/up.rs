@@ -122,7 +122,7 @@ async fn start_detached(args: &UpArgs, config: Arc<Config>, context: &mut Contex
             ready.pid
         )));
     }
-    super::status::warn_of_listening(context)?;
+    super::reachability::warn_of_listening(context)?;
     context.show_own(&ready, text)
 }
 

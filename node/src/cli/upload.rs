@@ -13,13 +13,13 @@ use tokio_util::io::ReaderStream;
 
 use crate::{
     api::{
-        Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind,
+        Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, NoteOrigin,
         ShardedImportRequest, Skipped, UploadFile, UploadManifest,
     },
     client::UPLOAD_CHUNK_BYTES,
+    coding_agents::Survey,
     formats::{self, Found, Outcomes, ReadOptions},
-    install::Survey,
-    notes::{NoteOrigin, is_note_file},
+    notes::is_note_file,
 };
 
 /// A local file and its entry in the manifest.

@@ -15,7 +15,7 @@ use super::{
     remote::{self, Remote, RemoteError, TOKEN_VARIABLE, root_cause},
 };
 use crate::{
-    api::{Answer, ApiError, ErrorBody},
+    api::{Answer, ApiError, BankRequest, ErrorBody, ResolvedBank},
     config::home::{Home, HomeError},
 };
 
@@ -118,6 +118,11 @@ impl Client {
 
     pub async fn post(&self, route: &str, body: &impl Serialize) -> Answer<Box<RawValue>> {
         self.post_long(route, body, Duration::ZERO).await
+    }
+
+    /// The bank with this name or id, or else the default bank.
+    pub async fn resolve_bank(&self, bank: Option<String>) -> Answer<ResolvedBank> {
+        typed(&self.post("bank/resolve", &BankRequest { bank }).await?)
     }
 
     /// Like [`Self::post`], with the timeout extended by `extra`.

@@ -10,6 +10,7 @@ mod identity;
 mod manifest;
 mod notice;
 mod serving;
+mod tokens;
 
 pub use self::{
     directory::Home,
@@ -21,6 +22,7 @@ pub(crate) use self::{
     directory::{IDENTITY, STORE},
     identity::refuse_secret,
     serving::LOCK,
+    tokens::{TOKENS, has_tokens},
 };
 
 /// Name of the bank that a fresh home owns.

@@ -5,6 +5,7 @@
 
 pub(crate) mod environment;
 pub mod home;
+pub mod induction;
 mod layer;
 pub(crate) mod private_files;
 mod schema;

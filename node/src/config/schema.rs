@@ -4,10 +4,12 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 
-use super::settings::{BankSettings, HookSettings, LogFormat, LogLevel, MailboxSettings, ServeSettings, UpOptions};
+use super::{
+    induction,
+    settings::{BankSettings, HookSettings, LogFormat, LogLevel, MailboxSettings, ServeSettings, UpOptions},
+};
 use crate::{
     embedding::{DEFAULT_REVISION, DEFAULT_TEXTS_AN_HOUR},
-    induction::{DEFAULT_EPISODE_WAIT_S, config as induction},
     network::Address,
     service::{Endpoint, embed::DEFAULT_BATCH},
 };
@@ -104,7 +106,7 @@ pub(super) static SETTINGS: &[Setting] = &[
     row("induction.key_file", Path).tied(&["provider", "url"]),
     row("induction.ended", Bool).or(|| json!(induction::DEFAULT_ENDED)),
     row("induction.episodes", Bool),
-    row("induction.episode_wait_s", Count).or(|| json!(DEFAULT_EPISODE_WAIT_S)),
+    row("induction.episode_wait_s", Count).or(|| json!(induction::DEFAULT_EPISODE_WAIT_S)),
     row("induction.client_key", Bool).or(|| json!(false)),
     row("induction.judge", Bool).or(|| json!(induction::DEFAULT_JUDGE)),
     row("induction.procedures", Bool).or(|| json!(induction::DEFAULT_PROCEDURES)),

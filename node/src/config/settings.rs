@@ -30,10 +30,10 @@ pub(crate) use self::sections::{
     BankSettings, DEFAULT_BANK_NAME, HookSettings, LogFormat, LogLevel, LogSettings, MailboxSettings, ServeSettings,
     TokenSettings,
 };
+use super::induction::InductionOptions;
 use crate::{
     api::json,
     embedding::EmbedderOptions,
-    induction::InductionOptions,
     network::{Address, AddressError, NetworkLimits, RelayLimits},
 };
 

@@ -16,12 +16,12 @@ use serde::{
 use serde_json::{Value, json};
 
 use super::{
+    induction::is_same_address,
     layer::{self, Entry, Layer, Source},
     schema::{Kind, REQUIREMENTS, SETTINGS, Setting, section_of},
 };
 use crate::{
     api::{Answer, ApiError, json},
-    induction::config::is_same_address,
     service::ChatProvider,
 };
 

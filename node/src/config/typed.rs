@@ -10,6 +10,7 @@ use std::{
 use clap::ArgMatches;
 
 use super::{
+    induction::{InductionError, InductionSettings},
     settings::{
         BankSettings, HookSettings, LogSettings, MailboxSettings, NetworkSettings, ServeSettings, TokenSettings,
         UpOptions,
@@ -19,7 +20,6 @@ use super::{
 use crate::{
     api::{Answer, ApiError},
     embedding::{EmbedderError, EmbedderSettings},
-    induction::{InductionError, InductionSettings},
 };
 
 pub(crate) struct Config {

@@ -5,27 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{Access, AuthorId, BankId, Capabilities, Event, Node, QueryEvent};
 use serde::{Deserialize, Serialize};
 
-use super::{Command, Engine, EngineHandle, Stopped};
+use super::{BankPeers, Command, Engine, EngineHandle, Stopped};
 use crate::activity;
 
 /// Keeps [`SeenPeers`] within a store setting (64 KiB).
 const MAX_SEEN: usize = 900;
-
-/// What the connections reveal about a bank's members.
-#[derive(Debug, Clone, Default)]
-#[non_exhaustive]
-pub struct BankPeers {
-    /// Peers that shared the bank at their latest handshake, including those before a restart.
-    pub sharing: Vec<AuthorId>,
-    /// Those of `sharing` whose version does not enforce membership.
-    pub outdated: Vec<AuthorId>,
-    /// Query-only members that have connected to this node. They are not among `sharing`.
-    pub query_only: Vec<AuthorId>,
-    /// Those of `sharing` and `query_only` whose version does not erase lessons on request.
-    pub cannot_erase: Vec<AuthorId>,
-    /// Connected peers that do not accept this node as a reader.
-    pub locked_out_by: Vec<AuthorId>,
-}
 
 /// The peers of each bank, and the kind of each. A member that never writes leaves no other trace, and would
 /// lose access when the owner closes the bank.

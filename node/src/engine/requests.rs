@@ -3,25 +3,7 @@
 use folklore_protocol::{Answer, AuthorId, BankId, RunDigest, SearchOutcome, TaskAnswer, Time, attempts::TaskName};
 use tokio::sync::oneshot;
 
-use super::{Command, Engine, EngineHandle, Stopped};
-
-/// The result of a recall query to peers.
-#[derive(Debug, Clone, Default)]
-pub struct Answers {
-    /// The answers, with unverified records.
-    pub answers: Vec<Answer>,
-    /// Peers that did not answer in time.
-    pub silent: Vec<AuthorId>,
-}
-
-/// The result of asking peers to list runs.
-#[derive(Debug, Clone, Default)]
-pub struct TaskAnswers {
-    /// The listings, not yet validated.
-    pub answers: Vec<TaskAnswer>,
-    /// Peers that did not answer, including offline members of the bank.
-    pub silent: Vec<AuthorId>,
-}
+use super::{Answers, Command, Engine, EngineHandle, Stopped, TaskAnswers};
 
 /// The reply channel of a pending request.
 pub(super) enum Waiter {

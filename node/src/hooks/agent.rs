@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use crate::{
+    coding_agents::Agent,
     conversations::Reply,
     project::{Project, native},
 };
@@ -25,18 +26,6 @@ use state::StateFile;
 pub(super) use translation::Report;
 use translation::Translation;
 pub(super) use visits::Place;
-
-/// A coding agent that can call hooks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Agent {
-    ClaudeCode,
-    Codex,
-    Gemini,
-    Cursor,
-    #[value(name = "opencode")]
-    OpenCode,
-    Copilot,
-}
 
 /// A hook's input. Fields that no dialect reads, such as Cursor's `user_email`, go no further.
 pub(super) struct Input<'a> {
@@ -55,18 +44,6 @@ pub(crate) struct MissingField(&'static str);
 impl Agent {
     /// The MCP tools that an agent may call without a prompt.
     pub(crate) const APPROVED_TOOLS: [&str; 3] = ["recall", "teach", "feedback"];
-
-    /// The name on the command line.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::ClaudeCode => "claude-code",
-            Self::Codex => "codex",
-            Self::Gemini => "gemini",
-            Self::Cursor => "cursor",
-            Self::OpenCode => "opencode",
-            Self::Copilot => "copilot",
-        }
-    }
 
     /// The events to register the hook for. OpenCode's are sent by Folklore's plugin.
     pub(crate) fn events(self) -> &'static [&'static str] {

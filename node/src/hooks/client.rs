@@ -10,7 +10,6 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
-    Agent,
     agent::{Input, Place, Report},
     client_error::ClientError,
     failures::FailureLog,
@@ -21,6 +20,7 @@ use super::{
 use crate::{
     api::json::strip_bom,
     client::{CallError, Client, detach, outdated::Outdated, remote::Remote},
+    coding_agents::Agent,
     config::home::Home,
     conversations::{Event, Kind, Origin, Reply, Spool, Spooled, digest},
     mailbox::{Drift, Invitation, team_bank},

@@ -8,10 +8,10 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Agent, ClientError,
+    ClientError,
     files::{self, HOOKS_DIR},
 };
-use crate::{api::TimeMs, sanitize::redacted};
+use crate::{api::TimeMs, coding_agents::Agent, sanitize::redacted};
 
 /// The first events are queued while a daemon starts.
 const TOLERATED_DELAYS: u32 = 2;

@@ -11,7 +11,6 @@ mod forward;
 mod older_daemon;
 mod relay;
 
-pub(crate) use agent::Agent;
 pub(crate) use client_error::ClientError;
 pub(crate) use failures::FailureLog;
 pub(crate) use relay::{Context, Relay};

@@ -26,12 +26,11 @@ use super::{
 use crate::{
     access::Authorized,
     api::{
-        Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, PrivateImportRequest,
-        ShardedImportRequest,
+        Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, NoteOrigin,
+        PrivateImportRequest, ShardedImportRequest,
     },
     ingest::upload::{Upload, read_manifest},
     memory::ImportOptions,
-    notes::NoteOrigin,
 };
 
 type Events = mpsc::Sender<ImportEvent>;

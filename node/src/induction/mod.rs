@@ -19,7 +19,6 @@ pub mod answer;
 pub mod budget;
 pub mod check;
 pub mod compared;
-pub mod config;
 mod fetched;
 mod placeholder;
 pub mod prompt;
@@ -27,16 +26,13 @@ pub(crate) mod reflection;
 pub mod render;
 mod schema;
 pub(crate) mod trace;
-mod tuning;
 pub mod worker;
 
 use folklore_protocol::{BankId, canonical, claim::RunDigest};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use config::InductionError;
-pub use config::{InductionOptions, Target};
+pub use crate::config::induction::{self as config, InductionOptions, Target};
 pub use prompt::Ask;
-pub(crate) use tuning::{DEFAULT_EPISODE_WAIT_S, InductionSettings, Tuning};
 pub use worker::{Induction, Meter, Used};
 
 /// The backend without a model.

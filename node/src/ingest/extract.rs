@@ -6,11 +6,8 @@ use folklore_store::run::Run;
 
 use crate::{
     api::{self, Answer, ApiError},
-    induction::{
-        AGENT, Ask, EXTRACTIVE, Induction, InductionOptions, Plan, Work,
-        config::{DEFAULT_ENDED, PROVIDERS},
-        trace,
-    },
+    config::induction::{DEFAULT_ENDED, InductionOptions, PROVIDERS},
+    induction::{AGENT, Ask, EXTRACTIVE, Induction, Plan, Work, trace},
     sanitize::brief,
 };
 

@@ -8,6 +8,7 @@ use folklore_store::{
 };
 
 use crate::{
+    induction::reflection::is_bare_message,
     recall::triggers::set_phrases,
     sanitize::words::{is_function_word, pieces},
 };
@@ -17,8 +18,6 @@ const UNMARKED_ERROR: &str = "unmarked-error";
 const CAVEAT: &str = "Not confirmed: this is only what an earlier run did before the error went away.";
 /// The steps after a refused call in which its retry is looked for.
 const MAX_RETRY_STEPS: usize = 4;
-const MAX_MESSAGE_BYTES: usize = 300;
-const MIN_MESSAGE_WORDS: usize = 3;
 /// A shorter word occurs in a message and a tool's name by chance.
 const MIN_SHARED_WORD_BYTES: usize = 3;
 
@@ -45,15 +44,6 @@ pub(super) fn drop_quotations(lesson: &mut LessonDraft) {
         lesson.applies_when.truncate(example);
     }
     lesson.task.clear();
-}
-
-/// Whether a result is a short sentence, as the bare message of an exception is.
-pub(crate) fn is_bare_message(result: &str) -> bool {
-    let result = result.trim();
-    result.len() <= MAX_MESSAGE_BYTES
-        && !result.starts_with(['{', '[', '<'])
-        && !result.contains('\n')
-        && result.split_whitespace().count() >= MIN_MESSAGE_WORDS
 }
 
 /// The position of the call that the last of `steps` retries, if that call was refused without a sign of failure.

@@ -16,10 +16,9 @@ use tokio::{
 
 use crate::{
     api::{
-        Answer, ApiError, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, ShardedImportRequest,
-        UploadFile, UploadManifest, json,
+        Answer, ApiError, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, NoteOrigin,
+        ShardedImportRequest, UploadFile, UploadManifest, json,
     },
-    notes::NoteOrigin,
     sanitize::brief,
 };
 

@@ -8,7 +8,7 @@ use super::{
     HookCommand, InstallError, Scope, SettingsFile, hook_entries::is_blank, hooks_file, locations::settings_dir,
     mcp_entry::NAME, mcp_file, own_file,
 };
-use crate::hooks::Agent;
+use crate::coding_agents::Agent;
 
 const POLICY_PATHS: &str = "policyPaths";
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{InstallError, settings_file};
 use crate::{
-    hooks::Agent,
+    coding_agents::Agent,
     project::{common_git_dir, main_tree},
 };
 

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use toml::de::DeTable;
 
-use super::{InstalledHook, locations::user_dir, settings_file};
-use crate::hooks::Agent;
+use super::{InstalledHook, settings_file};
+use crate::coding_agents::{Agent, user_dir};
 
 /// The events whose Folklore handler has no trust, or has changed since it was trusted.
 pub(crate) fn untrusted_events(hook: &InstalledHook) -> Vec<String> {

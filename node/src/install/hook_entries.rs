@@ -15,7 +15,7 @@ use jsonc_parser::{
 };
 
 use super::{InstallError, Scope, SettingsFile, Setup, checkout, hooks_file, own_file, shell};
-use crate::{client::remote::Remote, hooks::Agent, project::Platform};
+use crate::{client::remote::Remote, coding_agents::Agent, project::Platform};
 
 /// Gemini CLI blocks the agent on any exit code above 1, including the shell's 127 once the binary has been moved.
 /// PowerShell gives no such code for a missing program, and its version 5 has no `||`.

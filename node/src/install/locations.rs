@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use folklore_os::dirs;
 
 use super::{InstallError, checkout::Checkout};
-use crate::hooks::Agent;
+use crate::coding_agents::{Agent, path_variable, user_dir, user_folder};
 
 /// Claude Code's settings for one user in one project. No other client has such a file.
 pub(super) const LOCAL_SETTINGS: &str = ".claude/settings.local.json";
@@ -80,7 +80,7 @@ pub(crate) fn mcp_file(agent: Agent, scope: Scope<'_>) -> Result<PathBuf, Instal
     Ok(match (agent, project) {
         (Agent::ClaudeCode, Some(project)) => project.join(".mcp.json"),
         (Agent::ClaudeCode, None) => {
-            let dir = variable("CLAUDE_CONFIG_DIR").or_else(dirs::home);
+            let dir = path_variable("CLAUDE_CONFIG_DIR").or_else(dirs::home);
             dir.ok_or(InstallError::NoUserHome)?.join(".claude.json")
         }
         (Agent::Codex, _) => dir.join("config.toml"),
@@ -92,43 +92,4 @@ pub(crate) fn mcp_file(agent: Agent, scope: Scope<'_>) -> Result<PathBuf, Instal
             if commented.exists() && !plain.exists() { commented } else { plain }
         }
     })
-}
-
-/// The folder with a client's transcripts, if `import` reads their format.
-pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
-    match agent {
-        Agent::ClaudeCode => Some(user_dir(agent)?.join("projects")),
-        Agent::Codex => Some(user_dir(agent)?.join("sessions")),
-        Agent::Gemini => Some(user_dir(agent)?.join("tmp")),
-        Agent::Copilot => Some(user_dir(agent)?.join("session-state")),
-        Agent::Cursor => Some(user_dir(agent)?.join("projects")),
-        Agent::OpenCode => None,
-    }
-}
-
-fn variable(name: &str) -> Option<PathBuf> {
-    std::path::absolute(std::env::var_os(name)?).ok()
-}
-
-pub(crate) fn user_dir(agent: Agent) -> Option<PathBuf> {
-    let overridden = match agent {
-        Agent::ClaudeCode => variable("CLAUDE_CONFIG_DIR"),
-        Agent::Codex => variable("CODEX_HOME"),
-        Agent::Copilot => variable("COPILOT_HOME"),
-        Agent::OpenCode => variable("XDG_CONFIG_HOME").map(|dir| dir.join("opencode")),
-        Agent::Gemini => variable("GEMINI_CLI_HOME").map(|home| home.join(user_folder(agent))),
-        Agent::Cursor => None,
-    };
-    overridden.or_else(|| Some(dirs::home()?.join(user_folder(agent))))
-}
-
-fn user_folder(agent: Agent) -> &'static str {
-    match agent {
-        Agent::ClaudeCode => ".claude",
-        Agent::Codex => ".codex",
-        Agent::Gemini => ".gemini",
-        Agent::Cursor => ".cursor",
-        Agent::OpenCode => ".config/opencode",
-        Agent::Copilot => ".copilot",
-    }
 }

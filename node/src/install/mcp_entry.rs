@@ -9,7 +9,7 @@ use super::{
     checkout::{self, Checkout},
     hook_entries::{is_blank, is_folklore},
 };
-use crate::{client::remote::Remote, engine::local_bank, hooks::Agent, project::Platform};
+use crate::{client::remote::Remote, coding_agents::Agent, engine::local_bank, project::Platform};
 
 /// The name under which the server is registered.
 pub(super) const NAME: &str = "folklore";

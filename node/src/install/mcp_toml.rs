@@ -12,7 +12,7 @@ use super::{
     InstallError,
     mcp_entry::{McpCommand, NAME, NAME_TAKEN},
 };
-use crate::hooks::Agent;
+use crate::coding_agents::Agent;
 
 const SERVERS: &str = "mcp_servers";
 

@@ -1,4 +1,4 @@
-//! Registers Folklore in the settings of coding agents, and finds their existing transcripts.
+//! Registers Folklore in the settings of coding agents.
 //!
 //! [`SettingsFile`] edits any JSON settings file without disturbing it; [`HookCommand`] knows the hook entries, and
 //! [`McpCommand`] the MCP entry.
@@ -6,7 +6,6 @@
 mod approval;
 mod checkout;
 mod codex_trust;
-mod cursor_workspace;
 mod hook_entries;
 mod locations;
 mod mcp_entry;
@@ -14,23 +13,21 @@ mod mcp_toml;
 mod own_file;
 mod settings_file;
 mod shell;
-mod transcripts;
 
 use std::{
     io,
     path::{Path, PathBuf},
 };
 
-use crate::{api::ApiError, hooks::Agent};
+use crate::{api::ApiError, coding_agents::Agent};
 
 use checkout::Checkout;
 pub(crate) use checkout::Setup;
 pub(crate) use codex_trust::untrusted_events;
 pub(crate) use hook_entries::{HookCommand, InstalledHook, installed_hooks};
-pub(crate) use locations::{Scope, hooks_file, mcp_file, transcripts_dir, user_dir};
+pub(crate) use locations::{Scope, hooks_file, mcp_file};
 pub(crate) use mcp_entry::McpCommand;
 use settings_file::SettingsFile;
-pub(crate) use transcripts::{Survey, find_transcripts, fingerprint};
 
 /// Keeps what belongs to this machine out of the repository, or with `None` removes it. Returns whether a file changes.
 pub(crate) fn set_up_checkout(

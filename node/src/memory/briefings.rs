@@ -4,7 +4,6 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
-use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, LessonId, State};
 
 use super::{banks::Banks, lessons::Lessons};
@@ -28,11 +27,6 @@ pub(crate) struct Briefings {
     pub(super) mailboxes: Arc<Mailboxes>,
 }
 
-/// The name in a project's tag.
-pub(super) fn project_name(tag: &str) -> String {
-    tag.strip_prefix(PROJECT_PREFIX).unwrap_or(tag).to_owned()
-}
-
 pub(super) fn main_tag(origin: &Origin) -> String {
     project::tags(&origin.project, &[]).swap_remove(0)
 }
@@ -47,7 +41,8 @@ impl Briefings {
             project.conversations += 1;
             project.last_active = project.last_active.max(Some(run.touched));
         }
-        let named = by_tag.into_iter().map(|(tag, it)| api::ProjectActivity { name: project_name(&tag), ..it });
+        let named =
+            by_tag.into_iter().map(|(tag, it)| api::ProjectActivity { name: project::name_in(&tag).to_owned(), ..it });
         let mut projects: Vec<_> = named.collect();
         projects.sort_by_key(|project| Reverse(project.last_active));
         Ok(api::ProjectList { projects })
@@ -130,7 +125,7 @@ impl Briefings {
             })
         };
         Ok(api::Briefing {
-            project: audience.projects.first().map(|tag| project_name(tag)).unwrap_or_default(),
+            project: audience.projects.first().map(|tag| project::name_in(tag).to_owned()).unwrap_or_default(),
             text,
             bank: audience.bank.map(|bank| bank.to_string()),
             bank_assumed,
@@ -164,9 +159,9 @@ impl Briefings {
             return Ok(NextConversation { origin, previous: Some(run.id), bank_assumed: false });
         }
         let team = self.team_projects().into_iter().find(|tags| tags.first() == Some(&tag));
-        let aliases = team.iter().flatten().skip(1).map(|tag| project_name(tag)).collect();
+        let aliases = team.iter().flatten().skip(1).map(|tag| project::name_in(tag).to_owned()).collect();
         let bank = Some(self.banks.default_bank()?.to_string());
-        let origin = Origin { project: project_name(&tag), aliases, bank, ..Origin::default() };
+        let origin = Origin { project: project::name_in(&tag).to_owned(), aliases, bank, ..Origin::default() };
         Ok(NextConversation { origin, previous: None, bank_assumed: team.is_none() })
     }
 

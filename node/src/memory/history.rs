@@ -4,17 +4,16 @@ mod sources;
 
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
-use folklore_fixes::failure;
 use folklore_protocol::{Claim, RunDigest};
 use folklore_store::{
-    run::{Run, Step, digest_hex, elide},
+    run::{Run, digest_hex},
     runs::log::Lease,
 };
 
 use super::{
     banks::Banks,
     run_finder::{RunFinder, is_id},
-    runs::{Runs, to_run, to_summary},
+    runs::{Runs, to_detail, to_run, to_summary},
 };
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
@@ -24,8 +23,6 @@ use crate::{
     runs::archive,
     sanitize::{brief, redacted},
 };
-
-const MAX_SHOWN_BYTES: usize = 8 * 1024;
 
 pub(crate) struct History {
     pub(super) banks: Arc<Banks>,
@@ -155,11 +152,4 @@ fn page(summary: RunSummary, run: Run, offset: usize) -> api::RunDetail {
         total: run.steps.len(),
         given: run.injected,
     }
-}
-
-pub(super) fn to_detail(n: usize, step: &Step) -> api::StepDetail {
-    let [think, action, observation] = [&step.think, &step.action, &step.observation].map(|text| redacted(text));
-    let error = failure(&action, &observation).map(|error| error.line().to_owned());
-    let [think, action, observation] = [think, action, observation].map(|text| elide(&text, MAX_SHOWN_BYTES));
-    api::StepDetail { n, think, action, observation, error }
 }

@@ -25,12 +25,12 @@ use self::{
 };
 use super::{induce::check_client, jobs::Jobs, visibility::short_bank_id};
 use crate::{
-    api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile},
+    api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
+    config::induction::MIN_TOKENS,
     formats::{self, FileError, Item, Outcomes, ReadOptions},
-    induction::{Induction, budget::Amount, config::MIN_TOKENS, worker::OpenImport},
+    induction::{Induction, budget::Amount, worker::OpenImport},
     ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
     mailbox::Mailboxes,
-    notes::NoteOrigin,
     sanitize::{Supplied, brief, redacted},
     sharing::Readers,
 };

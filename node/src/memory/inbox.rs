@@ -4,11 +4,12 @@ use std::{cmp::Reverse, sync::Arc};
 
 use folklore_fixes::{Step, corrections};
 
-use super::{banks::Banks, briefings::project_name, history::to_detail};
+use super::{banks::Banks, runs::to_detail};
 use crate::{
     api::{self, Answer, ApiError, OtherBanks, RunSummary, TimeMs},
     conversations::Hooks,
     episodes::{Authored, Episode, Episodes, State, unknown_episode},
+    project,
     recall::{Audience, Errors},
     sanitize::redacted,
 };
@@ -91,7 +92,7 @@ pub(super) fn to_view(episodes: &Episodes, episode: &Episode, runs: &[RunSummary
     let error = episode.error.as_ref();
     api::EpisodeView {
         id: episode.id.clone(),
-        project: episode.projects.first().map(|tag| project_name(tag)),
+        project: episode.projects.first().map(|tag| project::name_in(tag).to_owned()),
         agent: episode.agent.clone(),
         bank: episode.bank.to_string(),
         at: TimeMs(episode.at_ms),

@@ -17,10 +17,8 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
-    induction::{
-        AGENT, Ask, EXTRACTIVE, Induction, Plan, answer, check, config::PROMPT_BYTES, prompt, trace,
-        worker::read_lessons,
-    },
+    config::induction::PROMPT_BYTES,
+    induction::{AGENT, Ask, EXTRACTIVE, Induction, Plan, answer, check, prompt, trace, worker::read_lessons},
     ingest::{Backend, Ingest, Report, prompt_view},
     runs::archive,
     sanitize::Redactions,

@@ -20,7 +20,7 @@ use self::{
     lookup::{copies_named, only_one, redacted_classes, run_named, run_of_task},
 };
 pub(super) use self::{
-    convert::{to_run, to_summary},
+    convert::{to_detail, to_run, to_summary},
     lookup::open_runs_of_task,
 };
 use super::{banks::Banks, deliveries::Deliveries, recall::Recall, views::to_view};

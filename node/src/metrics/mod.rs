@@ -5,6 +5,7 @@
 //! name and a short hash, because a bank's id grants read access.
 
 mod health;
+pub(crate) mod induction;
 mod text_format;
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
@@ -24,12 +25,11 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use self::health::HealthGauges;
+use self::{health::HealthGauges, induction::Meter};
 pub(crate) use self::{
     health::{BankSample, HealthSample},
     text_format::to_prometheus_text,
 };
-use crate::induction::Meter;
 
 /// Banks with a label of their own; the records of all others are shown together.
 pub const MAX_BANK_LABELS: usize = 32;

@@ -10,8 +10,7 @@ use folklore_os::dirs::{self, canonicalize};
 
 use super::{file_tag, nested_tag, slug};
 use crate::{
-    hooks::Agent,
-    install::user_dir,
+    coding_agents::{Agent, user_dir},
     project::{Project, main_tree},
 };
 

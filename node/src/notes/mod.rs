@@ -9,7 +9,7 @@ use std::path::Path;
 pub(crate) use self::{
     instructions::instructions,
     loaded::{MAX_LOADED, loaded_by},
-    origin::{NoteOrigin, project_of},
+    origin::project_of,
 };
 use crate::formats::markdown;
 

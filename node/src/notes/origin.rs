@@ -7,38 +7,17 @@ use std::{
 
 use clap::ValueEnum;
 use folklore_os::dirs::{self, canonicalize};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::{FILE_PREFIX, NAME_PREFIX, file_tag, hashed, nested_tag, slug};
 use crate::{
+    api::NoteOrigin,
+    coding_agents::{Agent, user_dir},
     formats::{
         file_name,
         markdown::{CLIENT_DIRS, INSTRUCTION_FILES},
     },
-    hooks::Agent,
-    install::user_dir,
     project::Project,
 };
-
-/// Where a note file is on its machine.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct NoteOrigin {
-    /// The tags that identify the file. Importing it again withdraws the lessons with these that it no longer has.
-    pub file: Vec<String>,
-    /// A tag with the file's name.
-    pub name: String,
-    /// The tag of its project.
-    pub project: Option<String>,
-    /// The project's further tags, such as a fork's own. An upload has none.
-    #[serde(skip)]
-    pub aliases: Vec<String>,
-    /// The subfolder of the project that it is limited to.
-    pub subfolder: Option<String>,
-    /// Whether it holds one user's own instructions, or is about a project that may be excluded.
-    pub personal: bool,
-}
 
 impl NoteOrigin {
     pub fn of(path: &Path) -> Self {

@@ -95,6 +95,11 @@ pub(crate) fn tag(name: &str) -> String {
     format!("{PROJECT_PREFIX}{}", &blake3::hash(name.as_bytes()).to_hex()[..16])
 }
 
+/// The name in a project's tag.
+pub(crate) fn name_in(tag: &str) -> &str {
+    tag.strip_prefix(PROJECT_PREFIX).unwrap_or(tag)
+}
+
 /// Follows the `.git` file of a linked worktree or a submodule to the directory that holds the configuration.
 pub(crate) fn common_git_dir(root: &Path) -> PathBuf {
     let link = fs::read_to_string(root.join(".git")).unwrap_or_default();
@@ -129,10 +134,13 @@ fn names(root: &Path, local_clones: usize) -> Vec<String> {
 }
 
 fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {
-    names.fold(Vec::new(), |mut all, name| {
-        all.extend((!all.contains(&name)).then_some(name));
-        all
-    })
+    let mut all = Vec::new();
+    for name in names {
+        if !all.contains(&name) {
+            all.push(name);
+        }
+    }
+    all
 }
 
 fn folder_name(folder: &Path) -> String {

@@ -28,9 +28,11 @@ use super::{
     has_tag, triggers,
 };
 use crate::{
-    access,
     api::{Answer, ApiError, MIN_ID_PREFIX, unresolved},
-    config::private_files::{HOOKS_DIR, LessonSet},
+    config::{
+        home,
+        private_files::{HOOKS_DIR, LessonSet},
+    },
     ingest::Ingest,
     sanitize::{Reason, is_automatic, private_values_of, words::pieces},
 };
@@ -150,7 +152,7 @@ impl Approvals {
 
     /// Every holder of a token writes as this node, so on such a node no rule is known to be its user's.
     fn has_one_user(&self) -> bool {
-        !access::has_tokens(&self.home)
+        !home::has_tokens(&self.home)
     }
 
     /// Approves an agent's wording of what the user said, if the user's own words have the same danger.

@@ -13,7 +13,7 @@ use super::{
     tally::Cost,
 };
 use crate::{
-    install::fingerprint,
+    coding_agents::fingerprint,
     sanitize::{redacted, strip_injected, without_markers},
     usage::independent,
 };

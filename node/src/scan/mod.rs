@@ -25,9 +25,9 @@ pub(crate) use self::{
 };
 use crate::{
     api::{Skipped, TimeMs},
+    coding_agents::{Survey, fingerprint},
     config::private_files,
     formats::{self, FileError, Found, Item, ReadOptions},
-    install::{Survey, fingerprint},
     sanitize::redacted,
 };
 

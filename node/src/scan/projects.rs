@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::tally::Tally;
-use crate::{install::Survey, project::Project};
+use crate::{coding_agents::Survey, project::Project};
 
 /// Two missing folders are joined if they share this many file names, and at least one in `SHARED_PART`.
 const MIN_SHARED_FILES: usize = 3;

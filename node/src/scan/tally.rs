@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::failures::{Description, FileFailures, Kind, MAX_ERRORS};
 use crate::{
     api::{KnownFix, MAX_SCANNED_SESSIONS, MAX_TOP_ERRORS, ScannedConversation, ScannedError, TimeMs},
-    induction::config::DEFAULT_PROMPT_BYTES,
+    config::induction::DEFAULT_PROMPT_BYTES,
     reflections::{is_unattended, transcript_of},
 };
 

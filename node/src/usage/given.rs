@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::recall::compact::short_id;
+use crate::api::short_id;
 
 const MAX_LESSONS: usize = 4_096;
 

@@ -9,8 +9,9 @@ use crate::{
     api::{BankRequest, Check, ErrorCode},
     cli::{installed::uses_home, words::count},
     client::Client,
-    hooks::{Agent, FailureLog},
-    install::{InstalledHook, installed_hooks, transcripts_dir, untrusted_events},
+    coding_agents::{Agent, transcripts_dir},
+    hooks::FailureLog,
+    install::{InstalledHook, installed_hooks, untrusted_events},
 };
 
 pub(crate) async fn check(dir: &Path) -> Vec<Check> {

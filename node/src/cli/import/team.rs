@@ -6,7 +6,7 @@ use super::{consent::preview, name_of, note_line};
 use crate::{
     api::{Answer, BankLabel, ImportRequest, NoteKind, ResolvedBank, ShardedImportRequest},
     cli::{
-        Context, bank,
+        Context,
         prompt::confirm,
         words::{bank_label, count, indent, len, table},
     },
@@ -28,7 +28,7 @@ pub(super) async fn of_paths(client: &Client, request: &ImportRequest, context: 
     if banks.any(|bank| bank.as_ref() != Some(&first)) {
         return None;
     }
-    bank::resolve(client, Some(first)).await.ok()
+    client.resolve_bank(Some(first)).await.ok()
 }
 
 /// Shows what the team would get and what it would not, and returns whether the user agrees.

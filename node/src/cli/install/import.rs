@@ -13,7 +13,7 @@ use crate::{
             report::{self, DEFAULT_LIMIT},
         },
     },
-    install::transcripts_dir,
+    coding_agents::transcripts_dir,
     scan::Options,
 };
 

@@ -13,8 +13,8 @@ use crate::{
         up::SavedFlags,
     },
     client::detach,
+    coding_agents::Agent,
     config::{self, home::Home},
-    hooks::Agent,
     service::headless::Client,
 };
 

@@ -15,8 +15,8 @@ use crate::{
         words::{count, indent, len},
     },
     client::typed,
-    hooks::Agent,
-    install::{installed_hooks, user_dir},
+    coding_agents::{Agent, user_dir},
+    install::installed_hooks,
     mailbox::Drift,
     project::{OPT_OUT_FILE, Project, TeamFile, remote},
 };

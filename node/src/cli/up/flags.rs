@@ -8,12 +8,10 @@ use std::{
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource, value_parser};
 
-use super::SavedFlags;
 use crate::{
     api::Answer,
-    config::{Config, settings::UpOptions},
+    config::{Config, induction::PROVIDERS, settings::UpOptions},
     http::BindError,
-    induction::config::PROVIDERS,
     network::Address,
 };
 
@@ -23,22 +21,8 @@ static DEFAULT_HTTP: LazyLock<String> = LazyLock::new(|| UpOptions::default().ht
 pub(in crate::cli) struct UpArgs(pub(super) ArgMatches);
 
 impl UpArgs {
-    /// The configuration with these flags, over those that are saved in the home.
-    pub fn config(&self, dir: &Path) -> Answer<Config> {
-        let saved = SavedFlags::read(dir)?;
-        if saved.flags.is_empty() {
-            return self.config_alone(dir);
-        }
-        saved.under(self.flags(&std::env::current_dir().unwrap_or_default())?).parse()?.config_alone(dir)
-    }
-
     pub fn config_alone(&self, dir: &Path) -> Answer<Config> {
         Config::load(dir, &self.0)
-    }
-
-    /// The settings on this command line, with its paths resolved against `base`.
-    pub fn flags(&self, base: &Path) -> Answer<SavedFlags> {
-        SavedFlags::of(&self.0, base)
     }
 
     /// Whether this command line has the flag for a setting. Saved flags do not count.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::UpArgs;
 use crate::{
     api::{Answer, ApiError},
-    config::private_files as files,
+    config::{Config, private_files as files},
 };
 
 /// These flags say how to start one process, and are no settings.
@@ -83,6 +83,22 @@ impl SavedFlags {
     pub fn parse(&self) -> Answer<UpArgs> {
         let parsed = command().no_binary_name(true).try_get_matches_from(&self.flags);
         parsed.map(UpArgs).map_err(|error| ApiError::bad_request(error.to_string().lines().next().unwrap_or_default()))
+    }
+}
+
+impl UpArgs {
+    /// The configuration with these flags, over those that are saved in the home.
+    pub fn config(&self, dir: &Path) -> Answer<Config> {
+        let saved = SavedFlags::read(dir)?;
+        if saved.flags.is_empty() {
+            return self.config_alone(dir);
+        }
+        saved.under(self.flags(&std::env::current_dir().unwrap_or_default())?).parse()?.config_alone(dir)
+    }
+
+    /// The settings on this command line, with its paths resolved against `base`.
+    pub fn flags(&self, base: &Path) -> Answer<SavedFlags> {
+        SavedFlags::of(&self.0, base)
     }
 }
 

@@ -8,9 +8,8 @@ use super::{
     serving::HomeLock,
 };
 use crate::{
-    config::{Config, settings::NetworkSettings},
+    config::{Config, induction::InductionOptions, settings::NetworkSettings},
     embedding::{EmbedderOptions, EmbedderSettings},
-    induction::InductionOptions,
 };
 
 const ANSWERING: &str = "answering.json";

@@ -10,11 +10,14 @@ use std::{
 use serde_json::Value;
 
 use super::{
-    Agent, MissingField,
+    MissingField,
     transcript::{self, records},
     translation::{Call, Translation, refusal_reason},
 };
-use crate::{formats::copilot::shell_result, install::user_dir};
+use crate::{
+    coding_agents::{Agent, user_dir},
+    formats::copilot::shell_result,
+};
 
 /// Copilot CLI writes its transcript about twice a second, so the stop hooks' result can lag behind a prompt.
 const STOP_POLLS: u32 = 40;

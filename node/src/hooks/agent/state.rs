@@ -12,8 +12,9 @@ use std::{
 use folklore_os::{file::FileExt, lock};
 use serde::{Deserialize, Serialize};
 
-use super::{Agent, transcript, visits::Itinerary};
+use super::{transcript, visits::Itinerary};
 use crate::{
+    coding_agents::Agent,
     config::private_files::{self as files, HOOKS_DIR},
     conversations::{Event, Kind, digest},
 };

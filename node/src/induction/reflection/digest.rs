@@ -5,7 +5,7 @@ use folklore_protocol::{BankId, Outcome};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
-use crate::{induction::render, ingest::unattended::is_bare_message};
+use crate::induction::render;
 
 /// A conversation with fewer calls is trivial, unless one failed or the user said something of substance.
 const MIN_CALLS: usize = 3;
@@ -13,8 +13,19 @@ const MIN_USER_BYTES: usize = 60;
 /// The bytes of a prompt that one step needs to stay readable.
 const STEP_BYTES: usize = 300;
 const MIN_PART_STEPS: usize = 16;
+const MAX_MESSAGE_BYTES: usize = 300;
+const MIN_MESSAGE_WORDS: usize = 3;
 /// The action of a step that holds a message to the user, and the user's reply as its observation.
 const RESPOND: &str = "respond:";
+
+/// Whether a result is a short sentence, as the bare message of an exception is.
+pub(crate) fn is_bare_message(result: &str) -> bool {
+    let result = result.trim();
+    result.len() <= MAX_MESSAGE_BYTES
+        && !result.starts_with(['{', '[', '<'])
+        && !result.contains('\n')
+        && result.split_whitespace().count() >= MIN_MESSAGE_WORDS
+}
 
 /// Where a digest comes from.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ mod prompt;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(crate) use self::digest::{Digest, Source, Transcript};
+pub(crate) use self::digest::{Digest, Source, Transcript, is_bare_message};
 pub(super) use self::{check::Checked, prompt::schemas};
 
 /// The most operations that one reflection may ask for.

@@ -6,10 +6,10 @@ use folklore_store::run::Run;
 
 use super::{Induction, host::JobHost, model::Model};
 use crate::{
+    config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
     induction::{
         Ask, Work, answer,
         check::{self, Checked},
-        config::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
         prompt,
         reflection::{self, Operation, Reflection},
         schema,

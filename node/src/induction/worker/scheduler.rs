@@ -24,7 +24,8 @@ use super::{
 };
 use crate::{
     api::{ErrorCode, TimeMs},
-    induction::{Ask, Subject, Work, check::Checked, trace, tuning::MAX_CONCURRENCY},
+    config::induction::MAX_CONCURRENCY,
+    induction::{Ask, Subject, Work, check::Checked, trace},
     service::{CallError, Cause, call::half_random, headless::ClientError},
 };
 

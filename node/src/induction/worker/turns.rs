@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_store::jobs::{JobId, MAX_JOBS};
 
-use crate::induction::{Target, Tuning};
+use crate::{config::induction::Tuning, induction::Target};
 
 #[derive(Default)]
 pub(super) struct Turns {

@@ -7,11 +7,11 @@ use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, lesson::MAX_T
 
 use super::{ImportOptions, Importer, Reader};
 use crate::{
-    api::{Answer, ImportNotes, ImportedFile, NoteKind},
+    api::{Answer, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
     engine::local_bank,
     formats::{FileError, IMPORTED, file_name, markdown},
     ingest::{Backend, Bulk, ImportLog, OUTDATED},
-    notes::{self, NoteOrigin},
+    notes,
     project::Project,
     sanitize::Supplied,
     sharing::{PRIVATE_TAG, Readers, Source, Withheld},

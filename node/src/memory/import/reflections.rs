@@ -7,10 +7,10 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run};
 
 use crate::{
     api::{self, Answer},
+    coding_agents::Survey,
     config::private_files,
     induction::{Ask, Plan},
     ingest::{ImportLog, upload},
-    install::Survey,
     memory::jobs::Jobs,
     notes,
     project::Project,

@@ -11,9 +11,9 @@ use serde_json::Value;
 use super::{ImportOptions, Reader};
 use crate::{
     api::{Answer, ImportResponse, ImportedFile, NoteKind},
+    coding_agents::Survey,
     formats::{Item, file_name},
     ingest::{Backend, Rejected},
-    install::Survey,
     project::{Project, touches_excluded_folder},
     sharing::{PRIVATE_TAG, Readers, Source, Withheld},
 };

@@ -1,11 +1,12 @@
 //! Converts run logs to finished runs and to their API form.
 
+use folklore_fixes::failure;
 use folklore_protocol::{
     Outcome,
     canonical::{self, Lines, normalise, shorten},
 };
 use folklore_store::{
-    run::{Run, RunOutcome, RunStatus, Step, digest_hex},
+    run::{Run, RunOutcome, RunStatus, Step, digest_hex, elide},
     runs::{
         MAX_RUN_BYTES,
         log::{Branch, Checkpoint, Lease, MAX_STEP_BYTES, Recorded, RunError, RunInfo},
@@ -18,6 +19,15 @@ use crate::{
 };
 
 const TASK_EXCERPT_BYTES: usize = 200;
+const MAX_SHOWN_BYTES: usize = 8 * 1024;
+
+/// Step `n` as it is shown: redacted, and with its long texts shortened.
+pub(crate) fn to_detail(n: usize, step: &Step) -> api::StepDetail {
+    let [think, action, observation] = [&step.think, &step.action, &step.observation].map(|text| redacted(text));
+    let error = failure(&action, &observation).map(|error| error.line().to_owned());
+    let [think, action, observation] = [think, action, observation].map(|text| elide(&text, MAX_SHOWN_BYTES));
+    api::StepDetail { n, think, action, observation, error }
+}
 
 /// Converts a checkpoint to an unlabelled run, which may still contain personal data.
 pub(crate) fn to_run(checkpoint: Checkpoint) -> Run {

@@ -6,14 +6,14 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use serde_path_to_error::deserialize;
 
-use super::config::{DEFAULT_ENDED, InductionError, InductionOptions, Target, check_range};
+use super::{DEFAULT_ENDED, InductionError, InductionOptions, Target, check_range};
 use crate::{
     api::json,
     service::{chat::Sampling, headless::Client},
 };
 
 /// The most jobs that run at once, over all services.
-pub(super) const MAX_CONCURRENCY: usize = 16;
+pub(crate) const MAX_CONCURRENCY: usize = 16;
 /// Kept low, because hosted services limit the request rate.
 const HOSTED_CONCURRENCY: usize = 4;
 /// Holds the instructions, a few steps and an answer.
@@ -60,7 +60,7 @@ pub(crate) struct Tuning {
     episodes: Option<bool>,
     episode_wait_s: Option<u32>,
     /// Whether a client may use an API key from the daemon's environment instead of its login.
-    pub(super) client_key: Option<bool>,
+    pub(crate) client_key: Option<bool>,
 }
 
 impl Tuning {
@@ -84,7 +84,7 @@ impl Tuning {
     }
 
     /// How long an episode is left to its agent. `None` if reflection is off.
-    pub(super) fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
+    pub(crate) fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
         let is_on = options.provider.is_some() && self.episodes.or(options.ended).unwrap_or(DEFAULT_ENDED);
         is_on.then(|| Duration::from_secs(self.episode_wait_s.unwrap_or(DEFAULT_EPISODE_WAIT_S).into()))
     }
@@ -99,17 +99,17 @@ impl Tuning {
         is_named.then_some(self)
     }
 
-    pub(super) fn sampling(&self, target: &Target) -> Sampling {
+    pub(crate) fn sampling(&self, target: &Target) -> Sampling {
         let Self { temperature, reasoning_effort, .. } = self.of(target).cloned().unwrap_or_default();
         Sampling { temperature, reasoning_effort }
     }
 
-    pub(super) fn context_tokens(&self, target: &Target) -> Option<u64> {
+    pub(crate) fn context_tokens(&self, target: &Target) -> Option<u64> {
         self.of(target)?.context_tokens
     }
 
     /// A local server queues parallel requests, which then time out. A client shares its rate limit with the user.
-    pub(super) fn concurrency(&self, target: &Target) -> usize {
+    pub(crate) fn concurrency(&self, target: &Target) -> usize {
         let default = if target.is_self_hosted() || target.client().is_some() { 1 } else { HOSTED_CONCURRENCY };
         self.of(target).and_then(|tuning| tuning.concurrency).unwrap_or(default)
     }

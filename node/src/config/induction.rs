@@ -1,9 +1,12 @@
 //! Model and budget settings for induction: `induction.json` in the home, with per-request overrides.
 
+mod tuning;
+
 use std::{fmt::Display, ops::RangeInclusive, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::tuning::{DEFAULT_EPISODE_WAIT_S, InductionSettings, MAX_CONCURRENCY, Tuning};
 use crate::service::{
     ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
     chat::{MAX_ANSWER_TOKENS, check_model_name},
@@ -19,7 +22,7 @@ pub const DEFAULT_TOKENS_AN_HOUR: u64 = 4_000_000;
 /// Seconds that one call may take when the configuration does not say; the providers' own libraries wait as long.
 pub const DEFAULT_TIMEOUT_S: u64 = 600;
 /// The default for a self-hosted model, which may run on a CPU.
-pub(super) const SELF_HOSTED_TIMEOUT_S: u64 = 1_800;
+pub(crate) const SELF_HOSTED_TIMEOUT_S: u64 = 1_800;
 /// Most seconds that one call may take.
 const MAX_TIMEOUT_S: u64 = 3_600;
 /// Bytes of a prompt's material when the configuration does not say. A small context window lowers it.
@@ -54,7 +57,7 @@ impl From<InductionError> for String {
     }
 }
 
-pub(super) fn check_range<T>(
+pub(crate) fn check_range<T>(
     key: &'static str,
     value: Option<T>,
     range: RangeInclusive<T>,
@@ -156,7 +159,7 @@ impl InductionOptions {
         self.provider == other.provider && self.named_client() == other.named_client()
     }
 
-    pub(super) fn check(&self) -> Result<(), InductionError> {
+    pub(crate) fn check(&self) -> Result<(), InductionError> {
         check_range("prompt_bytes", self.prompt_bytes, PROMPT_BYTES)?;
         check_range("timeout_s", self.timeout_s, 1..=MAX_TIMEOUT_S)?;
         if self.calls_an_hour == Some(0) || self.tokens_an_hour.is_some_and(|tokens| tokens < MIN_TOKENS) {
@@ -246,7 +249,7 @@ impl Target {
         if self.client().is_some() { self.name() } else { format!("{} at {}", self.name(), self.url) }
     }
 
-    pub(super) fn is_self_hosted(&self) -> bool {
+    pub(crate) fn is_self_hosted(&self) -> bool {
         Endpoint::parse(&self.url).is_ok_and(|endpoint| endpoint.is_self_hosted())
     }
 

@@ -14,8 +14,8 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use walkdir::WalkDir;
 
-use super::cursor_workspace;
-use crate::{formats::json::strip_bom, hooks::Agent, project::Project};
+use super::{Agent, cursor_workspace};
+use crate::{formats::json::strip_bom, project::Project};
 
 /// A longer line is not searched for a working directory.
 const MAX_LINE_BYTES: u64 = 16 * 1024 * 1024;

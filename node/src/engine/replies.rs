@@ -1,0 +1,37 @@
+//! What the engine answers to a request.
+
+use folklore_protocol::{Answer, AuthorId, TaskAnswer};
+
+/// The result of a recall query to peers.
+#[derive(Debug, Clone, Default)]
+pub struct Answers {
+    /// The answers, with unverified records.
+    pub answers: Vec<Answer>,
+    /// Peers that did not answer in time.
+    pub silent: Vec<AuthorId>,
+}
+
+/// The result of asking peers to list runs.
+#[derive(Debug, Clone, Default)]
+pub struct TaskAnswers {
+    /// The listings, not yet validated.
+    pub answers: Vec<TaskAnswer>,
+    /// Peers that did not answer, including offline members of the bank.
+    pub silent: Vec<AuthorId>,
+}
+
+/// What the connections reveal about a bank's members.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct BankPeers {
+    /// Peers that shared the bank at their latest handshake, including those before a restart.
+    pub sharing: Vec<AuthorId>,
+    /// Those of `sharing` whose version does not enforce membership.
+    pub outdated: Vec<AuthorId>,
+    /// Query-only members that have connected to this node. They are not among `sharing`.
+    pub query_only: Vec<AuthorId>,
+    /// Those of `sharing` and `query_only` whose version does not erase lessons on request.
+    pub cannot_erase: Vec<AuthorId>,
+    /// Connected peers that do not accept this node as a reader.
+    pub locked_out_by: Vec<AuthorId>,
+}
