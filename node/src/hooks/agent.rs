@@ -7,6 +7,7 @@ mod claude_code;
 mod codex;
 mod copilot;
 mod gemini;
+mod report;
 mod state;
 mod transcript;
 mod translation;
@@ -22,8 +23,8 @@ use crate::{
     conversations::Reply,
     project::{Project, native},
 };
+pub(super) use report::Report;
 use state::StateFile;
-pub(super) use translation::Report;
 use translation::Translation;
 pub(super) use visits::Place;
 
@@ -110,9 +111,11 @@ impl Agent {
         if !self.events().contains(&event_name) || self.matcher(event_name).is_some_and(|it| json["tool_name"] != it) {
             return Ok(None);
         }
-        // Copilot CLI gives each subagent a session of its own.
-        let parent = text(json, "parent_agent_id").ok().filter(|_| self == Self::Copilot);
-        let session = parent.or(text(json, "conversation_id").ok()).map_or_else(|| text(json, "session_id"), Ok)?;
+        // Copilot CLI gives each subagent a session of its own, but its events belong to the parent's.
+        let session = match text(json, "parent_agent_id") {
+            Ok(parent) if self == Self::Copilot => parent,
+            _ => text(json, "conversation_id").or_else(|_| text(json, "session_id"))?,
+        };
         let roots = json["workspace_roots"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let folders = text(json, "cwd").into_iter().chain(roots).map(native).collect();
         Ok(Some(Input { agent: self, json, event_name, session, folders }))
@@ -150,7 +153,8 @@ impl Input<'_> {
     /// The object to print, if there is anything to say.
     pub fn output(&self, reply: &Reply) -> Option<Value> {
         let name = self.event_name;
-        let mut output = match (reply.context.as_ref().filter(|_| self.takes_context()), self.agent) {
+        let context = if self.takes_context() { reply.context.as_ref() } else { None };
+        let mut output = match (context, self.agent) {
             (None, _) => Value::Null,
             (Some(context), Agent::Cursor) => json!({"additional_context": context}),
             (Some(context), Agent::Copilot) => json!({"additionalContext": context}),

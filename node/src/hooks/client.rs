@@ -1,28 +1,26 @@
-//! The client side of a hook: reads an agent's event and delivers it to the daemon or the spool.
+//! One hook call: reads an agent's JSON, has its events delivered, and returns the reply in the agent's dialect.
 
 use std::{
     io::{self, Read},
     path::{Path, PathBuf},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use serde_json::Value;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::Instant;
 
 use super::{
     agent::{Input, Place, Report},
     client_error::ClientError,
     failures::FailureLog,
-    files::FileError,
     forward::Forwarder,
-    older_daemon,
+    local, older_daemon,
 };
 use crate::{
     api::json::strip_bom,
-    client::{CallError, Client, detach, outdated::Outdated, remote::Remote},
+    client::remote::Remote,
     coding_agents::Agent,
-    config::home::Home,
-    conversations::{Event, Kind, Origin, Reply, Spool, Spooled, digest},
+    conversations::{Event, Kind, Origin, Reply, digest},
     mailbox::{Drift, Invitation, team_bank},
     project::{Project, ProjectHistory, TeamFile},
 };
@@ -30,7 +28,6 @@ use crate::{
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
 /// How long to wait for the daemon. Codex allows one second at the end of a session.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
-const START_POLL: Duration = Duration::from_millis(20);
 /// The folder that an agent was started in. Its opt-out still holds after a `cd`.
 pub(crate) const PROJECT_VARIABLES: [&str; 4] =
     ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
@@ -82,24 +79,23 @@ pub(crate) fn run(
     if events.is_empty() {
         return Ok(None);
     }
-    let is_talk = events.iter().any(|(event, _)| matches!(event.kind, Kind::SessionStart | Kind::Prompt { .. }));
-    let renamed = if is_talk && remote.is_none() { ProjectHistory::new(home).observe(&project) } else { None };
+    let opens_turn = events.iter().any(|(event, _)| matches!(event.kind, Kind::SessionStart | Kind::Prompt { .. }));
+    let renamed = if opens_turn && remote.is_none() { ProjectHistory::new(home).observe(&project) } else { None };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let deliver = |event: Event| {
         if let Some(remote) = remote {
             return runtime.block_on(Forwarder::new(remote, home)?.deliver(event, deadline));
         }
-        let delivery = Delivery { home, event, time: SystemTime::now(), deadline };
-        let mut reply = runtime.block_on(delivery.run());
-        older_daemon::handle_outdated(home, &delivery.event.kind, reply.as_mut().ok());
+        let mut reply = runtime.block_on(local::deliver(home, &event, deadline));
+        older_daemon::handle_outdated(home, &event.kind, reply.as_mut().ok());
         reply
     };
     let is_start = events.iter().any(|(event, _)| event.kind == Kind::SessionStart);
     let reply = deliver_all(events, deliver);
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();
-    let invitation = (is_start && remote.is_none()).then(|| team_invitation(home, &project)).flatten();
-    // The daemon of a new user is still starting, and the event is queued.
+    let invitation = if is_start && remote.is_none() { team_invitation(home, &project) } else { None };
+    // These notices need no daemon, so they are shown even while a new user's daemon is still starting.
     let mut reply = match reply {
         Err(ClientError::Queued(_)) if invitation.is_some() || renamed.is_some() => Reply::default(),
         reply => reply?,
@@ -110,7 +106,8 @@ pub(crate) fn run(
     Ok(input.output(&reply))
 }
 
-/// A clone joins nothing by itself, so its user is told the command. No text of the team file is shown.
+/// The notice that tells the user how to join the project's team, which cloning the repository does not do.
+/// It quotes no text of the team file.
 fn team_invitation(home: &Path, project: &Project) -> Option<String> {
     let file = TeamFile::read(&project.root).ok()??;
     if let Some(drift) = Drift::of(home, project).filter(|drift| *drift != Drift::OtherRemote) {
@@ -131,9 +128,12 @@ fn deliver_all(
     events: Vec<(Event, Project)>,
     deliver: impl Fn(Event) -> Result<Reply, ClientError>,
 ) -> Result<Reply, ClientError> {
-    let (mut contexts, mut notices, mut failure) = (Vec::new(), Vec::new(), None);
+    let mut contexts = Vec::new();
+    let mut notices = Vec::new();
+    let mut failure = None;
     for (mut event, project) in events {
-        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone.
+        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone. The event is then
+        // sent again with the missing files, and gets a reply without that lesson.
         let reply = loop {
             let reply = deliver(event.clone());
             if !reply.as_ref().is_ok_and(|reply| project.find_missing(&reply.needs, &mut event.missing)) {
@@ -155,7 +155,8 @@ fn deliver_all(
 }
 
 pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {
-    let (mut input, mut bytes) = (input.take(MAX_INPUT_BYTES + 1), Vec::new());
+    let mut input = input.take(MAX_INPUT_BYTES + 1);
+    let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
     if input.limit() == 0 {
         return Err(ClientError::TooLong(MAX_INPUT_BYTES));
@@ -183,67 +184,4 @@ fn event_id(report: &Report) -> io::Result<String> {
         (Some(call), Kind::Tool { action, observation }) => digest(&[call, action, observation]),
         _ => format!("{:016x}", getrandom::u64().map_err(io::Error::other)?),
     })
-}
-
-struct Delivery<'a> {
-    home: &'a Path,
-    event: Event,
-    time: SystemTime,
-    deadline: Instant,
-}
-
-impl Delivery<'_> {
-    async fn run(&self) -> Result<Reply, ClientError> {
-        if let Some(reply) = self.send().await? {
-            return Ok(reply);
-        }
-        self.spool(false)?;
-        let mut started = false;
-        loop {
-            // Another daemon may be stopping, so keep trying until this process has started one.
-            started = started || detach::spawn(self.home, &[])?.is_some();
-            if Instant::now() + START_POLL >= self.deadline {
-                let log = detach::log_path(self.home);
-                return Err(ClientError::Queued(format!("the daemon is not ready (see {})", log.display())));
-            }
-            sleep(START_POLL).await;
-            if let Some(reply) = self.send().await? {
-                return Ok(reply);
-            }
-        }
-    }
-
-    /// Returns `None` if no daemon runs. Spools the event if one runs and does not acknowledge it.
-    async fn send(&self) -> Result<Option<Reply>, ClientError> {
-        let Ok(client) = Client::find(self.home) else { return Ok(None) };
-        // After a crash the notice is stale, and its port may belong to another program.
-        if !detach::is_active(self.home)? {
-            return Ok(None);
-        }
-        let reason = match timeout_at(self.deadline, older_daemon::post(&client, &self.event)).await {
-            Ok(Ok(reply)) => return Ok(Some(reply)),
-            Ok(Err(CallError::Status(status, error))) => error.map_or(status.to_string(), |error| error.message),
-            Ok(Err(CallError::Transport(error))) if error.is_connect() => return Ok(None),
-            Ok(Err(_)) | Err(_) => format!("{client} did not answer in time"),
-        };
-        self.spool(true)?;
-        Err(ClientError::Queued(reason))
-    }
-
-    fn spool(&self, reply_lost: bool) -> Result<(), FileError> {
-        spool(self.home, self.event.clone(), reply_lost, self.time)
-    }
-}
-
-/// Queues an event that happened at `time` for the daemon of `home`.
-pub(super) fn spool(home: &Path, mut event: Event, reply_lost: bool, time: SystemTime) -> Result<(), FileError> {
-    // Such a daemon would leave the whole event to its successor.
-    if Outdated::find(home).is_some() {
-        event.drop_context();
-    }
-    if let Ok(Some(allow)) = Home::open(home).and_then(|home| home.allow_list()) {
-        // Without the allow list, redaction only removes more.
-        let _ = allow.install();
-    }
-    Spool::for_event(home, &event).push(Spooled { event, reply_lost }, time)
 }

@@ -25,6 +25,8 @@ enum Failure {
     Denied(String),
     /// The event itself is unacceptable.
     Invalid(String),
+    /// A queued event cannot be read or removed.
+    Outbox(FileError),
 }
 
 impl<'a> Forwarder<'a> {
@@ -44,20 +46,19 @@ impl<'a> Forwarder<'a> {
         // A token may select the bank, so an event that names none is never sent with another token.
         let of_token = self.outbox(&[self.client.token()]);
         let of_bank = event.bank().map(|bank| self.outbox(&["bank", bank]));
-        let delivery = async {
+        let flush_and_send = async {
             for outbox in [&of_token].into_iter().chain(&of_bank) {
-                if let Err(outage) = self.flush(outbox).await? {
-                    return Ok(Err(outage));
-                }
+                self.flush(outbox).await?;
             }
-            Ok::<_, FileError>(self.send(&event).await)
+            self.send(&event).await
         };
-        let late = |_| Ok(Err(Failure::Outage(format!("{} did not answer in time", self.client))));
-        let reason = match timeout_at(deadline, delivery).await.unwrap_or_else(late)? {
+        let late = |_| Err(Failure::Outage(format!("{} did not answer in time", self.client)));
+        let reason = match timeout_at(deadline, flush_and_send).await.unwrap_or_else(late) {
             Ok(reply) => return Ok(reply),
             Err(Failure::Outage(reason)) => reason,
             Err(Failure::Denied(reason)) if of_bank.is_some() => reason,
             Err(Failure::Denied(reason) | Failure::Invalid(reason)) => return Err(ClientError::Rejected(reason)),
+            Err(Failure::Outbox(error)) => return Err(error.into()),
         };
         of_bank.unwrap_or(of_token).push(Spooled { event, reply_lost: true }, time)?;
         Err(ClientError::Queued(reason))
@@ -68,21 +69,21 @@ impl<'a> Forwarder<'a> {
     }
 
     /// Concurrent hooks may send an event twice; the daemon records it once.
-    async fn flush(&self, outbox: &Spool) -> Result<Result<(), Failure>, FileError> {
+    async fn flush(&self, outbox: &Spool) -> Result<(), Failure> {
         // An unusable home must not stop live events.
         for name in outbox.names().unwrap_or_default() {
-            if let Some(Spooled { event, .. }) = outbox.read(&name)? {
+            if let Some(Spooled { event, .. }) = outbox.read(&name).map_err(Failure::Outbox)? {
                 match self.send(&Event { replayed: true, ..event }).await {
                     Ok(_) => {}
                     Err(Failure::Invalid(reason)) => tracing::warn!(reason, "dropping a queued hook event"),
-                    // The live event finds out for itself, and may be for another bank.
+                    // The live event is still sent, since it may be for another bank.
                     Err(Failure::Denied(_)) => break,
-                    Err(outage) => return Ok(Err(outage)),
+                    Err(outage) => return Err(outage),
                 }
             }
-            outbox.remove(&name)?;
+            outbox.remove(&name).map_err(Failure::Outbox)?;
         }
-        Ok(Ok(()))
+        Ok(())
     }
 
     async fn send(&self, event: &Event) -> Result<Reply, Failure> {

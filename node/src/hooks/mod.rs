@@ -1,13 +1,15 @@
 //! The hook process of a coding agent. See `docs/concepts/hooks.md`.
 //!
-//! `agent` turns a client's JSON into the neutral events of [`crate::conversations`]. `client` delivers them to the
-//! local daemon, `forward` to a remote one, and `relay` does both for a long-running process such as the gateway.
+//! `client` handles one hook call, and `agent` turns its JSON into the neutral events of [`crate::conversations`].
+//! `local` delivers them to the daemon of this home, and `forward` to a remote one. `relay` delivers the events of a
+//! long-running process, such as the gateway.
 
 mod agent;
 pub(crate) mod client;
 mod client_error;
 mod failures;
 mod forward;
+mod local;
 mod older_daemon;
 mod relay;
 

@@ -24,10 +24,12 @@ pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallEr
     {
         answer = client.try_post("hook", &plain).await;
     }
-    match answer.as_ref().is_err_and(is_unknown_format).then(|| first_format::reduce(event)).flatten() {
-        Some(reduced) => client.try_post("hook", &reduced).await,
-        None => answer,
+    if answer.as_ref().is_err_and(is_unknown_format)
+        && let Some(reduced) = first_format::reduce(event)
+    {
+        answer = client.try_post("hook", &reduced).await;
     }
+    answer
 }
 
 /// The event without what reflection reads and without a gateway's marks. `None` if it has none of these.
@@ -42,15 +44,17 @@ pub(super) fn is_unknown_format(error: &CallError) -> bool {
     matches!(error, CallError::Status(StatusCode::BAD_REQUEST, _)) && error.is_unknown_request()
 }
 
-/// Has an outdated local daemon restarted, or says how to. Call it after the event is safe; it waits for nothing.
+/// Restarts an outdated local daemon in the background, or tells the user how to. Call it once the event is delivered
+/// or spooled.
 pub(super) fn handle_outdated(home: &Path, kind: &Kind, reply: Option<&mut Reply>) {
     let Some(daemon) = Outdated::find(home) else { return };
-    let message = match daemon.is_detached && outdated::restart_in_background(home).is_ok() {
-        true => "restarting the outdated daemon; if this message repeats, run 'folklore doctor'".to_owned(),
-        false => daemon.advice(),
+    let message = if daemon.is_detached && outdated::restart_in_background(home).is_ok() {
+        "restarting the outdated daemon; if this message repeats, run 'folklore doctor'".to_owned()
+    } else {
+        daemon.advice()
     };
     tracing::warn!("{message}");
-    // Once in a conversation is enough for the user.
+    // The user is told only at the start of a conversation.
     if let (Kind::SessionStart, Some(reply)) = (kind, reply) {
         reply.notices.push(format!("Folklore: {message}"));
     }

@@ -17,12 +17,12 @@ use serde::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{client::spool, client_error::ClientError, forward::Forwarder, older_daemon};
+use super::{client_error::ClientError, forward::Forwarder, local, older_daemon};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
     client::{CallError, Client, detach, remote::Remote},
     conversations::{
-        Ending, Event, Reply,
+        Ending, Event, Reply, Spooled,
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
 };
@@ -64,10 +64,12 @@ impl Relay {
         })
     }
 
-    /// The text for the model, without a wait for the disk. `None` if the event was only queued.
+    /// Records an event and returns the text for the model, without waiting for the disk. `None` if it was only queued.
     pub async fn ask(&self, event: Event) -> Option<Option<Context>> {
         let reply = self.deliver(Event { urgent: true, ..event }).await?;
-        reply.notices.iter().for_each(|notice| tracing::info!("{notice}"));
+        for notice in &reply.notices {
+            tracing::info!("{notice}");
+        }
         Some(reply.context.map(|text| Context { id: reply.context_id, text: text.into() }))
     }
 
@@ -126,17 +128,20 @@ impl Relay {
     }
 
     async fn deliver_locally(&self, client: Option<Client>, event: Event) -> Result<Reply, ClientError> {
-        let (time, mut reason) = (SystemTime::now(), "the daemon is not running".to_owned());
-        if let Some(client) = client {
-            reason = match timeout(CALL_TIMEOUT, older_daemon::post(&client, &event)).await {
+        let time = SystemTime::now();
+        let reason = match client {
+            None => "the daemon is not running".to_owned(),
+            Some(client) => match timeout(CALL_TIMEOUT, older_daemon::post(&client, &event)).await {
                 Ok(Ok(reply)) => return Ok(reply),
                 Ok(Err(error)) => self.explain(&client, error).message,
                 Err(_) => format!("{client} did not answer in time"),
-            };
-        }
+            },
+        };
         let home = self.home.clone();
-        let spooled = tokio::task::spawn_blocking(move || spool(&home, event, true, time)).await;
-        spooled.map_err(std::io::Error::other)??;
+        let spooled = Spooled { event, reply_lost: true };
+        tokio::task::spawn_blocking(move || local::spool(&home, spooled, time))
+            .await
+            .map_err(std::io::Error::other)??;
         Err(ClientError::Queued(reason))
     }
 
@@ -174,7 +179,8 @@ impl Relay {
         if self.remote.is_none() && blake3::hash(token.as_bytes()) == blake3::hash(own.token().as_bytes()) {
             return Some(false);
         }
-        let (client, is_for_node) = (own.with_token(token), bank.is_none());
+        let client = own.with_token(token);
+        let is_for_node = bank.is_none();
         let probe = Event::probe(bank, false);
         let mut answer = client.try_post::<IgnoredAny>("hook", &probe).await;
         if is_for_node && answer.is_ok() {
@@ -190,14 +196,16 @@ impl Relay {
         }
     }
 
-    /// `None` while no daemon runs. One is started then.
+    /// The client of the daemon. While no daemon runs, this starts one and returns `None`.
     fn client(&self) -> Option<Client> {
         let mut cached = self.client.lock();
-        // After a crash the notice is stale, and its port may belong to another program.
-        if cached.is_none() && detach::is_active(&self.home).unwrap_or(false) {
-            *cached = Client::find(&self.home).ok();
-        } else if cached.is_none() {
-            self.start();
+        if cached.is_none() {
+            // After a crash the notice is stale, and its port may belong to another program.
+            if detach::is_active(&self.home).unwrap_or(false) {
+                *cached = Client::find(&self.home).ok();
+            } else {
+                self.start();
+            }
         }
         cached.clone()
     }
@@ -206,7 +214,8 @@ impl Relay {
         if is_due(&self.started) {
             match detach::spawn(&self.home, &[]) {
                 // Without the wait, a daemon that ends would remain as a zombie.
-                Ok(child) => drop(child.map(|mut child| std::thread::spawn(move || child.wait()))),
+                Ok(Some(mut child)) => drop(std::thread::spawn(move || child.wait())),
+                Ok(None) => {}
                 Err(error) => tracing::warn!("{error}"),
             }
         }

@@ -65,7 +65,8 @@ fn find_call(path: &Path, id: &str) -> Option<Value> {
 
 fn add_background_result(events: &mut Translation<'_>, notification: &str) {
     let field = |name| element(notification, name).unwrap_or_default();
-    let (id, summary) = (field("task-id"), field("summary"));
+    let id = field("task-id");
+    let summary = field("summary");
     let stated = summary.rsplit_once("exit code ").and_then(|(_, code)| code.trim_end_matches(')').parse().ok());
     let code: i64 = match field("status") {
         "completed" => stated.unwrap_or(0),

@@ -21,7 +21,7 @@ const ITEM_LINE: &str = "item_completed";
 pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField> {
     let input = events.input;
     let Some(path) = input.transcript() else { return events.add_payload() };
-    let own_id = input.text("tool_use_id").ok().filter(|_| input.json["tool_name"] == "Bash");
+    let own_id = if input.json["tool_name"] == "Bash" { input.text("tool_use_id").ok() } else { None };
     let mut own_item = None;
     for item in records(&events.unread(path), ITEM_LINE).filter_map(|line| CommandItem::of(&line["payload"])) {
         if own_id == Some(&item.id) {
@@ -51,7 +51,8 @@ pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField
 
 /// Adds the payload's call with the item's exit code and working directory.
 fn add_own_call(events: &mut Translation<'_>, item: &CommandItem) -> Result<(), MissingField> {
-    let (call, response) = (events.payload_call()?, &events.input.json["tool_response"]);
+    let call = events.payload_call()?;
+    let response = &events.input.json["tool_response"];
     let arguments = json!({"command": call.arguments["command"], "workdir": item.arguments["workdir"]});
     let output = steps::observation(response, false);
     let result = match item.exit_code {

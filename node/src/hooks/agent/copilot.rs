@@ -86,7 +86,8 @@ fn add_refusals(events: &mut Translation<'_>, lines: &str, path: &Path) {
 }
 
 fn add_call(events: &mut Translation<'_>) -> Result<(), MissingField> {
-    let (call, result) = (events.payload_call()?, &events.input.json["tool_result"]);
+    let call = events.payload_call()?;
+    let result = &events.input.json["tool_result"];
     let text = &result["text_result_for_llm"];
     let shell = shell_result(text.as_str().unwrap_or_default());
     match (call.tool, shell) {

@@ -49,7 +49,7 @@ pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField
 
 /// The arguments of a subagent's call, with `context` after its task. They replace all original arguments.
 pub(super) fn with_briefing(arguments: &Value, context: &str) -> Value {
-    // As the client does for other hook output, so that no lesson can close the element.
+    // Angle brackets are escaped, as the client does for other hook output, so that no lesson can close the element.
     let context = context.replace('<', "&lt;").replace('>', "&gt;");
     with_prompt(arguments, format!("{}{BRIEFING_START}{context}</hook_context>", task(&arguments["prompt"])))
 }
@@ -86,7 +86,8 @@ fn is_last_typed(transcript: &Path, prompt: &str) -> bool {
 
 fn start_subagent(events: &mut Translation<'_>) -> Result<(), MissingField> {
     let task = task(&events.payload_call()?.arguments["prompt"]);
-    let (key, count) = (digest(&[task]), events.state.subagents_started.wrapping_add(1));
+    let key = digest(&[task]);
+    let count = events.state.subagents_started.wrapping_add(1);
     let id = format!("{}-{count}", &key[..8]);
     events.state.subagents_started = count;
     push_bounded(&mut events.state.subagents, (key, id.clone()));
@@ -103,14 +104,16 @@ fn end_subagent(events: &mut Translation<'_>) -> Result<(), MissingField> {
         events.add(Kind::TurnEnd);
         events.subagent = None;
     }
-    let (arguments, result) = (with_prompt(call.arguments, task.into()), &events.input.json["tool_response"]);
+    let arguments = with_prompt(call.arguments, task.into());
+    let result = &events.input.json["tool_response"];
     events.add_call(Call { arguments: &arguments, ..call }, result, false);
     Ok(())
 }
 
 /// The running subagent that made the payload's call: the one whose transcript ends with it.
 fn caller(events: &Translation<'_>) -> Option<String> {
-    let (input, running) = (events.input, &events.state.subagents);
+    let input = events.input;
+    let running = &events.state.subagents;
     let (_, latest) = running.last()?;
     let action = steps::action(input.json["tool_name"].as_str()?, &input.json["tool_input"]);
     let ends_with_call = |lines: &String| {

@@ -39,7 +39,8 @@ fn read_from(path: &Path, offset: u64) -> io::Result<(Vec<u8>, u64)> {
         return Err(io::ErrorKind::InvalidInput.into());
     }
     let start = offset.clamp(metadata.len().saturating_sub(MAX_READ_BYTES), metadata.len());
-    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    let mut file = File::open(path)?;
+    let mut bytes = Vec::new();
     file.seek(SeekFrom::Start(start))?;
     file.take(metadata.len() - start).read_to_end(&mut bytes)?;
     Ok((bytes, start))

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{
     Input, MissingField,
+    report::Report,
     state::{Background, State, push_bounded},
     text, words,
 };
@@ -22,23 +23,6 @@ const MIN_DISTINCT_ID_BYTES: usize = 3;
 /// How clients begin the result of a call that the user refused, and what introduces the user's reason.
 const REFUSALS: [(&str, &str); 2] =
     [("The user doesn't want to", "the user said:"), ("The user rejected", "feedback:")];
-
-/// An event without its conversation.
-pub(in crate::hooks) struct Report {
-    pub kind: Kind,
-    pub call_id: Option<String>,
-    pub subagent: Option<String>,
-    /// What the assistant said before it.
-    pub said: Vec<String>,
-    /// The working directory that a call's arguments set.
-    pub directory: Option<String>,
-}
-
-impl Report {
-    pub fn new(kind: Kind, subagent: Option<String>) -> Self {
-        Self { kind, call_id: None, subagent, directory: None, said: Vec::new() }
-    }
-}
 
 /// A tool call as the client names it.
 #[derive(Clone, Copy)]
@@ -127,8 +111,9 @@ impl<'a> Translation<'a> {
     }
 
     pub fn add_payload_call(&mut self, result: &Value, failed: bool) -> Result<(), MissingField> {
-        let (json, call) = (self.input.json, self.payload_call()?);
-        let error = result.as_str().filter(|_| failed).unwrap_or_default();
+        let json = self.input.json;
+        let call = self.payload_call()?;
+        let error = if failed { result.as_str().unwrap_or_default() } else { "" };
         if json["is_interrupt"] == true
             || json["failure_type"] == "permission_denied"
             || result["interrupted"] == true
@@ -178,14 +163,10 @@ impl<'a> Translation<'a> {
     }
 
     fn add_step(&mut self, id: Option<&str>, arguments: &Value, action: String, observation: String) {
-        let kind = Kind::Tool { action, observation };
-        let directory = Project::directory_argument(arguments).map(String::from);
         self.reports.push(Report {
-            kind,
             call_id: id.map(String::from),
-            subagent: self.subagent.clone(),
-            directory,
-            said: Vec::new(),
+            directory: Project::directory_argument(arguments).map(String::from),
+            ..Report::new(Kind::Tool { action, observation }, self.subagent.clone())
         });
     }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::translation::Report;
+use super::report::Report;
 use crate::{
     conversations::{Kind, Visit},
     project::{Project, native},
@@ -26,7 +26,7 @@ pub(in crate::hooks) struct Place {
 #[derive(Default, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Itinerary {
-    /// The first checkout.
+    /// The root of the checkout in which the conversation began.
     began_in: Option<PathBuf>,
     visited: Vec<Visited>,
 }
@@ -88,7 +88,7 @@ impl Itinerary {
     fn first_checkout(&mut self, current: &Project) -> Option<Project> {
         let earlier = self.began_in.as_deref().filter(|root| *root != current.root).map(Project::of);
         let first = earlier.into_iter().chain([current.clone()]).find(Project::is_checkout)?;
-        // The state is JSON, which holds only text.
+        // The state is stored as JSON, which cannot hold a path that is not UTF-8.
         self.began_in = first.root.to_str().map(PathBuf::from);
         Some(first)
     }
@@ -104,7 +104,9 @@ impl Itinerary {
     /// The visits that the end of a turn or session concerns.
     fn end(&mut self, kind: &Kind) -> Vec<Visited> {
         let due = self.visited.iter().filter(|it| it.is_in_this_turn || *kind == Kind::SessionEnd).cloned().collect();
-        self.visited.iter_mut().for_each(|it| it.is_in_this_turn = false);
+        for visited in &mut self.visited {
+            visited.is_in_this_turn = false;
+        }
         due
     }
 }
