@@ -29,7 +29,8 @@ const FULLWIDTH_AT: char = '\u{ff20}';
 impl Cure {
     /// `error` is a line or a command's whole output. The caller has checked that agents may be given `lesson`.
     pub(crate) fn new(error: &str, count: u64, example: Option<&ErrorExample>, lesson: Option<&Lesson>) -> Self {
-        let (error, view) = (error_line(error), lesson.map(|it| (it.id().to_string(), recall::redacted(it))));
+        let error = error_line(error);
+        let view = lesson.map(|it| (it.id().to_string(), recall::redacted(it)));
         let frequency = if count > 1 { format!(", met at least {count} times") } else { String::new() };
         let mut task = format!("{GOAL}\n\n{CAUTION}\n\nThe problem{frequency}:\n{}\n", quote(&error));
         if let Some(command) = example.and_then(|example| example.command.as_deref()) {
@@ -58,7 +59,7 @@ fn is_harmless(commands: &str) -> bool {
 
 fn error_line(text: &str) -> String {
     let text = without_markers(&redacted(&clean(text.trim())));
-    let cause = text.contains('\n').then(|| causes_in(&text).into_iter().next()).flatten();
+    let cause = if text.contains('\n') { causes_in(&text).into_iter().next() } else { None };
     one_line(&cause.map_or(text, |cause| cause.text))
 }
 
@@ -86,7 +87,8 @@ fn quote(text: &str) -> String {
 fn list_item(text: &str) -> String {
     let line = normalise(text, Lines::One).replace("!`", "! `");
     let keeps_spans = line.matches('`').count().is_multiple_of(2) && !line.contains("``");
-    let (mut item, mut in_span) = ("- ".to_owned(), false);
+    let mut item = "- ".to_owned();
+    let mut in_span = false;
     for (at, c) in line.char_indices() {
         if c == '`' && keeps_spans {
             in_span = !in_span;

@@ -356,13 +356,13 @@ impl Hooks {
 
     fn delete(&self, id: &str) -> Answer<()> {
         self.episodes.erase_conversation(id)?;
-        logged("count a conversation", self.save_final_tally(id));
+        logged("count a conversation", self.save_final_counts(id));
         self.journals.with(id, |journal| Ok(journal.delete()?))?;
         Ok(self.journals.sync_deletions()?)
     }
 
-    fn save_final_tally(&self, id: &str) -> Answer<()> {
-        self.journals.with(id, |journal| Ok(self.save_tally(journal.session(), true)))?.map_or(Ok(()), |save| save())
+    fn save_final_counts(&self, id: &str) -> Answer<()> {
+        self.journals.with(id, |journal| Ok(self.save_counts(journal.session(), true)))?.map_or(Ok(()), |save| save())
     }
 
     /// Completes urgent events, replays the spool, polls for outages and applies retention until `stop`.
@@ -389,7 +389,7 @@ impl Hooks {
         let learned = learned.and(self.reflect(id));
         match expiry {
             Expiry::End => {
-                learned.and(self.save_final_tally(id))?;
+                learned.and(self.save_final_counts(id))?;
                 // A step that came during the extraction keeps it open.
                 self.journals.with(id, |journal| Ok(journal.set_ended(journal.session().unlearned == 0)?))
             }

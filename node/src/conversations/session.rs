@@ -10,7 +10,7 @@ use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
 use super::event::Origin;
-use crate::{api::Reason, episodes::trial::Trial, recall::Seen, usage::Tally};
+use crate::{api::Reason, episodes::trial::Trial, recall::Seen, usage::ConversationCounts};
 
 /// The action of a step that holds a later prompt.
 pub(super) const PROMPT_ACTION: &str = "respond:";
@@ -38,7 +38,8 @@ pub(super) struct Session {
     /// The latest outcome that the caller reported.
     pub outcome: Option<Outcome>,
     /// `None` if the control group was off when the conversation began.
-    pub tally: Option<Tally>,
+    #[serde(rename = "tally")]
+    pub counts: Option<ConversationCounts>,
     /// What the main agent was told.
     #[serde(flatten)]
     main: Context,
@@ -268,13 +269,13 @@ impl Context {
 }
 
 impl Session {
-    pub fn new(origin: Origin, now_ms: u64, tally: Option<Tally>) -> Self {
-        Self { origin, tally, began_ms: now_ms, touched_ms: now_ms, ..Self::default() }
+    pub fn new(origin: Origin, now_ms: u64, counts: Option<ConversationCounts>) -> Self {
+        Self { origin, counts, began_ms: now_ms, touched_ms: now_ms, ..Self::default() }
     }
 
     /// Whether the conversation is in the control group.
     pub fn is_control(&self) -> bool {
-        self.tally.as_ref().is_some_and(|tally| tally.withheld)
+        self.counts.as_ref().is_some_and(|counts| counts.withheld)
     }
 
     pub fn apply(&mut self, entry: Entry) {
@@ -291,7 +292,7 @@ impl Session {
             }
             Entry::Step { event, at_ms, n, action, observation } => {
                 (self.steps, self.context_mut(subagent).last_step) = (n, n);
-                self.tally.iter_mut().filter(|_| action != PROMPT_ACTION).for_each(|tally| tally.add_step(&action));
+                self.counts.iter_mut().filter(|_| action != PROMPT_ACTION).for_each(|counts| counts.add_step(&action));
                 let step = Step { think: String::new(), action, observation };
                 push_bounded(&mut self.window, OwnedStep { step, subagent: subagent.map(String::from) }, WINDOW_STEPS);
                 self.note(event, at_ms);
@@ -319,9 +320,9 @@ impl Session {
             Entry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
             Entry::Instructions { text } => self.instructions = text,
             Entry::OutageReported => self.outage_reported = true,
-            Entry::RepeatedError => self.tally.iter_mut().for_each(|tally| tally.repeated_errors += 1),
+            Entry::RepeatedError => self.counts.iter_mut().for_each(|counts| counts.repeated_errors += 1),
             Entry::Outcome { outcome } => {
-                self.tally.iter_mut().for_each(|tally| tally.succeeded = Some(outcome == Outcome::Success));
+                self.counts.iter_mut().for_each(|counts| counts.succeeded = Some(outcome == Outcome::Success));
                 self.outcome = Some(outcome);
             }
             Entry::Learned => (self.unlearned, self.new_rules) = (0, Vec::new()),

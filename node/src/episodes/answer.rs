@@ -138,7 +138,7 @@ impl Episodes {
     }
 
     fn evidence(&self, episode: &Episode, author: &str) -> Evidence {
-        let count = |id: &str| self.0.history.get(episode.project(), id).conversations;
+        let count = |id: &str| self.0.history.conversations(episode.project(), id);
         Evidence {
             attempts: episode.error.as_ref().map_or(1, |error| count(&error.id).max(1)),
             judged_by: match &episode.error {

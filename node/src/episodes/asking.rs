@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{Answer, Reason},
-    recall::{Errors, error_history::Occurrences},
+    recall::{Errors, error_history::Recurrence},
 };
 
 /// The conversations that make an error a recurring one.
@@ -98,7 +98,7 @@ impl Episodes {
         let seen = self.0.history.get(scene.project(), found.cause.id());
         // A compiler rejects the code of many tasks in the same words, so its symbols must recur too.
         let conversations = match found.cause.kind {
-            CauseKind::Code => self.0.history.get(scene.project(), &found.cause.exact_tag).conversations,
+            CauseKind::Code => self.0.history.conversations(scene.project(), &found.cause.exact_tag),
             _ => seen.conversations,
         };
         if seen.was_dismissed || conversations < RECURRING {
@@ -110,7 +110,7 @@ impl Episodes {
     }
 
     fn ask_about(&self, scene: &Scene<'_>, episode: &Episode, error: &str) -> Answer<Request> {
-        let request = self.ask(scene, episode, self.0.history.get(scene.project(), error).conversations)?;
+        let request = self.ask(scene, episode, self.0.history.conversations(scene.project(), error))?;
         self.0.history.update(scene.project(), error, |seen| {
             seen.asked();
             seen.episode = Some(episode.id.clone());
@@ -119,7 +119,7 @@ impl Episodes {
     }
 
     /// The latest episode about an error, if it still awaits a lesson.
-    fn open_episode(&self, seen: &Occurrences) -> Option<Episode> {
+    fn open_episode(&self, seen: &Recurrence) -> Option<Episode> {
         self.0.archive.get(seen.episode.as_ref()?).ok()?.filter(|episode| episode.state == State::Open)
     }
 
@@ -142,7 +142,7 @@ impl Episodes {
             let is_cleared = scene.verdicts.contains(&(disputed.lesson.id(), Verdict::Helped));
             return (!is_cleared).then(|| Some((disputed.lesson.id(), disputed.bank))).ok_or(Reason::Known);
         }
-        let recurs = self.0.history.get(scene.project(), found.cause.id()).conversations >= RECURRING;
+        let recurs = self.0.history.conversations(scene.project(), found.cause.id()) >= RECURRING;
         (found.ending != Ending::Fix || recurs).then_some(None).ok_or(Reason::FirstOccurrence)
     }
 
@@ -150,7 +150,7 @@ impl Episodes {
         let (project, error) = (scene.project(), found.cause.id());
         match fix_result(watch, found, lesson) {
             FixResult::Worked => {
-                self.0.history.update(project, error, Occurrences::fix_worked);
+                self.0.history.update(project, error, Recurrence::fix_worked);
                 self.lesson_use().set_blocked(&lesson.id(), false, self.0.ingest.now_ms());
                 false
             }
@@ -159,7 +159,7 @@ impl Episodes {
                 true
             }
             _ if scene.verdicts.contains(&(lesson.id(), Verdict::Hurt)) => true,
-            FixResult::Bypassed => self.0.history.update(project, error, Occurrences::returned),
+            FixResult::Bypassed => self.0.history.update(project, error, Recurrence::returned),
             FixResult::Unknown => false,
         }
     }

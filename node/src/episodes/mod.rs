@@ -245,7 +245,7 @@ impl Episodes {
         let mut open: Vec<_> =
             latest.into_iter().filter(|(_, it)| it.state == State::Open && it.at_ms <= before_ms).collect();
         open.sort_by_cached_key(|((project, error), episode)| {
-            Reverse((self.0.history.get(project, error).conversations, episode.at_ms))
+            Reverse((self.0.history.conversations(project, error), episode.at_ms))
         });
         Ok(open.into_iter().map(|(_, episode)| episode).collect())
     }

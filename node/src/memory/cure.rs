@@ -148,13 +148,14 @@ impl Search<'_> {
         }
     }
 
-    /// How often a lesson's error occurred, according to its authors or to this node.
+    /// A lower bound on how often a lesson's error occurred. The counts overlap, so the largest is taken.
     fn occurrences(&self, candidate: &Candidate) -> u64 {
-        let (projects, id) = (tags(candidate, PROJECT_PREFIX), candidate.lesson.id());
-        let reported = candidate.standing.evidence.iter().map(|it| u64::from(it.attempts.max(1))).sum();
+        let projects = tags(candidate, PROJECT_PREFIX);
+        let reported_by_authors = candidate.standing.evidence.iter().map(|it| u64::from(it.attempts.max(1))).sum();
+        let conversations = self.conversations(&projects, &tags(candidate, ERROR_PREFIX));
         let sightings = projects.iter().flat_map(|project| self.services.ingest.most_seen(project));
-        let sightings = sightings.filter(|(seen, _)| *seen == id).map(|(_, count)| count.into());
-        sightings.fold(self.conversations(&projects, &tags(candidate, ERROR_PREFIX)).max(reported), u64::max)
+        let runs_with_fix = sightings.filter(|(id, _)| *id == candidate.lesson.id()).map(|(_, runs)| runs).max();
+        conversations.max(reported_by_authors).max(runs_with_fix.unwrap_or(0).into())
     }
 
     /// The conversations on this node that had an error. They are counted across banks.
@@ -163,7 +164,7 @@ impl Search<'_> {
             return 0;
         }
         let history = self.services.episodes.history();
-        let counts = projects.iter().flat_map(|project| tags.iter().map(|tag| history.get(project, tag).conversations));
+        let counts = projects.iter().flat_map(|project| tags.iter().map(|tag| history.conversations(project, tag)));
         counts.max().unwrap_or(0).into()
     }
 
@@ -173,7 +174,7 @@ impl Search<'_> {
         ingest.usage().errors(ingest.catalogue(), self.only, self.sources, self.selector().projects())
     }
 
-    /// Those that belong to the project, without its slips and failing tests.
+    /// The errors in the statistics that belong to the project, without its slips and failing tests.
     fn of_statistics(&self) -> Vec<Problem> {
         let of_project = |counted: CountedError| {
             let problem = self.problem(&counted.example.line, Some(&counted.cause));
@@ -183,31 +184,41 @@ impl Search<'_> {
         self.counted().into_iter().take(RANKED_ERRORS).filter_map(of_project).collect()
     }
 
-    /// The errors of lessons, of episodes without a lesson and of the statistics, the most frequent first.
-    fn known(&self) -> Answer<Vec<Problem>> {
-        let (Services { episodes, .. }, projects) = (self.services, &self.audience.projects);
-        let ranked = projects.iter().flat_map(|project| episodes.history().ranking(project)).take(RANKED_ERRORS);
-        let (selector, tags) = (self.selector(), ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]));
-        let mut known: Vec<_> = tags.flat_map(|tag| selector.in_project(&tag)).map(|it| self.answered(it)).collect();
+    /// The errors of the project's lessons that agents would be given.
+    fn of_lessons(&self) -> Vec<Problem> {
+        let history = self.services.episodes.history();
+        let ranked = self.audience.projects.iter().flat_map(|project| history.ranking(project)).take(RANKED_ERRORS);
+        let tags = ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]);
+        let selector = self.selector();
         // These errors are quoted from their lessons, so one that is held, expired or replaced must not supply any.
-        known.retain(|problem| {
-            let selection = self.selector().among(problem.lesson.iter().map(|it| it.lesson.id()));
-            !selection.injected.is_empty()
-        });
+        let is_given = |it: &Candidate| !self.selector().among([it.lesson.id()].into_iter()).injected.is_empty();
+        tags.flat_map(|tag| selector.in_project(&tag)).filter(is_given).map(|it| self.answered(it)).collect()
+    }
 
-        let open =
-            if self.sources.contains(&Source::Conversation) { episodes.unanswered(u64::MAX)? } else { Vec::new() };
-        let open = open.into_iter().filter(|episode| {
+    /// The errors of the project's episodes that lack a lesson.
+    fn of_episodes(&self) -> Answer<Vec<Problem>> {
+        if !self.sources.contains(&Source::Conversation) {
+            return Ok(Vec::new());
+        }
+        let projects = &self.audience.projects;
+        let open = self.services.episodes.unanswered(u64::MAX)?.into_iter().filter(|episode| {
             self.only.is_none_or(|only| only == episode.bank)
                 && (projects.is_empty() || projects.iter().any(|project| project == episode.project()))
         });
+        let mut problems = Vec::new();
         for (error, projects) in open.filter_map(|it| Some((it.error?, it.projects))).take(RANKED_ERRORS) {
             let problem = self.problem(&error.exact.text, Some(&error.id));
-            known.push(Problem { count: problem.count.max(self.conversations(&projects, &[error.id])), ..problem });
+            problems.push(Problem { count: problem.count.max(self.conversations(&projects, &[error.id])), ..problem });
         }
+        Ok(problems)
+    }
 
+    /// The errors of the statistics, of lessons and of episodes, each once and the most frequent first.
+    fn known(&self) -> Answer<Vec<Problem>> {
         // Among equal counts the first stays, and only the statistics know a command.
-        known.splice(0..0, self.of_statistics());
+        let mut known = self.of_statistics();
+        known.extend(self.of_lessons());
+        known.extend(self.of_episodes()?);
         known.sort_by_key(|problem| Reverse(problem.count));
         let mut seen = BTreeSet::new();
         known.retain(|problem| {

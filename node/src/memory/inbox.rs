@@ -97,7 +97,7 @@ pub(super) fn to_view(episodes: &Episodes, episode: &Episode, runs: &[RunSummary
         bank: episode.bank.to_string(),
         at: TimeMs(episode.at_ms),
         error: error.map(|it| redacted(&it.line)),
-        conversations: error.map_or(1, |it| episodes.history().get(episode.project(), &it.id).conversations.max(1)),
+        conversations: error.map_or(1, |it| episodes.history().conversations(episode.project(), &it.id).max(1)),
         steps: episode.steps.iter().enumerate().map(|(position, step)| to_detail(position + 1, step)).collect(),
         revises: episode.revises.map(|(id, _)| id.to_string()),
         run: run_of(episode, runs).map(|run| run.id.clone()),

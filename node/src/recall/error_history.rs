@@ -1,7 +1,10 @@
 //! Counts, per project, the conversations in which each error occurred, and the requests for a lesson about it.
 //!
-//! It also binds an error to the lesson without its tag that has helped there. It holds tags, ids and numbers but no
-//! text, and later conversations restore what it loses, so it is saved in the background.
+//! This is the count that learning and ranking go by. The occurrences that `stats` shows are counted apart from it,
+//! because they expire and are erased with their runs.
+//!
+//! It also binds an error to a lesson that has helped with it but lacks its tag. The file holds tags, ids and numbers
+//! but no text, and later conversations restore what it loses, so it is saved in the background.
 
 use std::{cmp::Reverse, collections::BTreeMap, path::PathBuf};
 
@@ -24,7 +27,7 @@ const RETURN_WEIGHT: u32 = 2;
 /// What is known about one error in one project.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Occurrences {
+pub(crate) struct Recurrence {
     pub conversations: u32,
     /// The latest episode about it.
     pub episode: Option<String>,
@@ -35,17 +38,20 @@ pub(crate) struct Occurrences {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub was_dismissed: bool,
     last_ms: u64,
+    /// Hashes of the latest conversations that had it.
     recent: Vec<String>,
+    /// The requests for a lesson since the last answer.
     unanswered: u32,
     /// No request is made until `conversations` exceeds this.
     quiet_until: u32,
+    /// The weight of its returns. A return is a conversation in which something other than the lesson's fix cured it.
     returns: u32,
     /// The value of `conversations` at the latest return.
     returned_in: u32,
     revisions: u32,
 }
 
-impl Occurrences {
+impl Recurrence {
     /// Returns whether the conversation is new to this error.
     pub fn occur(&mut self, conversation: &str, now_ms: u64) -> bool {
         self.last_ms = now_ms;
@@ -79,12 +85,16 @@ impl Occurrences {
 
     pub fn answered(&mut self) {
         self.revisions += u32::from(self.returns > 0);
-        (self.unanswered, self.quiet_until, self.returns, self.returned_in) = (0, 0, 0, self.conversations);
+        self.unanswered = 0;
+        self.quiet_until = 0;
+        self.returns = 0;
+        self.returned_in = self.conversations;
     }
 
     /// Notes that something other than its lesson's fix cured the error. Returns whether that calls for a revision.
     pub fn returned(&mut self) -> bool {
-        if std::mem::replace(&mut self.returned_in, self.conversations) != self.conversations {
+        if self.returned_in != self.conversations {
+            self.returned_in = self.conversations;
             self.returns = self.returns.saturating_add(RETURN_WEIGHT);
         }
         self.returns >= RETURNS_FOR_REVISION << self.revisions.min(16)
@@ -92,7 +102,7 @@ impl Occurrences {
 }
 
 /// By project tag, then by error tag.
-type Projects = BTreeMap<String, BTreeMap<String, Occurrences>>;
+type Projects = BTreeMap<String, BTreeMap<String, Recurrence>>;
 
 pub(crate) struct ErrorHistory(CountsFile<Projects>);
 
@@ -102,11 +112,16 @@ impl ErrorHistory {
         Self(CountsFile::open(path))
     }
 
-    pub fn get(&self, project: &str, error: &str) -> Occurrences {
+    pub fn get(&self, project: &str, error: &str) -> Recurrence {
         self.0.read(|projects| projects.get(project).and_then(|errors| errors.get(error)).cloned().unwrap_or_default())
     }
 
-    pub fn update<T>(&self, project: &str, error: &str, change: impl FnOnce(&mut Occurrences) -> T) -> T {
+    /// The number of conversations in a project that had the error with this tag.
+    pub fn conversations(&self, project: &str, error: &str) -> u32 {
+        self.get(project, error).conversations
+    }
+
+    pub fn update<T>(&self, project: &str, error: &str, change: impl FnOnce(&mut Recurrence) -> T) -> T {
         self.0.update(|projects| {
             if projects.values().map(BTreeMap::len).sum::<usize>() >= MAX_ERRORS {
                 evict(projects);
@@ -137,7 +152,8 @@ impl ErrorHistory {
         let mut costs: BTreeMap<LessonId, u32> = BTreeMap::new();
         self.0.read(|projects| {
             for seen in projects.get(project).into_iter().flat_map(BTreeMap::values) {
-                if let Some(cost) = seen.bound.map(|id| costs.entry(id).or_default()) {
+                if let Some(id) = seen.bound {
+                    let cost = costs.entry(id).or_default();
                     *cost = cost.saturating_add(seen.conversations);
                 }
             }
@@ -155,9 +171,11 @@ impl ErrorHistory {
 
 /// Drops an eighth of the errors: those that never recurred and have no bound lesson first, and the oldest first.
 fn evict(projects: &mut Projects) {
-    let worth = |seen: &Occurrences| (seen.conversations > 1 || seen.bound.is_some(), seen.last_ms);
+    let worth = |seen: &Recurrence| (seen.conversations > 1 || seen.bound.is_some(), seen.last_ms);
     let mut all: Vec<_> = projects.values().flat_map(BTreeMap::values).map(worth).collect();
     let (_, limit, _) = all.select_nth_unstable(MAX_ERRORS / 8);
-    projects.values_mut().for_each(|errors| errors.retain(|_, seen| worth(seen) > *limit));
+    for errors in projects.values_mut() {
+        errors.retain(|_, seen| worth(seen) > *limit);
+    }
     projects.retain(|_, errors| !errors.is_empty());
 }

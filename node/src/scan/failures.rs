@@ -9,8 +9,8 @@ use folklore_store::run::{Step, one_line};
 use serde::Serialize;
 
 use super::{
+    cost::Cost,
     examples::{Example, Examples, masked},
-    tally::Cost,
 };
 use crate::{
     coding_agents::fingerprint,
@@ -101,7 +101,7 @@ pub(super) struct RunFailures {
     /// A hash for each tool call, which is the same in every copy of the conversation.
     pub calls: Vec<u64>,
     pub failures: Vec<Failure>,
-    /// Of reflecting on it.
+    /// The estimated cost of reflecting on the run.
     pub cost: Cost,
 }
 
@@ -115,7 +115,7 @@ pub(super) struct FileFailures {
 /// A failed call that has not been tried again.
 struct OpenFailure {
     call: usize,
-    /// Its part of the run's failures.
+    /// The positions of its errors among the run's failures.
     failures: std::ops::Range<usize>,
     cause: Cause,
 }
@@ -131,7 +131,8 @@ impl FileFailures {
     ) {
         steps.retain(|step| !step.action.is_empty() && !step.action.starts_with("respond:"));
         let calls = call_hashes(conversation, &steps);
-        let (mut tracker, mut failures) = (EpisodeTracker::default(), Vec::<Failure>::new());
+        let mut tracker = EpisodeTracker::default();
+        let mut failures: Vec<Failure> = Vec::new();
         let mut open: Vec<OpenFailure> = Vec::new();
         for at in 0..steps.len() {
             let analysis = analyse(&mut steps[at]);
@@ -140,7 +141,9 @@ impl FileFailures {
                 let has_episode = progress.episodes.iter().any(|episode| episode.failed_step == *call);
                 let is_retry = has_episode || same_goal(&steps[*call].action, &steps[at].action);
                 if is_retry {
-                    failures[range.clone()].iter_mut().for_each(|failure| failure.steps = (at - call) as u64);
+                    for failure in &mut failures[range.clone()] {
+                        failure.steps = (at - call) as u64;
+                    }
                 }
                 if is_retry && !has_episode && is_working_variant(cause, &steps[*call..=at], &analysis) {
                     self.note_fix(cause, examples.of(cause, &steps[*call], &[&steps[at]]));
@@ -148,9 +151,11 @@ impl FileFailures {
                 !is_retry && at - call < EPISODE_STEPS
             });
             for episode in &progress.episodes {
-                // Only a quick fix consists of few commands, and of no edit.
-                let is_quick = episode.ending == Ending::QuickFix;
-                let fix: Vec<_> = episode.changes.iter().filter(|_| is_quick).map(|step| &steps[*step]).collect();
+                // Only a quick fix is short enough to quote.
+                let fix: Vec<&Step> = match episode.ending {
+                    Ending::QuickFix => episode.changes.iter().map(|step| &steps[*step]).collect(),
+                    _ => Vec::new(),
+                };
                 // An output's further errors are described too, although they are not counted.
                 let example = examples.of(&episode.cause, &steps[episode.failed_step], &fix);
                 if let Some(error) = self.note_fix(&episode.cause, example) {
@@ -167,7 +172,9 @@ impl FileFailures {
                     description.offer(examples.of(cause, &steps[at], &[]));
                 }
             }
-            if let Some(cause) = progress.causes.into_iter().next().filter(|_| failures.len() > first) {
+            if failures.len() > first
+                && let Some(cause) = progress.causes.into_iter().next()
+            {
                 open.push(OpenFailure { call: at, failures: first..failures.len(), cause });
             }
         }
@@ -183,7 +190,8 @@ impl FileFailures {
     }
 
     fn note(&mut self, cause: &Cause) -> Option<u64> {
-        let (key, description) = (fingerprint(cause.id()), Description::of(cause)?);
+        let description = Description::of(cause)?;
+        let key = fingerprint(cause.id());
         if let Some((_, known)) = self.errors.get_mut(&key) {
             known.kind = known.kind.min(description.kind);
         } else if self.errors.len() < MAX_ERRORS {
@@ -195,12 +203,17 @@ impl FileFailures {
 
 /// Runs keep no call ids, so a call is known by its texts, the call before it, and how often both occurred earlier.
 fn call_hashes(conversation: u64, steps: &[Step]) -> Vec<u64> {
-    let (mut previous, mut occurrences) = ("", HashMap::<u64, u32>::new());
-    let hashes = steps.iter().map(|step| {
-        let call = fingerprint((std::mem::replace(&mut previous, &step.action), &step.action, &step.observation));
-        fingerprint((conversation, call, *occurrences.entry(call).and_modify(|count| *count += 1).or_default()))
-    });
-    hashes.collect()
+    let mut previous = "";
+    let mut repeats: HashMap<u64, u32> = HashMap::new();
+    let mut hashes = Vec::new();
+    for step in steps {
+        let call = fingerprint((previous, &step.action, &step.observation));
+        let earlier = repeats.entry(call).or_default();
+        hashes.push(fingerprint((conversation, call, *earlier)));
+        *earlier += 1;
+        previous = &step.action;
+    }
+    hashes
 }
 
 /// Whether the last of `steps` is another form of the first, and worked although nothing was changed in between.

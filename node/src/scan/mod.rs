@@ -3,10 +3,11 @@
 //! A first pass surveys each file, which settles its project and which sessions repeat others. A second pass reads the
 //! runs of the files that are not mere copies. Both run in parallel, and keep only hashes and counts.
 
+mod cost;
 mod examples;
 mod failures;
 mod projects;
-mod tally;
+mod totals;
 
 use std::{
     cmp::Reverse,
@@ -18,11 +19,8 @@ use std::{
 use folklore_store::run::RunStatus;
 use rayon::prelude::*;
 
+pub(crate) use self::{cost::Cost, projects::ScannedProject, totals::RecurringError};
 use self::{examples::Examples, failures::FileFailures};
-pub(crate) use self::{
-    projects::ScannedProject,
-    tally::{Cost, RecurringError},
-};
 use crate::{
     api::{Skipped, TimeMs},
     coding_agents::{Survey, fingerprint},
@@ -105,7 +103,8 @@ impl Scan {
     /// Returns the transcripts that may be read, the largest first.
     fn survey(&mut self, files: Vec<Found>, options: &Options, progress: &(dyn Fn(u64) + Sync)) -> Vec<Transcript> {
         let survey = |file: Found| {
-            let (bytes, survey) = (size(&file), file.problem.is_none().then(|| Survey::of(&file.path)));
+            let bytes = size(&file);
+            let survey = file.problem.is_none().then(|| Survey::of(&file.path));
             progress(bytes);
             (file, bytes, survey)
         };
@@ -117,8 +116,11 @@ impl Scan {
         for (file, bytes, survey) in files.into_par_iter().with_max_len(1).map(survey).collect::<Vec<_>>() {
             match survey {
                 None => {
-                    let problem = file.problem.as_ref().filter(|problem| !file.passes_over(problem));
-                    self.skipped.extend(problem.map(|problem| skipped(&file, None, problem)));
+                    if let Some(problem) = &file.problem
+                        && !file.passes_over(problem)
+                    {
+                        self.skipped.push(skipped(&file, None, problem));
+                    }
                 }
                 Some(Err(error)) => self.skipped.push(skipped(&file, None, error)),
                 Some(Ok(survey)) if is_outside(&survey) => {}
@@ -135,7 +137,7 @@ impl Scan {
     }
 
     fn read(&mut self, transcripts: &[Transcript], options: &Options, progress: &(dyn Fn(u64) + Sync)) {
-        let mut conversations = Conversations::default();
+        let mut conversations = SessionGroups::default();
         let (originals, copies): (Vec<_>, Vec<_>) = transcripts.iter().partition(|it| conversations.add(&it.survey));
         self.transcripts = copies.len() as u64;
         self.bytes = copies.iter().map(|copy| copy.bytes).sum();
@@ -143,10 +145,13 @@ impl Scan {
         let mut projects = projects::Projects::of(originals.iter().map(|it| &it.survey), options.as_project.as_deref());
         let mut counted = HashSet::new();
         for batch in originals.chunks(BATCH_FILES) {
-            let read = |it: &&Transcript| (read_file(it, &conversations), progress(it.bytes)).0;
-            for (transcript, contents) in
-                batch.iter().zip(batch.par_iter().with_max_len(1).map(read).collect::<Vec<_>>())
-            {
+            let read = |transcript: &&Transcript| {
+                let contents = read_file(transcript, &conversations);
+                progress(transcript.bytes);
+                contents
+            };
+            let results: Vec<Contents> = batch.par_iter().with_max_len(1).map(read).collect();
+            for (transcript, contents) in batch.iter().zip(results) {
                 self.skipped.extend(contents.skipped);
                 if !contents.failures.runs.is_empty() {
                     self.transcripts += 1;
@@ -154,14 +159,16 @@ impl Scan {
                     let project = projects.get_mut(&transcript.survey);
                     let files = if contents.has_labels { &mut project.labelled_files } else { &mut project.files };
                     files.push(transcript.file.path.clone());
-                    project.tally.add(contents.failures, written(&transcript.file), &mut counted);
+                    project.totals.add(contents.failures, written(&transcript.file), &mut counted);
                 }
             }
         }
         self.projects = projects.finish();
         for session in transcripts.iter().flat_map(|transcript| transcript.survey.calls.keys()) {
             let conversation = conversations.of(fingerprint(session.as_str()));
-            self.projects.iter_mut().for_each(|project| project.tally.add_session(conversation, session));
+            for project in &mut self.projects {
+                project.totals.add_session(conversation, session);
+            }
         }
     }
 }
@@ -171,7 +178,7 @@ fn is_below(dir: &Path, root: &Path) -> bool {
     real(dir).starts_with(real(root))
 }
 
-fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &Conversations) -> Contents {
+fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &SessionGroups) -> Contents {
     let mut contents = Contents::default();
     let folder = survey.folder.as_ref().filter(|folder| folder.is_dir());
     let read = formats::read_path(&file.path, &ReadOptions::default(), &mut |item| {
@@ -192,7 +199,7 @@ fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &Conve
                 let examples = Examples { task_key: &run.task_key, folder };
                 contents.failures.add(conversation, session, run.steps, cost, &examples);
             }
-            // A session is skipped if nothing was done in it.
+            // The readers skip a session in which nothing was done, which is not worth reporting.
             Item::Skipped { item, reason } if !item.starts_with("session") => {
                 contents.skipped.get_or_insert_with(|| skipped(file, Some(item), reason));
             }
@@ -215,14 +222,14 @@ fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &Conve
 
 /// Joins the sessions that share a tool call, because one is a copy, a fork or the continuation of the other.
 #[derive(Default)]
-struct Conversations {
+struct SessionGroups {
     /// The session that had each call first.
     owners: HashMap<u64, u64>,
     /// A union-find forest of sessions.
     parents: HashMap<u64, u64>,
 }
 
-impl Conversations {
+impl SessionGroups {
     /// Returns false if earlier transcripts have all of its calls.
     fn add(&mut self, survey: &Survey) -> bool {
         let known = self.owners.len();

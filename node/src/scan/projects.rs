@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::tally::Tally;
+use super::totals::ProjectTotals;
 use crate::{coding_agents::Survey, project::Project};
 
 /// Two missing folders are joined if they share this many file names, and at least one in `SHARED_PART`.
@@ -28,7 +28,7 @@ pub(crate) struct ScannedProject {
     pub files: Vec<PathBuf>,
     /// Those whose runs have outcomes, and so are not made of episodes.
     pub labelled_files: Vec<PathBuf>,
-    pub tally: Tally,
+    pub totals: ProjectTotals,
 }
 
 /// Missing folders that count as one project, and the file names of their calls.
@@ -58,8 +58,11 @@ impl Projects {
     pub fn of<'a>(surveys: impl Iterator<Item = &'a Survey>, as_project: Option<&Path>) -> Self {
         let first = ScannedProject { project: as_project.map(Project::of), ..ScannedProject::default() };
         let mut projects = Self { all: vec![first], by_folder: BTreeMap::new() };
+        if as_project.is_some() {
+            return projects;
+        }
         let mut folders: BTreeMap<&Path, BTreeSet<u64>> = BTreeMap::new();
-        for survey in surveys.filter(|_| as_project.is_none()) {
+        for survey in surveys {
             let Some(folder) = &survey.folder else { continue };
             folders.entry(folder).or_default().extend(&survey.file_names);
         }
@@ -103,8 +106,8 @@ impl Projects {
 
     /// The projects that have conversations, those with the most first.
     pub fn finish(mut self) -> Vec<ScannedProject> {
-        self.all.retain(|project| project.tally.conversations() > 0);
-        self.all.sort_by_key(|project| Reverse(project.tally.conversations()));
+        self.all.retain(|project| project.totals.conversations() > 0);
+        self.all.sort_by_key(|project| Reverse(project.totals.conversations()));
         self.all
     }
 }

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
-use super::ledger::first_ms;
+use super::days::first_ms;
 use crate::{
     api::{ControlComparison, MAX_STATS_DAYS, TimeMs},
     config::private_files::{self as files, FileError, HOOKS_DIR},
@@ -29,10 +29,10 @@ const MAX_ROWS: usize = 20_000;
 /// Shares are stored in millionths, so that they compare exactly after a round trip through JSON.
 const MILLION: f64 = 1e6;
 
-/// A conversation's assignment, and what is counted of it. The counting never looks at `withheld`.
+/// A conversation's group and its counts. Both groups are counted in the same way.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Tally {
+pub(crate) struct ConversationCounts {
     /// A hash of the agent and session.
     conversation: String,
     /// The chance that it had of being in the control group.
@@ -53,10 +53,11 @@ pub(crate) struct Row {
     pub bank: String,
     pub began_ms: u64,
     pub ended: bool,
-    pub tally: Tally,
+    #[serde(rename = "tally")]
+    pub counts: ConversationCounts,
 }
 
-impl Tally {
+impl ConversationCounts {
     /// Counts a tool call.
     pub fn add_step(&mut self, action: &str) {
         // The subcommand, or the MCP tool as each client names it.
@@ -97,8 +98,11 @@ impl ControlGroup {
         let content = content.inspect_err(|error| tracing::warn!(%error, "cannot read the control group's counts"));
         let content = content.ok().flatten().unwrap_or_default();
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
-            (log.lines, log.bytes) = (log.lines + 1, log.bytes + line.len() as u64);
-            rows.extend(serde_json::from_slice::<Row>(line).map(|row| (row.key(), row)));
+            log.lines += 1;
+            log.bytes += line.len() as u64;
+            if let Ok(row) = serde_json::from_slice::<Row>(line) {
+                rows.insert(row.key(), row);
+            }
         }
         Self { share_ppm: (share * MILLION).round() as u32, rows: Mutex::new(rows), log: Mutex::new(log) }
     }
@@ -107,18 +111,25 @@ impl ControlGroup {
     ///
     /// The draw is a hash of the names, so hooks for two banks agree on it. `node` keeps a session name that several
     /// nodes use from landing in the same group everywhere.
-    pub fn assign(&self, node: &str, agent: &str, session: &str) -> Option<Tally> {
+    pub fn assign(&self, node: &str, agent: &str, session: &str) -> Option<ConversationCounts> {
         let hash = blake3::hash([node, agent, session].join("\0").as_bytes());
-        let (conversation, &[.., a, b, c, d]) = (hash.to_hex()[..16].to_owned(), hash.as_bytes());
-        // A conversation that is resumed after its journal was deleted goes on as it was, whatever the share is now.
-        let (rows, share_ppm) = (self.rows.lock(), self.share_ppm);
-        let earlier = rows.range((conversation.clone(), String::new())..).next().map(|(_, row)| &row.tally);
+        let conversation = hash.to_hex()[..16].to_owned();
+        // A conversation that is resumed after its journal was deleted keeps its group, even if the share has changed.
+        let rows = self.rows.lock();
+        let earlier = rows.range((conversation.clone(), String::new())..).next().map(|(_, row)| &row.counts);
         if let Some(earlier) = earlier.filter(|it| it.conversation == conversation) {
             return Some(earlier.clone());
         }
+        let share_ppm = self.share_ppm;
+        let &[.., a, b, c, d] = hash.as_bytes();
         let draw = f64::from(u32::from_le_bytes([a, b, c, d])) / 2_f64.powi(32);
         let withheld = draw * MILLION < share_ppm.into();
-        (share_ppm > 0).then(|| Tally { conversation, share_ppm, withheld, ..Tally::default() })
+        (share_ppm > 0).then(|| ConversationCounts {
+            conversation,
+            share_ppm,
+            withheld,
+            ..ConversationCounts::default()
+        })
     }
 
     /// Stores a conversation's counts, and syncs them if it has ended. Idempotent.
@@ -128,11 +139,12 @@ impl ControlGroup {
 
     /// Compares the conversations of `banks` that began in the last `days` days. `None` if it is off and has none.
     pub(super) fn compare(&self, banks: &[String], days: u64) -> Option<ControlComparison> {
-        let (now, mut rows) = (TimeMs::now(), Vec::from_iter(self.rows.lock().values().cloned()));
+        let now = TimeMs::now();
+        let mut rows: Vec<Row> = self.rows.lock().values().cloned().collect();
         rows.retain(|row| banks.contains(&row.bank) && row.began_ms >= first_ms(now, MAX_STATS_DAYS));
-        // Hooks for two banks record the same conversation twice.
-        rows.sort_by(|a, b| (&a.tally.conversation, b.ended).cmp(&(&b.tally.conversation, a.ended)));
-        rows.dedup_by(|a, b| a.tally.conversation == b.tally.conversation);
+        // Hooks for two banks record the same conversation twice. Of its rows, one that has ended is kept.
+        rows.sort_by(|a, b| (&a.counts.conversation, b.ended).cmp(&(&b.counts.conversation, a.ended)));
+        rows.dedup_by(|a, b| a.counts.conversation == b.counts.conversation);
         let (rows, older): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.began_ms >= first_ms(now, days));
         let share = f64::from(self.share_ppm) / MILLION;
         (share > 0.0 || !rows.is_empty()).then(|| comparison::compare(&rows, share, older.len()))
@@ -141,7 +153,7 @@ impl ControlGroup {
 
 impl Row {
     fn key(&self) -> (String, String) {
-        (self.tally.conversation.clone(), self.bank.clone())
+        (self.counts.conversation.clone(), self.bank.clone())
     }
 }
 
@@ -175,7 +187,8 @@ impl Log {
         *kept.lock() = rows.into_iter().map(|row| (row.key(), row)).collect();
         let lines = lines?;
         files::replace(&self.path, &lines)?;
-        (self.lines, self.bytes) = (count, lines.len() as u64);
+        self.lines = count;
+        self.bytes = lines.len() as u64;
         Ok(())
     }
 }
@@ -185,8 +198,8 @@ mod tests {
     use super::*;
 
     fn row(group: &ControlGroup, session: usize, bank: &str) -> Row {
-        let tally = group.assign("node", "agent", &session.to_string()).unwrap();
-        Row { bank: bank.into(), began_ms: TimeMs::now().0, ended: true, tally }
+        let counts = group.assign("node", "agent", &session.to_string()).unwrap();
+        Row { bank: bank.into(), began_ms: TimeMs::now().0, ended: true, counts }
     }
 
     #[test]
@@ -194,11 +207,11 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         assert_eq!(ControlGroup::open(home.path(), 0.0).assign("node", "agent", "1"), None);
         let group = ControlGroup::open(home.path(), 0.2);
-        let (control, treated): (Vec<_>, Vec<_>) = (0..10_000).partition(|it| row(&group, *it, "a").tally.withheld);
+        let (control, treated): (Vec<_>, Vec<_>) = (0..10_000).partition(|it| row(&group, *it, "a").counts.withheld);
         assert!((1_880..2_120).contains(&control.len()), "{}", control.len());
         group.record(row(&group, treated[0], "a")).unwrap();
         let raised = ControlGroup::open(home.path(), 1.0);
-        assert_eq!([0, 1].map(|at| row(&raised, treated[at], "b").tally.withheld), [false, true]);
+        assert_eq!([0, 1].map(|at| row(&raised, treated[at], "b").counts.withheld), [false, true]);
     }
 
     #[test]

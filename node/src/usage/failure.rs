@@ -71,7 +71,8 @@ impl ErrorExample {
     pub(crate) fn with_command(self, action: &str) -> Self {
         let command = match tool_name(action) {
             Some(tool) => Some(tool),
-            None => Some(action).filter(|_| ToolKind::of_action(action) != ToolKind::Edit),
+            None if ToolKind::of_action(action) == ToolKind::Edit => None,
+            None => Some(action),
         };
         Self { command: command.map(|command| shorten(&without_markers(command), MAX_COMMAND_BYTES)), ..self }
     }
@@ -95,7 +96,7 @@ impl ErrorExample {
         }
     }
 
-    /// Higher for an example that tells more.
+    /// Orders examples by how much they tell: a fix counts for more than a command.
     pub(crate) fn detail(&self) -> (bool, bool) {
         (self.fix.is_some(), self.command.is_some())
     }

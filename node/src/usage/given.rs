@@ -13,7 +13,7 @@ const MAX_LESSONS: usize = 4_096;
 pub(super) struct GivenCounts(BTreeMap<String, u32>);
 
 impl GivenCounts {
-    /// When it is full, the quarter that was given least makes room.
+    /// Counts a lesson. If the table is full, the quarter of the lessons with the lowest counts is dropped first.
     pub fn add(&mut self, id: &str) {
         if self.0.len() >= MAX_LESSONS && self.get(id) == 0 {
             let mut counts = Vec::from_iter(std::mem::take(&mut self.0));

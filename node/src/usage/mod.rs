@@ -3,11 +3,13 @@
 //! Events update a bounded `Ledger` in memory, which is saved in the background. Counting therefore never waits for
 //! the disk, and reporting never scans a bank.
 
+mod attribution;
 mod control;
-mod conversations;
+mod days;
 mod failure;
 mod given;
 mod ledger;
+mod occurrences;
 mod report;
 
 use std::{
@@ -27,15 +29,11 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::{
-    control::{ControlGroup, Row, Tally},
+    control::{ControlGroup, ConversationCounts, Row},
     failure::{independent, tool_name},
-    ledger::{CountedError, Source},
+    occurrences::{CountedError, Source},
 };
-use self::{
-    failure::Failure,
-    ledger::{Ledger, Place},
-    report::FixCache,
-};
+use self::{failure::Failure, ledger::Ledger, occurrences::Place, report::FixCache};
 use crate::{
     activity::{self, Pacer},
     api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
@@ -72,7 +70,7 @@ impl Usage {
             Ok(ledger) => *self.ledger.lock() = ledger.unwrap_or_default(),
             Err(error) => tracing::warn!(%error, "cannot read the usage statistics"),
         }
-        self.ledger.lock().upgrade();
+        self.ledger.lock().errors.upgrade();
         // Opening the hook service reports damaged settings.
         let share = home.config().hooks.as_ref().map_or(0.0, |hooks| hooks.control_share);
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
@@ -145,7 +143,9 @@ impl Usage {
 
     /// Counts a prompt block. Its lessons share its size equally.
     pub fn gave_block(&self, lessons: &[(BankId, LessonId)], block: &str) {
-        lessons.iter().for_each(|(bank, id)| self.gave(*bank, &id.to_string(), block.len() / lessons.len()));
+        for (bank, id) in lessons {
+            self.gave(*bank, &id.to_string(), block.len() / lessons.len());
+        }
     }
 
     /// Counts a lesson that the caller formats itself.
@@ -214,14 +214,14 @@ impl Usage {
         // Among errors of equal count, the one that is recorded last is reported first.
         for error in errors.into_iter().rev() {
             let error = ScannedError { example: error.example.sanitized(), ..error };
-            self.update(|ledger| ledger.add_scanned(TimeMs::now(), bank, project, error));
+            self.update(|ledger| ledger.errors.add_scanned(TimeMs::now(), bank, project, error));
         }
         Ok(self.save(home)?)
     }
 
     /// Durably removes the error lines that were taken from runs of a task. Returns a warning if they stay on disk.
     pub fn erase_errors(&self, home: &Home, task_key: &str) -> Option<String> {
-        self.update(|ledger| ledger.erase_errors(task_key, None));
+        self.update(|ledger| ledger.errors.erase(task_key, None));
         self.save_erasure(home)
     }
 
@@ -229,7 +229,7 @@ impl Usage {
     pub fn erase_runs(&self, home: &Home, runs: impl IntoIterator<Item = impl Borrow<Run>>) -> Option<String> {
         for run in runs {
             let run = run.borrow();
-            self.update(|ledger| ledger.erase_errors(&run.task_key, session_id(run)));
+            self.update(|ledger| ledger.errors.erase(&run.task_key, session_id(run)));
         }
         self.save_erasure(home)
     }

@@ -10,10 +10,7 @@ use folklore_protocol::{BankId, Lesson, LessonId, State};
 use folklore_store::catalogue::{Catalogue, Hit, Query, RemoteHits, Wish};
 use parking_lot::Mutex;
 
-use super::{
-    CountedError, Source, Usage,
-    ledger::{Scope, period},
-};
+use super::{CountedError, Source, Usage, days::period, occurrences::Scope};
 use crate::{
     api::{
         Answer, ApiError, DEFAULT_STATS_DAYS, KnownFix, MAX_STATS_DAYS, MAX_TOP_ERRORS, RepeatedError, Stats, TimeMs,
@@ -68,8 +65,8 @@ fn is_of_other_project(lesson: &Lesson, error: &RepeatedError) -> bool {
 /// Searches the offline cache of a query-only bank, which holds what agents were given. A report asks no peer.
 fn offline_fix(catalogue: &Catalogue, bank: &BankId, error: &RepeatedError) -> Option<LessonId> {
     catalogue.query_only(bank)?;
-    let (query, options) =
-        (Query::from_output(&error.line), Wish { k: CANDIDATES, bank: Some(*bank), ..Wish::default() });
+    let query = Query::from_output(&error.line);
+    let options = Wish { k: CANDIDATES, bank: Some(*bank), ..Wish::default() };
     let mut cached = RemoteHits::default();
     catalogue.add_cached(&mut cached, bank, &query, &query.to_search(&options));
     first_undisputed(&catalogue.recall_output(&query, &options, &cached))
@@ -95,7 +92,7 @@ impl Usage {
     ) -> Vec<CountedError> {
         let banks: Vec<_> = shown_banks(catalogue, only).iter().map(ToString::to_string).collect();
         let period = period(TimeMs::now(), DEFAULT_STATS_DAYS);
-        self.ledger.lock().errors(&Scope { period, banks: &banks, sources, projects })
+        self.ledger.lock().errors.ranking(&Scope { period, banks: &banks, sources, projects })
     }
 
     /// The last `days` days of the bank `only`, or of all banks, with the error lines of `sources`. Blocks.
@@ -106,13 +103,11 @@ impl Usage {
         let shown = shown_banks(catalogue, only);
         let banks: Vec<_> = shown.iter().map(ToString::to_string).collect();
         let control = self.control().and_then(|group| group.compare(&banks, days));
-        let (days, errors) = {
-            let (ledger, period) = (self.ledger.lock(), period(TimeMs::now(), days));
-            (
-                ledger.daily(period.clone(), &banks),
-                ledger.errors(&Scope { period, banks: &banks, sources, projects: &[] }),
-            )
-        };
+        let period = period(TimeMs::now(), days);
+        let ledger = self.ledger.lock();
+        let days = ledger.daily(period.clone(), &banks);
+        let errors = ledger.errors.ranking(&Scope { period, banks: &banks, sources, projects: &[] });
+        drop(ledger);
         let mut top_errors: Vec<_> = errors.into_iter().take(MAX_TOP_ERRORS).map(|counted| counted.error).collect();
         for error in &mut top_errors {
             let offline = || shown.iter().find_map(|bank| offline_fix(catalogue, bank, error));

@@ -118,7 +118,7 @@ impl Offer<'_> {
     }
 
     fn cost(&self) -> Cost {
-        self.scan.projects.iter().map(|project| project.tally.author_cost()).sum()
+        self.scan.projects.iter().map(|project| project.totals.author_cost()).sum()
     }
 
     fn price(&self, author: &str) -> String {
@@ -184,7 +184,7 @@ impl Offer<'_> {
         for scanned in self.scan.projects.iter().rev() {
             let bank = target.filter(|target| target.admits(scanned)).map_or(local_bank::SELECTOR, |it| &it.id);
             let project = scanned.project.as_ref().map(|project| project.name.clone());
-            let request = ScannedErrors { bank: bank.to_owned(), project, errors: scanned.tally.for_statistics() };
+            let request = ScannedErrors { bank: bank.to_owned(), project, errors: scanned.totals.for_statistics() };
             if !request.errors.is_empty() {
                 client.post("stats/scanned", &request).await?;
                 learned.errors += len(&request.errors);
@@ -212,7 +212,7 @@ impl Offer<'_> {
                 true => format!("to bank {}", target.name),
                 false => "stay on this machine".to_owned(),
             };
-            vec![name, count(scanned.tally.conversations(), "conversation"), destination]
+            vec![name, count(scanned.totals.conversations(), "conversation"), destination]
         };
         format!("Where the lessons go:\n{}", indent(&table(self.scan.projects.iter().map(row)), "  "))
     }

@@ -51,7 +51,7 @@ impl Report {
         if let Some(client) = context.data().ok().and_then(|dir| Client::find(&dir).ok()) {
             add_lessons(&mut projects, &client).await;
         }
-        let author_cost = scan.projects.iter().map(|project| project.tally.author_cost()).sum();
+        let author_cost = scan.projects.iter().map(|project| project.totals.author_cost()).sum();
         let Scan { transcripts, bytes, opted_out, .. } = *scan;
         Self { transcripts, bytes, opted_out, projects, author_cost, skipped: scan.skipped.clone() }
     }
@@ -118,15 +118,15 @@ pub(super) fn note_skipped(skipped: &[Skipped], context: &mut Context) {
 impl ProjectReport {
     fn new(scanned: &ScannedProject, limit: usize) -> Self {
         let (mut errors, mut mistakes): (Vec<_>, Vec<_>) =
-            scanned.tally.recurring().into_iter().partition(|it| it.kind.teaches());
+            scanned.totals.recurring().into_iter().partition(|it| it.kind.teaches());
         errors.truncate(limit);
         mistakes.truncate(limit);
         Self {
             name: scanned.project.as_ref().map(|project| project.name.clone()),
             folder: scanned.project.as_ref().map(|project| project.root.display().to_string()),
             missing: scanned.is_missing,
-            conversations: scanned.tally.conversations(),
-            calls: scanned.tally.calls,
+            conversations: scanned.totals.conversations(),
+            calls: scanned.totals.calls,
             errors,
             mistakes,
         }

@@ -79,7 +79,7 @@ impl Hooks {
             return append(journal, event, entries).map(|()| None);
         }
         let mut entries = self.entries(session, event, step, call, writes);
-        if session.tally.is_some() && self.episodes.is_repeat(&session.projects(), &conversation, &progress) {
+        if session.counts.is_some() && self.episodes.is_repeat(&session.projects(), &conversation, &progress) {
             entries.push(Entry::RepeatedError);
         }
         append(journal, event, entries)?;
@@ -172,17 +172,17 @@ impl Hooks {
     fn begin(&self, journal: &mut Journal, origin: &Origin, writes: &Deferred) -> Answer<()> {
         if !journal.exists() {
             let (control, node) = (self.ingest.usage().control(), self.ingest.author().to_string());
-            let tally = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
-            journal.create(Session::new(origin.clone(), self.ingest.now_ms(), tally))?;
-            self.save_tally(journal.session(), false).into_iter().for_each(|save| writes.push(|_| save()));
+            let counts = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
+            journal.create(Session::new(origin.clone(), self.ingest.now_ms(), counts))?;
+            self.save_counts(journal.session(), false).into_iter().for_each(|save| writes.push(|_| save()));
         }
         Ok(())
     }
 
     /// The write that copies a conversation's counts to where they outlast its journal.
-    pub(super) fn save_tally(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
-        let (tally, bank) = (session.tally.clone()?, self.bank_of(&session.origin)?.to_string());
-        let (row, usage) = (Row { bank, began_ms: session.began_ms, ended, tally }, self.ingest.usage().clone());
+    pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+        let (counts, bank) = (session.counts.clone()?, self.bank_of(&session.origin)?.to_string());
+        let (row, usage) = (Row { bank, began_ms: session.began_ms, ended, counts }, self.ingest.usage().clone());
         Some(move || Ok(usage.control().map_or(Ok(()), |group| group.record(row))?))
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    MAX_ROWS, Row, Tally,
+    ConversationCounts, MAX_ROWS, Row,
     estimate::{Estimate, Family, Stratum},
 };
 use crate::api::{ControlComparison, ControlVerdict, Difference, GroupSize, Measure};
@@ -15,13 +15,13 @@ const RELEVANT_CHANGE: f64 = 1.0 / 3.0;
 
 /// `share` is the current setting, and `older` counts the conversations before the period.
 pub(super) fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparison {
-    let ended: Vec<_> = rows.iter().filter(|row| row.ended).map(|row| &row.tally).collect();
+    let ended: Vec<_> = rows.iter().filter(|row| row.ended).map(|row| &row.counts).collect();
     let size = |withheld: bool| {
-        let group = || rows.iter().filter(move |row| row.tally.withheld == withheld);
+        let group = || rows.iter().filter(move |row| row.counts.withheld == withheld);
         GroupSize {
             conversations: group().filter(|row| row.ended).count() as u64,
             open: group().filter(|row| !row.ended).count() as u64,
-            recalled: group().filter(|row| row.ended && row.tally.recalled).count() as u64,
+            recalled: group().filter(|row| row.ended && row.counts.recalled).count() as u64,
         }
     };
     let (repeated_errors, by_errors) = measure(&ended, Family::Poisson, |it| Some(it.repeated_errors.into()));
@@ -31,9 +31,9 @@ pub(super) fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparis
         Some(it) if it.treated + it.control == 0.0 => ("steps", by_steps),
         _ => ("repeated errors", by_errors),
     };
-    let more = match planned.filter(|_| steps.difference.is_some()) {
-        Some(estimate) => estimate.more_needed(RELEVANT_CHANGE, share),
-        None => more_for_intervals(&steps, share),
+    let more = match planned {
+        Some(estimate) if steps.difference.is_some() => estimate.more_needed(RELEVANT_CHANGE, share),
+        _ => more_for_intervals(&steps, share),
     };
     let mut comparison = ControlComparison {
         share,
@@ -53,17 +53,22 @@ pub(super) fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparis
 }
 
 /// Stratifies by share: otherwise a change of the share would pass off a change in the work as an effect.
-fn measure(ended: &[&Tally], family: Family, value: fn(&Tally) -> Option<f64>) -> (Measure, Option<Estimate>) {
+fn measure(
+    ended: &[&ConversationCounts],
+    family: Family,
+    value: fn(&ConversationCounts) -> Option<f64>,
+) -> (Measure, Option<Estimate>) {
     let mut strata = BTreeMap::<_, Stratum>::new();
-    for tally in ended {
-        let stratum = strata.entry(tally.share_ppm).or_default();
-        if tally.withheld { &mut stratum.control } else { &mut stratum.treated }.extend(value(tally));
+    for counts in ended {
+        let stratum = strata.entry(counts.share_ppm).or_default();
+        let group = if counts.withheld { &mut stratum.control } else { &mut stratum.treated };
+        group.extend(value(counts));
     }
     let strata: Vec<_> = strata.into_values().filter(|it| !it.treated.is_empty() && !it.control.is_empty()).collect();
     let compared_with = strata.iter().map(|it| it.treated.len() as u64).sum::<u64>();
     let compared_without = strata.iter().map(|it| it.control.len() as u64).sum::<u64>();
     let estimate = Estimate::of(family, &strata);
-    let reliable = estimate.filter(|_| compared_with.min(compared_without) >= MIN_GROUP);
+    let reliable = if compared_with.min(compared_without) >= MIN_GROUP { estimate } else { None };
     let measure = Measure {
         with_lessons: estimate.map(|it| it.treated),
         without_lessons: estimate.map(|it| it.control),
@@ -91,7 +96,8 @@ fn rounded_up(count: f64) -> u64 {
 /// The differences whose intervals exclude zero: those in favour of lessons, and those against.
 fn findings(comparison: &ControlComparison) -> [Vec<String>; 2] {
     let clear = |measure: &Measure| measure.difference.filter(|it| it.low > 0.0 || it.high < 0.0).map(|it| it.estimate);
-    let [mut better, mut worse] = [Vec::new(), Vec::new()];
+    let mut better = Vec::new();
+    let mut worse = Vec::new();
     for (measure, noun, digits) in
         [(&comparison.repeated_errors, "repeated errors", 2), (&comparison.steps, "steps", 1)]
     {
@@ -111,7 +117,8 @@ fn findings(comparison: &ControlComparison) -> [Vec<String>; 2] {
 fn conclude(comparison: &ControlComparison, subject: &str) -> (ControlVerdict, String) {
     use ControlVerdict::{Helps, Hurts, Mixed, NoDifference, TooLittleData};
     let [better, worse] = findings(comparison).map(|list| list.join(" and "));
-    let (had, review) = ("on average, a conversation with them had", "Withdraw the lessons that mislead your agents.");
+    let had = "on average, a conversation with them had";
+    let review = "Withdraw the lessons that mislead your agents.";
     let stop = if comparison.share > 0.0 { " Set `hooks.control_share` to 0 to give lessons to all." } else { "" };
     let has_intervals = comparison.steps.difference.is_some();
     let opening = if has_intervals { "No clear difference yet" } else { "Too little data to compare" };
@@ -124,9 +131,10 @@ fn conclude(comparison: &ControlComparison, subject: &str) -> (ControlVerdict, S
             (NoDifference, format!("No clear difference, although {finding}. Teach fixes for the top errors."))
         }
         (.., Some(more)) => {
-            let goal = match has_intervals {
-                true => format!("to reveal a change of a third in {subject}"),
-                false => format!("until each group has {MIN_GROUP}"),
+            let goal = if has_intervals {
+                format!("to reveal a change of a third in {subject}")
+            } else {
+                format!("until each group has {MIN_GROUP}")
             };
             let plural = if more == 1 { "" } else { "s" };
             (TooLittleData, format!("{opening}: keep going for about {more} more conversation{plural}, {goal}."))
@@ -142,28 +150,38 @@ fn conclude(comparison: &ControlComparison, subject: &str) -> (ControlVerdict, S
 
 fn notes(comparison: &ControlComparison, older: usize) -> Vec<String> {
     let ControlComparison { with_lessons: with, without_lessons: without, steps, success, .. } = comparison;
-    let (ended, open) = (with.conversations + without.conversations, with.open + without.open);
+    let ended = with.conversations + without.conversations;
+    let open = with.open + without.open;
     let unmatched = ended - steps.compared_with - steps.compared_without;
     let is_waiting = comparison.verdict == ControlVerdict::TooLittleData;
-    let more = comparison.more_conversations.filter(|_| is_waiting).unwrap_or(0);
+    let more = if is_waiting { comparison.more_conversations.unwrap_or(0) } else { 0 };
     let mut notes = Vec::new();
-    let mut note = |applies: bool, text: String| notes.extend(applies.then_some(text));
-    note(open > 0, format!("Open conversations, which count once they end: {open}."));
-    note(older > 0, format!("Conversations before this period, which a longer one would add: {older}."));
-    note(unmatched > 0, format!("Conversations left out because their share has only one group so far: {unmatched}."));
-    note(more > 0 && (comparison.share - 0.5).abs() > 0.15, "A share of 0.5 gives an answer soonest.".into());
-    note(more + ended > MAX_ROWS as u64 && more > 0, format!("Only the latest {MAX_ROWS} conversations are kept."));
-    note(
-        without.recalled > 0,
-        format!(
+    if open > 0 {
+        notes.push(format!("Open conversations, which count once they end: {open}."));
+    }
+    if older > 0 {
+        notes.push(format!("Conversations before this period, which a longer one would add: {older}."));
+    }
+    if unmatched > 0 {
+        notes.push(format!("Conversations left out because their share has only one group so far: {unmatched}."));
+    }
+    if more > 0 && (comparison.share - 0.5).abs() > 0.15 {
+        notes.push("A share of 0.5 gives an answer soonest.".into());
+    }
+    if more > 0 && more + ended > MAX_ROWS as u64 {
+        notes.push(format!("Only the latest {MAX_ROWS} conversations are kept."));
+    }
+    if without.recalled > 0 {
+        notes.push(format!(
             "Control conversations that called `recall` themselves, which can hide an effect: {}.",
             without.recalled
-        ),
-    );
-    note(
-        ended > 0 && success.compared_with + success.compared_without < ended - unmatched,
-        "Success covers only conversations with a reported outcome. Coding agents' hooks report none.".into(),
-    );
+        ));
+    }
+    if ended > 0 && success.compared_with + success.compared_without < ended - unmatched {
+        notes.push(
+            "Success covers only conversations with a reported outcome. Coding agents' hooks report none.".into(),
+        );
+    }
     notes
 }
 
@@ -174,8 +192,9 @@ mod tests {
     /// `count` ended conversations, whose repeated errors and steps cycle through `values`.
     fn rows(count: usize, share_ppm: u32, withheld: bool, values: &[(u32, u32)]) -> Vec<Row> {
         let row = |&(repeated_errors, steps): &(u32, u32)| {
-            let tally = Tally { share_ppm, withheld, repeated_errors, steps, ..Tally::default() };
-            Row { bank: String::new(), began_ms: 0, ended: true, tally }
+            let counts =
+                ConversationCounts { share_ppm, withheld, repeated_errors, steps, ..ConversationCounts::default() };
+            Row { bank: String::new(), began_ms: 0, ended: true, counts }
         };
         values.iter().cycle().take(count).map(row).collect()
     }

@@ -51,10 +51,11 @@ impl Estimate {
         let strata: Vec<_> = strata.iter().filter(|it| !it.treated.is_empty() && !it.control.is_empty()).collect();
         let weight: f64 = strata.iter().map(|it| it.weight()).sum();
         let mut sum = Self { treated: 0.0, control: 0.0, low: 0.0, high: 0.0, pooled: (0.0, 0.0), weight };
-        let (mut below, mut above) = (0.0_f64, 0.0_f64);
+        let mut below = 0.0_f64;
+        let mut above = 0.0_f64;
         for stratum in &strata {
-            let (part, pooled) =
-                (stratum.weight() / weight, moments(&[&stratum.treated[..], &stratum.control].concat()));
+            let part = stratum.weight() / weight;
+            let pooled = moments(&[&stratum.treated[..], &stratum.control].concat());
             let [treated_low, treated, treated_high] = family.interval(&stratum.treated, pooled);
             let [control_low, control, control_high] = family.interval(&stratum.control, pooled);
             sum.treated += part * treated;
@@ -80,16 +81,19 @@ impl Family {
     /// The lower end, the mean and the upper end. The dispersion comes from both groups, as in a score test, because
     /// a small group has usually not met the long tail yet.
     fn interval(self, values: &[f64], (pooled_mean, pooled_variance): (f64, f64)) -> [f64; 3] {
-        let (mean, k) = (mean(values), Z_CONFIDENCE.powi(2) / values.len() as f64);
+        let mean = mean(values);
+        let k = Z_CONFIDENCE.powi(2) / values.len() as f64;
         let dispersion = |power| if pooled_mean > 0.0 { pooled_variance / pooled_mean.powi(power) } else { 1.0 };
         match self {
             Self::Binomial => {
-                let (centre, half) = (mean + k / 2.0, (k * mean * (1.0 - mean) + k * k / 4.0).sqrt());
+                let centre = mean + k / 2.0;
+                let half = (k * mean * (1.0 - mean) + k * k / 4.0).sqrt();
                 [(centre - half) / (1.0 + k), mean, (centre + half) / (1.0 + k)]
             }
             Self::Poisson => {
                 let k = k * dispersion(1);
-                let (centre, half) = (mean + k / 2.0, (k * mean + k * k / 4.0).sqrt());
+                let centre = mean + k / 2.0;
+                let half = (k * mean + k * k / 4.0).sqrt();
                 [centre - half, mean, centre + half]
             }
             Self::Gamma => {

@@ -1,30 +1,30 @@
-//! Adds up the failures of a project.
+//! Adds up what one scan found in a project. Nothing is stored here: `scan --learn` passes the totals on to the
+//! daemon's statistics.
 
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
 };
 
-use folklore_store::run::Run;
 use serde::Serialize;
 
-use super::failures::{Description, FileFailures, Kind, MAX_ERRORS};
-use crate::{
-    api::{KnownFix, MAX_SCANNED_SESSIONS, MAX_TOP_ERRORS, ScannedConversation, ScannedError, TimeMs},
-    config::induction::DEFAULT_PROMPT_BYTES,
-    reflections::{is_unattended, transcript_of},
+use super::{
+    cost::Cost,
+    failures::{Description, FileFailures, Kind, MAX_ERRORS},
 };
+use crate::api::{KnownFix, MAX_SCANNED_SESSIONS, MAX_TOP_ERRORS, ScannedConversation, ScannedError, TimeMs};
 
 #[derive(Default)]
-pub(crate) struct Tally {
+pub(crate) struct ProjectTotals {
     /// The sessions of each conversation.
     conversations: HashMap<u64, BTreeSet<String>>,
     pub calls: u64,
     cost: Cost,
-    errors: HashMap<u64, Occurrences>,
+    /// By the hash of the cause's id.
+    errors: HashMap<u64, ErrorTotal>,
 }
 
-struct Occurrences {
+struct ErrorTotal {
     tag: String,
     description: Description,
     count: u64,
@@ -35,9 +35,9 @@ struct Occurrences {
     last_seen: TimeMs,
 }
 
-impl Occurrences {
+impl ErrorTotal {
     fn kind(&self) -> Kind {
-        // Code that ran without an edit was not at fault.
+        // If the error went away without an edit, the task's code was not at fault.
         if self.description.kind == Kind::Code && self.description.is_clear {
             Kind::Pitfall
         } else {
@@ -64,40 +64,15 @@ pub(crate) struct RecurringError {
     pub lesson: Option<KnownFix>,
 }
 
-/// What reflection is estimated to use.
-#[derive(Clone, Copy, Default, Serialize)]
-pub(crate) struct Cost {
-    pub calls: u64,
-    /// The tokens of the prompts.
-    pub tokens: u64,
-}
-
-impl Cost {
-    pub(super) fn of(run: &Run) -> Self {
-        let transcript = transcript_of(run);
-        if transcript.is_trivial(is_unattended(run)) {
-            return Self::default();
-        }
-        let parts = transcript.parts(DEFAULT_PROMPT_BYTES);
-        parts.iter().map(|part| Self { calls: 1, tokens: part.estimated_tokens(DEFAULT_PROMPT_BYTES) }).sum()
-    }
-}
-
-impl std::iter::Sum for Cost {
-    fn sum<I: Iterator<Item = Self>>(costs: I) -> Self {
-        costs.fold(Self::default(), |sum, it| Self { calls: sum.calls + it.calls, tokens: sum.tokens + it.tokens })
-    }
-}
-
-impl Tally {
+impl ProjectTotals {
     /// Adds the calls that are not yet among the `counted` ones.
     pub(super) fn add(&mut self, file: FileFailures, written: TimeMs, counted: &mut HashSet<u64>) {
         for (key, (tag, description)) in file.errors {
-            if let Some(Occurrences { description: known, .. }) = self.errors.get_mut(&key) {
+            if let Some(ErrorTotal { description: known, .. }) = self.errors.get_mut(&key) {
                 known.merge(description);
             } else if self.errors.len() < MAX_ERRORS {
                 let conversations = BTreeMap::new();
-                let unseen = Occurrences { tag, description, count: 0, steps: 0, conversations, last_seen: TimeMs(0) };
+                let unseen = ErrorTotal { tag, description, count: 0, steps: 0, conversations, last_seen: TimeMs(0) };
                 self.errors.insert(key, unseen);
             }
         }
@@ -128,7 +103,7 @@ impl Tally {
     }
 
     /// The errors that occurred more than once, the most frequent first.
-    fn ranked(&self) -> Vec<&Occurrences> {
+    fn ranked(&self) -> Vec<&ErrorTotal> {
         let mut recurring: Vec<_> = self.errors.values().filter(|error| error.count > 1).collect();
         recurring.sort_by_key(|it| (Reverse((it.count, it.conversations.len(), it.steps)), &it.tag));
         recurring
@@ -136,7 +111,7 @@ impl Tally {
 
     /// The most frequent first.
     pub fn recurring(&self) -> Vec<RecurringError> {
-        let describe = |error: &Occurrences| RecurringError {
+        let describe = |error: &ErrorTotal| RecurringError {
             error: error.description.text.clone(),
             example: error.description.example.clone(),
             tag: error.tag.clone(),
@@ -155,7 +130,7 @@ impl Tally {
         let conversation = |(id, count): (&u64, &u32)| {
             Some(ScannedConversation { sessions: self.conversations.get(id)?.iter().cloned().collect(), count: *count })
         };
-        let describe = |error: &Occurrences| {
+        let describe = |error: &ErrorTotal| {
             let example = error.description.stored.clone()?;
             Some(ScannedError {
                 tag: error.tag.clone(),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::ledger::Day;
+use super::days::Day;
 use crate::api::ScannedConversation;
 
 /// The sessions that are remembered for one error. The occurrences in further ones are counted without attribution.
