@@ -37,7 +37,7 @@ const CACHED_WATCHES: usize = 8;
 #[derive(Default)]
 struct Slot {
     learning: Mutex<()>,
-    /// With the journal, if that is loaded.
+    /// Holds the journal while that is cached.
     journal: Mutex<Option<Journal>>,
 }
 
@@ -63,7 +63,8 @@ impl Journals {
 
     /// Runs `work` with exclusive access to a journal, which may not exist yet.
     pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<T> {
-        let (_span, slot) = (tracing::info_span!("conversation", id).entered(), self.slot(id));
+        let _span = tracing::info_span!("conversation", id).entered();
+        let slot = self.slot(id);
         let mut cached = slot.journal.lock();
         // After an error or a panic the journal stays out of the cache and is read from disk again.
         let mut journal = cached.take().map_or_else(|| Journal::load(self.dir.join(id)), Ok)?;
@@ -72,7 +73,7 @@ impl Journals {
         Ok(result)
     }
 
-    /// Runs `work` as the only one that learns from a conversation, ends it or deletes it. Steps are still recorded.
+    /// Runs `work` under the lock for learning from a conversation, ending it or deleting it. Recording goes on meanwhile.
     pub fn learning<T>(&self, id: &str, work: impl FnOnce() -> T) -> T {
         let slot = self.slot(id);
         let _alone = slot.learning.lock();
@@ -81,7 +82,8 @@ impl Journals {
 
     /// Makes all that was written to a journal durable, and compacts it if that is due.
     pub fn sync(&self, id: &str) -> Result<(), FileError> {
-        let (slot, stem) = (self.slot(id), self.dir.join(id));
+        let slot = self.slot(id);
+        let stem = self.dir.join(id);
         if let Err(error) = compact(&slot.journal) {
             tracing::warn!(%error, "cannot compact a hook run");
         }
@@ -134,7 +136,7 @@ fn compact(cached: &Mutex<Option<Journal>>) -> Result<(), FileError> {
     let Some((path, bytes, line)) = due else { return Ok(()) };
     let staged = files::at(&path, || files::stage(&path, line.as_bytes()))?;
     files::at(&path, || staged.file().sync_all())?;
-    // If a step came meanwhile, its own sync tries again.
+    // If a step was appended meanwhile, the snapshot is stale, and that step's sync compacts again.
     match cached.lock().as_mut().filter(|journal| journal.bytes == bytes) {
         Some(journal) => journal.start_with(staged, line.len()),
         None => Ok(()),
@@ -199,7 +201,8 @@ impl Journal {
 
     pub fn create(&mut self, session: Session) -> Result<(), FileError> {
         self.session = session;
-        let (path, line) = (self.path(), self.snapshot());
+        let path = self.path();
+        let line = self.snapshot();
         self.start_with(files::at(&path, || files::stage(&path, line.as_bytes()))?, line.len())
     }
 
@@ -211,7 +214,9 @@ impl Journal {
         self.set_ended(false)?;
         let path = self.path();
         self.bytes = files::at(&path, || files::write_lines(&path, self.bytes, &entries, false))?;
-        entries.into_iter().for_each(|entry| self.session.apply(entry));
+        for entry in entries {
+            self.session.apply(entry);
+        }
         Ok(())
     }
 
@@ -238,7 +243,9 @@ impl Journal {
     /// Makes a staged snapshot the journal's file.
     fn start_with(&mut self, snapshot: Replacement, bytes: usize) -> Result<(), FileError> {
         files::at(&self.path(), || snapshot.commit_unsynced())?;
-        (self.bytes, self.snapshot_bytes, self.is_name_synced) = (bytes as u64, bytes as u64, Arc::default());
+        self.bytes = bytes as u64;
+        self.snapshot_bytes = self.bytes;
+        self.is_name_synced = Arc::default();
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! Decides when hook runs end and when they are deleted.
+//! Decides when conversations end and when they are deleted.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ pub(super) use crate::config::settings::HookSettings as Retention;
 /// Every file counts at least one disk block, so the size limit also bounds the number of runs.
 const MIN_FILE_BYTES: u64 = 4096;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expiry {
     End,
     Delete,
@@ -28,13 +28,16 @@ impl Retention {
     pub(super) fn expired(&self, mut files: Vec<JournalFile>) -> Vec<(String, Expiry)> {
         files.sort_by_key(|file| (file.ended, file.idle));
         let mut total = 0;
-        let judge = |file: JournalFile| {
+        let mut expired = Vec::new();
+        for file in files {
             total += file.bytes.max(MIN_FILE_BYTES);
-            if total > self.max_bytes || file.ended && file.idle.as_secs() >= self.keep_seconds {
-                return Some((file.id, Expiry::Delete));
+            let idle_seconds = file.idle.as_secs();
+            if total > self.max_bytes || file.ended && idle_seconds >= self.keep_seconds {
+                expired.push((file.id, Expiry::Delete));
+            } else if !file.ended && idle_seconds >= self.idle_seconds {
+                expired.push((file.id, Expiry::End));
             }
-            (!file.ended && file.idle.as_secs() >= self.idle_seconds).then_some((file.id, Expiry::End))
-        };
-        files.into_iter().filter_map(judge).collect()
+        }
+        expired
     }
 }

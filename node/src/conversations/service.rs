@@ -1,4 +1,4 @@
-//! The daemon side of hooks: records events, learns from them and builds the replies. All calls block.
+//! The conversation service: records events, learns from them and builds the replies. All calls block.
 
 mod explain;
 pub(super) mod finish;
@@ -20,7 +20,10 @@ use folklore_store::{bank::BankInfo, run::one_line};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use self::follow_up::{Backlog, FollowUp};
+use self::{
+    follow_up::{Backlog, FollowUp},
+    record::append,
+};
 use super::{
     event::{Event, Kind, Origin, Reply},
     files::HOOKS_DIR,
@@ -80,7 +83,8 @@ impl Hooks {
         health: HealthSource,
     ) -> Result<Self, HomeError> {
         let unused_local_bank = local_bank::info(&home.keypair()?).id;
-        let (retention, home) = (Retention::load(home)?, home.dir());
+        let retention = Retention::load(home)?;
+        let home = home.dir();
         let dir = home.join(HOOKS_DIR);
         Ok(Self {
             journals: Journals::new(dir.join("runs")),
@@ -137,7 +141,9 @@ impl Hooks {
         let only = if event.origin.confined { self.chosen_bank(&event.origin)? } else { None };
         let call = tool_call(&event);
         let (follow_up, mut reply) = self.journals.with(&conversation, |journal| {
-            Ok((self.record(journal, &event, call.as_ref())?, self.answer(journal, &event, call.as_ref())?))
+            let follow_up = self.record(journal, &event, call.as_ref())?;
+            let reply = self.answer(journal, &event, call.as_ref())?;
+            Ok((follow_up, reply))
         })?;
         let announce = |learned: Vec<LessonId>| match event.kind {
             Kind::SessionStart | Kind::SessionEnd => Ok(Vec::new()),
@@ -157,9 +163,9 @@ impl Hooks {
         };
         reply.notices.extend(notices?);
         if event.kind == Kind::TurnEnd {
-            let history = FollowUp::default();
-            history.writes.push(Episodes::save);
-            self.postpone(history);
+            let saving = FollowUp::default();
+            saving.writes.push(Episodes::save);
+            self.postpone(saving);
         }
         Ok(reply)
     }
@@ -169,19 +175,17 @@ impl Hooks {
         if !is_awaited(journal, event) {
             return Ok(Reply::default());
         }
-        let subagent = event.subagent.as_deref();
         if !event.missing.is_empty() {
             self.unannounce_held(journal.session(), event)?;
-            journal
-                .append(vec![Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }.of(subagent)])?;
+            append(journal, event, vec![Entry::Missing { event: event.id.clone(), needs: event.missing.clone() }])?;
         }
         let (mut reply, entries) = self.inject(journal.session(), event, call);
         self.keep_context(event, &mut reply, &entries);
-        journal.append(entries.into_iter().map(|entry| entry.of(subagent)).collect())?;
+        append(journal, event, entries)?;
         Ok(reply)
     }
 
-    /// The notices about new lessons and outages. A confined conversation hears `only` of one bank.
+    /// The notices about new lessons and outages. A confined conversation is told about the bank `only` and no other.
     fn announce(
         &self,
         journal: &mut Journal,
@@ -192,7 +196,7 @@ impl Hooks {
         if !is_awaited(journal, event) {
             return self.announce_later(&learned).map(|()| Vec::new());
         }
-        let (session, mut notices, mut entries) = (journal.session(), Vec::new(), Vec::new());
+        let session = journal.session();
         if !event.missing.is_empty() {
             learned.extend(session.announced_by(&event.id));
         }
@@ -202,17 +206,23 @@ impl Hooks {
         // A notice states the fix, and some agents can read it. The control group hears only of its own lessons.
         let unannounced = if session.is_control() { Vec::new() } else { self.episodes.unannounced().ids()? };
         for id in unannounced.into_iter().filter(is_visible) {
-            learned.extend(self.episodes.unannounced().remove_unsynced(&id)?.then_some(id));
+            if self.episodes.unannounced().remove_unsynced(&id)? {
+                learned.push(id);
+            }
         }
         let is_watched = event.subagent.is_none() && (matches!(event.kind, Kind::Prompt { .. }) || !learned.is_empty());
-        let outage = is_watched.then(|| self.outage_notice(session, event)).flatten();
+        let outage = if is_watched { self.outage_notice(session, event) } else { None };
+        let mut notices = Vec::new();
+        let mut entries = Vec::new();
         if !learned.is_empty() {
             notices.extend(learned.iter().filter_map(|id| self.learned_notice(id, only)));
             notices.extend(self.sharing_notice(&event.origin));
             entries.push(Entry::Announced { event: event.id.clone(), lessons: learned });
         }
-        entries.extend(outage.as_ref().map(|_| Entry::OutageReported));
-        notices.extend(outage);
+        if let Some(outage) = outage {
+            notices.push(outage);
+            entries.push(Entry::OutageReported);
+        }
         journal.append(entries)?;
         Ok(notices)
     }
@@ -232,15 +242,18 @@ impl Hooks {
     pub(crate) fn flush(&self, is_ending: bool) -> Answer<()> {
         self.replay(None)?;
         self.await_backlog();
-        for file in self.journals.files()?.iter().filter(|file| is_ending && !file.ended) {
-            self.journals.learning(&file.id, || self.learn(&file.id))?;
+        if is_ending {
+            for file in self.journals.files()?.iter().filter(|file| !file.ended) {
+                self.journals.learning(&file.id, || self.learn(&file.id))?;
+            }
         }
         Ok(())
     }
 
     /// Records the spooled events: all of them, or those of the conversation that `next` continues.
     fn replay(&self, next: Option<&Event>) -> Answer<()> {
-        let (only, is_urgent) = (next.map(|event| event.origin.run_id()), next.is_some_and(|event| event.urgent));
+        let only = next.map(|event| event.origin.run_id());
+        let is_urgent = next.is_some_and(|event| event.urgent);
         self.spool.for_each(next.map(|event| &event.origin), |mut spooled, path| {
             self.route_to_team(&mut spooled.event.origin);
             let id = spooled.event.origin.run_id();
@@ -253,7 +266,8 @@ impl Hooks {
                     return Ok(None);
                 }
                 let mut follow_up = self.record_queued(journal, &spooled)?;
-                self.replaying.lock().insert(follow_up.spooled.insert(path.to_owned()).clone());
+                follow_up.spooled = Some(path.to_owned());
+                self.replaying.lock().insert(path.to_owned());
                 Ok(Some(follow_up))
             })?;
             match recorded {
@@ -270,12 +284,12 @@ impl Hooks {
         if *reply_lost && !event.unawaited && journal.exists() && event.kind != Kind::SessionEnd {
             self.announce_later(journal.session().announced_by(&event.id))?;
             self.unannounce_held(journal.session(), event)?;
-            journal.append(vec![Entry::ReplyLost { event: event.id.clone() }.of(event.subagent.as_deref())])?;
+            append(journal, event, vec![Entry::ReplyLost { event: event.id.clone() }])?;
         }
         Ok(follow_up)
     }
 
-    /// Who a conversation's lessons are selected for. It has seen none.
+    /// The audience for which a conversation's lessons are selected, as if it had been given none yet.
     fn audience<'a>(&self, session: &'a Session) -> Audience<'a> {
         let bank = self.chosen_bank(&session.origin).ok().flatten().map(|bank| bank.id);
         let other_banks = if session.origin.confined { OtherBanks::None } else { OtherBanks::Own };
@@ -288,7 +302,7 @@ impl Hooks {
     }
 
     fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {
-        // The hooks of the first project may share with people who have no part in the other.
+        // The first project's bank may have members who have no access to the other project.
         if origin.is_mixed() && !origin.confined {
             return Ok(None);
         }
@@ -299,11 +313,11 @@ impl Hooks {
     }
 
     /// The bank under which a conversation is listed and counted.
-    fn bank_of(&self, origin: &Origin) -> Option<BankId> {
-        Some(self.chosen_bank(origin).ok().flatten().map_or_else(|| self.local_bank(), |bank| bank.id))
+    fn bank_of(&self, origin: &Origin) -> BankId {
+        self.chosen_bank(origin).ok().flatten().map_or_else(|| self.local_bank(), |bank| bank.id)
     }
 
-    /// Does not create it, which takes a sync.
+    /// The id of the local bank. The bank is not created here, since that takes a sync.
     fn local_bank(&self) -> BankId {
         self.ingest
             .store()
@@ -331,13 +345,14 @@ impl Hooks {
     }
 
     /// Says once in a conversation that its bank is cut off. A bank with a mailbox is made for members who are often
-    /// offline, so only lessons that do not get through are worth a word.
+    /// offline, so its notice is only about lessons that cannot be exchanged.
     fn outage_notice(&self, session: &Session, event: &Event) -> Option<String> {
         let bank = self.chosen_bank(&session.origin).ok()??.id;
         match self.mailboxes.of_bank(&bank) {
             Some(_) if event.origin.unattended => None,
             Some(team) => team.take_notice(&event.id),
-            None => self.outages.notice(&bank).filter(|_| !session.outage_reported),
+            None if session.outage_reported => None,
+            None => self.outages.notice(&bank),
         }
     }
 
@@ -362,7 +377,8 @@ impl Hooks {
     }
 
     fn save_final_counts(&self, id: &str) -> Answer<()> {
-        self.journals.with(id, |journal| Ok(self.save_counts(journal.session(), true)))?.map_or(Ok(()), |save| save())
+        let save = self.journals.with(id, |journal| Ok(self.save_counts(journal.session(), true)))?;
+        save.map_or(Ok(()), |save| save())
     }
 
     /// Completes urgent events, replays the spool, polls for outages and applies retention until `stop`.
@@ -393,7 +409,7 @@ impl Hooks {
                 // A step that came during the extraction keeps it open.
                 self.journals.with(id, |journal| Ok(journal.set_ended(journal.session().unlearned == 0)?))
             }
-            // Also if learning failed: the disk may be full.
+            // The conversation is deleted even if learning failed, because the disk may be full.
             Expiry::Delete => self.delete(id).and(learned),
         }
     }
@@ -410,7 +426,7 @@ fn tool_call(event: &Event) -> Option<ToolCall<'_>> {
     Some(ToolCall::new(action, observation))
 }
 
-/// For work whose failure must not cost the event that triggered it.
+/// Logs an error and returns the default value, for work whose failure must not fail the event that triggered it.
 fn logged<T: Default>(task: &str, result: Answer<T>) -> T {
     result.inspect_err(|error| tracing::warn!(%error, "hooks cannot {task}")).unwrap_or_default()
 }

@@ -22,7 +22,7 @@ const REMEMBERED_EVENTS: usize = 4_096;
 const MAX_SUBAGENTS: usize = 64;
 /// After this many steps a lesson is given again for its error: some clients compact without saying so.
 const REMINDER_STEPS: u32 = 100;
-/// A request that was not delivered within this many steps has lost its occasion.
+/// A request that was not delivered within this many steps is dropped, because the agent has moved on.
 const REQUEST_STEPS: u32 = 3;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -62,10 +62,13 @@ pub(super) struct Session {
     pub instructions: String,
     /// The assistant's recent messages, each with the number of steps before it.
     said: VecDeque<(u32, String)>,
+    /// The recent steps of all agents.
     window: VecDeque<OwnedStep>,
+    /// The ids of the recent events that were recorded.
     recorded: VecDeque<String>,
+    /// The ids of the recent events whose reply did not reach the agent.
     lost_replies: VecDeque<String>,
-    /// Why the errors that were last overcome, by their cause's id, led to no request.
+    /// The recent errors that led to no request: the id of each one's cause, and the reason.
     unasked: VecDeque<(String, Reason)>,
     /// The requests that a later one replaced.
     earlier_requests: Vec<PendingRequest>,
@@ -123,10 +126,10 @@ pub(super) struct Offer {
     /// The number of steps at that event.
     #[serde(default)]
     pub step: u32,
-    /// It has left the context, but its trial goes on.
+    /// A compaction has removed it from the agent's context. Its trial goes on.
     #[serde(default)]
     pub compacted: bool,
-    /// It is disputed and was not injected. Its trial can only speak for it.
+    /// It is disputed and was not injected. Its trial may rate it `helped`, but never `hurt`.
     #[serde(default)]
     pub withheld: bool,
     /// The trigger phrase that brought it up.
@@ -138,6 +141,11 @@ pub(super) struct Offer {
 }
 
 impl Offer {
+    /// Whether the agent was shown the lesson, which is not so for a held or a disputed one.
+    pub fn was_injected(&self) -> bool {
+        self.trial.is_some() && !self.withheld
+    }
+
     /// The rating that its trial calls for.
     pub fn verdict(&self) -> Option<Verdict> {
         match self.trial {
@@ -147,6 +155,7 @@ impl Offer {
     }
 }
 
+/// One line of a journal.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Entry {
@@ -187,8 +196,9 @@ pub(super) enum Entry {
     Outcome {
         outcome: Outcome,
     },
+    /// Lessons were extracted from everything that is recorded.
     Learned,
-    /// Like `Learned`, if more was recorded during the extraction: it covered this many steps and rules.
+    /// The extraction covered only this many steps and rules, because more were recorded while it ran.
     LearnedFirst {
         steps: usize,
         rules: usize,
@@ -228,6 +238,7 @@ pub(super) enum Entry {
 }
 
 impl Entry {
+    /// Assigns the entry to `subagent`, or leaves it with the main agent.
     pub fn of(self, subagent: Option<&str>) -> Self {
         match subagent {
             Some(id) => Self::Subagent { id: id.to_owned(), entry: Box::new(self) },
@@ -264,7 +275,19 @@ impl Context {
         self.offers.retain(|_, offer| offer.event != event);
         self.briefed_by.take_if(|by| by == event);
         self.invitations.retain(|invitation| invitation.event != event);
-        self.request.iter_mut().for_each(|request| drop(request.delivered_by.take_if(|by| by == event)));
+        if let Some(request) = &mut self.request {
+            request.delivered_by.take_if(|by| by == event);
+        }
+    }
+
+    /// Notes that the client has replaced the context by a summary, so that the agent is briefed and invited again.
+    fn compact(&mut self) {
+        self.compacted = true;
+        self.briefed_by = None;
+        self.invitations.clear();
+        for offer in self.offers.values_mut() {
+            offer.compacted = true;
+        }
     }
 }
 
@@ -288,14 +311,19 @@ impl Session {
             Entry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             Entry::Task { event, at_ms, text } => {
                 self.task = text;
-                self.note(event, at_ms);
+                self.note_recorded(event, at_ms);
             }
             Entry::Step { event, at_ms, n, action, observation } => {
-                (self.steps, self.context_mut(subagent).last_step) = (n, n);
-                self.counts.iter_mut().filter(|_| action != PROMPT_ACTION).for_each(|counts| counts.add_step(&action));
+                self.steps = n;
+                self.context_mut(subagent).last_step = n;
+                if let Some(counts) = &mut self.counts
+                    && action != PROMPT_ACTION
+                {
+                    counts.add_step(&action);
+                }
                 let step = Step { think: String::new(), action, observation };
                 push_bounded(&mut self.window, OwnedStep { step, subagent: subagent.map(String::from) }, WINDOW_STEPS);
-                self.note(event, at_ms);
+                self.note_recorded(event, at_ms);
             }
             Entry::Briefed { event, loaded } => {
                 self.context_mut(subagent).briefed_by = Some(event);
@@ -303,7 +331,9 @@ impl Session {
                     self.loaded = loaded;
                 }
             }
-            Entry::Offer { identity, offer } => drop(self.context_mut(subagent).offers.insert(identity, offer)),
+            Entry::Offer { identity, offer } => {
+                self.context_mut(subagent).offers.insert(identity, offer);
+            }
             Entry::Invited { event } => {
                 let invitation = Invitation { event, step: self.steps };
                 self.context_mut(subagent).invitations.push(invitation);
@@ -320,23 +350,27 @@ impl Session {
             Entry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
             Entry::Instructions { text } => self.instructions = text,
             Entry::OutageReported => self.outage_reported = true,
-            Entry::RepeatedError => self.counts.iter_mut().for_each(|counts| counts.repeated_errors += 1),
+            Entry::RepeatedError => {
+                if let Some(counts) = &mut self.counts {
+                    counts.repeated_errors += 1;
+                }
+            }
             Entry::Outcome { outcome } => {
-                self.counts.iter_mut().for_each(|counts| counts.succeeded = Some(outcome == Outcome::Success));
+                if let Some(counts) = &mut self.counts {
+                    counts.succeeded = Some(outcome == Outcome::Success);
+                }
                 self.outcome = Some(outcome);
             }
-            Entry::Learned => (self.unlearned, self.new_rules) = (0, Vec::new()),
+            Entry::Learned => {
+                self.unlearned = 0;
+                self.new_rules.clear();
+            }
             Entry::LearnedFirst { steps, rules } => {
                 self.unlearned = self.unlearned.saturating_sub(steps);
                 self.new_rules.drain(..rules.min(self.new_rules.len()));
             }
             Entry::Rules { rules } => self.new_rules.extend(rules),
-            Entry::Compacted => {
-                let context = self.context_mut(subagent);
-                (context.briefed_by, context.compacted) = (None, true);
-                context.invitations.clear();
-                context.offers.values_mut().for_each(|offer| offer.compacted = true);
-            }
+            Entry::Compacted => self.context_mut(subagent).compact(),
             Entry::Request { note } => {
                 self.requests += 1;
                 let request = PendingRequest { note, step: self.steps, delivered_by: None };
@@ -345,7 +379,9 @@ impl Session {
             }
             Entry::Unasked { error, reason } => push_bounded(&mut self.unasked, (error, reason), WINDOW_STEPS),
             Entry::RequestDelivered { event } => {
-                self.context_mut(subagent).request.iter_mut().for_each(|it| it.delivered_by = Some(event.clone()));
+                if let Some(request) = &mut self.context_mut(subagent).request {
+                    request.delivered_by = Some(event);
+                }
             }
         }
     }
@@ -376,7 +412,7 @@ impl Session {
         self.window.iter().filter(|it| it.subagent.as_deref() == subagent).map(|it| &it.step).collect()
     }
 
-    fn note(&mut self, event: String, at_ms: u64) {
+    fn note_recorded(&mut self, event: String, at_ms: u64) {
         self.touched_ms = at_ms;
         self.unlearned += 1;
         push_bounded(&mut self.recorded, event, REMEMBERED_EVENTS);
@@ -407,8 +443,13 @@ impl Session {
 
     /// A copy of what learning needs besides the steps.
     pub fn without_steps(&self) -> Self {
-        let (origin, missing, new_rules) = (self.origin.clone(), self.missing.clone(), self.new_rules.clone());
-        Self { origin, missing, new_rules, unlearned: self.unlearned, ..Self::default() }
+        Self {
+            origin: self.origin.clone(),
+            missing: self.missing.clone(),
+            new_rules: self.new_rules.clone(),
+            unlearned: self.unlearned,
+            ..Self::default()
+        }
     }
 
     /// The recent steps of each agent as a run of its own.
@@ -416,7 +457,9 @@ impl Session {
         let subagents: BTreeSet<_> = self.window.iter().map(|it| it.subagent.as_deref()).chain([None]).collect();
         let run = |subagent: Option<&str>| {
             let mut run = self.run(self.context(subagent), self.steps_of(subagent));
-            run.tags.extend(subagent.map(|_| "subagent".to_owned()));
+            if subagent.is_some() {
+                run.tags.push("subagent".into());
+            }
             run
         };
         subagents.into_iter().map(run).collect()
@@ -428,7 +471,7 @@ impl Session {
     }
 
     fn run(&self, context: &Context, steps: Vec<&Step>) -> Run {
-        let injected = context.offers.values().filter(|offer| offer.trial.is_some() && !offer.withheld);
+        let injected = context.offers.values().filter(|offer| offer.was_injected());
         Run {
             task_key: self.origin.session.clone(),
             task: self.task.clone(),

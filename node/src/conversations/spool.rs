@@ -17,7 +17,8 @@ use crate::api::Answer;
 
 /// Bounds the disk use while no daemon can run: about 130 MB if every event has the largest size.
 const MAX_EVENTS: usize = 4_000;
-/// Beside the spool. The first daemons do not look here, and later ones leave what they cannot read to a successor.
+/// The directory for events that the first format cannot carry. The oldest daemons, which would delete them, do not
+/// look here. Later ones leave what they cannot read to a successor.
 const NEWER_FORMATS: &str = "spool-newer";
 /// In a file's name, it precedes the key of the event's session. Earlier releases wrote no key.
 const SESSION_MARK: &str = "-session-";
@@ -25,7 +26,7 @@ const SESSION_MARK: &str = "-session-";
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Spooled {
     pub event: Event,
-    /// The client gave up on the reply, so nobody saw what the daemon may have put in it.
+    /// The client gave up on the reply, so the agent has not seen what the daemon may have put in it.
     pub reply_lost: bool,
 }
 
@@ -85,7 +86,7 @@ impl Spool {
         }
         waiting.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
         for (name, spool) in waiting {
-            // Valid JSON of a later format.
+            // Valid JSON that does not parse as an event is in a later format, and waits for a newer daemon.
             if spool.0 == newer.0 && matches!(spool.parse(&name)?, Some(Err(error)) if error.is_data()) {
                 continue;
             }

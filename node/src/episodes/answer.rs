@@ -38,13 +38,13 @@ impl Episodes {
 
     /// Every stored episode, in any state.
     pub fn all(&self) -> Answer<Vec<Episode>> {
-        let episodes = self.0.archive.ids()?.into_iter().filter_map(|id| self.0.archive.get(&id).transpose());
-        Ok(episodes.collect::<Result<_, _>>()?)
+        self.matching(|_| true)
     }
 
     /// Teaches the lesson and retires the one that it replaces. A second answer replaces the first.
     pub fn answer(&self, mut episode: Episode, authored: Authored<'_>) -> Answer<SupersedeResponse> {
-        let (ingest, content) = (&self.0.ingest, authored.content.trim());
+        let ingest = &self.0.ingest;
+        let content = authored.content.trim();
         if content.is_empty() || content.chars().count() > MAX_CONTENT_CHARS {
             let limit =
                 format!("the lesson must have 1 to {MAX_CONTENT_CHARS} characters: give the cause and the remedy");
@@ -73,13 +73,17 @@ impl Episodes {
         let taught =
             ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;
         let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse().map_err(|_| unknown_episode(&episode.id))?;
-        if let Some(statement) = episode.steps.last().filter(|_| episode.error.is_none()) {
+        if episode.error.is_none()
+            && let Some(statement) = episode.steps.last()
+        {
             self.0.approvals.approve_as_stated(&id, &statement.observation)?;
         }
         let earlier = if let State::Answered(first) = episode.state { Some((first, episode.bank)) } else { None };
         let mut superseded = None;
-        for (old, bank) in earlier.into_iter().chain(replaced).filter(|_| self.is_usable(&id, &episode.bank)) {
-            superseded = Some(SupersededLesson { id: old.to_string(), effect: self.retire(&bank, old, Some(id))? });
+        for (old, bank) in earlier.into_iter().chain(replaced) {
+            if self.is_usable(&id, &episode.bank) {
+                superseded = Some(SupersededLesson { id: old.to_string(), effect: self.retire(&bank, old, Some(id))? });
+            }
         }
         self.enact_taught(&episode.bank, &id)?;
         if earlier.is_none() {
@@ -95,13 +99,12 @@ impl Episodes {
         }
         let bank = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank);
         let warning = bank.as_ref().and_then(|bank| ingest.engine().sharing_warning(ingest.catalogue(), bank));
-        let (bank, bank_name) = (Some(episode.bank.to_string()), bank.map(|bank| bank.name));
         let stored = ingest.catalogue().lesson(&id)?;
         let held = stored.and_then(|lesson| self.0.approvals.holds(&lesson)).map(|danger| danger.to_string());
         Ok(SupersedeResponse {
             superseded,
-            bank,
-            bank_name,
+            bank: Some(episode.bank.to_string()),
+            bank_name: bank.map(|bank| bank.name),
             warning,
             held,
             ignored_phrases,
@@ -154,7 +157,7 @@ impl Episodes {
     }
 }
 
-/// Also the answer for an episode that the caller may not see.
+/// The error for an episode that does not exist, or that the caller may not see.
 pub(crate) fn unknown_episode(id: &str) -> ApiError {
     ApiError::not_found(format!(
         "there is no episode '{}': use the id after 'episode=' in Folklore's request",

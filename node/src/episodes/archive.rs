@@ -2,24 +2,13 @@
 
 use std::{fs, path::PathBuf, time::Duration};
 
-use super::Episode;
+use super::record::{Episode, HALF_ID_CHARS, half_id};
 use crate::config::private_files::{self as files, FileError};
 
-/// The hex digits of an id that stand for its conversation, and the same number for the episode.
-const HALF_ID_CHARS: usize = 6;
 const MAX_EPISODES: usize = 2_000;
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 
 pub(super) struct Archive(pub PathBuf);
-
-/// The id of the episode `key` of a conversation.
-pub(super) fn id(conversation: &str, key: &str) -> String {
-    half_id(conversation) + &half_id(key)
-}
-
-fn half_id(text: &str) -> String {
-    blake3::hash(text.as_bytes()).to_hex()[..HALF_ID_CHARS].to_owned()
-}
 
 impl Archive {
     pub fn put(&self, episode: &Episode) -> Result<(), FileError> {
@@ -67,8 +56,12 @@ impl Archive {
         let aged = |id: String| Some((files::age(&fs::metadata(self.path(&id)).ok()?), id));
         let mut all: Vec<_> = self.ids()?.into_iter().filter_map(aged).collect();
         all.sort_unstable();
-        let mut expired = all.iter().enumerate().filter(|(rank, (age, _))| *rank >= MAX_EPISODES || *age > MAX_AGE);
-        expired.try_for_each(|(_, (_, id))| files::remove(&self.path(id)).map(drop))
+        for (rank, (age, id)) in all.iter().enumerate() {
+            if rank >= MAX_EPISODES || *age > MAX_AGE {
+                files::remove(&self.path(id))?;
+            }
+        }
+        Ok(())
     }
 
     fn path(&self, id: &str) -> PathBuf {

@@ -1,7 +1,7 @@
 //! Decides which errors are worth a request for a lesson, or for the revision of one.
 
 use folklore_fixes::{CauseKind, Ending, Episode as Found, Progress, ToolKind};
-use folklore_protocol::{BankId, Lesson, LessonId, Verdict};
+use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Verdict};
 use folklore_store::run::Step;
 
 use super::{
@@ -17,6 +17,7 @@ use crate::{
 const RECURRING: u32 = 2;
 
 /// What an episode shows about the fix of its error's lesson.
+#[derive(Debug, PartialEq, Eq)]
 enum FixResult {
     Worked,
     /// It could not be run, and another command cured the error.
@@ -37,9 +38,15 @@ impl Episodes {
     ) -> Answer<Option<Request>> {
         let mut request = None;
         for found in &progress.episodes {
-            let (project, error) = (scene.project(), found.cause.id());
-            let needed = self.needs_lesson(scene, watch, found);
-            let Ok(revises) = needed.inspect_err(|reason| unasked(error, *reason)) else { continue };
+            let project = scene.project();
+            let error = found.cause.id();
+            let revises = match self.needs_lesson(scene, watch, found) {
+                Ok(revises) => revises,
+                Err(reason) => {
+                    unasked(error, reason);
+                    continue;
+                }
+            };
             let episode = Episode { revises, ..Episode::of_failure(scene, watch, found, self.0.ingest.now_ms()) };
             let seen = self.0.history.get(project, error);
             let waiting = self.open_episode(&seen);
@@ -101,12 +108,7 @@ impl Episodes {
             CauseKind::Code => self.0.history.conversations(scene.project(), &found.cause.exact_tag),
             _ => seen.conversations,
         };
-        if seen.was_dismissed || conversations < RECURRING {
-            return false;
-        }
-        // Conversations may end right after the error. Once one has let its turn pass, the next does not wait.
-        let has_just_failed = found.changes.is_empty();
-        !has_just_failed || conversations > RECURRING && seen.episode.is_none()
+        is_time_to_ask(&seen, conversations, found.changes.is_empty())
     }
 
     fn ask_about(&self, scene: &Scene<'_>, episode: &Episode, error: &str) -> Answer<Request> {
@@ -138,16 +140,19 @@ impl Episodes {
             }
             return Ok(Some((known.lesson.id(), known.bank)));
         }
-        if let Some(disputed) = selector.disputed(&errors).into_iter().next().filter(|_| !scene.is_control) {
+        if !scene.is_control
+            && let Some(disputed) = selector.disputed(&errors).into_iter().next()
+        {
             let is_cleared = scene.verdicts.contains(&(disputed.lesson.id(), Verdict::Helped));
-            return (!is_cleared).then(|| Some((disputed.lesson.id(), disputed.bank))).ok_or(Reason::Known);
+            return if is_cleared { Err(Reason::Known) } else { Ok(Some((disputed.lesson.id(), disputed.bank))) };
         }
         let recurs = self.0.history.conversations(scene.project(), found.cause.id()) >= RECURRING;
-        (found.ending != Ending::Fix || recurs).then_some(None).ok_or(Reason::FirstOccurrence)
+        if found.ending == Ending::Fix && !recurs { Err(Reason::FirstOccurrence) } else { Ok(None) }
     }
 
     fn needs_revision(&self, scene: &Scene<'_>, watch: &Watch, found: &Found, lesson: &Lesson) -> bool {
-        let (project, error) = (scene.project(), found.cause.id());
+        let project = scene.project();
+        let error = found.cause.id();
         match fix_result(watch, found, lesson) {
             FixResult::Worked => {
                 self.0.history.update(project, error, Recurrence::fix_worked);
@@ -165,16 +170,27 @@ impl Episodes {
     }
 }
 
+/// Whether to ask about an unresolved error that this many `conversations` have had.
+fn is_time_to_ask(seen: &Recurrence, conversations: u32, has_just_failed: bool) -> bool {
+    if seen.was_dismissed || conversations < RECURRING {
+        return false;
+    }
+    // The agent normally gets a few steps to get past the error. Conversations may end right after it, though, so
+    // once a recurrence has gone by without an episode, the next one is asked at the failure itself.
+    !has_just_failed || conversations > RECURRING && seen.episode.is_none()
+}
+
 /// The failed step of an episode, and the one of its errors that the episode is about.
 fn failure<'w>(watch: &'w Watch, found: &Found) -> Option<(&'w Step, Errors)> {
     let (step, errors) = watch.parsed(found.failed_step)?;
     Some((step, errors.clone()?.about(&found.cause)))
 }
 
-fn fix_result(watch: &Watch, found: &Found, lesson: &Lesson) -> FixResult {
-    let Some(failed) = watch.step(found.failed_step).filter(|_| found.ending != Ending::AlreadyBroken) else {
+fn fix_result(watch: &Watch, found: &Found, lesson: &LessonDraft) -> FixResult {
+    if found.ending == Ending::AlreadyBroken {
         return FixResult::Unknown;
-    };
+    }
+    let Some(failed) = watch.step(found.failed_step) else { return FixResult::Unknown };
     let changes: Vec<&Step> = found.changes.iter().filter_map(|index| watch.step(*index)).collect();
     let was_blocked = |step: &&Step| ToolCall::new(&step.action, &step.observation).was_blocked();
     let (fixes, others): (Vec<&Step>, Vec<&Step>) =

@@ -40,9 +40,11 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
         }
         Some(error) => {
             tags.extend([RECOVERY.into(), error.exact.tag.clone()]);
-            tags.extend(error.passing_tag.clone().filter(|_| is_temporary));
+            if is_temporary {
+                tags.extend(error.passing_tag.clone());
+            }
             tags.extend(needs(episode, content));
-            let general = error.general.as_ref().filter(|_| !is_specific(error, content));
+            let general = if is_specific(error, content) { None } else { error.general.as_ref() };
             tags.extend(general.map(|general| general.tag.clone()));
             let text = &general.unwrap_or(&error.exact).text;
             (LessonKind::Pitfall, format!("When `{}` fails with: {text}", error.subject), text.clone())

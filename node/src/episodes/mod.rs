@@ -24,7 +24,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_fixes::{CauseKind, Dismissal, EPISODE_STEPS, Progress};
+use folklore_fixes::{Dismissal, EPISODE_STEPS, Progress};
 use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Run, Step};
 use parking_lot::Mutex;
@@ -138,13 +138,10 @@ impl Episodes {
     }
 
     /// Acts on the last step of `watch`, which made `progress`. Returns at most one request.
-    pub fn stepped(&self, scene: &Scene<'_>, watch: &Watch, progress: &Progress) -> Answer<Option<Request>> {
-        self.stepped_with_reasons(scene, watch, progress, &mut |_, _| ())
-    }
-
-    /// Like [`Self::stepped`], and passes to `unasked` each overcome or recurring error that gets no request, with the reason.
+    ///
+    /// `unasked` gets each overcome or recurring error that leads to no request, with the reason.
     /// [`Reason::OtherRequest`] also stands for a scene that may not ask.
-    pub fn stepped_with_reasons(
+    pub fn stepped(
         &self,
         scene: &Scene<'_>,
         watch: &Watch,
@@ -176,14 +173,12 @@ impl Episodes {
     }
 
     fn count(&self, scene: &Scene<'_>, progress: &Progress) -> Answer<()> {
-        let (project, now_ms) = (scene.project(), self.0.ingest.now_ms());
+        let project = scene.project();
+        let now_ms = self.0.ingest.now_ms();
         let is_repeat = self.is_repeat(&scene.audience.projects, scene.conversation, progress);
         for tag in counted_errors(progress) {
-            let count = self
-                .0
-                .history
-                .update(project, tag, |it| it.occur(scene.conversation, now_ms).then_some(it.conversations));
-            if let Some(conversations @ 2..) = count {
+            let new_total = self.0.history.update(project, tag, |seen| seen.occur(scene.conversation, now_ms));
+            if let Some(conversations @ 2..) = new_total {
                 self.report_cost(scene, tag, conversations)?;
             }
         }
@@ -196,7 +191,7 @@ impl Episodes {
         Ok(())
     }
 
-    /// The episode can be answered at once, and is durable with the scene's other writes.
+    /// Stores an episode. It can be answered at once, and becomes durable with the scene's other writes.
     fn store(&self, scene: &Scene<'_>, episode: &Episode) -> Answer<()> {
         let path = self.0.archive.put_unsynced(episode)?;
         self.write(scene, move |_| Ok(private_files::sync(&path)?))
@@ -219,12 +214,13 @@ impl Episodes {
     /// The request that the last step of an open run calls for, if any. `conversation` identifies the run.
     pub fn request_for_run(&self, bank: BankId, conversation: &str, run: &Run) -> Answer<Option<Request>> {
         let may_ask = self.0.archive.ids_of(conversation)?.len() < MAX_REQUESTS;
-        let (scene, mut watch) = (Scene { may_ask, ..Scene::of_run(bank, conversation, run) }, Watch::default());
+        let scene = Scene { may_ask, ..Scene::of_run(bank, conversation, run) };
+        let mut watch = Watch::default();
         let recent = &run.steps[run.steps.len().saturating_sub(EPISODE_STEPS + 1)..];
         let Some((last, earlier)) = recent.split_last() else { return Ok(None) };
         earlier.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))?;
         let progress = watch.push(last);
-        self.stepped(&scene, &watch, &progress)
+        self.stepped(&scene, &watch, &progress, &mut |_, _| ())
     }
 
     /// The open episodes about errors that still lack a lesson and are older than `before_ms`, one for each error.
@@ -262,14 +258,17 @@ impl Episodes {
     /// Notes the links that a step used and a risky command, for [`Self::review_tags`].
     fn remember(&self, step: &Step) {
         self.0.risky_commands.lock().note(step);
-        let (used, mut recent) = (links::used_by(step), self.0.links.lock());
+        let used = links::used_by(step);
+        let mut recent = self.0.links.lock();
         recent.retain(|link| !used.contains(link));
-        used.into_iter().for_each(|link| recent.push_front(link));
+        for link in used {
+            recent.push_front(link);
+        }
         recent.truncate(links::MAX_LINKS);
     }
 
-    /// The tags that hold an agent's lesson without an episode: it has a link that no recent step used, or it words a
-    /// risky command that one ran.
+    /// The tags that make a lesson wait for approval, if an agent teaches it without an episode. It waits if it has a link
+    /// that no recent step used, or describes a risky command that a recent step ran.
     pub fn review_tags(&self, text: &str) -> Vec<String> {
         let mut tags = Vec::new();
         if links::has_unused(text, self.0.links.lock().iter()) {
@@ -316,13 +315,21 @@ impl<'a> Scene<'a> {
     pub fn of_run(bank: BankId, conversation: &'a str, run: &'a Run) -> Self {
         let projects = run.tags.iter().filter(|tag| tag.starts_with(folklore_fixes::tags::PROJECT_PREFIX)).cloned();
         let audience = Audience { projects: projects.collect(), ..Audience::new(Some(bank), OtherBanks::None) };
-        let (deferred, verdicts) = Default::default();
-        Self { conversation, agent: &run.agent, bank, audience, may_ask: false, is_control: false, deferred, verdicts }
+        Self {
+            conversation,
+            agent: &run.agent,
+            bank,
+            audience,
+            may_ask: false,
+            is_control: false,
+            deferred: None,
+            verdicts: Vec::new(),
+        }
     }
 }
 
 /// The tags of a step's errors, apart from slips and failing tests.
 fn counted_errors(progress: &Progress) -> impl Iterator<Item = &str> {
-    let causes = progress.causes.iter().filter(|it| !matches!(it.kind, CauseKind::Slip | CauseKind::FailedCheck));
+    let causes = progress.causes.iter().filter(|it| Dismissal::of_kind(it.kind).is_none());
     causes.flat_map(|cause| cause.tags())
 }

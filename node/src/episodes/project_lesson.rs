@@ -174,7 +174,10 @@ impl Episodes {
     fn removed_copy(&self, lesson: &ProjectLesson, wording: &Wording) -> Option<Lesson> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
-        let project = lesson.projects.first().filter(|_| is_automatic(&lesson.evidence))?;
+        if !is_automatic(&lesson.evidence) {
+            return None;
+        }
+        let project = lesson.projects.first()?;
         let is_removed = |id: &LessonId| {
             let is_withdrawn = catalogue.standing(id, Some(&lesson.bank)).is_some_and(|(.., it)| it.withdrawn);
             is_withdrawn && !ingest.was_retracted(&lesson.bank, id)

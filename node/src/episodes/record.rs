@@ -5,7 +5,7 @@ use folklore_protocol::{BankId, LessonId};
 use folklore_store::run::{Step, elide, one_line, shorten};
 use serde::{Deserialize, Serialize};
 
-use super::{Scene, Watch, archive, links};
+use super::{Scene, Watch, links};
 
 /// Steps that are kept after the failure: the last ones, which hold the fix.
 const MAX_CHANGES: usize = 8;
@@ -13,6 +13,8 @@ const MAX_ACTION_BYTES: usize = 1_200;
 const MAX_FAILURE_BYTES: usize = 2_000;
 const MAX_OUTPUT_BYTES: usize = 400;
 const MAX_LINE_BYTES: usize = 160;
+/// An id has this many hex digits for its conversation, followed by as many for the episode.
+pub(super) const HALF_ID_CHARS: usize = 6;
 
 /// Something that a model can write a lesson about. Its texts are as redacted as its conversation's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -107,7 +109,7 @@ impl Episode {
     fn new(scene: &Scene<'_>, watch: &Watch, error: Option<EpisodeError>, steps: Vec<Step>, at_ms: u64) -> Self {
         let key = format!("{} {at_ms} {}", watch.count(), error.as_ref().map_or("", |error| &error.id));
         Self {
-            id: archive::id(scene.conversation, &key),
+            id: half_id(scene.conversation) + &half_id(&key),
             conversation: scene.conversation.to_owned(),
             agent: scene.agent.to_owned(),
             projects: scene.audience.projects.clone(),
@@ -132,13 +134,17 @@ impl Episode {
     }
 }
 
+pub(super) fn half_id(text: &str) -> String {
+    blake3::hash(text.as_bytes()).to_hex()[..HALF_ID_CHARS].to_owned()
+}
+
 fn shortened(step: &Step, observation: String) -> Step {
     Step { think: String::new(), action: elide(&step.action, MAX_ACTION_BYTES), observation }
 }
 
 /// Shortens an output, but keeps the line that contains `error`.
 fn around(output: &str, error: &str) -> String {
-    let at = output.find(error).and_then(|at| output[..at].rfind('\n')).filter(|_| output.len() > MAX_FAILURE_BYTES);
-    let (before, rest) = output.split_at(at.unwrap_or(0));
+    let line_start = output.find(error).and_then(|at| output[..at].rfind('\n')).unwrap_or(0);
+    let (before, rest) = output.split_at(if output.len() > MAX_FAILURE_BYTES { line_start } else { 0 });
     elide(before, MAX_OUTPUT_BYTES) + &elide(rest, MAX_FAILURE_BYTES)
 }

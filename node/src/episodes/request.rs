@@ -98,7 +98,10 @@ fn refusal_reason(step: &Step) -> Option<&str> {
             .expect("the pattern is valid")
     });
     let is_refusal = step.action.is_empty() || step.observation.starts_with("<returncode>");
-    Some(&step.observation[INTRODUCTION.find(&step.observation).filter(|_| is_refusal)?.end()..])
+    if !is_refusal {
+        return None;
+    }
+    Some(&step.observation[INTRODUCTION.find(&step.observation)?.end()..])
 }
 
 /// Whether the refused tool shows the user a plan or a question. The reason is then a reply about this task.

@@ -50,7 +50,7 @@ impl<'a> ToolCall<'a> {
         Some(general.map_or(&cause.exact_tag, |general| &general.tag).clone())
     }
 
-    /// Whether it could not do its work. A command that reports findings about the code has done it.
+    /// Whether the call could not do its work. A linter, compiler or test that reports findings has done its work.
     pub(super) fn was_blocked(&self) -> bool {
         let is_finding = |kind| matches!(kind, CauseKind::LintRule | CauseKind::Code | CauseKind::FailedCheck);
         !self.analysis.succeeded && !self.analysis.causes.first().is_some_and(|cause| is_finding(cause.kind))
@@ -63,18 +63,22 @@ impl<'a> ToolCall<'a> {
 pub(crate) enum Trial {
     /// The lesson's error has not occurred.
     Waiting,
-    /// `action` failed at `step` with the error that has the tag `error`.
-    Failed {
-        step: u32,
-        action: String,
-        error: String,
-        /// The fix is known to have run, and nothing was edited since. If the error stays now, the fix has failed.
-        applied: bool,
-        /// The fix may have been applied. That is too vague to count against the lesson.
-        #[serde(default)]
-        echoed: bool,
-    },
+    Failed(OpenFailure),
     Rated(Verdict),
+}
+
+/// An occurrence of the lesson's error that no later step has settled.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct OpenFailure {
+    step: u32,
+    action: String,
+    /// The tag of the error.
+    error: String,
+    /// The fix is known to have run, and nothing was edited since. If the error stays now, the fix has failed.
+    applied: bool,
+    /// The fix may have been applied. That is too vague to count against the lesson.
+    #[serde(default)]
+    echoed: bool,
 }
 
 impl Trial {
@@ -86,46 +90,47 @@ impl Trial {
                 .or_else(|| Some(errors.main.as_ref()?.tag()))
         };
         let Some(error) = call.errors.as_ref().and_then(own) else { return Self::Waiting };
-        Self::Failed { step, action: call.action.to_owned(), error, applied: false, echoed: false }
+        Self::Failed(OpenFailure { step, action: call.action.to_owned(), error, applied: false, echoed: false })
     }
 
     /// The state after `call`, which is step `n`, if it changes.
     pub fn advance(&self, lesson: &LessonDraft, n: u32, call: &ToolCall<'_>) -> Option<Self> {
         match self {
             Self::Rated(_) => None,
-            Self::Failed { step, action, error, applied, echoed } if n.saturating_sub(*step) <= MAX_TRIAL_STEPS => {
-                let follows = follows(lesson, action, call.action);
-                let echoes = is_prose(lesson) && echoes(lesson, action, call.action);
-                if call.analysis.got_past(action) {
-                    // Without the fix, something else cured the error, which says nothing about the lesson.
-                    let has_helped = *applied || *echoed || follows || echoes;
-                    return Some(if has_helped { Self::Rated(Verdict::Helped) } else { Self::Waiting });
-                }
-                let is_edit = ToolKind::of_action(call.action) == ToolKind::Edit;
-                if call.errors.as_ref().is_some_and(|errors| errors.tags.contains(error)) {
-                    let is_refuted = (follows || *applied && !is_edit) && call.analysis.ends_with_retry(action);
-                    return is_refuted.then_some(Self::Rated(Verdict::Hurt));
-                }
-                let (is_applied, is_echoed) = if follows && call.analysis.passed() && !same_goal(action, call.action) {
-                    (true, *echoed)
-                } else if (follows || echoes) && !call.was_blocked() {
-                    (*applied && !is_edit, true)
-                } else if *applied && is_edit {
-                    // The edit may bring the error back.
-                    (false, true)
-                } else {
-                    return None;
-                };
-                let (action, error) = (action.clone(), error.clone());
-                let next = Self::Failed { step: *step, action, error, applied: is_applied, echoed: is_echoed };
-                (next != *self).then_some(next)
-            }
-            _ => {
+            Self::Failed(open) if n.saturating_sub(open.step) <= MAX_TRIAL_STEPS => open.advance(lesson, call),
+            Self::Waiting | Self::Failed(_) => {
                 let is_described =
                     || call.errors.is_some() && is_prose(lesson) && call.failure().is_described_by(lesson);
                 (call.named_error(lesson).is_some() || is_described()).then(|| Self::start(lesson, n, call))
             }
         }
+    }
+}
+
+impl OpenFailure {
+    /// The trial's state after `call`, if it changes.
+    fn advance(&self, lesson: &LessonDraft, call: &ToolCall<'_>) -> Option<Trial> {
+        let follows = follows(lesson, &self.action, call.action);
+        let echoes = is_prose(lesson) && echoes(lesson, &self.action, call.action);
+        if call.analysis.got_past(&self.action) {
+            // Without the fix, something else cured the error, which says nothing about the lesson.
+            let has_helped = self.applied || self.echoed || follows || echoes;
+            return Some(if has_helped { Trial::Rated(Verdict::Helped) } else { Trial::Waiting });
+        }
+        // An edit may bring the error back, which then does not count against the fix.
+        let still_applied = self.applied && ToolKind::of_action(call.action) != ToolKind::Edit;
+        if call.errors.as_ref().is_some_and(|errors| errors.tags.contains(&self.error)) {
+            let is_refuted = (follows || still_applied) && call.analysis.ends_with_retry(&self.action);
+            return is_refuted.then_some(Trial::Rated(Verdict::Hurt));
+        }
+        let mut next = self.clone();
+        if follows && call.analysis.passed() && !same_goal(&self.action, call.action) {
+            next.applied = true;
+        } else if (follows || echoes) && !call.was_blocked() || self.applied && !still_applied {
+            next.applied = still_applied;
+            next.echoed = true;
+        }
+        (next != *self).then_some(Trial::Failed(next))
     }
 }
 
@@ -141,7 +146,9 @@ impl Episodes {
         call: &ToolCall<'_>,
     ) -> Option<Trial> {
         let next = trial.advance(lesson, n, call)?;
-        let (Trial::Failed { error, .. }, Trial::Rated(verdict)) = (trial, &next) else { return Some(next) };
+        let (Trial::Failed(OpenFailure { error, .. }), Trial::Rated(verdict)) = (trial, &next) else {
+            return Some(next);
+        };
         let project = projects.first().map_or("", String::as_str);
         let is_bound = self.history().get(project, error).bound == Some(lesson.id());
         let names_error = call.named_error(lesson).as_ref() == Some(error);
@@ -158,6 +165,7 @@ impl Episodes {
     }
 }
 
+/// Whether a lesson has no error tag, as when it comes from a person's notes.
 fn is_prose(lesson: &LessonDraft) -> bool {
     error_tags(lesson).next().is_none()
 }
@@ -186,8 +194,11 @@ pub(super) fn echoes(lesson: &LessonDraft, failed: &str, action: &str) -> bool {
 
 /// Whether `action` does what the lesson advises after the failure of `failed`.
 pub(super) fn follows(lesson: &LessonDraft, failed: &str, action: &str) -> bool {
-    if action == failed || lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX)) {
-        return action != failed && applies_fix(&lesson.content, action);
+    if action == failed {
+        return false;
+    }
+    if lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX)) {
+        return applies_fix(&lesson.content, action);
     }
     // Prose also quotes the command that fails, and code that one of several findings may need.
     let is_remedy = |(at, part): &(usize, &str)| at % 2 == 1 && !applies_fix(&format!("`{part}`"), failed);

@@ -18,9 +18,10 @@ impl Episodes {
         let ingest = &self.0.ingest;
         let standing = ingest.catalogue().standing(&old, Some(bank)).map(|(.., standing)| standing);
         let is_public = ingest.store().banks().iter().any(|info| info.id == *bank && info.is_public());
-        let Some(standing) = standing.filter(|it| !it.withdrawn && successor != Some(old) && !is_public) else {
+        let Some(standing) = standing else { return Ok(SupersedeEffect::Unchanged) };
+        if standing.withdrawn || successor == Some(old) || is_public {
             return Ok(SupersedeEffect::Unchanged);
-        };
+        }
         if standing.authors.contains(&ingest.author()) {
             let reason = successor.map_or("its command passes again".to_owned(), |id| format!("superseded by {id}"));
             ingest.claim(bank, vec![Claim::Withdrawn { lesson_id: old, reason }])?;
@@ -47,17 +48,20 @@ impl Episodes {
 
     /// Makes a rule that the user has just stated replace the project's rules that it contradicts.
     pub fn enact(&self, bank: &BankId, audience: &Audience<'_>, rule: &str) -> Answer<()> {
-        let (ingest, catalogue) = (&self.0.ingest, self.0.ingest.catalogue());
+        let ingest = &self.0.ingest;
+        let catalogue = ingest.catalogue();
+        let Some(project) = audience.projects.first() else { return Ok(()) };
         let mut outdated = self.selector(audience.clone()).in_project(CORRECTION);
         outdated.retain(|old| contradicts(rule, &old.lesson.task));
-        let Some(project) = audience.projects.first().filter(|_| !outdated.is_empty()) else { return Ok(()) };
-        let stored =
-            catalogue.tagged_ids(&[project, CORRECTION]).into_iter().filter_map(|id| catalogue.lesson(&id).ok()?);
-        let mut stated = stored.filter(|lesson| lesson.task == rule);
-        let Some((new, state)) = stated.find_map(|it| Some((it.clone(), catalogue.standing(&it.id(), Some(bank))?.1)))
-        else {
+        if outdated.is_empty() {
             return Ok(());
-        };
+        }
+        let stated = catalogue.tagged_ids(&[project, CORRECTION]).into_iter().find_map(|id| {
+            let lesson = catalogue.lesson(&id).ok()?.filter(|lesson| lesson.task == rule)?;
+            let (_, state, _) = catalogue.standing(&id, Some(bank))?;
+            Some((lesson, state))
+        });
+        let Some((new, state)) = stated else { return Ok(()) };
         // The user has returned to a rule that was replaced.
         if state == State::Withdrawn {
             ingest.report_again(

@@ -20,7 +20,9 @@ impl Watch {
     /// A watch that has seen `earlier`.
     pub fn after(earlier: &[&Step]) -> Self {
         let mut watch = Self::default();
-        earlier[earlier.len().saturating_sub(EPISODE_STEPS)..].iter().for_each(|step| drop(watch.push(step)));
+        for step in &earlier[earlier.len().saturating_sub(EPISODE_STEPS)..] {
+            watch.push(step);
+        }
         watch
     }
 

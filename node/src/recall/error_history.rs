@@ -52,16 +52,16 @@ pub(crate) struct Recurrence {
 }
 
 impl Recurrence {
-    /// Returns whether the conversation is new to this error.
-    pub fn occur(&mut self, conversation: &str, now_ms: u64) -> bool {
+    /// Counts a conversation and returns the new total, or `None` if the conversation was counted before.
+    pub fn occur(&mut self, conversation: &str, now_ms: u64) -> Option<u32> {
         self.last_ms = now_ms;
         if self.recent.contains(&short_hash(conversation)) {
-            return false;
+            return None;
         }
         self.recent.insert(0, short_hash(conversation));
         self.recent.truncate(RECENT_CONVERSATIONS);
         self.conversations = self.conversations.saturating_add(1);
-        true
+        Some(self.conversations)
     }
 
     /// Whether other conversations had this error, and `conversation` has not yet.

@@ -237,7 +237,8 @@ impl SessionGroups {
             let session = fingerprint(session.as_str());
             for call in calls {
                 let owner = *self.owners.entry(*call).or_insert(session);
-                let (own, other) = (self.of(session), self.of(owner));
+                let own = self.of(session);
+                let other = self.of(owner);
                 if own != other {
                     self.parents.insert(own, other);
                 }

@@ -3,7 +3,10 @@
 //! What depends on the steps alone is found by passing them through a [`Watch`] again. What depended on the lessons
 //! and counts of that moment was recorded as a decision.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
 use folklore_protocol::{BankId, LessonId, Verdict};
@@ -16,7 +19,7 @@ use crate::{
         RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest, WhyResponse,
     },
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
-    episodes::{Episode, MAX_REQUESTS, State, Watch, trial::Trial},
+    episodes::{Episode, State, Watch, trial::Trial},
     project,
     recall::{Audience, Errors, redacted, triggers::Place},
 };
@@ -65,16 +68,6 @@ impl Hooks {
         }
     }
 
-    /// Why the conversation's agent cannot be asked for a lesson now, if it cannot.
-    pub(super) fn bar_to_asking(&self, session: &Session) -> Option<Reason> {
-        let bars = [
-            (!self.retention.ask, Reason::AskingOff),
-            (session.origin.unattended, Reason::Unattended),
-            (session.requests >= MAX_REQUESTS, Reason::RequestLimit),
-        ];
-        bars.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
-    }
-
     fn explain(&self, run: &RunSummary, session: &Session, only: Option<BankId>) -> Answer<ConversationReport> {
         let episodes = self.episodes.of_conversation(&run.id)?;
         let mut requests: Vec<_> = episodes.iter().filter_map(|episode| self.request(session, episode)).collect();
@@ -115,11 +108,10 @@ impl Hooks {
             Some(Trial::Waiting) if is_briefing || offer.phrase.is_some() => GivenState::Injected,
             Some(_) => GivenState::Unrated,
         };
-        let (step, subagent) = ((!is_briefing).then_some(offer.step), subagent.map(String::from));
         GivenLesson {
             lesson: self.name(&offer.lesson),
-            step,
-            subagent,
+            step: (!is_briefing).then_some(offer.step),
+            subagent: subagent.map(String::from),
             state,
             phrase: offer.phrase.as_deref().map(brief),
         }
@@ -172,7 +164,8 @@ impl Hooks {
         };
         match episode.state {
             State::Answered(id) => {
-                (report.reason, report.lesson) = (Reason::Answered, report.lesson.or_else(|| Some(self.name(&id))));
+                report.reason = Reason::Answered;
+                report.lesson.get_or_insert_with(|| self.name(&id));
             }
             State::Declined => report.reason = Reason::Declined,
             State::Open => {
@@ -206,7 +199,8 @@ fn trigger_texts(session: &Session) -> Vec<(&str, Place)> {
 
 /// The errors in a conversation's recent steps, each with the reason that those steps alone give.
 fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
-    let (mut found, mut watches) = (Vec::<Occurrence>::new(), std::collections::BTreeMap::<_, Watch>::new());
+    let mut found: Vec<Occurrence> = Vec::new();
+    let mut watches: BTreeMap<Option<&str>, Watch> = BTreeMap::new();
     for (n, subagent, step) in session.numbered_steps() {
         let analysis = Analysis::of(&step.action, &step.observation);
         let progress = watches.entry(subagent).or_default().push_parsed(step, &analysis);
@@ -214,7 +208,8 @@ fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
         let is_unexplained = progress.causes.is_empty()
             && step.observation.starts_with("<returncode>")
             && ToolKind::of_action(&step.action) == ToolKind::Execute;
-        for cause in progress.causes.iter().map(Some).chain(is_unexplained.then_some(None)) {
+        let causes = if is_unexplained { vec![None] } else { progress.causes.iter().map(Some).collect() };
+        for cause in causes {
             let key = cause.map_or(step.action.as_str(), Cause::id);
             if let Some(earlier) = found.iter_mut().find(|earlier| earlier.key == key) {
                 earlier.report.count += 1;
@@ -236,8 +231,11 @@ fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
         }
         let dismissed = progress.dismissed.iter().map(|(cause, dismissal)| (cause, reason(*dismissal)));
         for (cause, reason) in dismissed.chain(progress.episodes.iter().map(|it| (&it.cause, Reason::Unrecorded))) {
-            let errors = found.iter_mut().filter(|it| it.key == cause.id() && it.report.reason != Reason::Unrecorded);
-            errors.for_each(|it| it.report.reason = reason);
+            for error in &mut found {
+                if error.key == cause.id() && error.report.reason != Reason::Unrecorded {
+                    error.report.reason = reason;
+                }
+            }
         }
     }
     found

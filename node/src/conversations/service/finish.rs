@@ -40,7 +40,8 @@ impl Hooks {
                 return Ok(None);
             }
             let origin = &journal.session().origin;
-            let (bank, mut run) = (self.target_bank(origin)?, without_user(origin, journal.session().recent_run()));
+            let bank = self.target_bank(origin)?;
+            let mut run = without_user(origin, journal.session().recent_run());
             run.outcome.status = match journal.session().outcome {
                 Some(Outcome::Success) => RunStatus::Success,
                 Some(Outcome::Failure) => RunStatus::Failure,

@@ -88,9 +88,10 @@ impl Hooks {
         }
     }
 
-    /// Like [`Self::postpone`], but gives the writes a moment.
+    /// Like [`Self::postpone`], but waits up to [`COMMIT_WAIT`] for the writes.
     pub(super) fn postpone_briefly(&self, follow_up: FollowUp) {
-        let (is_awaited, (sender, written)) = (!follow_up.writes.is_empty(), std::sync::mpsc::channel());
+        let is_awaited = !follow_up.writes.is_empty();
+        let (sender, written) = std::sync::mpsc::channel();
         self.postpone(FollowUp { written: Some(sender), ..follow_up });
         if is_awaited && written.recv_timeout(COMMIT_WAIT) == Err(RecvTimeoutError::Timeout) {
             tracing::debug!("replying before a step's commits");
@@ -99,7 +100,8 @@ impl Hooks {
 
     /// Waits for the follow-ups that are postponed now.
     pub(super) fn await_backlog(&self) {
-        // The first marks the writes. The second is in a later batch, which starts after the syncs and the learning.
+        // The first marker is reached once the earlier writes are done. The second lands in a later batch, which starts
+        // only after the syncs and the learning.
         for _ in 0..2 {
             let (sender, written) = std::sync::mpsc::channel();
             self.postpone(FollowUp { written: Some(sender), ..FollowUp::default() });
@@ -141,7 +143,7 @@ impl Hooks {
         }
     }
 
-    /// What follows the journal's sync.
+    /// Learns and announces once the journal is synced, and then removes the event from the spool.
     fn conclude<T>(
         &self,
         FollowUp { conversation, learning, spooled, .. }: FollowUp,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Hooks, notice, uses};
+use super::{Hooks, invitation, notice, uses};
 use crate::{
     api::{Answer, TimeMs},
     conversations::{
@@ -11,6 +11,7 @@ use crate::{
     },
     episodes::trial::{ToolCall, Trial},
     recall::{Audience, BUDGET, Candidate, Seen, Selection, compact::short_id, identity, needs},
+    sanitize::INVITATION_START,
 };
 
 /// A reply, and the entries that keep its parts from being repeated.
@@ -40,12 +41,16 @@ impl Hooks {
             Kind::Tool { .. } => (event.subagent.is_some() || context.compacted).then_some(""),
             Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd => return Default::default(),
         };
-        if let Some(call) = call.filter(|_| !session.is_control()) {
+        if let Some(call) = call
+            && !session.is_control()
+        {
             draft.entries.extend(self.note_uses(context, call.action));
             let selection = self.answer_call(&mut draft, audience.clone(), call);
             audience.seen.extend(selection.injected.iter().map(|it| (identity(&it.lesson), Seen::Injected)));
         }
-        if let Some(task) = task.filter(|_| context.briefed_by.is_none()) {
+        if let Some(task) = task
+            && context.briefed_by.is_none()
+        {
             self.brief(&mut draft, audience, task);
         } else if let Kind::Prompt { text } = &event.kind
             && !session.is_control()
@@ -62,8 +67,10 @@ impl Hooks {
             draft.say(note);
             draft.entries.push(Entry::RequestDelivered { event: event.id.clone() });
         }
-        if let Some(invitation) = self.invitation(session, event) {
-            draft.say(&invitation);
+        if self.retention.ask
+            && let Some(text) = invitation::due(session, event)
+        {
+            draft.say(&format!("{INVITATION_START} {text}"));
             draft.entries.push(Entry::Invited { event: event.id.clone() });
         }
         (draft.reply, draft.entries)
@@ -85,8 +92,8 @@ impl Hooks {
         self.count_deliveries(session, event, &selection, true);
     }
 
-    /// Gives what the briefing would have had if the team's latest lessons had been here, as they are not just after
-    /// a start.
+    /// Gives the team's lessons that belong in the briefing but arrived after it. That happens when the daemon has just
+    /// started, and its first sync is still running.
     fn brief_on_arrivals(&self, draft: &mut Draft<'_>, audience: &Audience<'_>) -> Selection {
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
         let arrived = team.map(|team| team.arrived_since(TimeMs(draft.session.began_ms))).unwrap_or_default();
@@ -151,8 +158,11 @@ impl Hooks {
             draft.reply.notices.push(notice("recalled", &candidate.lesson));
             draft.reply.needs.extend(needs(&candidate.lesson));
         }
-        let note = selection.note.iter().filter(|_| !selection.injected.is_empty());
-        draft.reply.notices.extend(note.map(|note| format!("Folklore got {note}")));
+        if let Some(note) = &selection.note
+            && !selection.injected.is_empty()
+        {
+            draft.reply.notices.push(format!("Folklore got {note}"));
+        }
         for (candidate, danger) in &selection.held {
             if self.is_news(draft, candidate) {
                 // Without the title, which states the fix: some agents can read these lines.
@@ -167,7 +177,8 @@ impl Hooks {
 
     /// Whether the user has yet to be told about a held lesson. Notes that this reply tells them.
     fn is_news(&self, draft: &Draft<'_>, held: &Candidate) -> bool {
-        let (announced, id) = (self.approvals.announced(), held.lesson.id());
+        let announced = self.approvals.announced();
+        let id = held.lesson.id();
         if announced.contains(&id) {
             return false;
         }

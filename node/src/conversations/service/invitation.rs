@@ -1,12 +1,8 @@
 //! Invites the agent to record what it finds out. Code cannot tell what is worth keeping, so the agent decides.
 
-use super::Hooks;
-use crate::{
-    conversations::{
-        event::{Event, Kind},
-        session::Session,
-    },
-    sanitize::INVITATION_START,
+use crate::conversations::{
+    event::{Event, Kind},
+    session::Session,
 };
 
 /// The steps after the invitation at which the first reminder comes. Each later one waits twice as long.
@@ -22,29 +18,21 @@ const INVITATION: &str = "Before your final answer, record what a teammate's age
 const REMINDER: &str = "If you have found a set-up step, something already broken or a dead end, or the user decided \
     something, record it with the folklore teach tool or `folklore teach --when PHRASE NOTE`.";
 
-impl Hooks {
-    /// The invitation or the reminder, if the reply to `event` is to carry one.
-    ///
-    /// A subagent gets neither: it reports to the main agent, which sees the whole task.
-    pub(super) fn invitation(&self, session: &Session, event: &Event) -> Option<String> {
-        if !self.retention.ask || session.origin.unattended || event.subagent.is_some() {
-            return None;
+/// The invitation or the reminder, if the reply to `event` is to carry one.
+///
+/// A subagent gets neither: it reports to the main agent, which sees the whole task.
+pub(super) fn due(session: &Session, event: &Event) -> Option<&'static str> {
+    if session.origin.unattended || event.subagent.is_some() {
+        return None;
+    }
+    let context = session.context(None);
+    match context.invitations.as_slice() {
+        // Without a prompt, the conversation has not been briefed either.
+        [] if matches!(event.kind, Kind::Tool { .. }) && context.briefed_by.is_none() && !context.compacted => None,
+        [] => Some(INVITATION),
+        [earlier @ .., last] => {
+            let pause = REMINDER_STEPS << earlier.len().min(16);
+            (session.steps.saturating_sub(last.step) >= pause).then_some(REMINDER)
         }
-        let context = session.context(None);
-        let text = match context.invitations.as_slice() {
-            // Without a prompt, the conversation has not been briefed either.
-            [] if matches!(event.kind, Kind::Tool { .. }) && context.briefed_by.is_none() && !context.compacted => {
-                return None;
-            }
-            [] => INVITATION,
-            [earlier @ .., last] => {
-                let pause = REMINDER_STEPS << earlier.len().min(16);
-                if session.steps.saturating_sub(last.step) < pause {
-                    return None;
-                }
-                REMINDER
-            }
-        };
-        Some(format!("{INVITATION_START} {text}"))
     }
 }

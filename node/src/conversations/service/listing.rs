@@ -69,9 +69,11 @@ impl Hooks {
         self.route_to_team(&mut origin);
         let mut session = Session::new(origin, self.ingest.now_ms(), None);
         if let Some(id) = previous {
-            (session.missing, session.loaded) = self
-                .journals
-                .with(id, |journal| Ok((journal.session().missing.clone(), journal.session().loaded.clone())))?;
+            self.journals.with(id, |journal| {
+                session.missing = journal.session().missing.clone();
+                session.loaded = journal.session().loaded.clone();
+                Ok(())
+            })?;
         }
         work(Audience { loaded: &session.loaded, ..self.audience(&session) })
     }
@@ -92,7 +94,8 @@ impl Hooks {
     ) -> Answer<Vec<(Origin, RunSummary)>> {
         logged("replay queued events", self.replay(None));
         let mut previous = std::mem::take(&mut *self.summaries.lock());
-        let (mut cache, mut runs) = (SummaryCache::new(), Vec::new());
+        let mut cache = SummaryCache::new();
+        let mut runs = Vec::new();
         for file in self.journals.files()? {
             let key = (file.id.clone(), file.bytes);
             let entry = match previous.remove(&key) {
@@ -101,23 +104,26 @@ impl Hooks {
                 })?,
                 cached => cached,
             };
-            if let Some((origin, run)) = entry.as_ref().filter(|_| is_wanted(&file)) {
-                let bank = self.bank_of(origin);
+            let Some((origin, run)) = entry else { continue };
+            if is_wanted(&file) {
+                let bank = self.bank_of(&origin);
                 let run = RunSummary {
-                    bank: bank.map(|bank| bank.to_string()).unwrap_or_default(),
+                    bank: bank.to_string(),
                     outcome: file.ended.then_some(run.outcome.unwrap_or(Outcome::Unknown)),
                     ..run.clone()
                 };
-                runs.extend((only.is_none() || only == bank).then(|| (origin.clone(), run)));
+                if only.is_none_or(|only| only == bank) {
+                    runs.push((origin.clone(), run));
+                }
             }
-            cache.extend(entry.map(|entry| (key, entry)));
+            cache.insert(key, (origin, run));
         }
         *self.summaries.lock() = cache;
         Ok(runs)
     }
 }
 
-/// Lacks the bank and whether the run has ended, which can change while the journal does not.
+/// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal does not.
 fn summary(session: &Session) -> RunSummary {
     let origin = &session.origin;
     RunSummary {

@@ -46,19 +46,19 @@ impl Hooks {
 
     /// Stores the text of a reply to a gateway, and gives the reply its id. `entries` are those of the reply.
     pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[Entry]) {
-        let Some(text) = reply.context.as_ref().filter(|_| event.origin.agent == GATEWAY_AGENT) else { return };
+        if event.origin.agent != GATEWAY_AGENT {
+            return;
+        }
+        let Some(text) = &reply.context else { return };
         let offered = |entry: &Entry| match entry {
-            // A lesson that is held or withheld is not in the text.
-            Entry::Offer { offer, .. } if offer.trial.is_some() && !offer.withheld && offer.event == event.id => {
-                Some(offer.lesson)
-            }
+            Entry::Offer { offer, .. } if offer.was_injected() && offer.event == event.id => Some(offer.lesson),
             _ => None,
         };
         let lessons: Vec<LessonId> = entries.iter().filter_map(offered).collect();
         let id = first_word(blake3::hash(text.as_bytes()));
         let kept = self.receipts.keep_text(id, text, lessons).map(|()| Some(id));
         reply.context_id = logged("store the text for a gateway", kept.map_err(Into::into));
-        // A text that no other gateway could add again might break the conversation.
+        // Other gateways could not repeat a text that is not stored, which might break the conversation.
         if reply.context_id.is_none() {
             reply.context = None;
         }

@@ -1,6 +1,6 @@
 //! Records an event, and finds what to learn from it: ratings, episodes, and at the end of a turn the rules' lessons.
 
-use folklore_fixes::corrections;
+use folklore_fixes::{Progress, corrections};
 use folklore_protocol::{BankId, LessonId, Outcome};
 use folklore_store::{
     bank::BankInfo,
@@ -21,7 +21,7 @@ use crate::{
         session::{Entry, Offer, PROMPT_ACTION, Session},
     },
     engine::local_bank,
-    episodes::{Deferred, Scene, trial::ToolCall},
+    episodes::{Deferred, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
     usage::Row,
 };
 
@@ -33,9 +33,10 @@ impl Hooks {
             self.begin(journal, &event.origin, &follow_up.writes)?;
         }
         self.record_context(journal, event)?;
-        if let Some(outcome) =
-            event.outcome.filter(|it| *it != Outcome::Unknown && journal.session().outcome != Some(*it))
+        if let Some(outcome) = event.outcome
+            && outcome != Outcome::Unknown
             && journal.exists()
+            && journal.session().outcome != Some(outcome)
         {
             append(journal, event, vec![Entry::Outcome { outcome }])?;
         }
@@ -46,53 +47,81 @@ impl Hooks {
             Kind::SessionStart | Kind::SubagentStart { .. } => {}
             Kind::Compacted => append(journal, event, vec![Entry::Compacted])?,
             Kind::Prompt { text } => {
-                follow_up.learning =
-                    self.record_step(journal, event, [PROMPT_ACTION, text], None, &follow_up.writes)?;
+                let step = Step { action: PROMPT_ACTION.into(), observation: text.clone(), ..Step::default() };
+                follow_up.learning = self.record_step(journal, event, step, None, &follow_up.writes)?;
             }
             Kind::Tool { action, observation } => {
-                follow_up.learning =
-                    self.record_step(journal, event, [action, observation], call, &follow_up.writes)?;
+                let step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
+                follow_up.learning = self.record_step(journal, event, step, call, &follow_up.writes)?;
             }
         }
         Ok(follow_up)
     }
 
+    /// Records a prompt or a tool call, and returns the learning that it makes due.
     fn record_step(
         &self,
         journal: &mut Journal,
         event: &Event,
-        [action, observation]: [&str; 2],
+        step: Step,
         call: Option<&ToolCall<'_>>,
         writes: &Deferred,
     ) -> Answer<Option<Learning>> {
-        let step = Step { think: String::new(), action: action.to_owned(), observation: observation.to_owned() };
         let subagent = event.subagent.as_deref();
-        let ((session, watch), conversation) = (journal.watch(subagent), event.origin.run_id());
+        let (session, watch) = journal.watch(subagent);
         let progress = match call {
             Some(call) => watch.push_parsed(&step, &call.analysis),
             None => watch.push(&step),
         };
         if event.inherited {
             let mut entries = self.entries(session, event, step, None, writes);
-            // The branch has its origin's briefing.
+            // A branch inherits the briefing of the conversation that it was made from.
             entries.push(Entry::Briefed { event: event.id.clone(), loaded: Vec::new() });
             return append(journal, event, entries).map(|()| None);
         }
         let mut entries = self.entries(session, event, step, call, writes);
-        if session.counts.is_some() && self.episodes.is_repeat(&session.projects(), &conversation, &progress) {
+        if session.counts.is_some() && self.episodes.is_repeat(&session.projects(), &event.origin.run_id(), &progress) {
             entries.push(Entry::RepeatedError);
         }
         append(journal, event, entries)?;
         if let Some(call) = call {
-            self.count_errors(&event.origin, action, call);
+            self.count_errors(&event.origin, call);
         }
         let (session, watch) = journal.watch(subagent);
-        let (bar, mut entries) = (self.bar_to_asking(session), Vec::new());
-        // The prompt of a subagent is another model's, not the user's.
-        let may_ask = bar.is_none() && (call.is_some() || subagent.is_none());
         let learns_now = session.origin.unattended && watch.has_overcome(&progress);
+        let entries = self.episode_entries(session, event, watch, &progress, writes);
+        append(journal, event, entries)?;
+
+        let session = journal.session();
+        Ok(if session.steps > 0 && session.steps.is_multiple_of(PART_STEPS) && self.reflections.plan().is_some() {
+            Some(Learning::Part)
+        } else if learns_now {
+            Some(Learning::Turn)
+        } else if session.is_window_due() {
+            Some(Learning::Window)
+        } else {
+            None
+        })
+    }
+
+    /// Reports the last step of `watch` to the episode service. Returns the entries for its request, and for the errors
+    /// that got none.
+    fn episode_entries(
+        &self,
+        session: &Session,
+        event: &Event,
+        watch: &Watch,
+        progress: &Progress,
+        writes: &Deferred,
+    ) -> Vec<Entry> {
+        let subagent = event.subagent.as_deref();
+        let conversation = event.origin.run_id();
+        let bar = bar_to_asking(self.retention.ask, session);
+        // The prompt of a subagent is another model's, not the user's.
+        let is_subagents_prompt = subagent.is_some() && matches!(event.kind, Kind::Prompt { .. });
+        let mut entries = Vec::new();
         let mut unasked = |error: &str, reason| {
-            let reason = bar.filter(|_| reason == Reason::OtherRequest).unwrap_or(reason);
+            let reason = if reason == Reason::OtherRequest { bar.unwrap_or(reason) } else { reason };
             entries.push(Entry::Unasked { error: error.to_owned(), reason });
         };
         let request = self.target_bank(&session.origin).and_then(|bank| {
@@ -101,12 +130,12 @@ impl Hooks {
                 agent: &session.origin.agent,
                 bank,
                 audience: self.audience(session),
-                may_ask,
+                may_ask: bar.is_none() && !is_subagents_prompt,
                 is_control: session.is_control(),
                 deferred: Some(writes),
                 verdicts: session.context(subagent).verdicts(),
             };
-            let request = self.episodes.stepped_with_reasons(&scene, watch, &progress, &mut unasked)?;
+            let request = self.episodes.stepped(&scene, watch, progress, &mut unasked)?;
             match self.creation_of(bank) {
                 // The agent may answer at once.
                 Some(create) if request.is_some() => create()?,
@@ -115,28 +144,21 @@ impl Hooks {
             }
             Ok(request)
         });
-        entries.extend(logged("record an episode", request).map(|request| Entry::Request { note: request.note }));
-        append(journal, event, entries)?;
-        let steps = journal.session().steps;
-        if steps > 0 && steps.is_multiple_of(PART_STEPS) && self.reflections.plan().is_some() {
-            return Ok(Some(Learning::Part));
+        if let Some(request) = logged("record an episode", request) {
+            entries.push(Entry::Request { note: request.note });
         }
-        Ok(if learns_now {
-            Some(Learning::Turn)
-        } else {
-            journal.session().is_window_due().then_some(Learning::Window)
-        })
+        entries
     }
 
     /// Adds the errors of a tool call to the statistics.
-    fn count_errors(&self, origin: &Origin, action: &str, call: &ToolCall<'_>) {
+    fn count_errors(&self, origin: &Origin, call: &ToolCall<'_>) {
         if call.analysis.error.is_none() && call.analysis.causes.is_empty() {
             return;
         }
-        let Some(bank) = self.bank_of(origin) else { return };
+        let bank = self.bank_of(origin);
         let project = origin.projects().into_iter().next().unwrap_or_default();
         // The calls of an unattended agent may hold its customers' data.
-        let command = (!origin.unattended).then_some(action);
+        let command = (!origin.unattended).then_some(call.action);
         self.ingest.usage().called(bank, &project, &origin.session, command, &call.analysis);
     }
 
@@ -149,40 +171,50 @@ impl Hooks {
         call: Option<&ToolCall<'_>>,
         writes: &Deferred,
     ) -> Vec<Entry> {
-        let (id, at_ms, n) = (event.id.clone(), self.ingest.now_ms(), session.steps.saturating_add(1));
+        let id = event.id.clone();
+        let at_ms = self.ingest.now_ms();
+        let n = session.steps.saturating_add(1);
         let Step { action, observation, .. } = step;
         if let Some(call) = call {
-            let trials = self.rate(session, event, n, call, writes);
-            return [Entry::Step { event: id, at_ms, n, action, observation }].into_iter().chain(trials).collect();
+            let mut entries = vec![Entry::Step { event: id, at_ms, n, action, observation }];
+            entries.extend(self.rate(session, event, n, call, writes));
+            return entries;
         }
-        let is_task =
-            action == PROMPT_ACTION && session.task.is_empty() && session.steps == 0 && event.subagent.is_none();
+        let is_main = event.subagent.is_none();
+        let is_task = is_main && action == PROMPT_ACTION && session.task.is_empty() && session.steps == 0;
         let turn = [folklore_fixes::Step::new("", &action, &observation)];
         let rules = if is_task { corrections(&observation, &[]) } else { corrections("", &turn) };
-        let rules = (!rules.is_empty() && event.subagent.is_none() && !session.origin.unattended)
-            .then_some(Entry::Rules { rules });
-        let entry = match is_task {
-            true => Entry::Task { event: id, at_ms, text: observation },
-            false => Entry::Step { event: id, at_ms, n, action, observation },
-        };
-        [entry].into_iter().chain(rules).collect()
+        let mut entries = vec![if is_task {
+            Entry::Task { event: id, at_ms, text: observation }
+        } else {
+            Entry::Step { event: id, at_ms, n, action, observation }
+        }];
+        if is_main && !session.origin.unattended && !rules.is_empty() {
+            entries.push(Entry::Rules { rules });
+        }
+        entries
     }
 
     /// Creates the journal of a new conversation, which fixes its group.
     fn begin(&self, journal: &mut Journal, origin: &Origin, writes: &Deferred) -> Answer<()> {
         if !journal.exists() {
-            let (control, node) = (self.ingest.usage().control(), self.ingest.author().to_string());
+            let control = self.ingest.usage().control();
+            let node = self.ingest.author().to_string();
             let counts = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
             journal.create(Session::new(origin.clone(), self.ingest.now_ms(), counts))?;
-            self.save_counts(journal.session(), false).into_iter().for_each(|save| writes.push(|_| save()));
+            if let Some(save) = self.save_counts(journal.session(), false) {
+                writes.push(|_| save());
+            }
         }
         Ok(())
     }
 
     /// The write that copies a conversation's counts to where they outlast its journal.
     pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
-        let (counts, bank) = (session.counts.clone()?, self.bank_of(&session.origin)?.to_string());
-        let (row, usage) = (Row { bank, began_ms: session.began_ms, ended, counts }, self.ingest.usage().clone());
+        let counts = session.counts.clone()?;
+        let bank = self.bank_of(&session.origin).to_string();
+        let row = Row { bank, began_ms: session.began_ms, ended, counts };
+        let usage = self.ingest.usage().clone();
         Some(move || Ok(usage.control().map_or(Ok(()), |group| group.record(row))?))
     }
 
@@ -203,17 +235,20 @@ impl Hooks {
         Ok(chosen.map_or_else(|| self.local_bank(), |bank| bank.id))
     }
 
-    /// Call it within [`Journals::learning`](crate::conversations::journal::Journals::learning). After an error the steps stay
-    /// unlearned, and the next turn or the idle timeout tries again.
+    /// Extracts lessons from the recent steps by the rules. The caller holds the conversation's lock for learning.
+    ///
+    /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
     pub(super) fn learn(&self, id: &str) -> Answer<Vec<LessonId>> {
         let unlearned = self.journals.with(id, |journal| {
             let session = journal.session();
             Ok((session.unlearned > 0).then(|| (session.without_steps(), session.runs_by_agent())))
         })?;
         let Some((session, runs)) = unlearned else { return Ok(Vec::new()) };
-        let (bank, audience, mut ids) = (self.target_bank(&session.origin)?, self.audience(&session), Vec::new());
+        let bank = self.target_bank(&session.origin)?;
+        let audience = self.audience(&session);
         self.creation_of(bank).map_or(Ok(()), |create| create())?;
         let is_teams = !session.origin.is_mixed() && self.mailboxes.of_project(&audience.projects).is_some();
+        let mut ids = Vec::new();
         for mut run in runs.into_iter().map(|run| without_user(&session.origin, run)) {
             // Outside a team's bank, only the second tag tells a fork's lessons from the original's.
             if !is_teams {
@@ -222,9 +257,12 @@ impl Hooks {
             ids.extend(self.ingest.learn(&bank, &session.origin.session, run)?);
         }
         session.new_rules.iter().try_for_each(|rule| self.episodes.enact(&bank, &audience, rule))?;
-        // No user waits for these to be announced.
-        ids.retain(|_| !session.origin.unattended);
-        let (steps, rules) = (session.unlearned, session.new_rules.len());
+        if session.origin.unattended {
+            // There is no user to announce them to.
+            ids.clear();
+        }
+        let steps = session.unlearned;
+        let rules = session.new_rules.len();
         self.journals.with(id, |journal| {
             let is_all = journal.session().unlearned == steps;
             Ok(journal.append(vec![if is_all { Entry::Learned } else { Entry::LearnedFirst { steps, rules } }])?)
@@ -234,11 +272,13 @@ impl Hooks {
 
     /// Advances the trials of an agent's lessons, and adds their verdicts to `writes`.
     fn rate(&self, session: &Session, event: &Event, n: u32, call: &ToolCall<'_>, writes: &Deferred) -> Vec<Entry> {
-        let (context, projects) = (session.context(event.subagent.as_deref()), session.projects());
+        let context = session.context(event.subagent.as_deref());
+        let projects = session.projects();
         let advance = |(identity, offer): (&String, &Offer)| {
             let trial =
                 self.episodes.advance(&projects, offer.trial.as_ref()?, &self.lesson(&offer.lesson)?, n, call)?;
-            let offer @ Offer { bank, lesson, .. } = Offer { trial: Some(trial), ..offer.clone() };
+            let offer = Offer { trial: Some(trial), ..offer.clone() };
+            let Offer { bank, lesson, .. } = offer;
             if let Some(verdict) = offer.verdict() {
                 writes.push(move |episodes| episodes.rate(&bank, lesson, verdict));
             }
@@ -248,12 +288,28 @@ impl Hooks {
     }
 }
 
-fn append(journal: &mut Journal, event: &Event, entries: Vec<Entry>) -> Answer<()> {
+/// Why the conversation's agent cannot be asked for a lesson now, if it cannot.
+fn bar_to_asking(is_asking_on: bool, session: &Session) -> Option<Reason> {
+    if !is_asking_on {
+        Some(Reason::AskingOff)
+    } else if session.origin.unattended {
+        Some(Reason::Unattended)
+    } else if session.requests >= MAX_REQUESTS {
+        Some(Reason::RequestLimit)
+    } else {
+        None
+    }
+}
+
+/// Appends entries that belong to the agent or subagent of `event`.
+pub(super) fn append(journal: &mut Journal, event: &Event, entries: Vec<Entry>) -> Answer<()> {
     Ok(journal.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
 }
 
 /// An unattended agent's prompts come from programs or customers, so like a subagent's they state no standing rule.
 pub(super) fn without_user(origin: &Origin, mut run: Run) -> Run {
-    run.tags.extend(origin.unattended.then(|| "subagent".to_owned()));
+    if origin.unattended {
+        run.tags.push("subagent".into());
+    }
     run
 }

@@ -34,9 +34,11 @@ impl Hooks {
             entries.push(Entry::Instructions { text: event.instructions.clone() });
         }
         // A client reports its last message at a stop, and its transcript may have that only later.
-        let is_new = |(at, text): &(usize, &String)| !session.has_just_said(text) && !event.said[..*at].contains(text);
-        entries
-            .extend(event.said.iter().enumerate().filter(is_new).map(|(_, text)| Entry::Said { text: text.clone() }));
+        for (at, text) in event.said.iter().enumerate() {
+            if !session.has_just_said(text) && !event.said[..at].contains(text) {
+                entries.push(Entry::Said { text: text.clone() });
+            }
+        }
         Ok(journal.append(entries)?)
     }
 
@@ -48,7 +50,7 @@ impl Hooks {
     /// `end` is the last event, which is not recorded yet.
     pub(super) fn reflect_with(&self, plan: &Plan, id: &str, end: Option<&Event>) -> Answer<()> {
         let found = self.journals.with(id, |journal| {
-            // One that ended while reflection was off is not paid for when it expires.
+            // A conversation that ended while reflection was off gets no model call when it expires.
             if !journal.exists() || journal.is_ended() {
                 return Ok(None);
             }

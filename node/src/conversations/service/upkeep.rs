@@ -40,7 +40,8 @@ impl Hooks {
         let now = Instant::now();
         let mut due = Deadlines { outages: now, episodes: self.reflections.episode_wait().map(|_| now), sweep: now };
         while !stop.is_cancelled() {
-            let (is_awake, until) = (pacer.is_awake(), stop.clone());
+            let is_awake = pacer.is_awake();
+            let until = stop.clone();
             // All jobs share one visit to the blocking pool, because each visit wakes several threads.
             let round = self.clone().blocking(move |hooks| {
                 let replayed = hooks.replay(None);

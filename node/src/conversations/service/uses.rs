@@ -44,7 +44,7 @@ impl Hooks {
     pub(super) fn note_uses(&self, context: &Context, action: &str) -> Vec<Entry> {
         let mut entries = Vec::new();
         for (identity, offer) in &context.offers {
-            if offer.used || offer.withheld || offer.trial.is_none() {
+            if offer.used || !offer.was_injected() {
                 continue;
             }
             let is_followed =
