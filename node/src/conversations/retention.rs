@@ -41,3 +41,35 @@ impl Retention {
         expired
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RETENTION: Retention =
+        Retention { ask: true, control_share: 0.0, idle_seconds: 10, keep_seconds: 100, max_bytes: 2 * MIN_FILE_BYTES };
+
+    fn file(id: &str, ended: bool, idle_seconds: u64) -> JournalFile {
+        JournalFile { id: id.into(), ended, bytes: 1, idle: Duration::from_secs(idle_seconds) }
+    }
+
+    #[test]
+    fn an_idle_conversation_ends_and_is_deleted_later() {
+        for (ended, idle_seconds, expected) in [
+            (false, 9, None),
+            (false, 10, Some(Expiry::End)),
+            (false, 100, Some(Expiry::End)),
+            (true, 99, None),
+            (true, 100, Some(Expiry::Delete)),
+        ] {
+            let expiry = RETENTION.expired(vec![file("id", ended, idle_seconds)]).pop().map(|(_, expiry)| expiry);
+            assert_eq!(expiry, expected, "{ended}, {idle_seconds}");
+        }
+    }
+
+    #[test]
+    fn the_oldest_ended_conversation_makes_room_first() {
+        let files = vec![file("old", true, 2), file("recent", true, 1), file("open", false, 3)];
+        assert_eq!(RETENTION.expired(files), [("old".to_owned(), Expiry::Delete)]);
+    }
+}

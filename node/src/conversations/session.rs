@@ -492,3 +492,6 @@ fn push_bounded<T>(queue: &mut VecDeque<T>, item: T, limit: usize) {
         queue.pop_front();
     }
 }
+
+#[cfg(test)]
+mod tests;

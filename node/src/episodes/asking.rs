@@ -213,3 +213,50 @@ fn fix_result(watch: &Watch, found: &Found, lesson: &LessonDraft) -> FixResult {
         FixResult::Unknown
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::episodes::fixtures::*;
+
+    #[test]
+    fn an_unresolved_error_is_asked_about_once_it_recurs() {
+        let plain = Recurrence::default();
+        let mut dismissed = Recurrence::default();
+        dismissed.was_dismissed = true;
+        let mut with_episode = Recurrence::default();
+        with_episode.episode = Some("id".into());
+        for (seen, conversations, has_just_failed, expected) in [
+            (&plain, 1, false, false),
+            (&plain, 2, false, true),
+            (&plain, 2, true, false),
+            (&plain, 3, true, true),
+            (&with_episode, 3, true, false),
+            (&with_episode, 3, false, true),
+            (&dismissed, 3, false, false),
+        ] {
+            let is_asked = is_time_to_ask(seen, conversations, has_just_failed);
+            assert_eq!(is_asked, expected, "{seen:?}, {conversations}, {has_just_failed}");
+        }
+    }
+
+    #[test]
+    fn an_episode_shows_what_became_of_the_known_fix() {
+        let cases: [(&[Call], FixResult); 4] = [
+            (&[FAIL, FIX, PASS], FixResult::Worked),
+            (&[FAIL, BLOCKED_FIX, OTHER_FIX, PASS], FixResult::Blocked),
+            (&[FAIL, OTHER_FIX, PASS], FixResult::Bypassed),
+            (&[FAIL, EDIT, PASS], FixResult::Unknown),
+        ];
+        for (calls, expected) in cases {
+            let mut watch = Watch::default();
+            let mut episodes = Vec::new();
+            for &(action, observation) in calls {
+                let step = Step { action: action.into(), observation: observation.into(), ..Step::default() };
+                episodes.extend(watch.push(&step).episodes);
+            }
+            let found = episodes.iter().find(|episode| episode.failed_step == 0).unwrap();
+            assert_eq!(fix_result(&watch, found, &tagged_lesson()), expected, "{calls:?}");
+        }
+    }
+}

@@ -9,6 +9,8 @@ mod archive;
 mod asking;
 mod deferred;
 mod draft;
+#[cfg(test)]
+mod fixtures;
 mod links;
 mod project_lesson;
 mod record;

@@ -120,3 +120,28 @@ fn may_be_rule(reason: &str) -> bool {
     let statement = QUESTION.split(reason).last().unwrap_or_default();
     reason.len() <= MAX_STATEMENT_BYTES && statement.trim().chars().count() >= MIN_RULE_CHARS
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_agent_is_asked_about_what_the_user_states_as_a_rule() {
+        let refusal = |call: &str, reason: &str| format!("[interrupted or denied] {call}\nThe user said: {reason}");
+        for (action, observation, expected) in [
+            ("respond:", "Please remember that we use pnpm.".to_owned(), true),
+            ("respond:", "Merk dir: wir nutzen pnpm.".to_owned(), true),
+            ("respond:", "Fix the login page.".to_owned(), false),
+            ("respond:", "Remember this. ".repeat(50), false),
+            ("", refusal("npm install", "we always use pnpm here"), true),
+            ("", refusal("npm install", "not now"), false),
+            ("", refusal("npm install", "why do you need that?"), false),
+            ("", refusal("ExitPlanMode {}", "keep the old endpoint too"), false),
+            ("", refusal("ExitPlanMode {}", "remember to keep old endpoints"), true),
+            ("cat notes.txt", "The user said: we always use pnpm here".to_owned(), false),
+        ] {
+            let step = Step { action: action.into(), observation, ..Step::default() };
+            assert_eq!(is_statement(&step), expected, "{step:?}");
+        }
+    }
+}

@@ -205,3 +205,70 @@ pub(super) fn follows(lesson: &LessonDraft, failed: &str, action: &str) -> bool 
     let mut remedies = lesson.content.split('`').enumerate().filter(is_remedy);
     ToolKind::of_action(action) != ToolKind::Edit && remedies.any(|(_, code)| applies_fix(&format!("`{code}`"), action))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::episodes::fixtures::*;
+
+    fn call((action, observation): Call) -> ToolCall<'static> {
+        ToolCall::new(action, observation)
+    }
+
+    /// The name of the state that `trial` is in after `calls`.
+    fn state_after(mut trial: Trial, lesson: &LessonDraft, calls: &[Call]) -> &'static str {
+        for (n, next) in (1..).zip(calls) {
+            trial = trial.advance(lesson, n, &call(*next)).unwrap_or(trial);
+        }
+        match trial {
+            Trial::Waiting => "waiting",
+            Trial::Failed(OpenFailure { applied: true, .. }) => "applied",
+            Trial::Failed(OpenFailure { echoed: true, .. }) => "echoed",
+            Trial::Failed(_) => "failed",
+            Trial::Rated(Verdict::Helped) => "helped",
+            Trial::Rated(Verdict::Hurt) => "hurt",
+        }
+    }
+
+    #[test]
+    fn a_lesson_is_rated_by_the_retry_that_follows_its_fix() {
+        let cases: [(&[Call], &str); 13] = [
+            (&[FIX, PASS], "waiting"),
+            (&[FAIL], "failed"),
+            (&[FAIL, FAIL], "failed"),
+            (&[FAIL, FIX], "applied"),
+            (&[FAIL, FIX, PASS], "helped"),
+            (&[FAIL, FIX, FAIL], "hurt"),
+            (&[FAIL, FIX, PASS, FAIL, FIX, FAIL], "helped"),
+            (&[FAIL, PASS], "waiting"),
+            (&[FAIL, OTHER_FIX, PASS], "waiting"),
+            (&[FAIL, OTHER_FIX, FAIL], "failed"),
+            (&[FAIL, BLOCKED_FIX, FAIL], "failed"),
+            (&[FAIL, FIX, EDIT, FAIL], "echoed"),
+            (&[FAIL, FIX, EDIT, PASS], "helped"),
+        ];
+        for (calls, expected) in cases {
+            assert_eq!(state_after(Trial::Waiting, &tagged_lesson(), calls), expected, "{calls:?}");
+        }
+    }
+
+    #[test]
+    fn a_command_that_only_echoes_prose_never_counts_against_it() {
+        let lesson = prose_lesson("Run ./bootstrap.sh to get the yaml module.");
+        let bootstrap = ("./bootstrap.sh", "done");
+        for (calls, expected) in
+            [([bootstrap, PASS], "helped"), ([bootstrap, FAIL], "echoed"), ([OTHER_FIX, PASS], "waiting")]
+        {
+            let trial = Trial::start(&lesson, 0, &call(FAIL));
+            assert_eq!(state_after(trial, &lesson, &calls), expected, "{calls:?}");
+        }
+    }
+
+    #[test]
+    fn a_late_success_is_not_attributed_to_the_lesson() {
+        let lesson = tagged_lesson();
+        let applied = Trial::start(&lesson, 0, &call(FAIL)).advance(&lesson, 1, &call(FIX)).unwrap();
+        assert_eq!(applied.advance(&lesson, MAX_TRIAL_STEPS, &call(PASS)), Some(Trial::Rated(Verdict::Helped)));
+        assert_eq!(applied.advance(&lesson, MAX_TRIAL_STEPS + 1, &call(PASS)), None);
+    }
+}

@@ -179,3 +179,47 @@ fn evict(projects: &mut Projects) {
     }
     projects.retain(|_, errors| !errors.is_empty());
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn interleaved_conversations_count_once_each() {
+        let mut seen = Recurrence::default();
+        assert_eq!(["a", "b", "a", "c", "b"].map(|id| seen.occur(id, 0)), [Some(1), Some(2), None, Some(3), None]);
+        assert_eq!(["a", "d"].map(|id| seen.is_repeated_by(id)), [false, true]);
+    }
+
+    #[test]
+    fn each_unanswered_request_doubles_the_pause_until_an_answer_comes() {
+        let mut seen = Recurrence::default();
+        let mut asked_in = Vec::new();
+        for conversation in 1..=30 {
+            seen.occur(&conversation.to_string(), 0);
+            if seen.may_ask() {
+                seen.asked();
+                asked_in.push(conversation);
+            }
+        }
+        assert_eq!(asked_in, [1, 5, 12, 25]);
+        seen.answered();
+        assert!(seen.may_ask());
+    }
+
+    #[test]
+    fn each_revision_takes_twice_as_many_returns() {
+        let mut seen = Recurrence::default();
+        let mut revised_in = Vec::new();
+        for conversation in 1..=25 {
+            seen.occur(&conversation.to_string(), 0);
+            // A second return in the same conversation does not count.
+            seen.returned();
+            if seen.returned() {
+                seen.answered();
+                revised_in.push(conversation);
+            }
+        }
+        assert_eq!(revised_in, [3, 9, 21]);
+    }
+}

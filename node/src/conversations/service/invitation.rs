@@ -36,3 +36,62 @@ pub(super) fn due(session: &Session, event: &Event) -> Option<&'static str> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conversations::{event::Origin, session::Entry};
+
+    fn event(kind: Kind) -> Event {
+        Event::new("event".into(), Origin::default(), kind)
+    }
+
+    fn prompt() -> Event {
+        event(Kind::Prompt { text: "Fix the build.".into() })
+    }
+
+    fn call() -> Event {
+        event(Kind::Tool { action: "make".into(), observation: String::new() })
+    }
+
+    #[test]
+    fn the_main_agent_of_a_user_is_invited_once_for_each_context() {
+        let invited = || Entry::Invited { event: "first".into() };
+        for (case, entries, event, expected) in [
+            ("the first prompt", vec![], prompt(), Some(INVITATION)),
+            ("a call before any prompt", vec![], call(), None),
+            ("a subagent", vec![], Event { subagent: Some("helper".into()), ..prompt() }, None),
+            ("a later prompt", vec![invited()], prompt(), None),
+            ("after a compaction", vec![invited(), Entry::Compacted], call(), Some(INVITATION)),
+            (
+                "after a lost reply",
+                vec![invited(), Entry::ReplyLost { event: "first".into() }],
+                prompt(),
+                Some(INVITATION),
+            ),
+        ] {
+            let mut session = Session::default();
+            for entry in entries {
+                session.apply(entry);
+            }
+            assert_eq!(due(&session, &event), expected, "{case}");
+        }
+        let unattended = Session::new(Origin { unattended: true, ..Origin::default() }, 0, None);
+        assert_eq!(due(&unattended, &prompt()), None);
+    }
+
+    #[test]
+    fn each_reminder_waits_twice_as_long() {
+        let mut session = Session::default();
+        session.apply(Entry::Invited { event: "first".into() });
+        let mut reminders = Vec::new();
+        for step in 1..=500 {
+            session.steps = step;
+            if due(&session, &call()) == Some(REMINDER) {
+                reminders.push(step);
+                session.apply(Entry::Invited { event: step.to_string() });
+            }
+        }
+        assert_eq!(reminders, [30, 90, 210, 450]);
+    }
+}

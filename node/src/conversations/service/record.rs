@@ -313,3 +313,25 @@ pub(super) fn without_user(origin: &Origin, mut run: Run) -> Run {
     }
     run
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_is_asked_only_with_a_user_and_up_to_a_limit() {
+        for (is_asking_on, unattended, requests, expected) in [
+            (true, false, MAX_REQUESTS - 1, None),
+            (true, false, MAX_REQUESTS, Some(Reason::RequestLimit)),
+            (true, true, MAX_REQUESTS, Some(Reason::Unattended)),
+            (false, true, MAX_REQUESTS, Some(Reason::AskingOff)),
+        ] {
+            let mut session = Session::new(Origin { unattended, ..Origin::default() }, 0, None);
+            // The requests of all subagents count towards one limit.
+            for subagent in 0..requests {
+                session.apply(Entry::Request { note: String::new() }.of(Some(&subagent.to_string())));
+            }
+            assert_eq!(bar_to_asking(is_asking_on, &session), expected);
+        }
+    }
+}
