@@ -334,11 +334,7 @@ fn error_sources(s: &Authorized) -> Vec<Source> {
 }
 
 fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
-    let sources = error_sources(s);
-    let bank = s.banks.search_filter(request.bank.as_deref())?;
-    let days = request.days.unwrap_or(api::DEFAULT_STATS_DAYS);
-    let stats = s.ingest.usage().report(s.ingest.catalogue(), bank, days, &sources)?;
-    Ok(stats.mark_held(s.ingest.catalogue(), s.hooks.approvals()))
+    s.stats(s.hooks.approvals(), &request, &error_sources(s))
 }
 
 fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> Answer<Empty> {

@@ -8,7 +8,7 @@ use folklore_fixes::{
 };
 use folklore_protocol::{BankId, LessonId};
 
-use super::Services;
+use super::{Services, stats::shown_banks};
 use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
     conversations::Hooks,
@@ -171,7 +171,7 @@ impl Search<'_> {
     /// The errors in the statistics, the most frequent first.
     fn counted(&self) -> Vec<CountedError> {
         let ingest = &self.services.ingest;
-        ingest.usage().errors(ingest.catalogue(), self.only, self.sources, self.selector().projects())
+        ingest.usage().errors(&shown_banks(ingest.catalogue(), self.only), self.sources, self.selector().projects())
     }
 
     /// The errors in the statistics that belong to the project, without its slips and failing tests.

@@ -35,6 +35,7 @@ pub(crate) mod rotation;
 mod run_finder;
 mod runs;
 mod services;
+mod stats;
 mod teams;
 mod views;
 mod visibility;

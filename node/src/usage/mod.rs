@@ -7,6 +7,7 @@ mod attribution;
 mod control;
 mod days;
 mod failure;
+mod fix_cache;
 mod given;
 mod ledger;
 mod occurrences;
@@ -33,7 +34,7 @@ pub(crate) use self::{
     failure::{independent, tool_name},
     occurrences::{CountedError, Source},
 };
-use self::{failure::Failure, ledger::Ledger, occurrences::Place, report::FixCache};
+use self::{failure::Failure, fix_cache::FixCache, ledger::Ledger, occurrences::Place};
 use crate::{
     activity::{self, Pacer},
     api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
@@ -58,7 +59,7 @@ pub(crate) struct Usage {
     unsaved: AtomicBool,
     /// Orders writes of the file.
     saving: Mutex<()>,
-    fixes: FixCache,
+    pub fixes: FixCache,
     /// Set by [`Self::load`].
     control: OnceLock<ControlGroup>,
 }

@@ -1,0 +1,72 @@
+//! The statistics service: the usage counters, with the lesson that recall finds for each frequent error.
+
+use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_store::catalogue::{Catalogue, Hit, Query, RemoteHits, Wish};
+
+use super::Services;
+use crate::{
+    api::{Answer, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
+    recall::Approvals,
+    sanitize::redacted,
+    usage::Source,
+};
+
+const CANDIDATES: usize = 3;
+
+impl Services {
+    /// `sources` are where the error lines that the caller may read come from. Blocks.
+    pub fn stats(&self, approvals: &Approvals, request: &StatsRequest, sources: &[Source]) -> Answer<Stats> {
+        let catalogue = self.ingest.catalogue();
+        let usage = self.ingest.usage();
+        let only = self.banks.search_filter(request.bank.as_deref())?;
+        let banks = shown_banks(catalogue, only);
+        let mut stats = usage.report(&banks, request.days.unwrap_or(DEFAULT_STATS_DAYS), sources)?;
+        for error in &mut stats.top_errors {
+            let local = usage.fixes.get_or_search(only, error, || local_fix(catalogue, only, error));
+            let offline = || banks.iter().find_map(|bank| offline_fix(catalogue, bank, error));
+            let Some(id) = local.or_else(offline) else { continue };
+            let Some(lesson) = catalogue.lesson(&id)? else { continue };
+            error.fix = Some(KnownFix { id: id.to_string(), title: redacted(&lesson.title) });
+            error.fix_held = approvals.holds(&lesson).is_some();
+        }
+        Ok(stats)
+    }
+}
+
+/// The banks whose counts are reported: `only`, or all that this node has not left.
+pub(super) fn shown_banks(catalogue: &Catalogue, only: Option<BankId>) -> Vec<BankId> {
+    let is_shown = |bank: &BankId| only.is_none_or(|only| only == *bank) && !catalogue.has_left(bank);
+    catalogue.banks().iter().map(|bank| bank.id).filter(is_shown).collect()
+}
+
+/// A lesson with the error's tag, or else one that is found by the error's line.
+fn local_fix(catalogue: &Catalogue, bank: Option<BankId>, error: &RepeatedError) -> Option<LessonId> {
+    let options = Wish { k: CANDIDATES, bank, ..Wish::default() };
+    let tagged = catalogue.tagged(&[&error.tag], &options).into_iter().find(|it| it.state != State::Disputed);
+    tagged.map(|it| it.lesson.id()).or_else(|| {
+        let mut similar = catalogue.recall_error(&error.line, &options);
+        similar.retain(|hit| !is_of_other_project(&hit.lesson, error));
+        first_undisputed(&similar)
+    })
+}
+
+/// Another project's notes may share words with an error, but agents are not given them for it.
+fn is_of_other_project(lesson: &Lesson, error: &RepeatedError) -> bool {
+    let projects: Vec<_> = lesson.tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX)).collect();
+    !projects.is_empty() && error.project.as_deref().is_some_and(|project| !projects.contains(&project))
+}
+
+/// Searches the offline cache of a query-only bank, which holds what agents were given. A report asks no peer.
+fn offline_fix(catalogue: &Catalogue, bank: &BankId, error: &RepeatedError) -> Option<LessonId> {
+    catalogue.query_only(bank)?;
+    let query = Query::from_output(&error.line);
+    let options = Wish { k: CANDIDATES, bank: Some(*bank), ..Wish::default() };
+    let mut cached = RemoteHits::default();
+    catalogue.add_cached(&mut cached, bank, &query, &query.to_search(&options));
+    first_undisputed(&catalogue.recall_output(&query, &options, &cached))
+}
+
+fn first_undisputed(hits: &[Hit]) -> Option<LessonId> {
+    hits.iter().find(|hit| hit.state != State::Disputed).map(|hit| hit.lesson.id())
+}
