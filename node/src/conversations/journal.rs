@@ -73,7 +73,7 @@ impl Journals {
         Ok(result)
     }
 
-    /// Runs `work` under the lock for learning from a conversation, ending it or deleting it. Recording goes on meanwhile.
+    /// Runs `work` under the lock for learning from a conversation, ending it or deleting it. Recording goes on.
     pub fn learning<T>(&self, id: &str, work: impl FnOnce() -> T) -> T {
         let slot = self.slot(id);
         let _alone = slot.learning.lock();

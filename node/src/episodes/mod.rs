@@ -269,8 +269,8 @@ impl Episodes {
         recent.truncate(links::MAX_LINKS);
     }
 
-    /// The tags that make a lesson wait for approval, if an agent teaches it without an episode. It waits if it has a link
-    /// that no recent step used, or describes a risky command that a recent step ran.
+    /// The tags that make a lesson wait for approval, if an agent teaches it without an episode. It waits if it has a
+    /// link that no recent step used, or describes a risky command that a recent step ran.
     pub fn review_tags(&self, text: &str) -> Vec<String> {
         let mut tags = Vec::new();
         if links::has_unused(text, self.0.links.lock().iter()) {

@@ -132,8 +132,8 @@ fn deliver_all(
     let mut notices = Vec::new();
     let mut failure = None;
     for (mut event, project) in events {
-        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone. The event is then
-        // sent again with the missing files, and gets a reply without that lesson.
+        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone. The event is
+        // then sent again with the missing files, and gets a reply without that lesson.
         let reply = loop {
             let reply = deliver(event.clone());
             if !reply.as_ref().is_ok_and(|reply| project.find_missing(&reply.needs, &mut event.missing)) {

@@ -123,7 +123,8 @@ impl Hooks {
     }
 }
 
-/// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal does not.
+/// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal
+/// does not.
 fn summary(session: &Session) -> RunSummary {
     let origin = &session.origin;
     RunSummary {
