@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     api::Answer,
-    conversations::{Event, Hooks},
+    conversations::{Conversations, Event},
     ingest::upload::Uploads,
     memory::{Memory, Services, short_bank_id},
 };
@@ -23,9 +23,17 @@ use crate::{
 pub(crate) struct Authority(Authorized);
 
 impl Authority {
-    pub(crate) fn new(memory: Memory, hooks: Arc<Hooks>, tokens: Tokens, uploads: Uploads) -> Self {
+    pub(crate) fn new(memory: Memory, conversations: Arc<Conversations>, tokens: Tokens, uploads: Uploads) -> Self {
         let (grant, tokens, uploads) = (Arc::new(Grant::local()), Arc::new(tokens), Arc::new(uploads));
-        Self(Authorized { grant, action: Action::ManageNode, memory, hooks, tokens, logins: Arc::default(), uploads })
+        Self(Authorized {
+            grant,
+            action: Action::ManageNode,
+            memory,
+            conversations,
+            tokens,
+            logins: Arc::default(),
+            uploads,
+        })
     }
 
     /// The holder of the per-start token.
@@ -66,7 +74,7 @@ pub(crate) struct Authorized {
     action: Action,
     pub grant: Arc<Grant>,
     pub memory: Memory,
-    pub hooks: Arc<Hooks>,
+    pub conversations: Arc<Conversations>,
     pub tokens: Arc<Tokens>,
     pub logins: Arc<Logins>,
     pub uploads: Arc<Uploads>,

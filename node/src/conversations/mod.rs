@@ -19,7 +19,7 @@ mod spool;
 
 pub(crate) use ending::{Ended, Ending, Judge};
 pub(crate) use event::{Event, Kind, MAX_EVENT_BYTES, Origin, Reply, Visit, digest};
-pub(crate) use service::{Hooks, finish::Finished};
+pub(crate) use service::{Conversations, finish::Finished};
 pub(crate) use spool::{Spool, Spooled};
 
 use crate::config::private_files as files;

@@ -52,7 +52,7 @@ const BANK_PREFIX_CHARS: usize = 16;
 type BankResolver = dyn Fn(&str) -> Answer<BankInfo> + Send + Sync;
 
 /// The service behind `/v1/hook`.
-pub(crate) struct Hooks {
+pub(crate) struct Conversations {
     ingest: Ingest,
     resolve_bank: Arc<BankResolver>,
     /// The id that the local bank gets when it is first used.
@@ -72,7 +72,7 @@ pub(crate) struct Hooks {
     mailboxes: Arc<Mailboxes>,
 }
 
-impl Hooks {
+impl Conversations {
     pub(crate) fn open(
         home: &Home,
         ingest: Ingest,
@@ -387,7 +387,7 @@ impl Hooks {
         let ingest = self.ingest.clone();
         tokio::task::spawn_blocking(move || ingest.triggers().prepare(ingest.catalogue()));
         tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop));
-        logged("save the error history", self.blocking(|hooks| hooks.episodes.save()).await);
+        logged("save the error history", self.blocking(|service| service.episodes.save()).await);
     }
 
     fn sweep(&self, stop: &CancellationToken) -> Answer<()> {

@@ -33,7 +33,7 @@ use crate::{
         induction::{InductionOptions, InductionSettings},
         settings::UpOptions,
     },
-    conversations::Hooks,
+    conversations::Conversations,
     embedding::{Backend, EmbedderSettings, Embedding},
     engine,
     http::{self, RemoteListener, Token},
@@ -165,13 +165,13 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, hooks: &Arc<Hooks>, stop: &CancellationToken) -> [Task; 8] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 8] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
-        let retention = Retention { ingest: memory.ingest().clone(), hooks: hooks.clone() };
+        let retention = Retention { ingest: memory.ingest().clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
         [
             (spawn(self.induction.clone().work(memory.clone(), stop.clone())), "the job worker stopped unexpectedly"),
-            (spawn(hooks.clone().maintain(stop.clone())), "hook maintenance failed"),
+            (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(usage.maintain(memory.home().clone(), stop.clone())), "saving the usage statistics failed"),
@@ -254,11 +254,11 @@ impl Daemon {
         let memory = node.memory.clone();
         let tokens = blocking("join a bank", move || provision.apply(&memory, &tokens).map(|()| tokens)).await?;
         let tokens = tokens.map_err(system)?;
-        let hooks = open_hooks(&home, &node.memory)?;
+        let conversations = open_conversations(&home, &node.memory)?;
         let (token, pid, stop) = (Token::generate().map_err(system)?, std::process::id(), CancellationToken::new());
         let notice = DaemonNotice { pid, http, token: token.reveal().to_owned() };
-        let tasks = node.spawn_tasks(&hooks, &stop);
-        let authority = Authority::new(node.memory.clone(), hooks, tokens, uploads);
+        let tasks = node.spawn_tasks(&conversations, &stop);
+        let authority = Authority::new(node.memory.clone(), conversations, tokens, uploads);
         let extra = crate::mcp::router();
         let server = spawn(http::Server { local, remote, token, authority, extra }.run(stop.clone()));
         home.write_daemon(&node.lock, &notice)?;
@@ -285,9 +285,9 @@ impl Daemon {
     }
 }
 
-fn open_hooks(home: &Home, memory: &Memory) -> Result<Arc<Hooks>, DaemonError> {
+fn open_conversations(home: &Home, memory: &Memory) -> Result<Arc<Conversations>, DaemonError> {
     let (banks, admin) = (memory.clone(), memory.clone());
-    let hooks = Hooks::open(
+    let conversations = Conversations::open(
         home,
         memory.ingest().clone(),
         memory.episodes().clone(),
@@ -296,7 +296,7 @@ fn open_hooks(home: &Home, memory: &Memory) -> Result<Arc<Hooks>, DaemonError> {
         Box::new(move |name| banks.bank(Some(name))),
         Box::new(move || admin.services().admin.health()),
     );
-    Ok(Arc::new(hooks?))
+    Ok(Arc::new(conversations?))
 }
 
 /// Saves the catalogue and rebuilds its vector indexes after bursts of writes.

@@ -61,7 +61,7 @@ fn lessons() -> Vec<Route> {
         post_input::<api::RecallRequest, _, _>("/v1/recall", ReadBank, "Find lessons for a task or an error", recall)
             .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/context", ReadBank, "Select lessons for a prompt", context).body_limit(MAX_RECALL_BODY_BYTES),
-        post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(Some(&s.hooks), q))
+        post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(Some(&s.conversations), q))
             .body_limit(MAX_TEACH_BYTES),
         post("/v1/show", ReadBank, "Show a lesson and its claims", |s, q| s.lessons.show(q)),
         post("/v1/list", ReadBank, "List lessons", |s, q| s.lessons.list(q)),
@@ -89,12 +89,12 @@ fn runs() -> Vec<Route> {
         post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
         post("/v1/end", RecordRuns, "End a run and learn from it", |s, q| s.runs.end(q)),
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
-        post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.hooks, &q)),
+        post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
-            s.history.erase(&s.hooks, q, s.require(EraseRuns))
+            s.history.erase(&s.conversations, q, s.require(EraseRuns))
         }),
         post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
-            Retention { ingest: s.ingest.clone(), hooks: s.hooks.clone() }.configure(&q)
+            Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone() }.configure(&q)
         }),
         post_async("/v1/attempts", ReadBank, "List the runs of a task", |s, q| async move { s.attempts.list(q).await }),
         post_async(
@@ -111,9 +111,12 @@ fn runs() -> Vec<Route> {
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
         post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
         post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
-        post("/v1/hook/why", ReadConversations, "Explain a conversation", |s, q| s.hooks.why(&q, s.banks.view.bank)),
-        get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.hooks.approvals().list()).watch_reads(true),
-        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.hooks.approvals().set(&q)),
+        post("/v1/hook/why", ReadConversations, "Explain a conversation", |s, q| {
+            s.conversations.why(&q, s.banks.view.bank)
+        }),
+        get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
+            .watch_reads(true),
+        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.conversations.approvals().set(&q)),
     ]
 }
 
@@ -197,7 +200,7 @@ fn dashboard() -> Vec<Route> {
         post("/v1/ui/logout", ReadBank, "End the calling session", |s, _: Empty| s.logins.log_out(&s.grant))
             .watch_reads(false),
         post("/v1/cure", ReadBank, "Draft a task that removes an error's cause", |s, q| {
-            s.cure(&s.hooks, &q, &error_sources(s))
+            s.cure(&s.conversations, &q, &error_sources(s))
         })
         .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/stats", ReadBank, "Show usage statistics", stats),
@@ -206,18 +209,24 @@ fn dashboard() -> Vec<Route> {
         post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
             .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/list/recent", ReadBank, "List lessons, newest first", |s, q| s.lessons.newest(q)),
-        post("/v1/runs/recent", ReadBank, "List a page of runs", |s, q| s.history.recent(&s.hooks, &q)),
+        post("/v1/runs/recent", ReadBank, "List a page of runs", |s, q| s.history.recent(&s.conversations, &q)),
         post("/v1/runs/show", ReadSteps, "Show a run's steps", |s, q| {
-            s.history.show(&s.hooks, &q, s.require(ReadConversations))
+            s.history.show(&s.conversations, &q, s.require(ReadConversations))
         }),
         post("/v1/show/sources", ReadConversations, "List the runs behind a lesson", |s, q: api::SourcesRequest| {
-            s.history.sources(&s.hooks, &s.lessons.resolve(&q.id)?)
+            s.history.sources(&s.conversations, &s.lessons.resolve(&q.id)?)
         }),
-        get("/v1/projects", InspectNode, "List the projects of this node", |s| s.briefings.projects(&s.hooks)),
-        post("/v1/briefing", InspectNode, "Preview a project's briefing", |s, q| s.briefings.preview(&s.hooks, &q))
-            .watch_reads(true),
-        post("/v1/briefing/pin", Pin, "Pin or unpin a lesson", |s, q| s.briefings.pin(&s.hooks, &s.lessons, &q)),
-        post("/v1/episodes", ReadConversations, "List episodes without a lesson", |s, q| s.inbox.list(&s.hooks, &q)),
+        get("/v1/projects", InspectNode, "List the projects of this node", |s| s.briefings.projects(&s.conversations)),
+        post("/v1/briefing", InspectNode, "Preview a project's briefing", |s, q| {
+            s.briefings.preview(&s.conversations, &q)
+        })
+        .watch_reads(true),
+        post("/v1/briefing/pin", Pin, "Pin or unpin a lesson", |s, q| {
+            s.briefings.pin(&s.conversations, &s.lessons, &q)
+        }),
+        post("/v1/episodes", ReadConversations, "List episodes without a lesson", |s, q| {
+            s.inbox.list(&s.conversations, &q)
+        }),
         post("/v1/episodes/close", CloseEpisodes, "Answer or dismiss an episode", |s, q| s.inbox.close(&q)),
     ]
 }
@@ -267,26 +276,26 @@ fn context(s: &Authorized, request: api::ContextRequest) -> Answer<api::ContextR
 }
 
 fn hook(s: &Authorized, event: conversations::Event) -> Answer<conversations::Reply> {
-    s.hooks.handle(s.confine(event)?)
+    s.conversations.handle(s.confine(event)?)
 }
 
 fn hook_end(s: &Authorized, ending: conversations::Ending) -> Answer<conversations::Ended> {
     ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
-    s.jobs.end_conversation(&s.hooks, conversations::Ending { event: s.confine(ending.event)?, ..ending })
+    s.jobs.end_conversation(&s.conversations, conversations::Ending { event: s.confine(ending.event)?, ..ending })
 }
 
 fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> Answer<Empty> {
     let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
-    s.hooks.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
+    s.conversations.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
 }
 
 fn find_receipt(s: &Authorized, FindReceipt { scope, keys }: FindReceipt) -> Answer<ReceiptSearch> {
-    s.hooks.find_receipt(&s.confine(conversations::Event::probe(scope.bank, scope.confined))?, &keys)
+    s.conversations.find_receipt(&s.confine(conversations::Event::probe(scope.bank, scope.confined))?, &keys)
 }
 
 fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
     let mut answer = s.lessons.forget(&request)?;
-    if let Err(error) = s.hooks.sweep_receipts() {
+    if let Err(error) = s.conversations.sweep_receipts() {
         answer.forgotten.left.push(format!("the text may still be in a gateway's receipts: {error}"));
     }
     Ok(answer)
@@ -297,7 +306,7 @@ fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::M
     if !request.environment.0.is_empty() {
         s.require(RunGit)?;
     }
-    s.hooks.flush(s.teams.is_ci())?;
+    s.conversations.flush(s.teams.is_ci())?;
     s.teams.sync(&request)
 }
 
@@ -334,7 +343,7 @@ fn error_sources(s: &Authorized) -> Vec<Source> {
 }
 
 fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
-    s.stats(s.hooks.approvals(), &request, &error_sources(s))
+    s.stats(s.conversations.approvals(), &request, &error_sources(s))
 }
 
 fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> Answer<Empty> {

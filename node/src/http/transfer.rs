@@ -64,8 +64,8 @@ async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let write = move |s: &Authorized, out: &mut dyn Write| {
         let bank = s.banks.resolve(request.bank.as_deref())?;
         let (trusted, banks) = (bank.id, if request.bank.is_some() { vec![bank] } else { s.banks.all() });
-        let project = request.project_tag.as_ref().map(|tag| s.hooks.project_history().synonyms(tag));
-        Export { ingest: &s.ingest, approvals: s.hooks.approvals(), request: &request, project, banks, trusted }
+        let project = request.project_tag.as_ref().map(|tag| s.conversations.project_history().synonyms(tag));
+        Export { ingest: &s.ingest, approvals: s.conversations.approvals(), request: &request, project, banks, trusted }
             .write(out)
     };
     send(s, calls, NDJSON, true, write).await

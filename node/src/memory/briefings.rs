@@ -9,7 +9,7 @@ use folklore_protocol::{BankId, LessonId, State};
 use super::{banks::Banks, lessons::Lessons};
 use crate::{
     api::{self, Answer, ApiError},
-    conversations::{Hooks, Origin},
+    conversations::{Conversations, Origin},
     episodes::Episodes,
     mailbox::Mailboxes,
     project,
@@ -32,11 +32,11 @@ pub(super) fn main_tag(origin: &Origin) -> String {
 }
 
 impl Briefings {
-    pub fn projects(&self, hooks: &Hooks) -> Answer<api::ProjectList> {
+    pub fn projects(&self, conversations: &Conversations) -> Answer<api::ProjectList> {
         let teams = self.team_projects().into_iter().filter_map(|tags| tags.into_iter().next());
         let known = teams.chain(self.approvals.pins().projects()?);
         let mut by_tag: BTreeMap<_, api::ProjectActivity> = known.map(|tag| (tag, Default::default())).collect();
-        for (origin, run) in hooks.conversations(None)?.iter().filter(|(origin, _)| !origin.project.is_empty()) {
+        for (origin, run) in conversations.all(None)?.iter().filter(|(origin, _)| !origin.project.is_empty()) {
             let project = by_tag.entry(main_tag(origin)).or_default();
             project.conversations += 1;
             project.last_active = project.last_active.max(Some(run.touched));
@@ -48,25 +48,31 @@ impl Briefings {
         Ok(api::ProjectList { projects })
     }
 
-    pub fn preview(&self, hooks: &Hooks, request: &api::BriefingRequest) -> Answer<api::Briefing> {
-        let next = self.next_conversation(hooks, &request.project)?;
-        hooks.with_audience(next.origin, next.previous.as_deref(), |audience| {
+    pub fn preview(&self, conversations: &Conversations, request: &api::BriefingRequest) -> Answer<api::Briefing> {
+        let next = self.next_conversation(conversations, &request.project)?;
+        conversations.with_audience(next.origin, next.previous.as_deref(), |audience| {
             self.brief(&audience, &request.task, next.bank_assumed)
         })
     }
 
     /// The bank whose members a project's hooks trust. Without a project, the default bank is assumed.
-    pub fn trusted_bank(&self, hooks: &Hooks, project: Option<&str>) -> Answer<Option<BankId>> {
+    pub fn trusted_bank(&self, conversations: &Conversations, project: Option<&str>) -> Answer<Option<BankId>> {
         let Some(name) = project.filter(|name| !name.trim().is_empty()) else {
             return Ok(self.banks.default_bank().ok());
         };
-        hooks.with_audience(self.next_conversation(hooks, name)?.origin, None, |audience| Ok(audience.bank))
+        conversations
+            .with_audience(self.next_conversation(conversations, name)?.origin, None, |audience| Ok(audience.bank))
     }
 
     /// Idempotent.
-    pub fn pin(&self, hooks: &Hooks, lessons: &Lessons, request: &api::PinRequest) -> Answer<api::Briefing> {
-        let next = self.next_conversation(hooks, &request.project)?;
-        hooks.with_audience(next.origin, next.previous.as_deref(), |audience| {
+    pub fn pin(
+        &self,
+        conversations: &Conversations,
+        lessons: &Lessons,
+        request: &api::PinRequest,
+    ) -> Answer<api::Briefing> {
+        let next = self.next_conversation(conversations, &request.project)?;
+        conversations.with_audience(next.origin, next.previous.as_deref(), |audience| {
             let selector = self.episodes.selector(audience.clone());
             // A pin can outlast its lesson, whose prefix then no longer resolves.
             let id =
@@ -149,11 +155,11 @@ impl Briefings {
     }
 
     /// The project's latest conversation tells how its hooks are installed. Without one, the default bank is assumed.
-    fn next_conversation(&self, hooks: &Hooks, name: &str) -> Answer<NextConversation> {
+    fn next_conversation(&self, conversations: &Conversations, name: &str) -> Answer<NextConversation> {
         if name.trim().is_empty() {
             return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
         }
-        let (tag, mut earlier) = (project::tags(name, &[]).swap_remove(0), hooks.conversations(None)?);
+        let (tag, mut earlier) = (project::tags(name, &[]).swap_remove(0), conversations.all(None)?);
         earlier.retain(|(origin, _)| main_tag(origin) == tag);
         if let Some((origin, run)) = earlier.into_iter().max_by_key(|(origin, run)| (!origin.confined, run.touched)) {
             return Ok(NextConversation { origin, previous: Some(run.id), bank_assumed: false });

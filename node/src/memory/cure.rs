@@ -11,7 +11,7 @@ use folklore_protocol::{BankId, LessonId};
 use super::{Services, stats::shown_banks};
 use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
-    conversations::Hooks,
+    conversations::Conversations,
     project,
     recall::{Audience, Candidate, Errors, Selector},
     usage::{CountedError, Source},
@@ -53,11 +53,11 @@ struct Search<'a> {
 }
 
 impl Services {
-    pub fn cure(&self, hooks: &Hooks, request: &CureRequest, sources: &[Source]) -> Answer<Cures> {
+    pub fn cure(&self, conversations: &Conversations, request: &CureRequest, sources: &[Source]) -> Answer<Cures> {
         let only = self.banks.search_filter(request.bank.as_deref())?;
         let (bank, other_banks) = match only {
             Some(_) => (only, OtherBanks::None),
-            None => (self.briefings.trusted_bank(hooks, request.project.as_deref())?, OtherBanks::Own),
+            None => (self.briefings.trusted_bank(conversations, request.project.as_deref())?, OtherBanks::Own),
         };
         let audience = Audience {
             projects: request.project.as_ref().map(|name| project::tags(name, &[])).unwrap_or_default(),

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
-    conversations::Hooks,
+    conversations::Conversations,
     episodes::Episodes,
     reflections::{Reflections, imported_conversation},
     runs::archive,
@@ -33,20 +33,20 @@ pub(crate) struct History {
 }
 
 impl History {
-    pub fn list(&self, hooks: &Hooks, request: &api::RunsRequest) -> Answer<api::RunsResponse> {
+    pub fn list(&self, conversations: &Conversations, request: &api::RunsRequest) -> Answer<api::RunsResponse> {
         let mut runs = self.runs.list(request).runs;
-        runs.extend(hooks.runs(request.all, self.banks.view.bank)?);
+        runs.extend(conversations.runs(request.all, self.banks.view.bank)?);
         runs.sort_by_key(|run| (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched)));
         Ok(api::RunsResponse { runs })
     }
 
     /// One page of the open or of the finished runs, latest first.
-    pub fn recent(&self, hooks: &Hooks, request: &api::RecentRunsRequest) -> Answer<api::RecentRuns> {
+    pub fn recent(&self, conversations: &Conversations, request: &api::RecentRunsRequest) -> Answer<api::RecentRuns> {
         let (only, store) = (self.banks.search_filter(request.bank.as_deref())?, &self.banks.store);
-        let conversations = hooks.runs(request.finished, only)?.into_iter().map(|run| (None, run));
+        let journalled = conversations.runs(request.finished, only)?.into_iter().map(|run| (None, run));
         let stored = self.banks.view.runs(store).into_iter().filter(|run| only.is_none_or(|only| only == run.bank));
         let stored = stored.map(|run| (run.ended.map(|ended| ended.digest), to_summary(run)));
-        let mut runs: Vec<_> = stored.chain(conversations).collect();
+        let mut runs: Vec<_> = stored.chain(journalled).collect();
         runs.retain(|(_, run)| run.outcome.is_some() == request.finished);
         runs.sort_by_key(|(_, run)| Reverse(run.touched));
         let (total, page) = (runs.len(), runs.into_iter().skip(request.offset).take(api::RUN_PAGE));
@@ -61,7 +61,7 @@ impl History {
     /// One page of a run's steps. A hook conversation is shown only if `may_read_conversations` is no refusal.
     pub fn show(
         &self,
-        hooks: &Hooks,
+        conversations: &Conversations,
         request: &api::ShowRunRequest,
         may_read_conversations: Answer<()>,
     ) -> Answer<api::RunDetail> {
@@ -73,7 +73,7 @@ impl History {
         }
         let Some(info) = view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) else {
             let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
-            let (summary, run) = hooks.conversation(&request.id, view.bank)?.ok_or_else(missing)?;
+            let (summary, run) = conversations.get(&request.id, view.bank)?.ok_or_else(missing)?;
             return may_read_conversations.map(|()| page(summary, run, request.offset));
         };
         let run = match info.ended {
@@ -84,7 +84,12 @@ impl History {
     }
 
     /// Drops the copy of a peer's run. Also erases a finished run or a conversation, if `may_erase` is no refusal.
-    pub fn erase(&self, hooks: &Hooks, request: api::DropRunRequest, may_erase: Answer<()>) -> Answer<DroppedRun> {
+    pub fn erase(
+        &self,
+        conversations: &Conversations,
+        request: api::DropRunRequest,
+        may_erase: Answer<()>,
+    ) -> Answer<DroppedRun> {
         let name = request.run.parse::<Lease>().map_or(request.run, |lease| lease.name);
         let not_a_copy = match self.runs.drop_copy(&name) {
             Err(error) if matches!(error.code, ErrorCode::NotFound | ErrorCode::BadRequest) => error,
@@ -93,9 +98,9 @@ impl History {
         if let Some(digest) = self.find_finished(&name)? {
             return may_erase.and_then(|()| self.erase_finished(name, digest));
         }
-        let mut conversations = hooks.runs(true, self.banks.view.bank)?.into_iter();
-        let run = conversations.find(|run| run.name == name || run.id == name).ok_or(not_a_copy)?;
-        may_erase.and_then(|()| hooks.delete_run(&run.id))?;
+        let mut runs = conversations.runs(true, self.banks.view.bank)?.into_iter();
+        let run = runs.find(|run| run.name == name || run.id == name).ok_or(not_a_copy)?;
+        may_erase.and_then(|()| conversations.delete_run(&run.id))?;
         let unsaved = self.finder.ingest.usage().erase_errors(&self.banks.home, &run.task_key);
         let run = DropRunResponse { name: run.name, id: run.id, copy_of: String::new(), steps: run.steps };
         Ok(DroppedRun { run, left: Vec::from_iter(unsaved), ..Default::default() })

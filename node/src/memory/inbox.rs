@@ -7,7 +7,7 @@ use folklore_fixes::{Step, corrections};
 use super::{banks::Banks, runs::to_detail};
 use crate::{
     api::{self, Answer, ApiError, OtherBanks, RunSummary, TimeMs},
-    conversations::Hooks,
+    conversations::Conversations,
     episodes::{Authored, Episode, Episodes, State, unknown_episode},
     project,
     recall::{Audience, Errors},
@@ -21,7 +21,7 @@ pub(crate) struct Inbox {
 
 impl Inbox {
     /// One episode for each error without a lesson, most frequent first, and then the user's statements.
-    pub fn list(&self, hooks: &Hooks, request: &api::EpisodesRequest) -> Answer<api::EpisodeList> {
+    pub fn list(&self, conversations: &Conversations, request: &api::EpisodesRequest) -> Answer<api::EpisodeList> {
         let (only, banks) = (self.banks.search_filter(request.bank.as_deref())?, self.banks.all());
         let mut statements = self.episodes.all()?;
         statements.retain(|it| it.error.is_none() && it.state == State::Open && !is_learned_by_rules(it));
@@ -30,7 +30,7 @@ impl Inbox {
         open.extend(statements);
         open.retain(|it| only.is_none_or(|only| only == it.bank) && banks.iter().any(|bank| bank.id == it.bank));
         open.retain(|it| !self.has_lesson(it));
-        let runs = live_runs(&self.banks, hooks)?;
+        let runs = live_runs(&self.banks, conversations)?;
         let page = open.iter().skip(request.offset).take(api::RUN_PAGE);
         Ok(api::EpisodeList {
             episodes: page.map(|it| to_view(&self.episodes, it, &runs)).collect(),
@@ -78,9 +78,9 @@ fn is_learned_by_rules(episode: &Episode) -> bool {
 }
 
 /// The recorded runs and hook conversations, open or finished.
-pub(super) fn live_runs(banks: &Banks, hooks: &Hooks) -> Answer<Vec<RunSummary>> {
+pub(super) fn live_runs(banks: &Banks, conversations: &Conversations) -> Answer<Vec<RunSummary>> {
     let stored = banks.view.runs(&banks.store).into_iter().map(super::runs::to_summary);
-    Ok(stored.chain(hooks.runs(true, banks.view.bank)?).collect())
+    Ok(stored.chain(conversations.runs(true, banks.view.bank)?).collect())
 }
 
 /// The run that an episode happened in. A hook conversation is named by its id, a recorded run by its name.

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     activity::Pacer,
     api::{Answer, ApiError, RetentionPolicy, RetentionReport, RetentionRequest},
-    conversations::Hooks,
+    conversations::Conversations,
     ingest::Ingest,
     runs::archive,
 };
@@ -68,7 +68,7 @@ struct Candidate {
 #[derive(Clone)]
 pub(crate) struct Retention {
     pub ingest: Ingest,
-    pub hooks: Arc<Hooks>,
+    pub conversations: Arc<Conversations>,
 }
 
 impl Retention {
@@ -126,7 +126,7 @@ impl Retention {
         for location in expired {
             match location {
                 Location::Store(digest) => digests.push(digest),
-                Location::Journal(id) => self.hooks.delete_run(&id)?,
+                Location::Journal(id) => self.conversations.delete_run(&id)?,
             }
         }
         if !digests.is_empty() {
@@ -161,7 +161,7 @@ impl Retention {
             let age = Duration::from_millis(now_ms.saturating_sub(run.ended_ms.unwrap_or(stored_ms)));
             runs.push(Candidate { location: Location::Store(run.digest), age, bytes: run.bytes });
         }
-        for file in self.hooks.ended_runs()? {
+        for file in self.conversations.ended_runs()? {
             runs.push(Candidate { location: Location::Journal(file.id), age: file.idle, bytes: file.bytes });
         }
         runs.sort_by_key(|run| run.age);

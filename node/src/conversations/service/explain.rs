@@ -12,7 +12,7 @@ use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
 use folklore_protocol::{BankId, LessonId, Verdict};
 use folklore_store::run::{Step, one_line, shorten};
 
-use super::Hooks;
+use super::Conversations;
 use crate::{
     api::{
         Answer, ApiError, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason, RequestReport,
@@ -36,7 +36,7 @@ struct Occurrence<'a> {
     report: ErrorReport,
 }
 
-impl Hooks {
+impl Conversations {
     pub(crate) fn project_history(&self) -> &project::ProjectHistory {
         self.mailboxes.history()
     }

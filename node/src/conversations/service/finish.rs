@@ -3,7 +3,7 @@
 use folklore_protocol::{BankId, Outcome};
 use folklore_store::run::{Run, RunStatus};
 
-use super::{Hooks, logged, record::without_user};
+use super::{Conversations, logged, record::without_user};
 use crate::{
     api::{Answer, ApiError},
     conversations::event::{Event, Kind},
@@ -18,7 +18,7 @@ pub(crate) struct Finished {
     pub run: Run,
 }
 
-impl Hooks {
+impl Conversations {
     /// Handles a `session-end` event. `None` if nothing of the conversation was recorded.
     ///
     /// A `judge` reflects on the conversation in place of the configured model.

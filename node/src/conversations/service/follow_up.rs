@@ -14,7 +14,7 @@ use folklore_protocol::LessonId;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::{Hooks, logged};
+use super::{Conversations, logged};
 use crate::{
     api::Answer,
     conversations::{files, retention::Expiry},
@@ -68,7 +68,7 @@ impl Backlog {
     }
 }
 
-impl Hooks {
+impl Conversations {
     /// Makes an event durable, and passes the lessons that it completed to `announce`.
     pub(super) fn complete<T>(
         &self,
@@ -120,8 +120,8 @@ impl Hooks {
                     return;
                 }
             }
-            let work = |hooks: &Self| {
-                hooks.complete_all(batch);
+            let work = |service: &Self| {
+                service.complete_all(batch);
                 Ok(())
             };
             logged("sync runs", self.clone().blocking(work).await);

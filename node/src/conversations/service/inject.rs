@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Hooks, invitation, notice, uses};
+use super::{Conversations, invitation, notice, uses};
 use crate::{
     api::{Answer, TimeMs},
     conversations::{
@@ -22,7 +22,7 @@ struct Draft<'a> {
     entries: Vec<Entry>,
 }
 
-impl Hooks {
+impl Conversations {
     /// The control group gets requests like any conversation, so that lessons are the only difference.
     pub(super) fn inject(&self, session: &Session, event: &Event, call: Option<&ToolCall<'_>>) -> (Reply, Vec<Entry>) {
         let mut draft = Draft { session, event, reply: Reply::default(), entries: Vec::new() };

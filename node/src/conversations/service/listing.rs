@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use folklore_protocol::{BankId, Outcome};
 use folklore_store::run::{Run, one_line};
 
-use super::{Hooks, logged};
+use super::{Conversations, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
     conversations::{event::Origin, journal::JournalFile, session::Session},
@@ -24,7 +24,7 @@ pub(crate) struct LatestConversation {
     pub run: Run,
 }
 
-impl Hooks {
+impl Conversations {
     /// The latest conversation of a user in one of `projects`. `only` restricts them to one bank.
     pub(crate) fn latest_in_project(
         &self,
@@ -40,7 +40,7 @@ impl Hooks {
             // A fork has the original's main tag, but not its bank.
             !origin.unattended && !origin.is_mixed() && is_reachable && projects.iter().all(|tag| tags.contains(tag))
         };
-        let conversations = self.conversations(only)?.into_iter().filter(|(origin, _)| is_wanted(origin));
+        let conversations = self.all(only)?.into_iter().filter(|(origin, _)| is_wanted(origin));
         let Some((origin, summary)) = conversations.max_by_key(|(_, summary)| summary.touched) else { return Ok(None) };
         let bank = self.target_bank(&origin)?;
         // The local bank is created when it is first named.
@@ -55,7 +55,7 @@ impl Hooks {
     }
 
     /// All stored conversations, with where they took place.
-    pub(crate) fn conversations(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
+    pub(crate) fn all(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
         self.list(only, |_| true)
     }
 
@@ -79,7 +79,7 @@ impl Hooks {
     }
 
     /// A conversation with its recent steps. Only the id of a listed journal reaches the file system.
-    pub(crate) fn conversation(&self, id: &str, only: Option<BankId>) -> Answer<Option<(RunSummary, Run)>> {
+    pub(crate) fn get(&self, id: &str, only: Option<BankId>) -> Answer<Option<(RunSummary, Run)>> {
         let Some((_, run)) = self.list(only, |file| file.id == id)?.pop() else { return Ok(None) };
         self.journals.with(id, |journal| {
             let session = journal.session();

@@ -6,7 +6,7 @@ use folklore_store::{
     run::{MAX_LINE_BYTES, elide},
 };
 
-use super::{Hooks, logged};
+use super::{Conversations, logged};
 use crate::{
     api::{Answer, ApiError},
     conversations::{
@@ -17,7 +17,7 @@ use crate::{
     sanitize::GATEWAY_AGENT,
 };
 
-impl Hooks {
+impl Conversations {
     /// `scope` is an event of the caller, confined as its token demands.
     pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> Answer<()> {
         let Receipt { session, branch, project, model: (provider, model), calls, .. } = &mut receipt;

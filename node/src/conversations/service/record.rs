@@ -8,7 +8,7 @@ use folklore_store::{
 };
 
 use super::{
-    Hooks,
+    Conversations,
     follow_up::{FollowUp, Learning},
     logged,
     reflect::PART_STEPS,
@@ -25,7 +25,7 @@ use crate::{
     usage::Row,
 };
 
-impl Hooks {
+impl Conversations {
     /// Writes an event to its journal, without a wait for the disk. Idempotent.
     pub(super) fn record(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> Answer<FollowUp> {
         let mut follow_up = FollowUp::of(event.origin.run_id());

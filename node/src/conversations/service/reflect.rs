@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use folklore_protocol::Outcome;
 
-use super::{Hooks, logged};
+use super::{Conversations, logged};
 use crate::{
     api::Answer,
     conversations::{
@@ -22,7 +22,7 @@ use crate::{
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
 pub(super) const PART_STEPS: u32 = 128;
 
-impl Hooks {
+impl Conversations {
     /// Records the assistant's words and the instruction files that came with an event, unless they are known.
     pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
         if !journal.exists() || journal.session().has_recorded(&event.id) || self.reflections.plan().is_none() {

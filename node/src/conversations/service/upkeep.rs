@@ -7,7 +7,7 @@ use std::{
 
 use tokio_util::sync::CancellationToken;
 
-use super::{Hooks, logged};
+use super::{Conversations, logged};
 use crate::{activity::Pacer, conversations::outages};
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,7 +34,7 @@ impl Deadlines {
     }
 }
 
-impl Hooks {
+impl Conversations {
     pub(super) async fn poll(self: Arc<Self>, stop: &CancellationToken) {
         let mut pacer = Pacer::new(REPLAY_INTERVAL);
         let now = Instant::now();
@@ -43,9 +43,9 @@ impl Hooks {
             let is_awake = pacer.is_awake();
             let until = stop.clone();
             // All jobs share one visit to the blocking pool, because each visit wakes several threads.
-            let round = self.clone().blocking(move |hooks| {
-                let replayed = hooks.replay(None);
-                Ok((replayed, hooks.run_due_jobs(due, is_awake, &until)))
+            let round = self.clone().blocking(move |service| {
+                let replayed = service.replay(None);
+                Ok((replayed, service.run_due_jobs(due, is_awake, &until)))
             });
             let replayed = round.await.and_then(|(replayed, next)| {
                 due = next;

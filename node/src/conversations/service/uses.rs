@@ -2,7 +2,7 @@
 
 use folklore_protocol::{Lesson, Verdict};
 
-use super::Hooks;
+use super::Conversations;
 use crate::{
     conversations::{
         event::Event,
@@ -17,7 +17,7 @@ use crate::{
 /// The start of a lesson that identifies it in the call that taught it.
 const QUOTED_WORDS: usize = 8;
 
-impl Hooks {
+impl Conversations {
     /// Counts the deliveries of a selection as unused, until [`Self::note_uses`] sees otherwise. A conversation
     /// counts once for a lesson, however many of its agents get it.
     pub(super) fn count_deliveries(&self, session: &Session, event: &Event, selection: &Selection, is_briefing: bool) {

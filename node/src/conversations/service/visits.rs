@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use folklore_store::run::Run;
 
-use super::Hooks;
+use super::Conversations;
 use crate::{
     api::Answer,
     conversations::{
@@ -29,7 +29,7 @@ struct Trace {
     is_in_turn: bool,
 }
 
-impl Hooks {
+impl Conversations {
     /// The other project that a lesson about `projects` may come from, if a running conversation has worked in one.
     ///
     /// That is so if the agent's latest step was there, or if `text` has a name that occurred only there.

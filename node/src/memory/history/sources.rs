@@ -8,7 +8,7 @@ use folklore_store::run::{Run, digest_hex};
 use super::History;
 use crate::{
     api::{self, Answer, RunSummary, TimeMs},
-    conversations::Hooks,
+    conversations::Conversations,
     episodes::State,
     memory::{
         briefings::main_tag,
@@ -20,16 +20,16 @@ use crate::{
 };
 
 impl History {
-    pub fn sources(&self, hooks: &Hooks, id: &LessonId) -> Answer<api::LessonSources> {
-        let live = live_runs(&self.banks, hooks)?;
+    pub fn sources(&self, conversations: &Conversations, id: &LessonId) -> Answer<api::LessonSources> {
+        let live = live_runs(&self.banks, conversations)?;
         let mut episodes = self.episodes.all()?;
         episodes.retain(|it| it.state == State::Answered(*id));
         let mut runs = self.cited_runs(id)?;
         runs.extend(episodes.iter().filter_map(|episode| run_of(episode, &live)).cloned());
         // The rules cite a conversation as it was at that moment, which is not stored, but they count its session.
-        let conversations = hooks.conversations(None)?.into_iter();
+        let recorded = conversations.all(None)?.into_iter();
         let was_seen = |origin: &_| self.finder.ingest.was_seen_in(&main_tag(origin), id, &origin.session);
-        runs.extend(conversations.filter(|(origin, _)| was_seen(origin)).map(|(_, run)| run));
+        runs.extend(recorded.filter(|(origin, _)| was_seen(origin)).map(|(_, run)| run));
         runs.sort_by_key(|run| (Reverse(run.touched), run.id.clone()));
         runs.dedup_by(|a, b| a.id == b.id);
         runs.truncate(api::RUN_PAGE);

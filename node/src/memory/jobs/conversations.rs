@@ -6,7 +6,7 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Step, digest_hex};
 use super::Jobs;
 use crate::{
     api::{Answer, ModelRequest},
-    conversations::{Ended, Ending, Finished, Hooks, Judge},
+    conversations::{Conversations, Ended, Ending, Finished, Judge},
     induction::Ask,
     ingest::{Backend, unattended},
     runs::archive,
@@ -17,7 +17,11 @@ use crate::{
 impl Jobs {
     /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
     /// learned and counted while it ran.
-    pub fn end_conversation(&self, hooks: &Hooks, Ending { mut event, answer, judge }: Ending) -> Answer<Ended> {
+    pub fn end_conversation(
+        &self,
+        conversations: &Conversations,
+        Ending { mut event, answer, judge }: Ending,
+    ) -> Answer<Ended> {
         let has_judge = judge.is_some();
         let backend = judge.map_or_else(|| Ok(Backend::for_ended_runs(&self.induction)), |it| self.backend_of(it))?;
         let judging = match &backend {
@@ -25,7 +29,7 @@ impl Jobs {
             _ => None,
         };
         event.said.extend(answer.clone());
-        let finished = hooks.finish(event, judging)?;
+        let finished = conversations.finish(event, judging)?;
         let outcome = finished.as_ref().map_or(Outcome::Unknown, |it| it.run.outcome.status.into());
         // A single answer without a label is not worth two more calls.
         let is_wanted = |it: &Finished| outcome != Outcome::Unknown || has_judge && !it.run.steps.is_empty();

@@ -6,7 +6,7 @@ use folklore_store::bank::BankInfo;
 use super::Lessons;
 use crate::{
     api::{self, Answer},
-    conversations::Hooks,
+    conversations::Conversations,
     engine::local_bank,
     sharing::{PRIVATE_TAG, Readers, Source},
 };
@@ -33,7 +33,7 @@ impl Lessons {
     /// this very lesson, and always gets it.
     pub(super) fn destination(
         &self,
-        hooks: Option<&Hooks>,
+        conversations: Option<&Conversations>,
         bank: BankInfo,
         lesson: &mut api::TeachRequest,
         phrases: &[String],
@@ -45,10 +45,12 @@ impl Lessons {
         let is_confined = self.banks.view.bank.is_some();
         let projects: Vec<_> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
         let mut source = None;
-        if let Some(hooks) = hooks.filter(|_| !is_confined && (!is_chosen || readers == Readers::ThisNode)) {
+        if let Some(conversations) =
+            conversations.filter(|_| !is_confined && (!is_chosen || readers == Readers::ThisNode))
+        {
             let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when, &lesson.task];
             let text: Vec<_> = fields.into_iter().chain(phrases).map(String::as_str).collect();
-            if let Some(project) = hooks.visit_behind(&projects, &text.join("\n"))? {
+            if let Some(project) = conversations.visit_behind(&projects, &text.join("\n"))? {
                 lesson.tags.push(PRIVATE_TAG.into());
                 source = Some(format!("the conversation's work in {project}"));
             }

@@ -9,7 +9,7 @@ use crate::{
     api::{
         self, Answer, ApiError, ErrorCode, LessonState, SupersedeEffect, SupersedeRequest, SupersedeResponse, supersede,
     },
-    conversations::Hooks,
+    conversations::Conversations,
     episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
     memory::visibility::short_bank_id,
     project,
@@ -25,17 +25,21 @@ const PERSON: &str = "person";
 impl Lessons {
     /// A correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
     ///
-    /// With `hooks`, a lesson about a project gets the bank of that project's latest conversation.
-    pub fn teach(&self, hooks: Option<&Hooks>, mut request: SupersedeRequest) -> Answer<SupersedeResponse> {
+    /// With `conversations`, a lesson about a project gets the bank of that project's latest conversation.
+    pub fn teach(
+        &self,
+        conversations: Option<&Conversations>,
+        mut request: SupersedeRequest,
+    ) -> Answer<SupersedeResponse> {
         if let Some(episode) = request.episode.take() {
-            return self.answer_episode(hooks, &episode, request);
+            return self.answer_episode(conversations, &episode, request);
         }
         self.add_scope(&mut request)?;
         let has_tag = |tag: &str| request.lesson.tags.iter().any(|own| own == tag);
         let is_in_project = request.lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX));
         let is_agents_rule = has_tag(CORRECTION) && is_in_project && is_by_agent(&request.lesson);
         if has_tag(FACT) || has_tag(DECISION) || is_agents_rule {
-            return self.teach_project(hooks, request);
+            return self.teach_project(conversations, request);
         }
         let is_rule = has_tag(CORRECTION);
         let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
@@ -43,7 +47,7 @@ impl Lessons {
             (None, Some(old)) => self.banks.of_lesson(&self.resolve(old)?, None)?,
             (name, _) => self.banks.resolve(name.as_deref())?,
         };
-        let destination = self.destination(hooks, bank, &mut lesson, &when)?;
+        let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
         // A lesson that its readers do not get must not take another from them.
         let supersedes = supersedes.filter(|_| destination.diversion.is_none());
@@ -112,12 +116,16 @@ impl Lessons {
         Ok(())
     }
 
-    fn teach_project(&self, hooks: Option<&Hooks>, request: SupersedeRequest) -> Answer<SupersedeResponse> {
+    fn teach_project(
+        &self,
+        conversations: Option<&Conversations>,
+        request: SupersedeRequest,
+    ) -> Answer<SupersedeResponse> {
         let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
         let projects: Vec<_> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
         let only = self.banks.view.bank;
-        let conversation = match hooks {
-            Some(hooks) => hooks.latest_in_project(&projects, only)?,
+        let conversation = match conversations {
+            Some(conversations) => conversations.latest_in_project(&projects, only)?,
             None => None,
         };
         let supersedes = self.replaced(supersedes)?;
@@ -133,7 +141,7 @@ impl Lessons {
         if supersedes.is_some() && lesson.bank.is_none() && bank.is_public() {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
-        let destination = self.destination(hooks, bank, &mut lesson, &when)?;
+        let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
         let supersedes = supersedes.filter(|_| destination.diversion.is_none());
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
@@ -195,14 +203,19 @@ impl Lessons {
         }
     }
 
-    fn answer_episode(&self, hooks: Option<&Hooks>, id: &str, request: SupersedeRequest) -> Answer<SupersedeResponse> {
+    fn answer_episode(
+        &self,
+        conversations: Option<&Conversations>,
+        id: &str,
+        request: SupersedeRequest,
+    ) -> Answer<SupersedeResponse> {
         let mut episode = self.episodes.find(id)?;
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;
         let mut supersedes = self.replaced(request.supersedes)?;
         let tags = episode.projects.iter().take(2).cloned().collect();
         let mut answer = api::TeachRequest { bank: Some(bank.id.to_string()), tags, ..request.lesson.clone() };
-        let destination = self.destination(hooks, bank, &mut answer, &request.when)?;
+        let destination = self.destination(conversations, bank, &mut answer, &request.when)?;
         if destination.diversion.is_some() {
             episode.bank = destination.bank.id;
             episode.revises = None;
