@@ -52,6 +52,7 @@ mod openhands;
 mod otlp;
 pub mod outcomes;
 mod parts;
+mod paths;
 mod playbook;
 mod prelude;
 mod reader;
@@ -86,7 +87,10 @@ pub use reasoning_traces::REASONING_TRACE;
 pub use split::MAX_VALUE_BYTES;
 pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};
 #[doc(hidden)]
-pub use {checkout::is_checkout, folklore::EXPORTED, session::session_id, value::brief, walk::expand_with_notes};
+pub use {
+    checkout::is_checkout, folklore::EXPORTED, paths::file_name, session::session_id, value::brief,
+    walk::expand_with_notes,
+};
 
 use detect::Container;
 use error::{ItemError, Parsed};
@@ -318,12 +322,6 @@ fn read_source(
         (Container::Array | Container::Document, _) => reader.values(input).map_err(unreadable)?,
     }
     reader.end()
-}
-
-/// A path's last part for messages and sources: directories would tell where the importer keeps its files.
-#[doc(hidden)]
-pub fn file_name(path: &Path) -> String {
-    path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned()
 }
 
 /// Values that one item may hold. A decoded value takes tens of bytes however short it is written, so an item within

@@ -20,12 +20,12 @@ use folklore_store::{
 
 use self::{front_matter::FrontMatter, passages::Passage};
 use super::{
-    FileError, file_name,
+    FileError,
     input::{DiskFile, Source},
     json::strip_bom,
     parts::{Part, first_sentence},
+    paths::{file_name, has_extension},
     prelude::*,
-    walk::has_extension,
 };
 
 /// The name of the format.

@@ -9,7 +9,11 @@ mod spreadsheet;
 
 pub(super) use row::{Label, is_verdict_column, verdict_in};
 
-use super::{MAX_WALK_DEPTH, MAX_WALK_FILES, file_name, input, session, walk::has_extension};
+use super::{
+    MAX_WALK_DEPTH, MAX_WALK_FILES, input,
+    paths::{file_name, has_extension},
+    session,
+};
 use crate::{ImportNotes, NoteKind, error::TableError};
 use encoding_rs::{UTF_8, WINDOWS_1252};
 use folklore_store::run::{Run, RunOutcome};

@@ -1,6 +1,12 @@
 //! Expands the paths given to `import` into a list of files, walking directories in sorted order.
 
-use super::{FileError, checkout, file_name, harbor::TrialFile, input::UNSUPPORTED, markdown};
+use super::{
+    FileError, checkout,
+    harbor::TrialFile,
+    input::UNSUPPORTED,
+    markdown,
+    paths::{file_name, has_extension},
+};
 use crate::{ImportNotes, NoteKind};
 use std::{
     collections::BTreeSet,
@@ -185,11 +191,6 @@ fn is_candidate(path: &Path) -> bool {
 /// The path without a compressor's extension.
 fn uncompressed(path: &Path) -> PathBuf {
     if has_extension(path, &["gz", "zst", "zstd"]) { path.with_extension("") } else { path.to_owned() }
-}
-
-pub(super) fn has_extension(path: &Path, known: &[&str]) -> bool {
-    let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
-    known.iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 /// Names of files that list other files.
