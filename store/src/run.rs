@@ -8,6 +8,7 @@
 //! runs are one run.
 
 use crate::redact::{self, Classes, fires};
+use folklore_fixes::step::{PROMPT_ACTION, StepKind, StepStatus, message_action, message_words};
 use folklore_protocol::{
     canonical,
     claim::{Outcome, RunDigest},
@@ -42,7 +43,8 @@ const HASHED_PIECE_BYTES: usize = 128 * 1024;
 /// One `think` + `action` + `observation` of an agent. Any of the three may be empty.
 ///
 /// An action is written in one of three ways: `name {"argument":"value"}` for a tool call (compact JSON, keys in
-/// order), `respond: words` for a message to the user, or the command itself.
+/// order), `respond: words` for a message to the user, or the command itself. [`folklore_fixes::step`] defines the
+/// prefixes that give a step's kind and status.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
     /// The agent's reasoning.
@@ -51,6 +53,50 @@ pub struct Step {
     pub action: String,
     /// The action's result, such as tool output or the user's reply.
     pub observation: String,
+}
+
+impl Step {
+    /// A message of the agent to the user.
+    #[must_use]
+    pub fn message(words: &str) -> Self {
+        Self { action: message_action(words), ..Self::default() }
+    }
+
+    /// A prompt of the user that follows no message.
+    #[must_use]
+    pub fn prompt(text: &str) -> Self {
+        Self { think: String::new(), action: PROMPT_ACTION.to_owned(), observation: text.to_owned() }
+    }
+
+    /// Whether the agent ran a command or called a tool.
+    #[must_use]
+    pub fn is_call(&self) -> bool {
+        StepKind::of(&self.action) == StepKind::Call
+    }
+
+    /// Whether the observation is the user's turn. A step with an empty action is neither a call nor a message.
+    #[must_use]
+    pub fn is_message(&self) -> bool {
+        StepKind::of(&self.action) == StepKind::Message
+    }
+
+    /// The agent's words to the user, if the step is a message.
+    #[must_use]
+    pub fn words(&self) -> Option<&str> {
+        message_words(&self.action)
+    }
+
+    /// How the call ended.
+    #[must_use]
+    pub fn status(&self) -> StepStatus {
+        StepStatus::of(&self.observation)
+    }
+}
+
+impl<'a> From<&'a Step> for folklore_fixes::Step<'a> {
+    fn from(step: &'a Step) -> Self {
+        Self::new(&step.think, &step.action, &step.observation)
+    }
 }
 
 /// A run's outcome according to its label.

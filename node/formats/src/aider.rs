@@ -119,7 +119,7 @@ impl History {
             piece => format!("session {started} piece {piece}"),
         };
         let (task, steps) = chat.finish();
-        if !steps.iter().any(|step| step.action.starts_with("respond: ")) {
+        if !steps.iter().any(|step| step.words().is_some_and(|words| !words.is_empty())) {
             let reason = if task.is_empty() { "nothing was asked in it" } else { "the model answered nothing in it" };
             return parts.skip(name, reason);
         }

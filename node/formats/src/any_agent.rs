@@ -64,9 +64,8 @@ fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     });
     let mut run = run_of(spans.collect())?;
     let answer = text_of(&document.final_output);
-    let said = run.steps.iter().any(|step| step.action.starts_with("respond:"));
-    if !answer.is_empty() && !said {
-        run.steps.push(Step { action: format!("respond: {answer}"), ..Default::default() });
+    if !answer.is_empty() && !run.steps.iter().any(Step::is_message) {
+        run.steps.push(Step::message(&answer));
     }
     Ok(run)
 }

@@ -92,8 +92,8 @@ impl Chat {
         }
         match self.steps.last_mut() {
             None => {}
-            Some(step) if step.action.starts_with("respond:") => join(&mut step.observation, text),
-            Some(_) => self.steps.push(Step { action: "respond:".into(), observation: text.into(), ..Step::default() }),
+            Some(step) if step.is_message() => join(&mut step.observation, text),
+            Some(_) => self.steps.push(Step::prompt(text)),
         }
     }
 
@@ -119,7 +119,7 @@ impl Chat {
     pub(super) fn say(&mut self, text: &str) {
         let text = text.trim();
         // A trace repeats an answer at several levels.
-        let last = self.steps.last().and_then(|step| step.action.strip_prefix("respond: "));
+        let last = self.steps.last().and_then(Step::words);
         if self.is_verbatim || (text != self.said && last != Some(text)) {
             join(&mut self.said, text);
         }
@@ -254,7 +254,7 @@ impl Chat {
     pub(super) fn flush(&mut self) {
         let (think, said) = (std::mem::take(&mut self.thought), std::mem::take(&mut self.said));
         if !said.is_empty() {
-            self.steps.push(Step { think, action: format!("respond: {said}"), observation: String::new() });
+            self.steps.push(Step { think, ..Step::message(&said) });
         } else if !think.is_empty() {
             self.steps.push(Step { think, ..Step::default() });
         }

@@ -24,7 +24,7 @@ pub(super) const NO_RESULTS: &str = "Cursor's transcripts keep no tool results, 
 
 /// The number of a run's calls, if none has a result.
 pub(super) fn calls_without_results(run: &Run) -> usize {
-    let calls = || run.steps.iter().filter(|step| !step.action.is_empty() && !step.action.starts_with("respond:"));
+    let calls = || run.steps.iter().filter(|step| step.is_call());
     if calls().all(|call| call.observation.is_empty()) { calls().count() } else { 0 }
 }
 

@@ -64,7 +64,7 @@ impl Assembler for Sheets {
             .collect();
         steps.retain(|step| !step.think.trim().is_empty());
         if !answer.trim().is_empty() {
-            steps.push(Step { action: format!("respond: {}", answer.trim()), ..Step::default() });
+            steps.push(Step::message(answer.trim()));
         }
         if steps.is_empty() {
             return Err("it has neither an output nor an answer".into());

@@ -94,7 +94,7 @@ fn steps(line: &str) -> Vec<Step> {
         return Vec::new();
     }
     if let Some(answer) = line.strip_prefix("####").or_else(|| line.strip_prefix("A: ")) {
-        return vec![Step { action: format!("respond: {}", answer.trim()), ..Step::default() }];
+        return vec![Step::message(answer.trim())];
     }
     let mut steps: Vec<Step> = Vec::new();
     for piece in line.split("<<").skip(1) {

@@ -8,6 +8,7 @@
 //! The label is the resolver's `success` or the evaluation's `report.resolved`. A `finish` action is not a label.
 
 use super::{arguments::call_text, chat::mark_not_run, prelude::*, steps::Status};
+use folklore_fixes::step::message_action;
 use folklore_store::run::MAX_STEPS;
 use serde_json::Map;
 
@@ -158,14 +159,14 @@ impl Events {
             "message" if !is_first && arg("content").starts_with("Please continue working on the task") => return,
             "message" if source == "user" || (source.is_empty() && is_first) => return self.user(&arg("content")),
             "system" | "change_agent_state" | "recall" | "null" | "condensation" | "pause" | "resume" => return,
-            "message" => format!("respond: {}", arg("content")),
+            "message" => message_action(&arg("content")),
             "think" => String::new(),
             "run" => arg("command"),
             "run_ipython" => arg("code"),
             "finish" => {
                 let said = ["final_thought", "message"].iter().map(|name| arg(name)).find(|said| !said.is_empty());
                 let said = said.unwrap_or_else(|| think.clone());
-                self.push(event, Step { action: format!("respond: {said}"), ..Step::default() });
+                self.push(event, Step::message(&said));
                 return;
             }
             other => {
@@ -185,11 +186,8 @@ impl Events {
     fn user(&mut self, words: &str) {
         match self.steps.last_mut() {
             None => join(&mut self.task, words.trim()),
-            Some(step) if step.action.starts_with("respond:") => join(&mut step.observation, words.trim()),
-            Some(_) => self.push(
-                &Value::Null,
-                Step { action: "respond:".into(), observation: words.trim().to_owned(), ..Step::default() },
-            ),
+            Some(step) if step.is_message() => join(&mut step.observation, words.trim()),
+            Some(_) => self.push(&Value::Null, Step::prompt(words.trim())),
         }
     }
 
@@ -205,7 +203,7 @@ impl Events {
         let cause = event.get("cause").and_then(Value::as_i64);
         let at = cause.and_then(|cause| self.ids.iter().rposition(|id| *id == Some(cause)));
         let at = at.or_else(|| self.steps.len().checked_sub(1));
-        match at.and_then(|at| self.steps.get_mut(at)).filter(|step| !step.action.starts_with("respond:")) {
+        match at.and_then(|at| self.steps.get_mut(at)).filter(|step| !step.is_message()) {
             Some(step) if kind == "user_rejected" => mark_not_run(step),
             Some(step) => join(&mut step.observation, seen.trim()),
             None => self.push(&Value::Null, Step { observation: seen.trim().to_owned(), ..Step::default() }),

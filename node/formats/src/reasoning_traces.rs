@@ -55,7 +55,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
         return Err("it has no reasoning".into());
     }
     if !answer.is_empty() {
-        steps.push(Step { action: format!("respond: {answer}"), ..Step::default() });
+        steps.push(Step::message(answer));
     }
     let agent = string(&row, &["model", "generator"]).to_owned();
     let mut run = Run { agent, tags: vec![REASONING_TRACE.to_owned()], ..new_run(question, steps) };

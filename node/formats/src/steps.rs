@@ -1,15 +1,15 @@
 //! How tool calls, tool results and user turns are written as steps. Shared by the importers and the hooks.
 //!
 //! - A shell action is the bare command; any other call is `name {json}`.
-//! - The observation of a failed step starts with `<returncode>N</returncode>` on a line of its own.
-//! - The observation of a command that was never seen to exit starts with `[still running]`.
+//! - An observation starts with the status of a call that failed or never exited; see [`folklore_fixes::step`].
 //! - A command that never ran has an empty action.
-//! - Only text that the user typed is the observation of a `respond:` step.
+//! - Only text that the user typed is the observation of a message.
 
 use super::{
     arguments::{arguments, call_text},
     value::{id, integer, join, text_of},
 };
+use folklore_fixes::step::{exited_observation, running_observation};
 use serde_json::{Map, Value};
 
 /// The name given to a call whose shape is not understood.
@@ -111,9 +111,8 @@ impl Status {
     /// Prefixes `text` with the mark of this status.
     pub(super) fn mark(&self, text: &str) -> String {
         match self {
-            Self::Exited(0) => text.to_owned(),
-            Self::Exited(code) => format!("<returncode>{code}</returncode>\n{text}"),
-            Self::Running(_) => format!("[still running]\n{text}"),
+            Self::Exited(code) => exited_observation(*code, text),
+            Self::Running(_) => running_observation(text),
         }
     }
 }

@@ -58,7 +58,7 @@ fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
             let code =
                 text.trim().strip_prefix("exitcode:").and_then(|rest| rest.split_whitespace().next()?.parse().ok());
             let output = Status::Exited(code.unwrap_or(0)).mark(text.trim());
-            match steps.last_mut().filter(|step| !step.action.starts_with("respond:")) {
+            match steps.last_mut().filter(|step| !step.is_message()) {
                 Some(step) => join(&mut step.observation, &output),
                 None => steps.push(Step { observation: output, ..Step::default() }),
             }
@@ -114,7 +114,7 @@ fn step(name: &str, text: &str, is_run: bool) -> Step {
         let think = format!("{name}: {}", before.trim());
         return Step { think, action: code.trim().to_owned(), observation: String::new() };
     }
-    Step { action: format!("respond: {name}: {}", text.trim()), ..Step::default() }
+    Step::message(&format!("{name}: {}", text.trim()))
 }
 
 /// The last fenced block of a text, and what stands before it.

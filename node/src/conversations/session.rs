@@ -5,6 +5,7 @@ mod transcript;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+pub(super) use folklore_fixes::step::PROMPT_ACTION;
 use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,6 @@ use serde::{Deserialize, Serialize};
 use super::event::Origin;
 use crate::{api::Reason, episodes::trial::Trial, recall::Seen, usage::ConversationCounts};
 
-/// The action of a step that holds a later prompt.
-pub(super) const PROMPT_ACTION: &str = "respond:";
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;
 /// The number of recent event ids that are remembered. It exceeds what the spool can replay.

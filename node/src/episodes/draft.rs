@@ -84,7 +84,7 @@ fn is_specific(error: &EpisodeError, content: &str) -> bool {
 
 /// Tags for the files and scripts that the fix ran and the advice names.
 fn needs(episode: &Episode, content: &str) -> Vec<String> {
-    let worked = episode.steps.iter().skip(1).filter(|step| !step.observation.starts_with("<returncode>"));
+    let worked = episode.steps.iter().skip(1).filter(|step| !step.status().has_exit_code());
     let script = worked.map(|step| step.action.as_str()).collect::<Vec<_>>().join("\n");
     let is_named = |need: &String| content.contains(need.trim_start_matches("script:"));
     let tags = dependencies(&script).into_iter().filter(is_named).map(|need| format!("{NEEDS_PREFIX}{need}"));

@@ -77,8 +77,7 @@ fn destinations(clause: &str) -> Vec<String> {
 
 /// The links in the agent's own call, or in the user's turn.
 pub(super) fn used_by(step: &Step) -> Vec<String> {
-    let is_user = step.action.is_empty() || step.action.starts_with("respond:");
-    links(if is_user { &step.observation } else { &step.action }).take(MAX_LINKS).collect()
+    links(if step.is_call() { &step.action } else { &step.observation }).take(MAX_LINKS).collect()
 }
 
 /// Whether `text` recommends a link that is neither one of `used` nor the start of one.

@@ -86,7 +86,7 @@ pub(super) fn is_statement(step: &Step) -> bool {
         );
         Regex::new(pattern).expect("the pattern is valid")
     });
-    if step.action.starts_with("respond:") {
+    if step.is_message() {
         return step.observation.len() <= MAX_STATEMENT_BYTES && REMEMBER.is_match(&step.observation);
     }
     refusal_reason(step).is_some_and(|reason| REMEMBER.is_match(reason) || !is_reply(step) && may_be_rule(reason))
@@ -97,7 +97,7 @@ fn refusal_reason(step: &Step) -> Option<&str> {
         Regex::new(r"(?i)(user (said|feedback|provided the following reason[^:]*)|following feedback):\s*")
             .expect("the pattern is valid")
     });
-    let is_refusal = step.action.is_empty() || step.observation.starts_with("<returncode>");
+    let is_refusal = step.action.is_empty() || step.status().has_exit_code();
     if !is_refusal {
         return None;
     }

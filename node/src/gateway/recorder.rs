@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_fixes::step::call_action;
 use folklore_protocol::Outcome;
 use tokio::{
     sync::{Semaphore, oneshot},
@@ -81,9 +82,7 @@ impl Report {
     }
 
     pub fn of_result(result: &ToolResult) -> Self {
-        // The output of a tool must not pass for the user's turn.
-        let prefix = if result.action.starts_with("respond:") { "command " } else { "" };
-        Self(Kind::Tool { action: format!("{prefix}{}", result.action), observation: result.observation() })
+        Self(Kind::Tool { action: call_action(&result.action), observation: result.observation() })
     }
 }
 

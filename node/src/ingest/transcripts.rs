@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_fixes::step::StepStatus;
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     bank::Store,
@@ -95,7 +96,7 @@ fn extends(new: &Run, old: &Run) -> bool {
 fn completes(new: &Step, old: &Step) -> bool {
     if old.observation.is_empty() {
         // A message turns into a thought when a call follows it, and so does a call that is then refused.
-        let message = old.action.strip_prefix("respond: ").or(old.action.is_empty().then_some(""));
+        let message = if old.action.is_empty() { Some("") } else { old.words().filter(|words| !words.is_empty()) };
         let is_kept = match message {
             Some(text) => new.action.starts_with(&old.action) || new.think.contains(text),
             None => new.action == old.action || (new.action.is_empty() && new.think.contains(&old.action)),
@@ -103,5 +104,5 @@ fn completes(new: &Step, old: &Step) -> bool {
         return is_kept && new.think.starts_with(&old.think);
     }
     (&new.think, &new.action) == (&old.think, &old.action)
-        && (new.observation.starts_with(&old.observation) || old.observation.starts_with("[still running]"))
+        && (new.observation.starts_with(&old.observation) || old.status() == StepStatus::Running)
 }

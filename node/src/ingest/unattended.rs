@@ -1,6 +1,6 @@
 //! What the rules do differently for the gateway's agents, which cannot be asked to explain a failure.
 
-use folklore_fixes::{ToolKind, failure, tags::UNCONFIRMED};
+use folklore_fixes::{ToolKind, failure, step::exited_observation, tags::UNCONFIRMED};
 use folklore_protocol::{Lesson, LessonDraft};
 use folklore_store::{
     learn::{self, Draft, Given},
@@ -77,7 +77,8 @@ pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
     }
     let mut marked = run.clone();
     for at in &refused {
-        marked.steps[*at].observation.insert_str(0, "<returncode>1</returncode>\n");
+        let step = &mut marked.steps[*at];
+        step.observation = exited_observation(1, &step.observation);
     }
     let mut drafts = learn::from_run(&marked, given).lessons;
     drafts.retain(|draft| refused.iter().any(|at| draft.fields.applies_when.ends_with(steps[*at].observation.trim())));
@@ -98,7 +99,5 @@ fn is_lookup(tool: &str) -> bool {
 
 /// Whether the agent of a run worked only with tools, and never with a shell.
 pub(crate) fn has_only_tool_calls(run: &Run) -> bool {
-    run.steps
-        .iter()
-        .all(|step| step.action.is_empty() || step.action.starts_with("respond:") || tool_of(step).is_some())
+    run.steps.iter().all(|step| !step.is_call() || tool_of(step).is_some())
 }

@@ -1,5 +1,6 @@
 //! The tools of the run lifecycle.
 
+use folklore_fixes::step::exited_observation;
 use folklore_protocol::{Outcome, canonical::shorten};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -82,10 +83,8 @@ impl Tool for RecordStep {
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
     async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
-        let Self { run, n, action, mut observation, exit_code, started } = self;
-        if exit_code != 0 {
-            observation.insert_str(0, &format!("<returncode>{exit_code}</returncode>\n"));
-        }
+        let Self { run, n, action, observation, exit_code, started } = self;
+        let observation = exited_observation(exit_code.into(), &observation);
         let request = api::StepRequest { run, n, action, observation, started, ..Default::default() };
         let next = target.backend.execute(request).await?.next;
         Ok(if started { format!("Marked step {n} as started.") } else { format!("Recorded. Next step: {next}.") })

@@ -74,7 +74,7 @@ impl Inbox {
 /// Whether the user's words are a standing rule, which needs no author.
 fn is_learned_by_rules(episode: &Episode) -> bool {
     let last = episode.steps.last();
-    last.is_some_and(|step| !corrections("", &[Step::new("", &step.action, &step.observation)]).is_empty())
+    last.is_some_and(|step| !corrections("", &[Step::from(step)]).is_empty())
 }
 
 /// The recorded runs and hook conversations, open or finished.

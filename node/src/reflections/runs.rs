@@ -78,7 +78,7 @@ impl Conversation {
         mask_prompt(&mut transcript.task);
         for step in &mut transcript.steps {
             mask_prompt(&mut step.think);
-            if step.action.is_empty() || step.action.starts_with("respond:") {
+            if !step.is_call() {
                 mask_prompt(&mut step.action);
                 mask_prompt(&mut step.observation);
             } else {

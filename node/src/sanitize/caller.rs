@@ -50,7 +50,7 @@ impl CallerData {
         let mut has_shell = false;
         for step in steps {
             if is_prompt(step) {
-                prompts.extend([step.action.trim_start_matches("respond:"), &step.observation]);
+                prompts.extend([step.words().unwrap_or_default(), &step.observation]);
             } else if let Some((tool, arguments)) = service_call(&step.action) {
                 self.read_call(tool, &arguments, step);
             } else if let Some(calls) = step.action.lines().map(service_call).collect::<Option<Vec<_>>>() {

@@ -88,7 +88,7 @@ impl RecentValues {
             self.is_wary = mentions_credential(error.line());
         }
         let has_public_id = scan::public_ids(&step.action).next().is_some();
-        if has_public_id || step.observation.starts_with("<returncode>") || reads_manual(&step.action) {
+        if has_public_id || step.status().has_exit_code() || reads_manual(&step.action) {
             let action = elide(&step.action, MAX_RECENT_STEP_BYTES);
             let observation = elide(&step.observation, MAX_RECENT_STEP_BYTES);
             self.steps.push_front(Step { think: String::new(), action, observation });
@@ -117,7 +117,7 @@ fn reads_manual(action: &str) -> bool {
 }
 
 pub(super) fn is_prompt(step: &Step) -> bool {
-    step.action.is_empty() || step.action.starts_with("respond:")
+    !step.is_call()
 }
 
 impl Supplied {

@@ -129,7 +129,7 @@ impl FileFailures {
         cost: Cost,
         examples: &Examples<'_>,
     ) {
-        steps.retain(|step| !step.action.is_empty() && !step.action.starts_with("respond:"));
+        steps.retain(Step::is_call);
         let calls = call_hashes(conversation, &steps);
         let mut tracker = EpisodeTracker::default();
         let mut failures: Vec<Failure> = Vec::new();

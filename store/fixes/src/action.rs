@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::shell::{self, Command};
+use crate::step::StepKind;
 use crate::text::{among, subwords};
 
 /// What a tool or command does.
@@ -140,7 +141,7 @@ pub(crate) enum Action {
 impl Action {
     pub fn parse(action: &str) -> Self {
         let action = action.trim();
-        if action.is_empty() || action.starts_with("respond:") {
+        if StepKind::of(action) != StepKind::Call {
             return Self::Message;
         }
         let call = regex!(r"^[A-Za-z_][\w.:/-]*").find(action).and_then(|name| {

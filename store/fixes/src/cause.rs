@@ -13,6 +13,7 @@ use crate::outcome::{
 };
 use crate::platform::restate;
 use crate::signature::{ErrorSignature, Output};
+use crate::step::without_exit_code;
 use crate::tags::{ERROR_PREFIX, hashed};
 use crate::text::{among, clip, head};
 
@@ -131,7 +132,7 @@ pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> V
 }
 
 fn plain(output: &str) -> String {
-    regex!(r"\x1b\[[0-9;]*[A-Za-z]|^<returncode>-?[0-9]+</returncode>\n?").replace_all(output, "").replace("\r\n", "\n")
+    regex!(r"\x1b\[[0-9;]*[A-Za-z]").replace_all(without_exit_code(output), "").replace("\r\n", "\n")
 }
 
 /// Whether one of the project's own hooks or policies stopped the call.

@@ -1,6 +1,6 @@
 //! Finds standing corrections in a user's own turns.
 
-use crate::trace::Step;
+use crate::step::{Step, StepKind};
 
 /// A longer turn is a pasted document or log, whose sentences are not the user's.
 const MAX_TURN_BYTES: usize = 1500;
@@ -11,7 +11,8 @@ pub fn corrections(task: &str, steps: &[Step<'_>]) -> Vec<String> {
     // A bare "always ..." in a task is a requirement of that task.
     let outlasts_task = |rule: &String| has_lasting_scope(rule) || rule.starts_with("We ");
     let mut found: Vec<String> = rules(task).into_iter().filter(outlasts_task).collect();
-    for rule in steps.iter().filter(|s| s.action.starts_with("respond:")).flat_map(|step| rules(step.observation)) {
+    let messages = steps.iter().filter(|step| StepKind::of(step.action) == StepKind::Message);
+    for rule in messages.flat_map(|step| rules(step.observation)) {
         if !found.contains(&rule) {
             found.push(rule);
         }

@@ -8,9 +8,9 @@ use crate::cause::{Cause, CauseKind};
 use crate::goal::{essence, failed_command, installs, runs_program, runs_tests, same_call, same_command};
 use crate::shell::Command;
 use crate::status::{is_error_of_filter, shows_error_gone};
+use crate::step::Step;
 use crate::tags::{UNTIL_PREFIX, hashed};
 use crate::text::{among, is_typo};
-use crate::trace::Step;
 
 /// Steps after a failure in which its success is looked for.
 pub const EPISODE_STEPS: usize = 40;

@@ -10,8 +10,9 @@ use crate::proof::{is_proven, started};
 use crate::shell::Command;
 use crate::signature::ErrorSignature;
 use crate::status::{is_error_of_filter, shows_error_gone};
+use crate::step::Step;
 use crate::text::{among, mentions};
-use crate::trace::{Step, Trace};
+use crate::trace::Trace;
 
 /// Steps after a failure in which a retry is looked for. Later, too much else has changed.
 const MAX_DISTANCE: usize = 24;

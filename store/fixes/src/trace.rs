@@ -6,26 +6,8 @@ use crate::goal::{runs_program, runs_tests};
 use crate::outcome::Outcome;
 use crate::shell::Command;
 use crate::signature::Output;
+use crate::step::Step;
 use crate::text::{basename, is_scratch};
-
-/// One step of a run.
-#[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
-pub struct Step<'a> {
-    /// The agent's reasoning. May be empty.
-    pub think: &'a str,
-    /// A shell command, `tool {json}`, or `respond: words`.
-    pub action: &'a str,
-    /// The result. After `respond:` it is the user's next turn.
-    pub observation: &'a str,
-}
-
-impl<'a> Step<'a> {
-    /// A step from its three texts.
-    pub fn new(think: &'a str, action: &'a str, observation: &'a str) -> Self {
-        Self { think, action, observation }
-    }
-}
 
 pub(crate) struct ParsedStep<'a> {
     pub raw: Step<'a>,

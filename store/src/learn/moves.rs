@@ -2,6 +2,7 @@
 
 use crate::run::Step;
 use folklore_fixes::ToolKind;
+use folklore_fixes::step::{StepStatus, message_words};
 use serde_json::{Map, Value};
 
 /// A step's parsed action.
@@ -30,8 +31,8 @@ impl<'a> Move<'a> {
         if action.is_empty() {
             return Self::Nothing;
         }
-        if let Some(words) = action.strip_prefix("respond:") {
-            return Self::Say(words.trim());
+        if let Some(words) = message_words(action) {
+            return Self::Say(words);
         }
         if let Some((name, arguments)) = split_call(action)
             && let Ok(Value::Object(arguments)) = serde_json::from_str(arguments)
@@ -42,9 +43,9 @@ impl<'a> Move<'a> {
     }
 }
 
-/// The text of a `respond:` action.
+/// The trimmed words of a message to the user.
 pub(super) fn message(action: &str) -> Option<&str> {
-    action.trim().strip_prefix("respond:").map(str::trim)
+    message_words(action.trim())
 }
 
 /// The tool and arguments of a call that changes something. Other calls are not parsed.
@@ -104,7 +105,7 @@ pub fn effect(tool: &str) -> Effect {
 #[must_use]
 pub fn error_line(observation: &str) -> Option<&str> {
     let text = observation.trim_start();
-    let failed = return_code(text).is_some_and(|code| code != 0);
+    let failed = StepStatus::of(text).is_failure();
     let first = text.lines().next().unwrap_or_default();
     let lower = first.get(..first.len().min(24)).unwrap_or_default().to_ascii_lowercase();
     if lower.starts_with("error") || lower.starts_with("{\"error") || lower.starts_with("failed:") {
@@ -132,11 +133,6 @@ fn is_exception(line: &str) -> bool {
 fn says_error(line: &str) -> bool {
     let lower = line.to_ascii_lowercase();
     ["error", "failed", "not found", "no such file", "cannot", "refused", "denied"].iter().any(|w| lower.contains(w))
-}
-
-/// The number between `<returncode>` tags at the front.
-fn return_code(observation: &str) -> Option<i64> {
-    observation.strip_prefix("<returncode>")?.split_once('<')?.0.trim().parse().ok()
 }
 
 /// The purpose of a shell command.
@@ -262,10 +258,8 @@ pub fn is_path(word: &str) -> bool {
 /// Whether a step is a call that came back without an error.
 #[must_use]
 pub fn went_through(step: &Step) -> bool {
-    let output = &step.observation;
-    return_code(output).is_none_or(|code| code == 0)
-        && !output.starts_with("[still running]")
-        && error_line(output).is_none()
+    let status = step.status();
+    !status.is_failure() && status != StepStatus::Running && error_line(&step.observation).is_none()
 }
 
 #[cfg(test)]

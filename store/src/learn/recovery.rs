@@ -9,7 +9,7 @@ use crate::run::{Run, one_line, shorten};
 
 /// The recovery and correction lessons of a run, except for fixes that the run copied from an injected lesson.
 pub(super) fn lessons(run: &Run, given: Given<'_>) -> Vec<Draft> {
-    let steps: Vec<Step<'_>> = run.steps.iter().map(|s| Step::new(&s.think, &s.action, &s.observation)).collect();
+    let steps: Vec<Step<'_>> = run.steps.iter().map(Step::from).collect();
     let fixes = recoveries(&run.task, &steps).into_iter().filter(|recovery| !was_injected(recovery, run, given));
     let fixes = fixes.map(|recovery| {
         let (failed, fixed) = (recovery.failed_step + 1, recovery.fixed_step + 1);

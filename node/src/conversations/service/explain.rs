@@ -206,7 +206,7 @@ fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
         let progress = watches.entry(subagent).or_default().push_parsed(step, &analysis);
         // A search that finds nothing also exits with 1.
         let is_unexplained = progress.causes.is_empty()
-            && step.observation.starts_with("<returncode>")
+            && step.status().has_exit_code()
             && ToolKind::of_action(&step.action) == ToolKind::Execute;
         let causes = if is_unexplained { vec![None] } else { progress.causes.iter().map(Some).collect() };
         for cause in causes {

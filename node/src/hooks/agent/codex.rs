@@ -3,6 +3,7 @@
 
 use std::{path::Path, thread, time::Duration};
 
+use folklore_fixes::step::StepStatus;
 use serde_json::json;
 
 use super::{
@@ -56,7 +57,7 @@ fn add_own_call(events: &mut Translation<'_>, item: &CommandItem) -> Result<(), 
     let arguments = json!({"command": call.arguments["command"], "workdir": item.arguments["workdir"]});
     let output = steps::observation(response, false);
     let result = match item.exit_code {
-        Some(code) if !output.starts_with("<returncode>") => json!({"output": output, "exit_code": code}),
+        Some(code) if !StepStatus::of(&output).has_exit_code() => json!({"output": output, "exit_code": code}),
         _ => response.clone(),
     };
     events.add_call(Call { arguments: &arguments, ..call }, &result, false);

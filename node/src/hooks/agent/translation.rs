@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use folklore_fixes::step::call_action;
 use serde_json::Value;
 
 use super::{
@@ -34,9 +35,7 @@ pub(super) struct Call<'a> {
 
 impl Call<'_> {
     fn action(&self) -> String {
-        let action = steps::action(self.tool, self.arguments);
-        // The output of a tool must not pass for the user's turn.
-        if action.starts_with("respond:") { format!("command {action}") } else { action }
+        call_action(&steps::action(self.tool, self.arguments))
     }
 }
 

@@ -15,8 +15,6 @@ const STEP_BYTES: usize = 300;
 const MIN_PART_STEPS: usize = 16;
 const MAX_MESSAGE_BYTES: usize = 300;
 const MIN_MESSAGE_WORDS: usize = 3;
-/// The action of a step that holds a message to the user, and the user's reply as its observation.
-const RESPOND: &str = "respond:";
 
 /// Whether a result is a short sentence, as the bare message of an exception is.
 pub(crate) fn is_bare_message(result: &str) -> bool {
@@ -113,18 +111,18 @@ impl Transcript {
 
     /// Whether it is not worth a model call.
     pub fn is_trivial(&self, is_unattended: bool) -> bool {
-        let calls: Vec<&Step> = self.steps.iter().filter(|step| is_call(step)).collect();
+        let calls: Vec<&Step> = self.steps.iter().filter(|step| step.is_call()).collect();
         if calls.len() >= MIN_CALLS || calls.iter().any(|step| failure(&step.action, &step.observation).is_some()) {
             return false;
         }
-        let replies: usize = self.steps.iter().filter(|step| !is_call(step)).map(|step| step.observation.len()).sum();
+        let replies: usize = self.steps.iter().filter(|step| !step.is_call()).map(|step| step.observation.len()).sum();
         let task = if self.earlier_steps == 0 { self.task.len() } else { 0 };
         is_unattended || task + replies < MIN_USER_BYTES
     }
 
     /// Whether a result may be the bare message of an exception, which only a model can tell from an answer.
     pub fn may_have_unmarked_failure(&self) -> bool {
-        self.steps.iter().any(|step| is_call(step) && is_bare_message(&step.observation))
+        self.steps.iter().any(|step| step.is_call() && is_bare_message(&step.observation))
     }
 
     /// Splits it into equal parts that are each readable in `prompt_bytes`. Most conversations are one part.
@@ -144,7 +142,7 @@ impl Transcript {
 
     /// Drops what no prompt shows of the outputs, which are most of a conversation.
     pub fn shorten_outputs(&mut self) {
-        for step in self.steps.iter_mut().filter(|step| is_call(step)) {
+        for step in self.steps.iter_mut().filter(|step| step.is_call()) {
             step.observation = shortened_output(&step.observation, &DETAILS[0]);
         }
     }
@@ -169,11 +167,11 @@ impl Transcript {
         let mut texts = vec![(Voice::User, self.task.as_str())];
         for step in &self.steps {
             texts.push((Voice::Assistant, &step.think));
-            if is_call(step) {
+            if step.is_call() {
                 texts.push((Voice::Call, &step.action));
                 texts.push((Voice::Output, &step.observation));
             } else {
-                texts.push((Voice::Assistant, step.action.strip_prefix(RESPOND).unwrap_or_default().trim_start()));
+                texts.push((Voice::Assistant, step.words().unwrap_or_default()));
                 texts.push((Voice::User, &step.observation));
             }
         }
@@ -199,10 +197,6 @@ impl Transcript {
         }
         rendered
     }
-}
-
-fn is_call(step: &Step) -> bool {
-    !step.action.is_empty() && !step.action.starts_with(RESPOND)
 }
 
 /// Keeps both ends of an output, and its error wherever that is.

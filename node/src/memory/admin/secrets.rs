@@ -6,6 +6,7 @@ use std::{
     path::Path,
 };
 
+use folklore_fixes::step::StepKind;
 use folklore_protocol::{Claim, Lesson};
 use folklore_store::{
     bank::Store,
@@ -124,7 +125,7 @@ fn read_turns(record: &Value, texts: &mut Vec<String>, supplied: &mut Vec<Reason
     let field = |name: &str| record.get(name).and_then(Value::as_str).map(str::to_owned);
     let mut prompts = Vec::from_iter(["text", "task"].into_iter().filter_map(field));
     match (field("action"), field("observation").unwrap_or_default()) {
-        (Some(action), prompt) if action.starts_with("respond:") => prompts.push(prompt),
+        (Some(action), prompt) if StepKind::of(&action) == StepKind::Message => prompts.push(prompt),
         (Some(mut action), mut observation) => {
             texts.extend([action.clone(), observation.clone()]);
             supplied.extend(mask_step(&mut action, &mut observation));

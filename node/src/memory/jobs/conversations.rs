@@ -36,7 +36,7 @@ impl Jobs {
         let Some(Finished { bank, mut run }) = finished.filter(is_wanted) else {
             return Ok(Ended::default());
         };
-        run.steps.extend(answer.map(|text| Step { action: format!("respond: {text}"), ..Step::default() }));
+        run.steps.extend(answer.map(|text| Step::message(&text)));
         // The rules for outcomes skip a coding run, whose patch decides it.
         if unattended::has_only_tool_calls(&run) {
             run.domain.clear();
