@@ -1,6 +1,6 @@
 //! Decides which errors are worth a request for a lesson, or for the revision of one.
 
-use folklore_fixes::{CauseKind, Ending, Episode as Found, Progress, ToolKind};
+use folklore_fixes::{Analysis, CauseKind, Ending, Episode as Found, Progress, ToolKind};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Verdict};
 use folklore_store::run::Step;
 
@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{Answer, Reason},
-    recall::{Errors, error_history::Recurrence},
+    recall::error_history::Recurrence,
 };
 
 /// The conversations that make an error a recurring one.
@@ -181,9 +181,9 @@ fn is_time_to_ask(seen: &Recurrence, conversations: u32, has_just_failed: bool) 
 }
 
 /// The failed step of an episode, and the one of its errors that the episode is about.
-fn failure<'w>(watch: &'w Watch, found: &Found) -> Option<(&'w Step, Errors)> {
+fn failure<'w>(watch: &'w Watch, found: &Found) -> Option<(&'w Step, Analysis)> {
     let (step, errors) = watch.parsed(found.failed_step)?;
-    Some((step, errors.clone()?.about(&found.cause)))
+    Some((step, errors.as_ref()?.about(&found.cause)))
 }
 
 fn fix_result(watch: &Watch, found: &Found, lesson: &LessonDraft) -> FixResult {

@@ -8,7 +8,7 @@ use folklore_store::catalogue::Failure;
 use serde::{Deserialize, Serialize};
 
 use super::Episodes;
-use crate::recall::{Errors, error_tags, triggers::has_phrase_in};
+use crate::recall::{covered_error, error_tags, triggers::has_phrase_in};
 
 /// A result this many steps after the error is no longer attributed to the lesson.
 const MAX_TRIAL_STEPS: u32 = 50;
@@ -20,15 +20,12 @@ pub(crate) struct ToolCall<'a> {
     pub action: &'a str,
     pub observation: &'a str,
     pub analysis: Analysis,
-    pub errors: Option<Errors>,
     failure: OnceLock<Failure>,
 }
 
 impl<'a> ToolCall<'a> {
     pub fn new(action: &'a str, observation: &'a str) -> Self {
-        let analysis = Analysis::of(action, observation);
-        let errors = Errors::of(&analysis).map(|errors| errors.of_command(action));
-        Self { action, observation, errors, analysis, failure: OnceLock::new() }
+        Self { action, observation, analysis: Analysis::of(action, observation), failure: OnceLock::new() }
     }
 
     fn failure(&self) -> &Failure {
@@ -38,7 +35,7 @@ impl<'a> ToolCall<'a> {
     /// The tag of the error that a lesson is about by its tag, by a quotation or by a phrase.
     fn named_error(&self, lesson: &LessonDraft) -> Option<String> {
         let by_phrase = || self.analysis.causes.iter().find(|cause| has_phrase_in(lesson, &cause.line));
-        self.errors.as_ref()?.covered_by(lesson).or_else(|| Some(by_phrase()?.exact_tag.clone()))
+        covered_error(lesson, self.analysis.as_failure()?).or_else(|| Some(by_phrase()?.exact_tag.clone()))
     }
 
     /// The tag of the error that a lesson describes without quoting it. It covers the same error about other files and
@@ -84,12 +81,12 @@ pub(crate) struct OpenFailure {
 impl Trial {
     /// The trial of a lesson that was given for the failure `call`. Only the lesson's own error counts in it.
     pub fn start(lesson: &LessonDraft, step: u32, call: &ToolCall<'_>) -> Self {
-        let own = |errors: &Errors| {
+        let own = |errors: &Analysis| {
             call.named_error(lesson)
                 .or_else(|| call.described_error(lesson))
-                .or_else(|| Some(errors.main.as_ref()?.tag()))
+                .or_else(|| Some(errors.error.as_ref()?.tag()))
         };
-        let Some(error) = call.errors.as_ref().and_then(own) else { return Self::Waiting };
+        let Some(error) = call.analysis.as_failure().and_then(own) else { return Self::Waiting };
         Self::Failed(OpenFailure { step, action: call.action.to_owned(), error, applied: false, echoed: false })
     }
 
@@ -100,7 +97,7 @@ impl Trial {
             Self::Failed(open) if n.saturating_sub(open.step) <= MAX_TRIAL_STEPS => open.advance(lesson, call),
             Self::Waiting | Self::Failed(_) => {
                 let is_described =
-                    || call.errors.is_some() && is_prose(lesson) && call.failure().is_described_by(lesson);
+                    || call.analysis.has_failed() && is_prose(lesson) && call.failure().is_described_by(lesson);
                 (call.named_error(lesson).is_some() || is_described()).then(|| Self::start(lesson, n, call))
             }
         }
@@ -119,7 +116,7 @@ impl OpenFailure {
         }
         // An edit may bring the error back, which then does not count against the fix.
         let still_applied = self.applied && ToolKind::of_action(call.action) != ToolKind::Edit;
-        if call.errors.as_ref().is_some_and(|errors| errors.tags.contains(&self.error)) {
+        if call.analysis.tags.contains(&self.error) {
             let is_refuted = (follows || still_applied) && call.analysis.ends_with_retry(&self.action);
             return is_refuted.then_some(Trial::Rated(Verdict::Hurt));
         }

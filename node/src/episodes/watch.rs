@@ -5,13 +5,13 @@ use std::collections::VecDeque;
 use folklore_fixes::{Analysis, EPISODE_STEPS, EpisodeTracker, Progress, same_goal};
 use folklore_store::run::Step;
 
-use crate::{ingest::unattended::refused_call, recall::Errors};
+use crate::ingest::unattended::refused_call;
 
 /// An [`EpisodeTracker`] with the texts and errors of the steps that its episodes can refer to.
 #[derive(Default)]
 pub(crate) struct Watch {
     tracker: EpisodeTracker,
-    steps: VecDeque<(Step, Option<Errors>)>,
+    steps: VecDeque<(Step, Option<Analysis>)>,
     /// The index of the first of `steps`.
     first: usize,
 }
@@ -31,7 +31,7 @@ impl Watch {
     }
 
     pub fn push_parsed(&mut self, step: &Step, analysis: &Analysis) -> Progress {
-        self.steps.push_back((step.clone(), Errors::of(analysis)));
+        self.steps.push_back((step.clone(), analysis.as_failure().cloned()));
         if self.steps.len() > EPISODE_STEPS + 1 {
             self.steps.pop_front();
             self.first += 1;
@@ -43,7 +43,7 @@ impl Watch {
     pub fn has_overcome(&self, progress: &Progress) -> bool {
         let mut steps = self.steps.iter().rev();
         let Some((last, _)) = steps.next() else { return false };
-        let is_cured = |(age, (step, errors)): (usize, &(Step, Option<Errors>))| {
+        let is_cured = |(age, (step, errors)): (usize, &(Step, Option<Analysis>))| {
             errors.is_some() && (age == 0 || same_goal(&step.action, &last.action))
         };
         let was_refused = || refused_call(&Vec::from_iter(self.recent())).is_some();
@@ -54,7 +54,7 @@ impl Watch {
         self.parsed(index).map(|(step, _)| step)
     }
 
-    pub fn parsed(&self, index: usize) -> Option<&(Step, Option<Errors>)> {
+    pub fn parsed(&self, index: usize) -> Option<&(Step, Option<Analysis>)> {
         self.steps.get(index.checked_sub(self.first)?)
     }
 

@@ -13,14 +13,14 @@
 use std::collections::HashMap;
 
 use folklore_fixes::{
-    Cause, applies_fix,
+    Analysis, Cause, applies_fix,
     tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
 };
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{learn::merge::Gist, run::Run};
 
 use super::{extract::is_label_free, relabel, writer::Ingest};
-use crate::recall::{Errors, triggers::TRIGGERS};
+use crate::recall::triggers::TRIGGERS;
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
@@ -125,10 +125,10 @@ impl<'a> Deduplicator<'a> {
         };
         // The rules know a failure by one of its lines. A model's lesson knows it by its cause, or by a phrase.
         steps().any(|step| {
-            let errors = Errors::of_step(&step.action, &step.observation);
-            let Some(errors) = errors.filter(|errors| errors.tags.iter().any(|tag| tag == error_tag)) else {
+            let errors = Analysis::of(&step.action, &step.observation);
+            if !errors.tags.iter().any(|tag| tag == error_tag) {
                 return false;
-            };
+            }
             let mut by_cause = errors.causes.iter().flat_map(Cause::tags).flat_map(answers);
             by_cause.any(|lesson| errors.causes.len() == 1 || gives_same_fix(&lesson))
                 || triggered_by(&step.observation).iter().any(gives_same_fix)

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
+use folklore_fixes::Analysis;
 use folklore_protocol::LessonId;
 
 use super::{banks::Banks, deliveries::Deliveries};
@@ -13,7 +14,7 @@ use crate::{
     mailbox::Mailboxes,
     metrics::Metrics,
     project,
-    recall::{self, Audience, Errors, Seen, compact},
+    recall::{self, Audience, Seen, compact},
     sanitize::brief,
 };
 
@@ -62,7 +63,7 @@ impl Contexts {
         let selector = self.episodes.selector(audience);
         let mut selection = match &request.candidates {
             Some(ids) => selector.among(ids.iter().filter_map(|id| self.find(id))),
-            None if request.error => selector.for_failure(&request.query, &Errors::in_output(&request.query)),
+            None if request.error => selector.for_failure(&request.query, &Analysis::of_output(&request.query)),
             None if request.matches_only => selector.for_query(&request.query),
             None => selector.for_task(&request.query, self.episodes.history()),
         };

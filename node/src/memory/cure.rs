@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use folklore_fixes::{
-    causes_in,
+    Analysis, causes_in,
     tags::{ERROR_PREFIX, PROJECT_PREFIX, RECOVERY},
 };
 use folklore_protocol::{BankId, LessonId};
@@ -13,7 +13,7 @@ use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
     conversations::Conversations,
     project,
-    recall::{Audience, Candidate, Errors, Selector},
+    recall::{Audience, Candidate, Selector},
     usage::{CountedError, Source},
 };
 
@@ -126,7 +126,7 @@ impl Search<'_> {
     }
 
     fn problem(&self, error: &str, tag: Option<&str>) -> Problem {
-        let mut errors = Errors::in_output(error);
+        let mut errors = Analysis::of_output(error);
         errors.tags.splice(0..0, tag.map(str::to_owned));
         let lesson = self.selector().working(error, &errors);
         let count = self.conversations(&self.audience.projects, &errors.tags);

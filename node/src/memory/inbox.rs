@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
-use folklore_fixes::{Step, corrections};
+use folklore_fixes::{Analysis, Step, corrections};
 
 use super::{banks::Banks, runs::to_detail};
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     conversations::Conversations,
     episodes::{Authored, Episode, Episodes, State, unknown_episode},
     project,
-    recall::{Audience, Errors},
+    recall::Audience,
     sanitize::redacted,
 };
 
@@ -41,7 +41,7 @@ impl Inbox {
     /// Whether the rules, an agent, a reflection or a peer have taught a lesson for the episode's error since.
     fn has_lesson(&self, episode: &Episode) -> bool {
         let (Some(failed), Some(error)) = (episode.steps.first(), &episode.error) else { return false };
-        let Some(errors) = Errors::of_step(&failed.action, &failed.observation) else { return false };
+        let Some(errors) = Analysis::of_failure(&failed.action, &failed.observation) else { return false };
         let Some(cause) = errors.causes.iter().find(|cause| cause.id() == error.id).cloned() else { return false };
         let audience =
             Audience { projects: episode.projects.clone(), ..Audience::new(Some(episode.bank), OtherBanks::None) };

@@ -25,7 +25,10 @@ mod validity;
 
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
-use folklore_fixes::tags::{CORRECTION, EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
+use folklore_fixes::{
+    Analysis,
+    tags::{CORRECTION, EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
+};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, LessonKind, Standing, State};
 use folklore_store::catalogue::{Query, RemoteHits, RemoteLesson, Wish};
 
@@ -33,7 +36,7 @@ pub(crate) use self::{
     advice::{Advice, Given},
     approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
     danger::{Danger, ran, recommended},
-    errors::{Errors, error_tags},
+    errors::{covered_error, error_tags},
     followers::FollowerView,
     guidance::teach_guidance,
     lesson_use::{LessonUse, support},
@@ -311,7 +314,7 @@ impl<'a> Selector<'a> {
 
     fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
         let task = &match self.state {
-            Some(state) if !self.audience.is_explicit && Errors::in_prompt(task).is_none() => {
+            Some(state) if !self.audience.is_explicit && Analysis::of_prompt(task).is_none() => {
                 state.boilerplate.strip(task)
             }
             _ => task.to_owned(),
@@ -321,14 +324,15 @@ impl<'a> Selector<'a> {
         if task.trim().is_empty() {
             return Vec::new();
         }
-        self.best(&self.search_for_task(&query, Errors::in_prompt(task).as_ref()))
+        self.best(&self.search_for_task(&query, Analysis::of_prompt(task).as_ref()))
     }
 
     /// The lessons for a failed tool call: those that have a phrase in it, and the best one for each of its first causes.
     ///
     /// An author knows best when its lesson applies, so a phrase in the output leaves no room for a merely similar lesson.
-    pub fn for_failure(mut self, output: &str, errors: &Errors) -> Selection {
-        let query = self.refine(errors.query(output));
+    pub fn for_failure(mut self, output: &str, errors: &Analysis) -> Selection {
+        let query =
+            self.refine(Query::from_parsed(output, &errors.stated, &errors.causes).with_command(&errors.command));
         self.ask_holders(&query, false);
         let is_triggered = self.take_triggered(output, Place::Failure);
         let mut matches = self.search_for_failure(&query, errors);
@@ -347,7 +351,7 @@ impl<'a> Selector<'a> {
             self.audience.matches.saturating_sub(self.selection.injected.len())
         };
         self.take(self.best(&matches), room);
-        self.take_triggered(errors.command(), Place::Command);
+        self.take_triggered(&errors.command, Place::Command);
         // With one cause, the best match was the one for it.
         let others = self.applicable(if errors.causes.len() > 1 { &matches.similar } else { &[] });
         let in_prose: Vec<_> =
@@ -355,8 +359,8 @@ impl<'a> Selector<'a> {
         let mut answered = 0;
         for cause in &errors.causes {
             let mut known: Vec<_> = cause.tags().flat_map(|tag| self.in_project(tag)).collect();
-            let alone = errors.clone().about(cause);
-            if known.is_empty() && matches.exact.iter().all(|it| alone.covered_by(&it.lesson).is_none()) {
+            let alone = errors.about(cause);
+            if known.is_empty() && matches.exact.iter().all(|it| covered_error(&it.lesson, &alone).is_none()) {
                 let described = in_prose.iter().find(|(about, _)| about.exact_tag == cause.exact_tag);
                 known.extend(described.map(|(_, it)| Candidate::clone(it)));
             }
@@ -369,7 +373,7 @@ impl<'a> Selector<'a> {
     }
 
     /// The lesson that agents are given for `errors` in this project, or that would be once it is approved.
-    pub fn working(&self, output: &str, errors: &Errors) -> Option<Candidate> {
+    pub fn working(&self, output: &str, errors: &Analysis) -> Option<Candidate> {
         let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag], &[]));
         let quoting = std::iter::once_with(|| self.quoting(errors)).flatten();
         let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
@@ -379,7 +383,7 @@ impl<'a> Selector<'a> {
     }
 
     /// The lessons for `errors` that are not injected only because of their ratings.
-    pub fn disputed(&self, errors: &Errors) -> Vec<Candidate> {
+    pub fn disputed(&self, errors: &Analysis) -> Vec<Candidate> {
         let mut found = Vec::new();
         for (&bank, tag) in self.banks.iter().flat_map(|bank| errors.tags.iter().map(move |tag| (bank, tag))) {
             let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };

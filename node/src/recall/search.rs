@@ -1,9 +1,10 @@
 //! Asks the catalogue for the candidates of a selection, with no more ranking than the answer needs.
 
+use folklore_fixes::Analysis;
 use folklore_protocol::Lesson;
 use folklore_store::catalogue::{Hit, Listed, Query, RemoteHits, Wish};
 
-use super::{CANDIDATES, Candidate, Errors, Given, Seen, Selector, identity};
+use super::{CANDIDATES, Candidate, Given, Seen, Selector, errors::covered_error, identity};
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
 const UNRANKED_CANDIDATES: usize = 8;
@@ -19,21 +20,21 @@ pub(super) struct Matches {
 
 impl Selector<'_> {
     /// `errors` are those that the task quotes.
-    pub(super) fn search_for_task(&self, query: &Query, errors: Option<&Errors>) -> Matches {
+    pub(super) fn search_for_task(&self, query: &Query, errors: Option<&Analysis>) -> Matches {
         self.matches(errors, |options, remote| {
             self.ingest.catalogue().recall_query(query, &[options], remote).pop().unwrap_or_default().hits
         })
     }
 
-    pub(super) fn search_for_failure(&self, query: &Query, errors: &Errors) -> Matches {
+    pub(super) fn search_for_failure(&self, query: &Query, errors: &Analysis) -> Matches {
         self.known_fixes(query, errors).unwrap_or_else(|| {
             self.matches(Some(errors), |options, remote| self.ingest.catalogue().recall_output(query, &options, remote))
         })
     }
 
     /// The lessons with the tag of a failure's only error, if the best of them will be given. Nothing is ranked then.
-    fn known_fixes(&self, query: &Query, errors: &Errors) -> Option<Matches> {
-        let tag = errors.main.as_ref()?.tag();
+    fn known_fixes(&self, query: &Query, errors: &Analysis) -> Option<Matches> {
+        let tag = errors.error.as_ref()?.tag();
         let has_rivals = self.remote.iter().next().is_some() || !self.bound_to(query.error_tags()).is_empty();
         if errors.causes.len() > 1 || self.audience.matches != 1 || has_rivals {
             return None;
@@ -61,13 +62,13 @@ impl Selector<'_> {
     }
 
     /// The trusted lessons whose condition or task quotes the main error.
-    pub(super) fn quoting(&self, errors: &Errors) -> Vec<Candidate> {
-        let Some(error) = &errors.main else { return Vec::new() };
+    pub(super) fn quoting(&self, errors: &Analysis) -> Vec<Candidate> {
+        let Some(error) = &errors.error else { return Vec::new() };
         let mut found = Vec::new();
         for &bank in &self.banks {
             let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
             for Listed { lesson, standing, .. } in self.ingest.catalogue().quoting(error, &options) {
-                if errors.covered_by(&lesson).is_some() && self.trusts(bank, &lesson.id()) {
+                if covered_error(&lesson, errors).is_some() && self.trusts(bank, &lesson.id()) {
                     found.push(Candidate { lesson, bank, standing });
                 }
             }
@@ -76,7 +77,7 @@ impl Selector<'_> {
         found
     }
 
-    fn matches(&self, errors: Option<&Errors>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
+    fn matches(&self, errors: Option<&Analysis>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
         let (mut hits, k) = (Vec::new(), CANDIDATES.max(self.audience.matches));
         for &bank in &self.banks {
             let search = |k| recall(Wish { k, bank: Some(bank), ..Wish::default() }, &RemoteHits::default());
@@ -96,7 +97,7 @@ impl Selector<'_> {
         }
         hits.sort_by(|(a, _), (b, _)| b.total_cmp(a));
         let is_exact =
-            |found: &Candidate| errors.is_some_and(|errors| errors.covered_by(found.lesson.fields()).is_some());
+            |found: &Candidate| errors.is_some_and(|errors| covered_error(found.lesson.fields(), errors).is_some());
         let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
         // A fix that could not be run yields to any other.
         if exact.iter().any(|found| !self.counts(found).is_blocked) {

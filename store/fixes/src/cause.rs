@@ -6,6 +6,7 @@ use std::borrow::Cow;
 
 use crate::action::{Action, ToolKind};
 use crate::error_line::is_noise;
+use crate::error_tag;
 use crate::lint;
 use crate::outcome::{
     Outcome, has_failure_status, is_failed_check, is_launch_error, is_missing_dependency, is_rejected_option,
@@ -14,7 +15,6 @@ use crate::outcome::{
 use crate::platform::restate;
 use crate::signature::{ErrorSignature, Output};
 use crate::step::without_exit_code;
-use crate::tags::{ERROR_PREFIX, hashed};
 use crate::text::{among, clip, head};
 
 const MAX_TEXT_CHARS: usize = 160;
@@ -76,7 +76,7 @@ impl Cause {
 
     fn of_rule(rule: String) -> Self {
         let text = format!("lint rule {rule}");
-        Self { kind: CauseKind::LintRule, exact_tag: hashed(ERROR_PREFIX, &text), text, general: None, line: rule }
+        Self { kind: CauseKind::LintRule, exact_tag: error_tag::lint_rule(&rule), text, general: None, line: rule }
     }
 
     fn of_error(error: &ErrorSignature, kind: CauseKind) -> Self {
@@ -95,12 +95,15 @@ impl Cause {
 
 /// The causes in the output of a command that is known to have failed.
 pub fn causes_in(output: &str) -> Vec<Cause> {
-    let (raw, output) = (Output::new(output), plain(output));
-    let rules = lint::rules(&output);
+    of_output(&Output::new(output))
+}
+
+pub(crate) fn of_output(raw: &Output<'_>) -> Vec<Cause> {
+    let rules = lint::rules(&plain(raw.text));
     if !rules.is_empty() {
         return rules.into_iter().map(Cause::of_rule).collect();
     }
-    errors_in(&raw).iter().map(|error| Cause::of_error(error, CauseKind::Pitfall)).collect()
+    errors_in(raw).iter().map(|error| Cause::of_error(error, CauseKind::Pitfall)).collect()
 }
 
 pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> Vec<Cause> {

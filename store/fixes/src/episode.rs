@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::action::{Action, ToolKind};
+use crate::action::{Action, Call, ToolKind};
 use crate::analysis::Analysis;
 use crate::cause::{Cause, CauseKind};
-use crate::goal::{essence, failed_command, installs, runs_program, runs_tests, same_call, same_command};
+use crate::goal::{essence, failed_command, installs, runs_program, runs_tests};
+use crate::retry::{Goal, Retry};
 use crate::shell::Command;
-use crate::status::{is_error_of_filter, shows_error_gone};
+use crate::status::is_error_of_filter;
 use crate::step::Step;
 use crate::tags::{UNTIL_PREFIX, hashed};
 use crate::text::{among, is_typo};
@@ -202,11 +203,12 @@ impl EpisodeTracker {
         if !current.succeeded {
             return None;
         }
-        let retry = compare(failed, &current.action, current.is_doubtful, &cause.line)?;
+        let difference = compare(failed, &current.action, current.is_doubtful, &cause.line)?;
         let done = || between().filter(|step| step.succeeded);
-        let edited = retry == Retry::Rewritten || done().chain([current]).any(|it| it.action.kind() == ToolKind::Edit);
+        let edited =
+            difference == Difference::Rewritten || done().chain([current]).any(|it| it.action.kind() == ToolKind::Edit);
         let prepared = done().any(|step| prepares(&step.action));
-        let changed = retry == Retry::Changed || prepared;
+        let changed = difference == Difference::Changed || prepared;
         let is_quick = between().count() < QUICK_STEPS
             && done().filter(|step| changes_something(&step.action)).count() < QUICK_CHANGES;
         if let Some(dismissal) = Dismissal::of_kind(cause.kind) {
@@ -214,10 +216,10 @@ impl EpisodeTracker {
         }
         Some(match cause.kind {
             CauseKind::Code if edited => Err(Dismissal::OwnBug),
-            _ if retry == Retry::Respelled => Err(Dismissal::Slip),
+            _ if difference == Difference::Respelled => Err(Dismissal::Slip),
             CauseKind::LintRule if edited => Ok(Ending::Fix),
             _ if changed && is_quick => Ok(Ending::QuickFix),
-            _ if changed || edited || retry == Retry::OtherValues => Ok(Ending::Fix),
+            _ if changed || edited || difference == Difference::OtherValues => Ok(Ending::Fix),
             _ => Err(Dismissal::BareRetry),
         })
     }
@@ -244,7 +246,7 @@ impl EpisodeTracker {
 
 /// How a later attempt at the same goal differs from the failed one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Retry {
+enum Difference {
     Same,
     Changed,
     /// An inline script was changed, which is an edit.
@@ -256,20 +258,30 @@ enum Retry {
 }
 
 /// `None` if `later` has another goal, or does not show whether the error is gone.
-fn compare(failed: &Action, later: &Action, is_doubtful: bool, error: &str) -> Option<Retry> {
-    if let (Action::Call(old), Action::Call(new)) = (failed, later) {
-        let mut replaced = old.arguments.values().filter(|value| new.arguments.values().all(|kept| kept != *value));
-        let retry = if old == new {
-            Retry::Same
-        } else if replaced.any(|value| is_task_value(&value.to_string())) {
-            Retry::OtherValues
-        } else {
-            Retry::Changed
-        };
-        return same_call(old, new, error).then_some(retry);
+fn compare(failed: &Action, later: &Action, is_doubtful: bool, error: &str) -> Option<Difference> {
+    let retry = Goal::of(failed, error)?.retry_in(later, error, resembles)?;
+    if !retry.is_conclusive(error, is_doubtful) {
+        return None;
     }
-    let goal = failed_command(failed.commands(), error)?;
-    let retry = later.commands().iter().rfind(|it| same_command(goal, it, error) || resembles(goal, it))?;
+    Some(match retry {
+        Retry::Call { failed, later } => compare_calls(failed, later),
+        Retry::Command { failed: goal, later: retry } => compare_commands(failed, goal, later, retry, error),
+    })
+}
+
+fn compare_calls(failed: &Call, later: &Call) -> Difference {
+    let mut replaced = failed.arguments.values().filter(|value| later.arguments.values().all(|kept| kept != *value));
+    if failed == later {
+        Difference::Same
+    } else if replaced.any(|value| is_task_value(&value.to_string())) {
+        Difference::OtherValues
+    } else {
+        Difference::Changed
+    }
+}
+
+/// Compares `goal`, a command of `failed`, with `retry`, a command of `later`.
+fn compare_commands(failed: &Action, goal: &Command, later: &Action, retry: &Command, error: &str) -> Difference {
     let differing: Vec<_> = goal.words.iter().zip(&retry.words).filter(|(old, new)| old != new).collect();
     let is_new = |command: &Command| {
         (command == retry || command.program() == "cd" || ToolKind::of_command(command) == ToolKind::Execute)
@@ -277,24 +289,21 @@ fn compare(failed: &Action, later: &Action, is_doubtful: bool, error: &str) -> O
     };
     let drops =
         |command: &Command| runs_program(command) && !later.commands().iter().any(|new| resembles(command, new));
-    // The status of a pipeline is that of its filter.
-    let filter_failed = is_error_of_filter(goal, error);
-    if !filter_failed && !shows_error_gone(goal, retry, is_doubtful) {
-        return None;
-    }
-    Some(match differing[..] {
+    match differing[..] {
         [(old, new)] if goal.words.len() == retry.words.len() && !old.starts_with('-') && is_typo(old, new) => {
-            Retry::Respelled
+            Difference::Respelled
         }
-        _ if goal.inline_script().zip(retry.inline_script()).is_some_and(|(old, new)| old != new) => Retry::Rewritten,
+        _ if goal.inline_script().zip(retry.inline_script()).is_some_and(|(old, new)| old != new) => {
+            Difference::Rewritten
+        }
         // The shell ran nothing, so the difference may lie between the commands, as with `&&` in PowerShell 5.
-        _ if regex!("^ParserError: |was unexpected at this time").is_match(error) => Retry::Changed,
-        _ if selects_other_tests(goal, retry) || replaces_values(goal, retry) => Retry::OtherValues,
+        _ if regex!("^ParserError: |was unexpected at this time").is_match(error) => Difference::Changed,
+        _ if selects_other_tests(goal, retry) || replaces_values(goal, retry) => Difference::OtherValues,
         // A filter at the end of a pipeline counts only if the error is its own.
-        _ if goal.text != retry.text && filter_failed => Retry::Changed,
-        _ if later.commands().iter().any(is_new) || failed.commands().iter().any(drops) => Retry::Changed,
-        _ => Retry::Same,
-    })
+        _ if goal.text != retry.text && is_error_of_filter(goal, error) => Difference::Changed,
+        _ if later.commands().iter().any(is_new) || failed.commands().iter().any(drops) => Difference::Changed,
+        _ => Difference::Same,
+    }
 }
 
 /// Whether an argument is a path, a query or a text, as opposed to an option or a plain word.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::action::{Action, Call, ToolKind};
+use crate::action::{Call, ToolKind};
 use crate::shell::Command;
 use crate::text::{among, basename, has_extension, mentions, program_name};
 
@@ -14,17 +14,6 @@ pub(crate) const INSTALL_VERBS: &str = "install i add get ci";
 /// Words that launch the program named after them.
 const LAUNCHERS: &str =
     "python py node bash sh powershell pwsh ruby perl npx bunx uv uvx poetry pipenv bundle exec run";
-
-/// Whether `later` tries again what `failed` tried, perhaps in another way.
-pub fn same_goal(failed: &str, later: &str) -> bool {
-    match (Action::parse(failed), Action::parse(later)) {
-        (Action::Call(failed), Action::Call(later)) => same_call(&failed, &later, ""),
-        (Action::Shell(failed), Action::Shell(later)) => {
-            failed_command(&failed, "").is_some_and(|goal| later.iter().any(|later| same_command(goal, later, "")))
-        }
-        _ => false,
-    }
-}
 
 /// The command of a script that produced the error: the one that the error names, else the last that runs a program.
 pub(crate) fn failed_command<'c>(commands: &'c [Command], error: &str) -> Option<&'c Command> {

@@ -1,15 +1,14 @@
 //! Finds the failures of a run that the agent recovered from.
 
-use crate::action::Action;
 use crate::advice::Recovery;
 use crate::condition;
 use crate::fix::{self, Attempt, Episode, Kind, reached_goal};
-use crate::goal::{failed_command, runs_program, same_call, same_command, similar_scripts};
+use crate::goal::{runs_program, same_command, similar_scripts};
 use crate::outcome::{Outcome, is_failed_check, is_syntax_error, shows_files};
 use crate::proof::{is_proven, started};
+use crate::retry::Goal;
 use crate::shell::Command;
 use crate::signature::ErrorSignature;
-use crate::status::{is_error_of_filter, shows_error_gone};
 use crate::step::Step;
 use crate::text::{among, mentions};
 use crate::trace::Trace;
@@ -43,13 +42,14 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
     if is_failed_check(error) || !error.is_specific() || is_garbled(error) {
         return None;
     }
-    let failed = Attempt { at, command: failed_command(step.action.commands(), error.line()) };
+    let goal = Goal::of(&step.action, error.line())?;
+    let failed = Attempt { at, command: goal.command() };
     let script = failed.command.and_then(|command| trace.script(command, at)).unwrap_or_default();
     let is_incidental = |command| is_wrong_path(command, error) || shows_old_error(command, error);
     if failed.command.is_some_and(is_incidental) || prints(&script, error) {
         return None;
     }
-    let retries = retries(trace, failed, error)?;
+    let retries = retries(trace, failed, goal, error)?;
     let last = *retries.last()?;
     // The fix is in the first retry that got going; later ones deal with later errors.
     let is_false_start = |retry: &&Attempt<'_>| match &trace.steps[retry.at].outcome {
@@ -104,7 +104,7 @@ fn repeats_culprit(episode: &Episode<'_>) -> bool {
         return false;
     }
     // A step that runs its command twice is an experiment: the failure was provoked.
-    if old.iter().filter(|command| command.words == goal.words && command.heredoc == goal.heredoc).count() > 1 {
+    if old.iter().filter(|command| command.is_repetition_of(goal)).count() > 1 {
         return false;
     }
     let is_repeated = |other: &Command| new.iter().any(|command| same_command(other, command, error));
@@ -142,24 +142,30 @@ fn prints(script: &str, error: &ErrorSignature) -> bool {
 
 /// The later attempts at the same goal, up to the first that reaches it. `None` if the error comes back: its last
 /// occurrence is nearer to the fix.
-fn retries<'t>(trace: &'t Trace<'_>, failed: Attempt<'t>, error: &ErrorSignature) -> Option<Vec<Attempt<'t>>> {
+fn retries<'t>(
+    trace: &'t Trace<'_>,
+    failed: Attempt<'t>,
+    goal: Goal<'t>,
+    error: &ErrorSignature,
+) -> Option<Vec<Attempt<'t>>> {
     let mut found = Vec::new();
     for (at, step) in trace.steps.iter().enumerate().skip(failed.at + 1).take(MAX_DISTANCE) {
-        let Some(attempt) = attempt(trace, failed, error, at).filter(|_| step.outcome != Outcome::Unknown) else {
-            continue;
-        };
-        if is_preparation(trace, failed, attempt) {
+        if step.outcome == Outcome::Unknown {
             continue;
         }
-        // A script that catches the exception prints the message without its type.
-        let message = error.line().split_once("Error: ").map_or(error.line(), |(_, message)| message);
-        let kind = |error: &ErrorSignature| error.template_tag().unwrap_or_else(|| error.tag());
-        let is_same_kind = matches!(&step.outcome, Outcome::Failed(next) if kind(next) == kind(error));
-        if is_same_kind && (!step.edits.is_empty() || trace.steps[at - 1].edits.len() == 1)
-            || matches!(&step.outcome, Outcome::Failed(next) if next == error)
-            || error.occurs_in(step.raw.observation)
-            || message.contains(' ') && step.raw.observation.contains(message)
-        {
+        let runs_copy = |old: &Command, new: &Command| {
+            old.program() == new.program()
+                && (trace.script(old, failed.at))
+                    .is_some_and(|old| trace.script(new, at).is_some_and(|new| similar_scripts(&old, &new)))
+        };
+        let retry = goal.repetition_in(&step.action).or_else(|| goal.retry_in(&step.action, error.line(), runs_copy));
+        let Some(retry) = retry else { continue };
+        let attempt = Attempt { at, command: retry.command() };
+        let may_hide_error = step.outcome == Outcome::Succeeded && !retry.is_conclusive(error.line(), false);
+        if may_hide_error || is_preparation(trace, failed, attempt) {
+            continue;
+        }
+        if recurs(trace, at, error) {
             return None;
         }
         found.push(attempt);
@@ -170,6 +176,21 @@ fn retries<'t>(trace: &'t Trace<'_>, failed: Attempt<'t>, error: &ErrorSignature
     Some(found)
 }
 
+/// Whether the retry at step `at` meets `error` again, or meets it with other names right after an edit.
+fn recurs(trace: &Trace<'_>, at: usize, error: &ErrorSignature) -> bool {
+    let step = &trace.steps[at];
+    if let Outcome::Failed(next) = &step.outcome {
+        let kind = |error: &ErrorSignature| error.template_tag().unwrap_or_else(|| error.tag());
+        let follows_edit = !step.edits.is_empty() || trace.steps[at - 1].edits.len() == 1;
+        if next == error || follows_edit && kind(next) == kind(error) {
+            return true;
+        }
+    }
+    // A script that catches the exception prints the message without its type.
+    let message = error.line().split_once("Error: ").map_or(error.line(), |(_, message)| message);
+    error.occurs_in(step.raw.observation) || message.contains(' ') && step.raw.observation.contains(message)
+}
+
 /// Whether the failed command works unchanged right after a changed one, which then only prepared for it.
 fn is_preparation(trace: &Trace<'_>, failed: Attempt<'_>, attempt: Attempt<'_>) -> bool {
     let (Some(old), Some(new)) = (failed.command, attempt.command) else { return false };
@@ -177,24 +198,4 @@ fn is_preparation(trace: &Trace<'_>, failed: Attempt<'_>, attempt: Attempt<'_>) 
     old.words != new.words
         && trace.steps[attempt.at].outcome == Outcome::Succeeded
         && next.any(|step| step.action.commands().iter().any(|command| command.words == old.words))
-}
-
-/// Step `at` as another attempt at the goal of `failed`.
-fn attempt<'t>(trace: &'t Trace<'_>, failed: Attempt<'t>, error: &ErrorSignature, at: usize) -> Option<Attempt<'t>> {
-    let action = &trace.steps[at].action;
-    if let (Action::Call(old), Action::Call(new)) = (&trace.steps[failed.at].action, action) {
-        return same_call(old, new, error.line()).then_some(Attempt { at, command: None });
-    }
-    let goal = failed.command?;
-    let runs_copy = |command: &Command| {
-        command.program() == goal.program()
-            && (trace.script(goal, failed.at))
-                .is_some_and(|old| trace.script(command, at).is_some_and(|new| similar_scripts(&old, &new)))
-    };
-    let unchanged = action.commands().iter().rfind(|c| c.words == goal.words && c.heredoc == goal.heredoc);
-    let command = unchanged
-        .or_else(|| action.commands().iter().rfind(|c| same_command(goal, c, error.line()) || runs_copy(c)))?;
-    let has_failed = trace.steps[at].outcome != Outcome::Succeeded;
-    let is_known = has_failed || is_error_of_filter(goal, error.line()) || shows_error_gone(goal, command, false);
-    is_known.then_some(Attempt { at, command: Some(command) })
 }

@@ -25,6 +25,11 @@ pub(crate) struct Command {
 }
 
 impl Command {
+    /// Whether it has the same words and the same here-document as `other`.
+    pub fn is_repetition_of(&self, other: &Self) -> bool {
+        self.words == other.words && self.heredoc == other.heredoc
+    }
+
     /// The program and its arguments, unquoted, after variable assignments and wrappers such as `sudo`.
     pub fn argv(&self) -> impl Iterator<Item = &str> {
         let is_prefix = |word: &&String| {

@@ -6,8 +6,8 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 
 use crate::error_line::{Confidence, error_lines, plain};
+use crate::error_tag;
 use crate::platform::restate;
-use crate::tags::{ERROR_PREFIX, hashed};
 use crate::text::{among, basename, has_extension, head, mentions};
 
 /// Words of a message that identify it. What follows is usually a list of values.
@@ -156,7 +156,7 @@ impl ErrorSignature {
 
     /// The lesson tag of exactly this error.
     pub fn tag(&self) -> String {
-        hashed(ERROR_PREFIX, &self.key())
+        error_tag::exact(&self.key())
     }
 
     /// [`Self::tag`], then the tags that the same message with other names in it shares.
@@ -230,7 +230,7 @@ impl ErrorSignature {
     pub(crate) fn template_tag(&self) -> Option<String> {
         self.parameters().next()?;
         let fixed: Vec<Token> = self.tokens.iter().filter(|token| !self.is_parameter(token)).cloned().collect();
-        Some(hashed(ERROR_PREFIX, &format!("template {}", words(&fixed, MAX_WORDS))))
+        Some(error_tag::template(&words(&fixed, MAX_WORDS)))
     }
 
     /// The tag of the message without the words that contain `input`. `None` if it has none, or too few others.
@@ -238,7 +238,7 @@ impl ErrorSignature {
         self.tokens.iter().take(MAX_WORDS).find(|token| token.text == input && token.role != Role::Volatile)?;
         let rest: Vec<Token> = self.tokens.iter().filter(|token| !mentions(&token.text, input)).cloned().collect();
         let is_recognisable = rest.iter().filter(|token| token.role == Role::Fixed).count() > MIN_TEMPLATE_WORDS;
-        is_recognisable.then(|| hashed(ERROR_PREFIX, &format!("input {}", words(&rest, MAX_WORDS))))
+        is_recognisable.then(|| error_tag::without_input(&words(&rest, MAX_WORDS)))
     }
 
     /// The tag and text of the message without any name. `None` if it has none, or too few other words.
@@ -249,7 +249,7 @@ impl ErrorSignature {
         for token in self.tokens.iter().rev().filter(|token| token.role != Role::Fixed) {
             shown.replace_range(token.span.clone(), "…");
         }
-        let tag = hashed(ERROR_PREFIX, &format!("template {}", words(&fixed, MAX_WORDS)));
+        let tag = error_tag::template(&words(&fixed, MAX_WORDS));
         (fixed.len() >= MIN_TEMPLATE_WORDS).then(|| (tag, shown.replace('`', "'")))
     }
 

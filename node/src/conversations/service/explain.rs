@@ -21,7 +21,7 @@ use crate::{
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
     episodes::{Episode, State, Watch, trial::Trial},
     project,
-    recall::{Audience, Errors, redacted, triggers::Place},
+    recall::{Audience, redacted, triggers::Place},
 };
 
 const MAX_TEXT_BYTES: usize = 160;
@@ -32,7 +32,7 @@ struct Occurrence<'a> {
     /// Its cause's id, or else its action.
     key: String,
     step: &'a Step,
-    errors: Option<Errors>,
+    errors: Option<Analysis>,
     report: ErrorReport,
 }
 
@@ -190,7 +190,7 @@ fn trigger_texts(session: &Session) -> Vec<(&str, Place)> {
         if action == PROMPT_ACTION {
             texts.push((observation, Place::Prompt));
         } else {
-            let place = if Errors::of_step(action, observation).is_some() { Place::Failure } else { Place::Output };
+            let place = if Analysis::of(action, observation).has_failed() { Place::Failure } else { Place::Output };
             texts.extend([(action.as_str(), Place::Command), (observation.as_str(), place)]);
         }
     }
@@ -226,7 +226,7 @@ fn occurrences(session: &Session) -> Vec<Occurrence<'_>> {
                 episode: None,
                 lesson: None,
             };
-            let errors = cause.and_then(|cause| Some(Errors::of(&analysis)?.about(cause)));
+            let errors = cause.map(|cause| analysis.about(cause));
             found.push(Occurrence { key: key.to_owned(), step, errors, report });
         }
         let dismissed = progress.dismissed.iter().map(|(cause, dismissal)| (cause, reason(*dismissal)));

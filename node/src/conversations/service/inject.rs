@@ -112,7 +112,7 @@ impl Conversations {
     /// Gives the lessons for a tool call: those for its failure, and those that have a phrase in it.
     fn answer_call(&self, draft: &mut Draft<'_>, audience: Audience<'_>, call: &ToolCall<'_>) -> Selection {
         let selector = self.episodes.selector(audience);
-        let Some(errors) = &call.errors else {
+        let Some(errors) = call.analysis.as_failure() else {
             if uses::is_teaching(call.action) {
                 return Selection::default();
             }
