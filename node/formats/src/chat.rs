@@ -5,8 +5,10 @@
 
 pub(super) mod inline;
 mod message;
+mod tool_call;
 
-pub(super) use message::{CALL_IDS, Role, ToolCall, body, is_result};
+pub(super) use message::{Role, body, is_result};
+pub(super) use tool_call::{CALL_IDS, ToolCall};
 
 use super::{
     steps::{Status, ToolOutput, action, polled_process},

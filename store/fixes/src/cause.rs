@@ -13,6 +13,7 @@ use crate::outcome::{
     is_runtime_bug, is_syntax_error, is_unresolved, ran_tests,
 };
 use crate::platform::restate;
+use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
 use crate::step::without_exit_code;
 use crate::text::{among, clip, head};
@@ -179,9 +180,9 @@ fn is_localised_error(line: &str) -> bool {
 
 /// Unix programs put their name before a complaint in every language: `grep: Ungültige Option`.
 fn program_message(action: &Action, output: &str) -> Option<ErrorSignature> {
-    let stages = action.commands().iter().flat_map(|command| command.text.split('|').skip(1));
-    let programs = action.commands().iter().map(|command| command.program());
-    let programs: Vec<&str> = programs.chain(stages.filter_map(|stage| stage.split_whitespace().next())).collect();
+    let commands = action.commands();
+    let programs: Vec<&str> =
+        commands.iter().map(Command::program).chain(commands.iter().flat_map(Command::filters)).collect();
     let is_own = |line: &str| {
         line.split_once([':', '：']).is_some_and(|(name, rest)| programs.contains(&name) && rest.trim().len() > 8)
     };

@@ -4,9 +4,8 @@
 //! as a retry: the rules accept a copy of the agent's script, and episodes accept a command with most of the same words.
 
 use crate::action::{Action, Call};
-use crate::goal::{failed_command, same_call, same_command};
+use crate::goal::{failed_command, is_unrecognized, same_call, same_command};
 use crate::shell::Command;
-use crate::status::{is_error_of_filter, shows_error_gone};
 
 /// What a failed action tried.
 #[derive(Clone, Copy)]
@@ -85,16 +84,23 @@ impl<'a> Retry<'a> {
         }
     }
 
-    /// Whether the retry, in a step without a visible error, shows that `error` is gone. See [`shows_error_gone`].
+    /// Whether the retry, in a step without a visible error, shows that `error` is gone.
+    ///
+    /// Its exit status shows that. If the status is hidden, only the same redirections and filters that displayed the
+    /// error can show that it is gone, and only if nothing in the output `is_doubtful`.
     pub fn is_conclusive(self, error: &str, is_doubtful: bool) -> bool {
-        match self {
-            Self::Call { .. } => true,
-            // The status of a pipeline is that of its filter.
-            Self::Command { failed, later } => {
-                is_error_of_filter(failed, error) || shows_error_gone(failed, later, is_doubtful)
-            }
-        }
+        let Self::Command { failed, later } = self else { return true };
+        // The status of a pipeline is that of its filter.
+        let has_status = !later.hides_status || is_error_of_filter(failed, error);
+        let has_same_view = failed.hides_status && failed.view == later.view;
+        has_status || has_same_view && !is_doubtful
     }
+}
+
+/// Whether `error` comes from a later stage of the command's pipeline.
+pub(crate) fn is_error_of_filter(command: &Command, error: &str) -> bool {
+    let reporter = error.split([':', '：']).next();
+    command.filters().any(|program| Some(program) == reporter || is_unrecognized(program, error))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Splits shell text into commands. It is lenient: agents write invalid shell too, and nothing here is executed.
 
-use crate::status;
+mod status;
+
 use crate::text::{among, program_name};
 
 /// Commands that are read of one action.
@@ -42,6 +43,11 @@ impl Command {
 
     pub fn program(&self) -> &str {
         self.argv().next().map_or("", program_name)
+    }
+
+    /// The programs of the pipeline's later stages.
+    pub fn filters(&self) -> impl Iterator<Item = &str> {
+        self.text.split('|').skip(1).filter_map(|stage| stage.split_whitespace().next())
     }
 
     /// The arguments that are not options.

@@ -1,6 +1,6 @@
 //! Tool calls and results that are written into a message's text.
 
-use super::ToolCall;
+use super::tool_call::ToolCall;
 use crate::value::unwrapped;
 use serde_json::{Map, Value, json};
 
@@ -13,7 +13,10 @@ pub(crate) fn calls(text: &str, markup: bool) -> Option<(&str, Value)> {
         let calls: Vec<Value> = serde_json::from_str(text).ok()?;
         return calls.iter().all(|call| ToolCall::parse(call).is_some()).then(|| ("", calls.into()));
     }
-    let start = ["<tool_call>", "<function="].iter().filter(|_| markup).filter_map(|tag| text.find(tag)).min()?;
+    if !markup {
+        return None;
+    }
+    let start = ["<tool_call>", "<function="].iter().filter_map(|tag| text.find(tag)).min()?;
     let mut calls: Vec<Value> = between(text, "<function=", "</function>").filter_map(function).collect();
     if calls.is_empty() {
         calls.extend(between(text, "<tool_call>", "</tool_call>").map(|call| unwrapped(&call.into())));

@@ -1,11 +1,12 @@
 //! Decodes chat messages in the shapes of OpenAI (chat and Responses), Anthropic, Gemini, ShareGPT, LangChain,
 //! OpenTelemetry GenAI and inspect_ai.
 
-use super::{Chat, inline};
+use super::{
+    Chat, inline,
+    tool_call::{CALL_IDS, ToolCall, has_call_type},
+};
 use crate::value::{field, join, list, string, text_of, unwrapped};
 use serde_json::Value;
-
-pub(crate) const CALL_IDS: [&str; 5] = ["call_id", "tool_use_id", "tool_call_id", "toolCallId", "id"];
 
 /// The author of a message. ShareGPT gives tool calls a role of their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,37 +36,6 @@ impl Role {
 /// A message without LangChain's serialisation wrapper.
 pub(crate) fn body(message: &Value) -> &Value {
     Some(field(message, &["kwargs", "data"])).filter(|inner| inner.get("content").is_some()).unwrap_or(message)
-}
-
-/// A tool call in any of the supported shapes.
-pub(crate) struct ToolCall<'a> {
-    pub id: &'a str,
-    pub name: &'a str,
-    pub arguments: &'a Value,
-}
-
-impl<'a> ToolCall<'a> {
-    pub(crate) fn parse(part: &'a Value) -> Option<Self> {
-        let inner = Some(field(part, &["function", "functionCall", "function_call"])).filter(|inner| inner.is_object());
-        let levels = || inner.into_iter().chain([part]);
-        let text = |names: &[&str]| levels().map(|level| string(level, names)).find(|text| !text.is_empty());
-        let name = text(&["name", "function", "function_name", "tool_name", "toolName"]);
-        let mut arguments = levels().map(|level| field(level, &["arguments", "args", "input", "parameters", "action"]));
-        let arguments = arguments.find(|arguments| !arguments.is_null());
-        let is_call = has_call_type(part) || (name.is_some() && (inner.is_some() || arguments.is_some()));
-        // Built-in tools, such as `web_search_call`, have only a type.
-        let built_in =
-            string(part, &["type"]).strip_suffix("_call").filter(|tool| !["function", "tool"].contains(tool));
-        is_call.then(|| Self {
-            id: text(&CALL_IDS).unwrap_or_default(),
-            name: name.or(built_in).unwrap_or_default(),
-            arguments: arguments.unwrap_or(&Value::Null),
-        })
-    }
-}
-
-fn has_call_type(part: &Value) -> bool {
-    ["_call", "tool_use", "tool-call"].iter().any(|end| string(part, &["type"]).ends_with(end))
 }
 
 pub(crate) fn is_result(part: &Value) -> bool {

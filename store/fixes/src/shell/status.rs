@@ -1,11 +1,10 @@
 //! Decides whether a script's exit status says anything about one of its commands.
 
-use crate::goal::is_unrecognized;
-use crate::shell::{self, Command};
+use super::{Command, parse};
 use crate::text::among;
 
 /// Sets `hides_status`. Each of `separators` follows the command with the same index; the last may be absent.
-pub(crate) fn mark_hidden(commands: &mut [Command], separators: &[&str]) {
+pub(super) fn mark_hidden(commands: &mut [Command], separators: &[&str]) {
     let set_options = || commands.iter().filter(|command| command.words[0] == "set").flat_map(|set| &set.words[1..]);
     let stops_at_failure = set_options().any(|option| regex!("^(-[a-z]*e[a-z]*|errexit)$").is_match(option))
         && set_options().all(|option| !option.starts_with('+'));
@@ -27,24 +26,10 @@ pub(crate) fn mark_hidden(commands: &mut [Command], separators: &[&str]) {
 
 /// Whether the command is a shell whose own script hides a status.
 fn hides_within(command: &Command) -> bool {
-    let script = command.inline_script().filter(|_| among(command.program(), "sh bash"));
+    if !among(command.program(), "sh bash") {
+        return false;
+    }
+    let Some(script) = command.inline_script() else { return false };
     // A script that starts yet another shell is not followed, which bounds the recursion.
-    script.is_some_and(|script| {
-        regex!(r"\b(ba)?sh\s").is_match(script) || shell::parse(script).iter().any(|inner| inner.hides_status)
-    })
-}
-
-/// Whether a step in which no error was seen shows that `retry` got past the error of `failed`.
-///
-/// Its status shows that. Without one, only the very view that displayed the error can show that it is gone, and only
-/// if nothing in the output `is_doubtful`.
-pub(crate) fn shows_error_gone(failed: &Command, retry: &Command, is_doubtful: bool) -> bool {
-    !retry.hides_status || failed.hides_status && failed.view == retry.view && !is_doubtful
-}
-
-/// Whether `error` comes from a later stage of the command's pipeline.
-pub(crate) fn is_error_of_filter(command: &Command, error: &str) -> bool {
-    let mut programs = command.text.split('|').skip(1).filter_map(|stage| stage.split_whitespace().next());
-    let reporter = error.split([':', '：']).next();
-    programs.any(|program| Some(program) == reporter || is_unrecognized(program, error))
+    regex!(r"\b(ba)?sh\s").is_match(script) || parse(script).iter().any(|inner| inner.hides_status)
 }
