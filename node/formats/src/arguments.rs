@@ -67,7 +67,10 @@ fn literal_value(rest: &mut &str, depth: usize) -> Option<Value> {
             *rest = &rest[1..];
             let mut map = Map::new();
             while !eat(rest, '}') {
-                let key = literal_value(rest, depth + 1)?.as_str().filter(|_| eat(rest, ':'))?.to_owned();
+                let key = literal_value(rest, depth + 1)?.as_str()?.to_owned();
+                if !eat(rest, ':') {
+                    return None;
+                }
                 map.insert(key, literal_value(rest, depth + 1)?);
                 separator(rest, '}')?;
             }

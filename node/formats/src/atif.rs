@@ -63,7 +63,8 @@ fn task_description(prompt: &str) -> Option<&str> {
 }
 
 fn read_calls(step: &Value, chat: &mut Chat) {
-    let (calls, results) = (list(&step["tool_calls"]), list(&step["observation"]["results"]));
+    let calls = list(&step["tool_calls"]);
+    let results = list(&step["observation"]["results"]);
     let keystrokes = |call: &Value| Some(call["arguments"]["keystrokes"].as_str()?.trim().to_owned());
     let typed: Vec<String> = calls.iter().filter_map(keystrokes).filter(|keys| !keys.is_empty()).collect();
     if let ([screen], false) = (results, typed.is_empty()) {
@@ -88,7 +89,8 @@ fn read_calls(step: &Value, chat: &mut Chat) {
 /// If an echo is missing, the commands count as one.
 fn split_screen<'a>(commands: &[String], screen: &'a str) -> Vec<(String, &'a str)> {
     let screen = screen.split_once("New Terminal Output:").map_or(screen, |(_, rest)| rest).trim();
-    let (mut pairs, mut rest) = (Vec::new(), screen);
+    let mut pairs = Vec::new();
+    let mut rest = screen;
     for command in commands.iter().rev() {
         let typed = command.lines().next().unwrap_or_default();
         let Some((before, output)) = ['#', '$'].iter().find_map(|sign| rest.rsplit_once(&format!("{sign} {typed}\n")))

@@ -254,7 +254,8 @@ impl Chat {
 
     /// What was said and not followed by a call was meant for the user.
     pub(super) fn flush(&mut self) {
-        let (think, said) = (std::mem::take(&mut self.thought), std::mem::take(&mut self.said));
+        let think = std::mem::take(&mut self.thought);
+        let said = std::mem::take(&mut self.said);
         if !said.is_empty() {
             self.steps.push(Step { think, ..Step::message(&said) });
         } else if !think.is_empty() {

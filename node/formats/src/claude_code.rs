@@ -131,7 +131,9 @@ fn read_user_block(session: &mut Session, block: &Value, is_subagent: bool) {
         }
     } else if is_subagent {
         session.chat.delegated(&user_text(&text));
-    } else if let Some(command) = element(&text, "command-name").filter(|_| text.trim_start().starts_with('<')) {
+    } else if text.trim_start().starts_with('<')
+        && let Some(command) = element(&text, "command-name")
+    {
         if session.chat.is_empty() {
             session.default_task = format!("{command} {}", element(&text, "command-args").unwrap_or_default());
         }

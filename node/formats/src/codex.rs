@@ -222,7 +222,7 @@ fn read_item(payload: &Value, cwd: &str, chat: &mut Chat) -> bool {
 fn patch(changes: &Value, cwd: &str) -> String {
     let mut lines = vec!["*** Begin Patch".to_owned()];
     for (path, change) in changes.as_object().into_iter().flatten() {
-        let path = path.strip_prefix(cwd).filter(|_| cwd != "/").unwrap_or(path);
+        let path = if cwd == "/" { path.as_str() } else { path.strip_prefix(cwd).unwrap_or(path) };
         match string(change, &["type"]) {
             "add" => {
                 lines.push(format!("*** Add File: {path}"));
@@ -241,7 +241,10 @@ fn patch(changes: &Value, cwd: &str) -> String {
 
 /// The command of a script whose only tool call is `tools.exec_command({cmd: "literal"})`.
 fn scripted_command(script: &str) -> Option<String> {
-    let (_, call) = script.split_once("tools.exec_command(").filter(|_| script.matches("await tools.").count() == 1)?;
+    if script.matches("await tools.").count() != 1 {
+        return None;
+    }
+    let (_, call) = script.split_once("tools.exec_command(")?;
     let (key, value) = call.split_once(':')?;
     let mut literals = serde_json::Deserializer::from_str(value).into_iter::<String>();
     let command = literals.next()?.ok()?;

@@ -20,7 +20,8 @@ fn read(line: &Value, Session { chat, .. }: &mut Session) {
         return;
     }
     let item = &line["item"];
-    let (id, status) = (string(item, &["id"]), string(item, &["status"]));
+    let id = string(item, &["id"]);
+    let status = string(item, &["status"]);
     let finish = |chat: &mut Chat, result: &Value| match status {
         "declined" => chat.refused(id),
         _ => chat.result(id, "", result, status == "failed"),
@@ -32,7 +33,8 @@ fn read(line: &Value, Session { chat, .. }: &mut Session) {
             let command = string(item, &["command"]);
             let argv = shlex::split(command).filter(|argv| argv.first().is_some_and(|name| is_shell_program(name)));
             chat.call(id, "shell", &json!({"command": argv.map_or(json!(command), Value::from)}));
-            let (output, code) = (string(item, &["aggregated_output"]), integer(&item["exit_code"]));
+            let output = string(item, &["aggregated_output"]);
+            let code = integer(&item["exit_code"]);
             match status {
                 "in_progress" => finish(chat, &json!({"output": output, "backgroundTaskId": id})),
                 _ => finish(chat, &json!({"output": output, "exit_code": code.unwrap_or(0)})),

@@ -21,7 +21,8 @@ pub(super) const FORMAT: Format = Format {
 };
 
 fn read(line: &Value, session: &mut Session) {
-    let (data, chat) = (&line["data"], &mut session.chat);
+    let data = &line["data"];
+    let chat = &mut session.chat;
     let id = string(data, &["toolCallId"]);
     match string(line, &["type"]) {
         _ if data["isUserRequested"] == true => {}

@@ -33,7 +33,9 @@ fn read(line: &Value, session: &mut Session) {
     let Some(calls) = line["tool_call"].as_object() else { return events::read(line, session) };
     let named = calls.iter().find_map(|(key, call)| Some((key.strip_suffix("ToolCall")?, call)));
     let Some((name, call)) = named else { return };
-    let (id, result, chat) = (string(line, &["call_id"]), &call["result"], &mut session.chat);
+    let id = string(line, &["call_id"]);
+    let result = &call["result"];
+    let chat = &mut session.chat;
     match name {
         "mcp" => chat.call_once(id, string(&call["args"], &["toolName", "name"]), &call["args"]["args"]),
         _ => chat.call_once(id, name, &call["args"]),

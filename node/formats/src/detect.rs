@@ -127,7 +127,8 @@ pub(super) fn format(container: Container, source: &mut dyn Source, file: &str) 
         let (mut splitter, _) = Splitter::new(input).map_err(unreadable)?;
         Box::new(iter::from_fn(move || splitter.next().transpose()))
     };
-    let (mut first_error, mut has_header) = (None, false);
+    let mut first_error = None;
+    let mut has_header = false;
     for piece in pieces.take(SNIFF_ITEMS) {
         let found = match piece.map_err(unreadable)? {
             Ok(bytes) if container != Container::Lines => identify(&bytes),

@@ -119,7 +119,9 @@ fn is_tool_result(value: &Value) -> bool {
 
 /// Finds the content of an event. A role on an envelope applies to the message inside.
 fn open(line: &Value) -> Option<Content<'_>> {
-    let (mut value, mut role, mut is_synthetic) = (line, None, false);
+    let mut value = line;
+    let mut role = None;
+    let mut is_synthetic = false;
     for depth in 0..MAX_ENVELOPES {
         let name = kind(value, "type");
         // A later line repeats these in full.
@@ -131,7 +133,7 @@ fn open(line: &Value) -> Option<Content<'_>> {
         is_synthetic |= is_from_client(value);
         let has_content = !field(value, &CONTENTS).is_null();
         let inner = ENVELOPES.iter().map(|name| &value[name]).find(|inner| inner.is_object());
-        if let Some(inner) = inner.filter(|_| !has_content) {
+        if !has_content && let Some(inner) = inner {
             value = inner;
             continue;
         }
@@ -215,7 +217,8 @@ fn read_result(result: &Value, chat: &mut Chat) {
     let failed = [result, output].into_iter().any(|level| {
         *field(level, &["is_error", "isError"]) == true || ["error", "failed"].contains(&string(level, &["status"]))
     });
-    let (id, text) = (string(result, &CALL_IDS), text_of(output));
+    let id = string(result, &CALL_IDS);
+    let text = text_of(output);
     let (body, last) = text.trim_end().rsplit_once('\n').unwrap_or(("", text.trim_end()));
     match EXIT.captures(last).and_then(|found| found[1].parse::<i64>().ok()) {
         Some(code) => chat.result(id, "", &json!({"output": body.trim_end(), "exit_code": code}), failed),

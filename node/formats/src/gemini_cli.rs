@@ -96,7 +96,9 @@ fn text(content: &Value) -> String {
 }
 
 fn read_call(call: &Value, chat: &mut Chat) {
-    let (id, name, status) = (string(call, &["id"]), string(call, &["name"]), string(call, &["status"]));
+    let id = string(call, &["id"]);
+    let name = string(call, &["name"]);
+    let status = string(call, &["status"]);
     chat.calls(call);
     if !["success", "error", ""].contains(&status) {
         return chat.refused(id);

@@ -50,14 +50,18 @@ pub(super) struct Trial {
 impl Trial {
     /// Reads the results that belong to `source`, if it is a trial's trajectory.
     pub(super) fn of(source: &mut dyn Source) -> Parsed<Option<Self>> {
-        let Some(dir) = source.path().ancestors().nth(2).filter(|_| source.path().ends_with(TRAJECTORY)) else {
+        if !source.path().ends_with(TRAJECTORY) {
+            return Ok(None);
+        }
+        let Some(dir) = source.path().ancestors().nth(2) else {
             return Ok(None);
         };
         let dir = dir.to_owned();
         let [result, text, json, tests] =
             RESULTS.map(|name| source.json(&dir.join(name)).map_err(|error| ItemError::TrialFile(name, error)));
         // Verifiers are scripts that may leave anything behind, so only `result.json` has to be valid.
-        let (result, [text, json, tests]) = (result?, [text, json, tests].map(Result::unwrap_or_default));
+        let result = result?;
+        let [text, json, tests] = [text, json, tests].map(Result::unwrap_or_default);
         let rewards = [&result["verifier_result"]["rewards"], &text, &json];
         let failed = list(&tests["results"]["tests"]).iter().filter(|test| test["status"] == "failed");
         let reason = failing_tests_reason(failed.map(|test| string(test, &["name"])));

@@ -134,7 +134,7 @@ fn outcome(scores: BTreeMap<String, Score>, only: Option<Score>) -> RunOutcome {
     RunOutcome {
         status: *status,
         reward_milli: *reward_milli,
-        reason: why.clone().filter(|_| *status != RunStatus::Success),
+        reason: if *status == RunStatus::Success { None } else { why.clone() },
         judged_by: Some(format!("inspect {name}")),
         ..RunOutcome::default()
     }

@@ -61,7 +61,8 @@ fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
 
 /// Reconstructs a trace's run from its observations, which are in time order.
 pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Parsed<Run> {
-    let (by_order, by_history) = (in_order(observations), longest_history(observations));
+    let by_order = in_order(observations);
+    let by_history = longest_history(observations);
     let acts = |steps: &[Step]| steps.iter().filter(|step| !step.action.is_empty()).count();
     let (mut task, steps) = if acts(&by_order.1) >= acts(&by_history.1) { by_order } else { by_history };
     if steps.is_empty() {
@@ -88,8 +89,8 @@ fn outcome(trace: &Value) -> RunOutcome {
             continue;
         }
         if let Some(outcome) = rewarded(score["value"].as_f64(), &format!("langfuse score {}", text("name"))) {
-            let reward_milli = outcome.reward_milli.filter(|_| text("dataType") == "NUMERIC");
-            let reason = Some(text("comment").to_owned()).filter(|_| outcome.status != RunStatus::Success);
+            let reward_milli = if text("dataType") == "NUMERIC" { outcome.reward_milli } else { None };
+            let reason = (outcome.status != RunStatus::Success).then(|| text("comment").to_owned());
             return RunOutcome { reward_milli, reason, ..outcome };
         }
     }

@@ -132,7 +132,8 @@ impl Log {
 
 /// A move: what the agent thinks is written like one.
 fn step(action: &str, observation: &str) -> Step {
-    let (action, observation) = (action.trim(), observation.trim());
+    let action = action.trim();
+    let observation = observation.trim();
     match action.strip_prefix("think[").and_then(|rest| rest.strip_suffix(']')) {
         Some(thought) => Step { think: thought.to_owned(), ..Step::default() },
         None => Step { action: action.to_owned(), observation: observation.to_owned(), ..Step::default() },

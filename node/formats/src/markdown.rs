@@ -74,7 +74,8 @@ const PERSONAL_HEADINGS: [&str; 2] = ["user profile", "user preferences"];
 /// Whether the path is that of a note.
 #[must_use]
 pub fn is_named_as_note(path: &Path) -> bool {
-    let (name, dir) = (file_name(path), path.parent().unwrap_or(path));
+    let name = file_name(path);
+    let dir = path.parent().unwrap_or(path);
     let is_client_dir = |dir: &Path| CLIENT_DIRS.iter().any(|name| dir.ends_with(name));
     // `docs/agents.md` is a page about agents.
     let is_instruction = |known: &&str| name == *known || (is_client_dir(dir) && name.eq_ignore_ascii_case(known));
@@ -184,7 +185,8 @@ impl Document {
     fn split(&self, redact: &mut dyn FnMut(&mut String)) -> Parsed<Vec<Note>> {
         let text = self.text()?;
         let (front, body) = FrontMatter::split(&text)?;
-        let (skipped_lines, folders) = (text[..text.len() - body.len()].lines().count(), task_folders(body));
+        let skipped_lines = text[..text.len() - body.len()].lines().count();
+        let folders = task_folders(body);
         let mut body = body.to_owned();
         redact(&mut body);
         let blocks = blocks::parse(&body, skipped_lines)?;
@@ -194,7 +196,8 @@ impl Document {
         } else {
             passages::split(blocks, front.subject())
         };
-        let (is_whole, mut titles) = (is_one_topic && passages.len() == 1, BTreeSet::new());
+        let is_whole = is_one_topic && passages.len() == 1;
+        let mut titles = BTreeSet::new();
         let is_codex_memory = !folders.is_empty() || body.lines().take(8).any(|line| line == "## User Profile");
         let note = |passage: Passage| {
             let is_under = |name: &&str| passage.headings.iter().any(|it| it.eq_ignore_ascii_case(name));
@@ -233,7 +236,8 @@ fn lesson(
     is_whole: bool,
     titles: &mut BTreeSet<String>,
 ) -> (LessonDraft, Evidence) {
-    let (description, condition) = (front.get("description"), front.condition());
+    let description = front.get("description");
+    let condition = front.condition();
     if is_whole {
         // A memory's description sums it up, and a skill's says when to use it.
         let (title, when) = if front.is_memory() { (description, "") } else { ("", description) };

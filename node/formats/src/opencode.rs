@@ -27,7 +27,8 @@ fn first_message(fields: &Fields<'_>) -> Option<Value> {
 fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let export: Value = decode(bytes)?;
     let is_subagent = export["info"]["parentID"].is_string();
-    let (mut chat, mut agent) = (Chat::verbatim(), "OpenCode");
+    let mut chat = Chat::verbatim();
+    let mut agent = "OpenCode";
     for message in list(&export["messages"]).iter().filter(|message| message["info"]["summary"] != true) {
         agent = message["info"]["modelID"].as_str().unwrap_or(agent);
         for part in list(&message["parts"]).iter().filter(|part| part["synthetic"] != true && part["ignored"] != true) {
@@ -52,7 +53,8 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
 }
 
 pub(super) fn read_call(part: &Value, chat: &mut Chat) {
-    let (id, state) = (string(part, &["callID"]), &part["state"]);
+    let id = string(part, &["callID"]);
+    let state = &part["state"];
     chat.call(id, string(part, &["tool"]), &state["input"]);
     let error = string(state, &["error"]).trim_start_matches("Error: ");
     match string(state, &["status"]) {

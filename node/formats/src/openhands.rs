@@ -80,7 +80,8 @@ fn output(bytes: &[u8], _file: &str) -> Parsed<Run> {
             event => events.event(event),
         }
     }
-    let (first_message, steps) = (events.task, events.steps);
+    let first_message = events.task;
+    let steps = events.steps;
     if steps.is_empty() {
         return Err(match output.error.as_ref().map(text_of).filter(|error| !error.is_empty()) {
             Some(error) => ItemError::Aborted("nothing was done in it", error),

@@ -153,7 +153,7 @@ impl Outcomes {
         let find =
             |id: &str| self.labels.get(id).or_else(|| self.labels.get(self.folded.get(&id.to_lowercase())?.as_ref()?));
         // A session's verdict says nothing about the tasks that it gave to subagents.
-        let session = session::session_id(run).filter(|_| !run.source.contains(session::SIDECHAIN));
+        let session = if run.source.contains(session::SIDECHAIN) { None } else { session::session_id(run) };
         let Some(rows) = session.and_then(find).or_else(|| find(&run.task_key)) else { return false };
         let Some(label) = agent::row_for(rows, &run.agent) else { return false };
         let old = std::mem::take(&mut run.outcome);

@@ -100,7 +100,9 @@ impl<'a> Reader<'a> {
 
     /// Flushes open sessions and returns the totals.
     pub(super) fn end(mut self) -> Result<FileSummary, FileError> {
-        if let Some(mut assembler) = self.assembler.take().filter(|_| !self.stopped) {
+        if !self.stopped
+            && let Some(mut assembler) = self.assembler.take()
+        {
             let mut parts = Parts::default();
             assembler.end(&mut parts);
             self.emit("", parts);
@@ -196,7 +198,8 @@ impl<'a> Reader<'a> {
 
     fn skip(&mut self, item: String, reason: impl Display) {
         // Both may quote the file.
-        let (item, reason) = (one_line(&item), one_line(&reason.to_string()));
+        let item = one_line(&item);
+        let reason = one_line(&reason.to_string());
         if item.is_empty() {
             self.reason.get_or_insert(reason);
             return;

@@ -29,8 +29,8 @@ struct Entry {
 
 fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let entry: Entry = decode(bytes)?;
-    let (items, has_run) =
-        (memory_items(&entry.memory_items), entry.action_list.is_some() || entry.think_list.is_some());
+    let items = memory_items(&entry.memory_items);
+    let has_run = entry.action_list.is_some() || entry.think_list.is_some();
     if items.is_empty() && !has_run {
         return Err("it has neither memory items nor steps".into());
     }
@@ -126,7 +126,8 @@ fn memory_items(value: &Value) -> Vec<MemoryItem> {
 
 /// Text before the first heading is the model's preamble. Text without any heading is one item.
 fn parse_markdown(text: &str) -> Vec<MemoryItem> {
-    let (mut items, mut section) = (Vec::<MemoryItem>::new(), Heading::Item);
+    let mut items = Vec::<MemoryItem>::new();
+    let mut section = Heading::Item;
     for mut line in text.lines() {
         // Inside the content, `title: x` may be part of an example.
         if let Some((next, rest)) = heading(line).filter(|(next, _)| {

@@ -35,7 +35,8 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let row: Value = decode(bytes)?;
     let messages = unwrapped(field(&row, &["messages", "conversations", "input"]));
     let message = |role| list(&messages).iter().find(|message| Role::of(message) == Some(role));
-    let (user, assistant) = (message(Role::User).unwrap_or(&Value::Null), message(Role::Assistant));
+    let user = message(Role::User).unwrap_or(&Value::Null);
+    let assistant = message(Role::Assistant);
     let content = |message: &Value| text_of(field(message, &["content", "value"]));
     let question = Some(content(user)).filter(|text| !text.is_empty()).unwrap_or_else(|| first_text(&row, QUESTION));
     let mut reply = match assistant {

@@ -50,7 +50,8 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     let domain = if is_trial { benchmark.unwrap_or_default() } else { "coding" };
     for (at, reflection) in reflections.iter().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
         // A reflection is written after a failed trial, whatever the result of the last one.
-        let (kind, outcome) = (LessonKind::Pitfall, Some((Outcome::Failure, judge)));
+        let kind = LessonKind::Pitfall;
+        let outcome = Some((Outcome::Failure, judge));
         let lesson =
             RawLesson { kind, content: reflection.clone(), task: &task, domain, outcome, ..RawLesson::default() };
         parts.lesson(format!("reflection {}", at + 1), lesson);
@@ -64,7 +65,7 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
         steps.push(Step { action: solution, ..Step::default() });
     }
     let agent = if by_itself { "single attempt" } else { "Reflexion" }.to_owned();
-    let attempt = trial.or(Some(counted)).filter(|_| !by_itself);
+    let attempt = if by_itself { None } else { trial.or(Some(counted)) };
     let outcome = judged(verdict, judge);
     parts.run("", Run { task_key, task, domain: domain.into(), agent, attempt, steps, outcome, ..Run::default() });
     Ok(())

@@ -46,7 +46,7 @@ pub(super) fn coding_run(key: &str, agent: String, task: String, steps: Vec<Step
 /// The session or trace id in an imported run's source, where parsers put it as `session ID` or `trace ID`.
 pub fn session_id(run: &Run) -> Option<&str> {
     let (_, rest) = run.source.rsplit_once(" session ").or_else(|| run.source.rsplit_once(" trace "))?;
-    rest.split(' ').next().filter(|_| !rest.starts_with("without id"))
+    if rest.starts_with("without id") { None } else { rest.split(' ').next() }
 }
 
 /// The open sessions of one file.

@@ -38,7 +38,8 @@ fn memory(value: &Value, parts: &mut Parts) -> Parsed {
         _ => None,
     };
     let context = text(value, "/contextual_description");
-    let (task, domain) = (text(value, "/content/task_meta/original_goal"), text(value, "/tags/environment"));
+    let task = text(value, "/content/task_meta/original_goal");
+    let domain = text(value, "/tags/environment");
     // The type of task stands in quotes: "AlfWorld task classified as 'clean' to ...".
     let tags: Vec<String> = context.split('\'').nth(1).map(str::to_owned).into_iter().collect();
     let base = || RawLesson { task, domain, tags: tags.clone(), outcome, ..RawLesson::default() };
@@ -50,14 +51,16 @@ fn memory(value: &Value, parts: &mut Parts) -> Parsed {
         let moves = value.pointer("/content/refined_trajectory");
         let moves = moves.map(|moves| moves.get("refined_trajectory").unwrap_or(moves));
         for (at, one) in moves.and_then(Value::as_array).into_iter().flatten().enumerate() {
-            let (action, seen) = (text(one, "/action"), text(one, "/critical_observation"));
+            let action = text(one, "/action");
+            let seen = text(one, "/critical_observation");
             join(&mut content, &format!("{}. {action}: {seen}", at + 1));
         }
         parts.lesson("pattern", RawLesson { title: pattern, applies_when: context, content, ..base() });
     }
     let mistakes = value.pointer("/content/strategic_guidelines/mistakes_to_avoid").and_then(Value::as_array);
     for (at, mistake) in mistakes.into_iter().flatten().enumerate() {
-        let (when, bad) = (text(mistake, "/trigger_condition"), text(mistake, "/bad_action"));
+        let when = text(mistake, "/trigger_condition");
+        let bad = text(mistake, "/bad_action");
         let name = format!("mistake {}", at + 1);
         if bad.is_empty() {
             parts.skip(name, "it has no bad_action");
@@ -79,13 +82,15 @@ fn skills(value: &Value, parts: &mut Parts) -> Parsed {
     let mut any = false;
     for (kind, skill) in general.chain(special) {
         let name = skill.get("skill_id").and_then(id).unwrap_or_else(|| format!("a skill of {kind}"));
-        let (title, principle) = (text(skill, "/title"), text(skill, "/principle"));
+        let title = text(skill, "/title");
+        let principle = text(skill, "/principle");
         if principle.is_empty() {
             parts.skip(name, "it has no principle");
             continue;
         }
         any = true;
-        let (applies_when, content) = (text(skill, "/when_to_apply"), principle.to_owned());
+        let applies_when = text(skill, "/when_to_apply");
+        let content = principle.to_owned();
         parts.lesson(
             name,
             RawLesson { title, applies_when, content, tags: vec![kind.to_owned()], ..RawLesson::default() },

@@ -66,7 +66,10 @@ impl<R: BufRead> Splitter<R> {
     /// Reads one value: brackets are counted outside strings, everything else is left to the parser.
     fn value(&mut self) -> io::Result<Piece> {
         let mut bytes = Vec::new();
-        let (mut depth, mut in_string, mut escaped, mut too_long) = (0_usize, false, false, false);
+        let mut depth = 0_usize;
+        let mut in_string = false;
+        let mut escaped = false;
+        let mut too_long = false;
         loop {
             let chunk = self.input.fill_buf()?;
             if chunk.is_empty() {

@@ -203,7 +203,8 @@ impl ToolOutput {
         }
         let after_command = || Some(text.strip_prefix("Command: ")?.split_once("\nOutput: ")?.1);
         let whole = text.strip_prefix("Output: ").or_else(after_command)?.trim_end();
-        let (mut body, mut code) = (whole, 0);
+        let mut body = whole;
+        let mut code = 0;
         while let Some((before, line)) = body.rsplit_once('\n') {
             match line.strip_prefix("Exit Code: ") {
                 Some(number) => code = number.trim().parse().unwrap_or(1),
@@ -234,7 +235,9 @@ impl ToolOutput {
     /// Claude Code: a failed call, the start of a background command, or a poll of one.
     fn from_claude_code(text: &str, is_error: bool) -> Option<Self> {
         if is_error {
-            if let Some(message) = element(text, "tool_use_error").filter(|_| text.starts_with('<')) {
+            if text.starts_with('<')
+                && let Some(message) = element(text, "tool_use_error")
+            {
                 return Some(Self { text: message.to_owned(), status: Status::Exited(1) });
             }
             let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
@@ -267,7 +270,8 @@ pub(super) fn polled_process(tool: &str, input: &Value) -> Option<String> {
         _ => return None,
     };
     let input = arguments(input);
-    input.get(field).and_then(id).filter(|_| input.get("chars").is_none_or(|chars| chars == ""))
+    let sends_input = input.get("chars").is_some_and(|chars| chars != "");
+    if sends_input { None } else { input.get(field).and_then(id) }
 }
 
 /// The part of a coding client's user message that the person typed; empty if the client wrote all of it.
@@ -310,7 +314,8 @@ pub(super) fn without_untrusted_mark(text: &str) -> &str {
 
 /// Removes `<system-reminder>` elements, which carry project instructions and hook context.
 fn without_reminders(text: &str) -> String {
-    let (mut kept, mut rest) = (String::new(), text);
+    let mut kept = String::new();
+    let mut rest = text;
     while let Some((before, inside)) = rest.split_once("<system-reminder>")
         && let Some((_, after)) = inside.split_once("</system-reminder>")
     {

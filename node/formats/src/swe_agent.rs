@@ -93,7 +93,8 @@ fn parse(bytes: &[u8], file: &str) -> Parsed<Run> {
 }
 
 fn step(one: Move) -> Step {
-    let (action, thought) = (text_of(&one.action), text_of(&one.thought));
+    let action = text_of(&one.action);
+    let thought = text_of(&one.thought);
     // A response that could not be parsed has neither.
     let think = if thought.trim().is_empty() && action.trim().is_empty() { text_of(&one.response) } else { thought };
     Step { think, action: action.trim().to_owned(), observation: text_of(&one.observation) }

@@ -120,7 +120,7 @@ impl Reply {
     fn add_call(&mut self, part: &Value) {
         let custom = part.get("custom").and_then(ToolCall::parse);
         let Some(ToolCall { name, arguments, .. }) = custom.or_else(|| ToolCall::parse(part)) else { return };
-        let script = arguments["commands"].as_array().filter(|_| name == "shell");
+        let script = if name == "shell" { arguments["commands"].as_array() } else { None };
         let action = match script {
             Some(commands) => commands.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("\n"),
             None => steps::action(name, arguments),

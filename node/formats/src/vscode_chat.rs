@@ -15,7 +15,8 @@ pub(super) const FORMAT: Format = Format {
     detect: Detect::Fields(|item| {
         let is_session =
             |fields: &Fields<'_>| fields.all(&["requests"]) && fields.any(&["responderUsername", "sessionId"]);
-        let initial = item.raw("v").filter(|_| item.all(&["kind"])).and_then(|state| Fields::parse(state.as_bytes()));
+        let state = if item.all(&["kind"]) { item.raw("v") } else { None };
+        let initial = state.and_then(|state| Fields::parse(state.as_bytes()));
         is_session(initial.as_ref().unwrap_or(item))
     }),
     read: Read::Grouped(|| Box::<Stored>::default()),
@@ -71,7 +72,8 @@ impl Assembler for Stored {
         if session.is_null() {
             return;
         }
-        let (mut chat, mut agent) = (Chat::verbatim(), "Copilot Chat");
+        let mut chat = Chat::verbatim();
+        let mut agent = "Copilot Chat";
         chat.marks_unanswered = true;
         for request in list(&session["requests"]) {
             agent = request["modelId"].as_str().unwrap_or(agent);
@@ -90,7 +92,8 @@ impl Assembler for Stored {
 }
 
 fn read_part(part: &Value, chat: &mut Chat) {
-    let (id, terminal) = (string(part, &["toolCallId"]), &part["toolSpecificData"]);
+    let id = string(part, &["toolCallId"]);
+    let terminal = &part["toolSpecificData"];
     match string(part, &["kind"]) {
         // An edit is displayed between two code fences.
         "" if string(part, &["value"]).trim().trim_matches('`').is_empty() => {}
@@ -103,7 +106,8 @@ fn read_part(part: &Value, chat: &mut Chat) {
         "toolInvocationSerialized" if terminal["kind"] == "terminal" => {
             let command = field(&terminal["commandLine"], &["userEdited", "original"]);
             chat.call(id, "shell", &json!({"command": if command.is_null() { &terminal["command"] } else { command }}));
-            let (output, confirmed) = (string(&terminal["terminalCommandOutput"], &["text"]), &part["isConfirmed"]);
+            let output = string(&terminal["terminalCommandOutput"], &["text"]);
+            let confirmed = &part["isConfirmed"];
             if *confirmed == false || NOT_RUN.iter().any(|kind| confirmed["type"] == *kind) {
                 chat.refused(id);
             } else if let Some(code) = integer(&terminal["terminalCommandState"]["exitCode"]) {

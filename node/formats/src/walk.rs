@@ -64,7 +64,8 @@ impl Found {
 
     /// `None`, with a note, for a file that is not worth opening.
     pub(super) fn in_directory(path: &Path, role: Option<TrialFile>, notes: &mut ImportNotes) -> Option<Self> {
-        let (file, inner) = (file_name(path), uncompressed(path));
+        let file = file_name(path);
+        let inner = uncompressed(path);
         let unsupported = UNSUPPORTED.iter().find(|kind| has_extension(&inner, kind.extensions));
         let reason = match unsupported {
             _ if role == Some(TrialFile::Other) => Some("Harbor settings or logs"),
@@ -107,11 +108,13 @@ pub fn expand(paths: &[PathBuf]) -> Vec<Found> {
 
 /// Like [`expand`], and reports the files that it leaves out.
 pub fn expand_with_notes(paths: &[PathBuf], notes: &mut ImportNotes) -> Vec<Found> {
-    let (mut found, mut visited) = (Vec::new(), BTreeSet::new());
+    let mut found = Vec::new();
+    let mut visited = BTreeSet::new();
     for path in paths {
         match fs::metadata(path) {
             Ok(meta) if meta.is_dir() => {
-                let (files, directories) = (found.len(), visited.len());
+                let files = found.len();
+                let directories = visited.len();
                 walk(path, &mut found, &mut visited, notes);
                 // A directory that was already visited adds no files, but need not be empty.
                 if found.len() == files && visited.len() > directories && !checkout::is_checkout(path) {
@@ -173,11 +176,13 @@ fn walk(root: &Path, found: &mut Vec<Found>, visited: &mut BTreeSet<PathBuf>, no
                 // A checkout may link to files that a build makes, or have folders that belong to a container.
                 let matters =
                     if in_checkout { markdown::is_named_as_note(path) } else { is_candidate(path) || path.is_dir() };
-                let cause = error.io_error().filter(|_| matters || error.depth() == 0);
-                if in_checkout && cause.is_none() {
+                if (matters || error.depth() == 0)
+                    && let Some(cause) = error.io_error()
+                {
+                    found.push(Found::unreadable(path, error.depth() > 0, cause));
+                } else if in_checkout {
                     notes.add(NoteKind::PassedOver, "they cannot be read", &file_name(path));
                 }
-                found.extend(cause.map(|cause| Found::unreadable(path, error.depth() > 0, cause)));
             }
         }
     }

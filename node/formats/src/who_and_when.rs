@@ -85,10 +85,10 @@ fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
         (None, why) => why.map(str::to_owned),
     };
     let answer = text_of(&document.ground_truth);
-    outcome.reason = reason.filter(|_| outcome.status != RunStatus::Success);
-    outcome
-        .missing_answers
-        .extend((outcome.status == RunStatus::Failure && !answer.trim().is_empty()).then_some(answer));
+    outcome.reason = if outcome.status == RunStatus::Success { None } else { reason };
+    if outcome.status == RunStatus::Failure && !answer.trim().is_empty() {
+        outcome.missing_answers.push(answer);
+    }
     let task_key = match document.question_id.as_ref().and_then(id) {
         Some(id) => format!("who-and-when/{id}"),
         None => Run::key_from_task(question),

@@ -97,7 +97,10 @@ impl Archive {
 
     fn read_samples(&mut self, eval: &inspect_ai::Eval, mut reader: Reader<'_>) -> Result<FileSummary, FileError> {
         for (name, index) in &self.members {
-            let Some(sample) = name.strip_prefix("samples/").filter(|_| !reader.stopped) else { continue };
+            if reader.stopped {
+                break;
+            }
+            let Some(sample) = name.strip_prefix("samples/") else { continue };
             let bytes = self.zip.by_index(*index).map_err(io::Error::from).and_then(read_item);
             let mut parts = Parts::default();
             parts.add(sample, bytes.map_err(ItemError::Io).and_then(|bytes| eval.sample(&bytes)));
@@ -109,7 +112,8 @@ impl Archive {
     fn read_files(&mut self, options: &ReadOptions<'_>, notes: &mut ImportNotes, sink: &mut Sink<'_>) -> FileSummary {
         let mut total = FileSummary { format: "zip", runs: 0, lessons: 0, skipped: 0, labelled: 0 };
         for (name, index) in &self.members {
-            let (path, mut stopped) = (Path::new(name), false);
+            let path = Path::new(name);
+            let mut stopped = false;
             let role =
                 TrialFile::of(path, Path::new(""), |path| self.zip.index_for_name(&path.to_string_lossy()).is_some());
             if role == Some(TrialFile::Result) {

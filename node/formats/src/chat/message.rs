@@ -95,14 +95,17 @@ impl Chat {
     }
 
     fn tool_message(&mut self, message: &Value, content: &Value) {
-        let (id, name) = (string(message, &CALL_IDS), string(message, &["name", "function"]));
+        let id = string(message, &CALL_IDS);
+        let name = string(message, &["name", "function"]);
         let error = text_of(&message["error"]["message"]);
         let failed = message["status"] == "error" || message["is_error"] == true || message["error"] == true;
         if !error.is_empty() {
             let mut text = format!("Error: {error}");
             join(&mut text, &text_of(content));
             self.result(id, name, &text.into(), true);
-        } else if let Some(text) = content.as_str().filter(|_| self.has_inline_calls) {
+        } else if self.has_inline_calls
+            && let Some(text) = content.as_str()
+        {
             inline::results(text).iter().for_each(|result| self.result(id, name, result, failed));
         } else {
             self.result(id, name, content, failed);
@@ -123,14 +126,15 @@ impl Chat {
 
     fn content(&mut self, content: &Value, role: Role) {
         for part in list(content) {
-            let text = part.as_str().or(part["text"].as_str()).filter(|_| role == Role::Assistant);
-            match text.and_then(|text| inline::calls(text, self.is_verbatim)) {
-                Some((thought, calls)) => {
-                    self.say(thought);
-                    self.calls(&calls);
-                    self.has_inline_calls = self.is_verbatim;
-                }
-                None => self.part(part, role),
+            if role == Role::Assistant
+                && let Some(text) = part.as_str().or(part["text"].as_str())
+                && let Some((thought, calls)) = inline::calls(text, self.is_verbatim)
+            {
+                self.say(thought);
+                self.calls(&calls);
+                self.has_inline_calls = self.is_verbatim;
+            } else {
+                self.part(part, role);
             }
         }
     }

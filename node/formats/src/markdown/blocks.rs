@@ -65,8 +65,10 @@ impl Parser {
         let trimmed = line.trim();
         let consists_of = |mark| trimmed.len() >= 3 && trimmed.chars().all(|c| c == mark || c == ' ');
         let underlined = self.blocks.last_mut().filter(|it| it.kind == Kind::Paragraph && !it.text.contains('\n'));
-        if let Some(block) = underlined.filter(|_| !self.after_blank && (consists_of('=') || consists_of('-'))) {
-            (block.kind, block.text) = (Kind::Heading(if consists_of('=') { 1 } else { 2 }), plain(&block.text));
+        let is_underline = !self.after_blank && (consists_of('=') || consists_of('-'));
+        if is_underline && let Some(block) = underlined {
+            block.kind = Kind::Heading(if consists_of('=') { 1 } else { 2 });
+            block.text = plain(&block.text);
         } else if trimmed.is_empty() || ['-', '*', '_', '='].into_iter().any(consists_of) || is_tag(trimmed) {
             self.after_blank = true;
         } else if let Some((level, title)) = heading(line) {
@@ -136,7 +138,8 @@ fn indent(text: &str) -> usize {
 
 /// A heading without emphasis, escapes and a final colon.
 pub(super) fn plain(heading: &str) -> String {
-    let (mut text, mut chars) = (String::new(), heading.chars().peekable());
+    let mut text = String::new();
+    let mut chars = heading.chars().peekable();
     while let Some(c) = chars.next() {
         text.push(chars.next_if(|next| c == '\\' && next.is_ascii_punctuation()).unwrap_or(c));
     }

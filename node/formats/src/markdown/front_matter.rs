@@ -23,7 +23,9 @@ impl FrontMatter {
         if !(is_delimiter(first) || separator == '=') || !has_keys {
             return Ok((Self::default(), text));
         }
-        let (mut values, mut open) = (BTreeMap::<String, String>::new(), None::<(String, usize)>);
+        let mut values = BTreeMap::<String, String>::new();
+        // The key whose value may continue on the next line, and its indentation.
+        let mut open: Option<(String, usize)> = None;
         while !rest.is_empty() {
             let line;
             (line, rest) = rest.split_once('\n').unwrap_or((rest, ""));
@@ -32,11 +34,15 @@ impl FrontMatter {
             }
             let indent = line.len() - line.trim_start().len();
             let continues = |(key, depth): &(String, usize)| indent > *depth && key != "metadata";
-            if let Some((key, value)) = entry(line, separator).filter(|_| !open.as_ref().is_some_and(continues)) {
+            if !open.as_ref().is_some_and(continues)
+                && let Some((key, value)) = entry(line, separator)
+            {
                 let is_block = value.len() <= 2 && value.starts_with(['>', '|']);
                 values.insert(key.clone(), if is_block { String::new() } else { value.to_owned() });
                 open = Some((key, indent));
-            } else if let Some(value) = open.as_ref().filter(|_| is_content(&line)).and_then(|it| values.get_mut(&it.0))
+            } else if is_content(&line)
+                && let Some((key, _)) = &open
+                && let Some(value) = values.get_mut(key)
             {
                 let item = line.trim().strip_prefix("- ");
                 value.push_str(if item.is_some() && !value.is_empty() { ", " } else { " " });

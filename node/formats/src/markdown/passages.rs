@@ -80,11 +80,15 @@ pub(super) fn instructs(text: &str) -> bool {
 pub(super) fn whole(mut blocks: Vec<Block>) -> Option<Passage> {
     blocks.retain(|block| !is_filler(block));
     let title = (blocks.first()?.kind == Kind::Heading(1)).then(|| blocks.remove(0).text);
-    let (line, mut text, mut previous) = (blocks.first()?.line, String::new(), Kind::Paragraph);
+    let line = blocks.first()?.line;
+    let mut text = String::new();
+    let mut previous = Kind::Paragraph;
     for Block { kind, text: block, .. } in &blocks {
         let is_next_item = *kind == previous && matches!(kind, Kind::Bullet | Kind::Numbered);
         text.extend([if is_next_item { "\n" } else { "\n\n" }, block]);
-        text.extend(matches!(kind, Kind::Heading(_)).then_some(':'));
+        if matches!(kind, Kind::Heading(_)) {
+            text.push(':');
+        }
         previous = *kind;
     }
     let headings = title.iter().map(|title| EXPORTED_ID.replace(title, "").into_owned()).collect();
@@ -108,7 +112,8 @@ pub(super) fn split(blocks: Vec<Block>, subject: Option<String>) -> Vec<Passage>
     let has_title = blocks.first().is_some_and(|it| it.kind == Kind::Heading(1) && !it.text.starts_with(TASK_GROUP))
         && blocks.iter().filter(|block| block.kind == Kind::Heading(1)).count() == 1
         && (subject.is_some() || blocks.iter().any(|block| block.kind == Kind::Heading(2)));
-    let (mut passages, mut path) = (Vec::new(), Vec::<(usize, &str)>::new());
+    let mut passages = Vec::new();
+    let mut path = Vec::<(usize, &str)>::new();
     for section in blocks[usize::from(has_title)..].chunk_by(|_, next| !matches!(next.kind, Kind::Heading(_))) {
         let mut body = section;
         if let [Block { kind: Kind::Heading(level), text, .. }, rest @ ..] = section {
@@ -148,7 +153,8 @@ fn is_lead_in(text: &str) -> bool {
 /// The texts of one section, each with its first line.
 fn group(blocks: &[Block]) -> Vec<(usize, String)> {
     let is_item = |block: &Block| matches!(block.kind, Kind::Bullet | Kind::Numbered);
-    let (mut texts, mut previous) = (Vec::<(usize, String)>::new(), None::<&Block>);
+    let mut texts = Vec::<(usize, String)>::new();
+    let mut previous = None::<&Block>;
     for run in blocks.chunk_by(|a, b| is_item(a) && a.kind == b.kind) {
         let before = previous.take();
         let lead_in = before.filter(|it| it.kind == Kind::Paragraph && is_lead_in(&it.text)).map(|it| it.text.as_str());
@@ -169,16 +175,19 @@ fn group(blocks: &[Block]) -> Vec<(usize, String)> {
         let repeated = lead_in.filter(|text| text.len() <= MAX_LEAD_IN_BYTES);
         for (at, (_, text)) in pieces.iter_mut().enumerate().filter(|(at, _)| *at > 0 || is_split) {
             let marker = if is_split && repeated.is_some() { "- " } else { "" };
-            let lead_in = repeated.filter(|_| at > 0).map(|text| format!("{text}\n")).unwrap_or_default();
+            let lead_in = match repeated {
+                Some(text) if at > 0 => format!("{text}\n"),
+                _ => String::new(),
+            };
             *text = format!("{lead_in}{marker}{text}");
         }
         let fits = |text: &str| first.kind == Kind::Code || text.len() + pieces[0].1.len() <= MAX_PASSAGE_BYTES;
         let is_full = |text: &str| text.len() > 2 * MAX_PASSAGE_BYTES;
-        match texts.last_mut().filter(|_| before.is_some()) {
-            Some((_, text)) if lead_in.is_some() || (leans_back && fits(text) && !is_full(text)) => {
-                text.extend(["\n", &pieces.remove(0).1]);
-            }
-            _ => {}
+        if before.is_some()
+            && let Some((_, text)) = texts.last_mut()
+            && (lead_in.is_some() || leans_back && fits(text) && !is_full(text))
+        {
+            text.extend(["\n", &pieces.remove(0).1]);
         }
         texts.append(&mut pieces);
         previous = run.last().copied();

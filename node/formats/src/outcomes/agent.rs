@@ -11,7 +11,8 @@ pub(super) fn row_for<'a, T>(rows: &'a BTreeMap<String, T>, agent: &str) -> Opti
     let name = Name::parse(agent);
     let only = |fits: &dyn Fn(&Name) -> bool| {
         let mut found = rows.iter().filter(|(other, _)| fits(&Name::parse(other))).map(|(_, row)| row);
-        found.next().filter(|_| found.next().is_none())
+        let first = found.next()?;
+        found.next().is_none().then_some(first)
     };
     rows.get(agent)
         .or_else(|| only(&|other| other.is_same_model(&name)))

@@ -22,7 +22,8 @@ const WRAPPERS: [&str; 6] = ["instances", "results", "labels", "outcomes", "task
 
 /// Reads one document or JSON lines.
 pub(super) fn rows(text: &str) -> Result<Vec<Row>, TableError> {
-    let (bytes, mut rows) = (repair_surrogates(text.as_bytes()), Vec::new());
+    let bytes = repair_surrogates(text.as_bytes());
+    let mut rows = Vec::new();
     for (at, document) in Deserializer::from_slice(&bytes).into_iter::<Value>().enumerate() {
         let added = add(&document?, &mut rows);
         added.map_err(|error| if at == 0 { error } else { error.at(format!("row {}", at + 1)) })?;
