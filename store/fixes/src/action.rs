@@ -152,14 +152,14 @@ impl Action {
             let editor = regex!(r"^edit [0-9]+:[0-9]+").find(action);
             return Self::Shell(shell::parse(editor.map_or(action, |command| command.as_str())));
         };
-        match call.text("command cmd").filter(|_| ToolKind::of_tool(&call.name) == ToolKind::Execute) {
-            Some(script) => {
-                let directory = call.text("cwd workdir working_directory directory dir_path");
-                let change = directory.map(|directory| shell::parse(&format!("cd {directory}"))).unwrap_or_default();
-                Self::Shell(change.into_iter().take(1).chain(shell::parse(script)).collect())
-            }
-            None => Self::Call(call),
+        if ToolKind::of_tool(&call.name) == ToolKind::Execute
+            && let Some(script) = call.text("command cmd")
+        {
+            let directory = call.text("cwd workdir working_directory directory dir_path");
+            let change = directory.map(|directory| shell::parse(&format!("cd {directory}"))).unwrap_or_default();
+            return Self::Shell(change.into_iter().take(1).chain(shell::parse(script)).collect());
         }
+        Self::Call(call)
     }
 
     pub fn commands(&self) -> &[Command] {

@@ -36,7 +36,8 @@ pub fn applies_fix(advice: &str, action: &str) -> bool {
     // "Fails with `x`" quotes an error, whereas "install it with `x`" quotes the fix.
     let code =
         regex!(r"(instead of |without |leave out |such as |(?:fail|exit|err|crash|abort|stop|die)\w* with )?`([^`]+)`");
-    let (mut wanted, mut unwanted) = (Vec::new(), Vec::new());
+    let mut wanted = Vec::new();
+    let mut unwanted = Vec::new();
     let replacement = fix.split('`').nth(1);
     for span in code.captures_iter(fix.lines().next().unwrap_or_default()) {
         match span.get(1).map(|lead| lead.as_str()) {

@@ -7,10 +7,11 @@ use std::borrow::Cow;
 use crate::action::{Action, ToolKind};
 use crate::error_line::is_noise;
 use crate::error_tag;
+use crate::goal::runs_program;
 use crate::lint;
 use crate::outcome::{
-    Outcome, has_failure_status, is_failed_check, is_launch_error, is_missing_dependency, is_rejected_option,
-    is_runtime_bug, is_syntax_error, is_unresolved, ran_tests,
+    Outcome, did_not_finish, has_failure_status, is_failed_check, is_launch_error, is_missing_dependency,
+    is_rejected_option, is_runtime_bug, is_syntax_error, is_unresolved, ran_tests,
 };
 use crate::platform::restate;
 use crate::shell::Command;
@@ -84,7 +85,8 @@ impl Cause {
         // Which package, program or variable is missing decides the remedy.
         let is_variable = |name: &str| regex!("^[A-Z][A-Z0-9_]+$").is_match(name);
         let names_matter = is_missing_dependency(error) || is_unresolved(error) || error.names().any(is_variable);
-        let general = error.without_names().filter(|_| !names_matter).map(|(tag, text)| GeneralCause {
+        let nameless = if names_matter { None } else { error.without_names() };
+        let general = nameless.map(|(tag, text)| GeneralCause {
             tag,
             text: clip(&text, MAX_TEXT_CHARS),
             names: error.names().map(str::to_owned).collect(),
@@ -107,16 +109,18 @@ pub(crate) fn of_output(raw: &Output<'_>) -> Vec<Cause> {
     errors_in(raw).iter().map(|error| Cause::of_error(error, CauseKind::Pitfall)).collect()
 }
 
+/// The causes of a step that may or may not have failed.
 pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> Vec<Cause> {
     let start = raw.start();
     let has_status = has_failure_status(start);
-    let is_refused = *outcome == Outcome::Unknown && crate::outcome::did_not_finish(start) && !is_guard(start);
+    let is_refused = *outcome == Outcome::Unknown && did_not_finish(start) && !is_guard(start);
     if *action == Action::Message || is_refused {
         return Vec::new();
     }
     let commands = action.commands();
     let hides_status = commands.len() > 1 || commands.iter().any(|command| command.text.contains('|'));
-    let (output, runs) = (plain(raw.text), commands.iter().any(crate::goal::runs_program));
+    let output = plain(raw.text);
+    let runs = commands.iter().any(runs_program);
     if runs && (has_status || hides_status) {
         let rules = lint::rules(&output);
         if !rules.is_empty() {
@@ -129,12 +133,14 @@ pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> V
         Outcome::Unknown if has_status && (runs || commands.is_empty()) => errors_in(raw),
         // A search fails when it finds nothing, so only a complaint about the command itself counts.
         _ if has_status => errors_in(raw).into_iter().filter(is_rejected_option).chain(own_message()).take(1).collect(),
-        _ if hides_status => own_message().or_else(|| failed_tests(&output).filter(|_| runs)).into_iter().collect(),
+        _ if hides_status && runs => own_message().or_else(|| failed_tests(&output)).into_iter().collect(),
+        _ if hides_status => own_message().into_iter().collect(),
         _ => Vec::new(),
     };
     errors.iter().map(|error| Cause::of_error(error, classify(action, error, &output))).collect()
 }
 
+/// The output without colours, carriage returns and its exit code. The markup of clients stays.
 fn plain(output: &str) -> String {
     regex!(r"\x1b\[[0-9;]*[A-Za-z]").replace_all(without_exit_code(output), "").replace("\r\n", "\n")
 }
@@ -233,7 +239,7 @@ fn is_slip(action: &Action, error: &ErrorSignature, output: &str) -> bool {
             let reporter = regex!(r"^(?:\S*(?:sh|\(eval\)):(?: ?line [0-9]+:)? ?)?([\w-]+):").captures(line);
             // cmd's own commands do not give their name.
             let handles_files = reporter.is_some_and(|found| among(&found[1], FILE_PROGRAMS))
-                || line.starts_with("The system cannot find") && !commands.iter().any(crate::goal::runs_program);
+                || line.starts_with("The system cannot find") && !commands.iter().any(runs_program);
             handles_files
                 && !regex!(r"(?i)option|选项|オプション|flag|expression|command|cmdlet|parameter").is_match(line)
                 || regex!(r"pathspec|^CONFLICT|nothing to commit|no changes added|could not apply|merge failed")

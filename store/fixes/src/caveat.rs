@@ -71,7 +71,8 @@ fn side_effect(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
 
 /// The case that a fix is for, where its error often has another cause.
 fn other_cause(episode: &Episode<'_>, fix: &[Instruction]) -> Option<&'static str> {
-    let (error, part) = (episode.error, fix.first()?);
+    let error = episode.error;
+    let part = fix.first()?;
     let [command] = &part.commands[..] else { return None };
     let packages = install::packages(command);
     let adds_to_manifest = among(command.program(), "npm pnpm yarn bun")
@@ -103,7 +104,10 @@ fn tooling(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
 
 /// A reminder that a path or value in the fix was one machine's.
 fn location(episode: &Episode<'_>, fix: &[Instruction], clauses: &str) -> Option<&'static str> {
-    let code = clauses.split('`').nth(1).filter(|_| fix.iter().all(|part| part.kind != Kind::Edit))?;
+    if fix.iter().any(|part| part.kind == Kind::Edit) {
+        return None;
+    }
+    let code = clauses.split('`').nth(1)?;
     let is_missing = (is_missing_program(episode.error) || is_missing_module(episode.error))
         && episode.failed.command.is_some_and(|failed| !code.starts_with(&format!("{} ", failed.words[0])));
     if is_missing

@@ -21,10 +21,10 @@ const MAX_EXPERIMENT_STEPS: usize = 3;
 /// A longer output has details that the lesson leaves out, and that may have led the agent to the fix.
 const MAX_TERSE_LINES: usize = 12;
 
-/// `advice` is the text of `fix`.
+/// Whether this run alone justifies a lesson. `advice` is the text of `fix`.
 pub(crate) fn is_conclusive(episode: &Episode<'_>, fix: &[Instruction], advice: &str) -> bool {
     let Some(basis) = fix.iter().map(|part| part.basis).min() else { return false };
-    // Whatever else ran cannot have supplied a name that the fix itself supplies or replaces.
+    // If the fix supplies or replaces the very name that is missing, no other change can have been the cure.
     let misses_name = is_unresolved(episode.error) || episode.error.line().contains("has no attribute");
     let is_exact = basis == Basis::Evident && (misses_name || !has_edit(fix));
     basis > Basis::Doubtful
@@ -82,7 +82,7 @@ fn relapses(episode: &Episode<'_>, fix: &[Instruction], advice: &str) -> bool {
     episode.retry.command.is_some() && same.any(|step| is_lasting || applies_fix(advice, step.raw.action))
 }
 
-/// Whether the agent only looked, tested or tried in vain between the failure and the retry, apart from the fix.
+/// Whether the steps between the failure and the retry only read, ran tests or failed, apart from the fix.
 fn is_only_change(episode: &Episode<'_>, fix: &[Instruction]) -> bool {
     let is_idle = |step: &ParsedStep<'_>| match (&step.action, &step.outcome) {
         (Action::Message, _) => step.raw.observation.is_empty(),

@@ -23,11 +23,13 @@ type Words = BTreeSet<String>;
 
 /// Whether following `new` means breaking `old`, as "use pnpm instead of yarn" breaks "we always use yarn".
 pub fn contradicts(new: &str, old: &str) -> bool {
-    let ((new_wants, new_rejects), (old_wants, old_rejects)) = (demands(new), demands(old));
+    let (new_wants, new_rejects) = demands(new);
+    let (old_wants, old_rejects) = demands(old);
     let is_wanted = |rejected: &Words, wants: &Words| !rejected.is_empty() && rejected.is_subset(wants);
     let chooses_otherwise = |family: &&str| {
         let split = |wants: &Words| -> (Words, Words) { wants.iter().cloned().partition(|word| among(word, family)) };
-        let ((new_choice, new_scope), (old_choice, old_scope)) = (split(&new_wants), split(&old_wants));
+        let (new_choice, new_scope) = split(&new_wants);
+        let (old_choice, old_scope) = split(&old_wants);
         // A choice for a narrower scope is an exception, and both rules hold.
         !new_choice.is_empty()
             && !old_choice.is_empty()

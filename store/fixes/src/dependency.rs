@@ -11,7 +11,8 @@ const GENERATED: &str = ".venv venv env node_modules target build dist out vendo
 ///
 /// What an earlier command of the script creates does not count.
 pub fn dependencies(script: &str) -> Vec<String> {
-    let (action, mut found) = (Action::parse(script), Vec::new());
+    let action = Action::parse(script);
+    let mut found = Vec::new();
     for (at, command) in action.commands().iter().enumerate() {
         let earlier = &action.commands()[..at];
         let is_created = |path: &str| {
@@ -30,7 +31,8 @@ pub fn dependencies(script: &str) -> Vec<String> {
 }
 
 fn inputs(command: &Command) -> Vec<&str> {
-    let (words, program): (Vec<&str>, _) = (command.argv().collect(), command.program());
+    let words: Vec<&str> = command.argv().collect();
+    let program = command.program();
     let mut inputs: Vec<&str> = words.first().copied().filter(|word| word.contains('/')).into_iter().collect();
     if (is_interpreter(program) || among(program, "source . zsh tsx cp")) && command.inline_script().is_none() {
         inputs.extend(words.get(1).filter(|word| word.contains(['.', '/'])));

@@ -118,7 +118,8 @@ fn of_sed(script: &str) -> Option<(String, String)> {
         text.replace('\\', "")
     };
     let parts = regex!(r"(?s)^(?:[0-9,$]*|/((?:[^/\\]|\\.)*)/)\s*([saicd])(.*)$").captures(script)?;
-    let (address, rest) = (parts.get(1).map_or("", |address| address.as_str()), &parts[3]);
+    let address = parts.get(1).map_or("", |address| address.as_str());
+    let rest = &parts[3];
     match &parts[2] {
         "s" => {
             let separator = rest.chars().next().filter(char::is_ascii_punctuation)?;
@@ -149,7 +150,9 @@ fn of_patch(patch: &str) -> Vec<Edit> {
                 (Change::Replace { old, new }, " ") => vec![old, new],
                 _ => Vec::new(),
             };
-            sides.into_iter().for_each(|side| side.extend([text, "\n"]));
+            for side in sides {
+                side.extend([text, "\n"]);
+            }
         }
     }
     if edits.is_empty() { vec![Edit::new("", Change::Opaque)] } else { edits }

@@ -1,4 +1,7 @@
 //! Detects episodes: a failure, what the agent changed, and the later success. Explaining one is a model's job.
+//!
+//! The tracker works step by step on causes, and only says that something cured a failure. [`crate::recoveries`] needs
+//! the whole run and is stricter, because its rules must state the fix themselves. Both find retries with [`Goal`].
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -16,7 +19,7 @@ use crate::text::{among, is_typo};
 pub const EPISODE_STEPS: usize = 40;
 /// A fix is quick if it takes this many steps that change something, the success included.
 const QUICK_CHANGES: usize = 3;
-/// The same, counting steps that only look.
+/// A quick fix also takes at most this many steps of any kind.
 const QUICK_STEPS: usize = 12;
 /// A failure that is still open after this many steps is reported as unresolved.
 const UNRESOLVED_STEPS: usize = 4;
@@ -144,31 +147,39 @@ impl Tracked {
 impl EpisodeTracker {
     /// Adds the next step.
     pub fn push(&mut self, step: &Analysis) -> Progress {
-        let (action, causes, succeeded) = (step.action.clone(), step.causes.clone(), step.succeeded);
-        let main = causes.first().map(|cause| cause.id().to_owned());
-        let current =
-            Tracked { index: self.next, action, succeeded, is_doubtful: step.is_doubtful, open: causes.clone(), main };
-        let (mut episodes, mut dismissed) = (Vec::new(), Vec::new());
+        let current = Tracked {
+            index: self.next,
+            action: step.action.clone(),
+            succeeded: step.succeeded,
+            is_doubtful: step.is_doubtful,
+            open: step.causes.clone(),
+            main: step.causes.first().map(|cause| cause.id().to_owned()),
+        };
+        let mut episodes = Vec::new();
+        let mut dismissed = Vec::new();
         for at in (0..self.recent.len()).rev() {
-            let mut open = std::mem::take(&mut self.recent[at].open);
-            open.retain(|cause| {
-                match self.ending(at, cause, &current) {
-                    None => return true,
-                    Some(Ok(ending)) => episodes.push(self.episode(at, cause, ending, &current)),
-                    Some(Err(dismissal)) => dismissed.push((cause.clone(), dismissal)),
+            for cause in std::mem::take(&mut self.recent[at].open) {
+                match self.ending(at, &cause, &current) {
+                    None => self.recent[at].open.push(cause),
+                    Some(Ok(ending)) => episodes.push(self.episode(at, &cause, ending, &current)),
+                    Some(Err(dismissal)) => dismissed.push((cause, dismissal)),
                 }
-                false
-            });
-            self.recent[at].open = open;
+            }
         }
         self.next += 1;
         self.recent.push_back(current);
         if self.recent.len() > EPISODE_STEPS {
             self.recent.pop_front();
         }
-        let has_passed = |command: &&Command| succeeded && runs_program(command) && !command.hides_status;
-        let passed = step.action.commands().iter().filter(has_passed).map(passing_tag).collect();
-        Progress { causes, succeeded, passed, episodes, dismissed, unresolved: self.unresolved() }
+        let has_passed = |command: &&Command| step.succeeded && runs_program(command) && !command.hides_status;
+        Progress {
+            causes: step.causes.clone(),
+            succeeded: step.succeeded,
+            passed: step.action.commands().iter().filter(has_passed).map(passing_tag).collect(),
+            episodes,
+            dismissed,
+            unresolved: self.unresolved(),
+        }
     }
 
     /// The open failures that the latest step is to report.
@@ -189,20 +200,23 @@ impl EpisodeTracker {
         found
     }
 
-    /// `None` while the failure stays open.
+    /// How `current` ends the failure with `cause` at position `at` of the recent steps. `None` while it stays open.
     fn ending(&self, at: usize, cause: &Cause, current: &Tracked) -> Option<Result<Ending, Dismissal>> {
         let failed = &self.recent[at].action;
         let between = || self.recent.iter().skip(at + 1);
         if current.open.iter().any(|again| again.id() == cause.id()) {
-            let is_baseline = between().chain([current]).take_while(|_| !stashes(failed)).any(|it| stashes(&it.action));
+            let is_baseline = !stashes(failed) && between().chain([current]).any(|step| stashes(&step.action));
             let is_restored = between().any(|step| restores(&step.action));
             let was_broken = is_baseline && !is_restored && cause.kind != CauseKind::Slip;
-            return Some(was_broken.then_some(Ending::AlreadyBroken).ok_or(Dismissal::Repeated));
+            return Some(if was_broken { Ok(Ending::AlreadyBroken) } else { Err(Dismissal::Repeated) });
         }
         if !current.succeeded {
             return None;
         }
         let difference = compare(failed, &current.action, current.is_doubtful, &cause.line)?;
+        if let Some(dismissal) = Dismissal::of_kind(cause.kind) {
+            return Some(Err(dismissal));
+        }
         let done = || between().filter(|step| step.succeeded);
         let edited =
             difference == Difference::Rewritten || done().chain([current]).any(|it| it.action.kind() == ToolKind::Edit);
@@ -210,9 +224,6 @@ impl EpisodeTracker {
         let changed = difference == Difference::Changed || prepared;
         let is_quick = between().count() < QUICK_STEPS
             && done().filter(|step| changes_something(&step.action)).count() < QUICK_CHANGES;
-        if let Some(dismissal) = Dismissal::of_kind(cause.kind) {
-            return Some(Err(dismissal));
-        }
         Some(match cause.kind {
             CauseKind::Code if edited => Err(Dismissal::OwnBug),
             _ if difference == Difference::Respelled => Err(Dismissal::Slip),
@@ -358,6 +369,7 @@ fn prepares(action: &Action) -> bool {
     changes_something(action) && action.kind() != ToolKind::Edit
 }
 
+/// For each `git stash` command of the action, whether it sets changes aside rather than restoring them.
 fn git_stash(action: &Action) -> impl Iterator<Item = bool> {
     let stashes = action.commands().iter().filter(|it| it.program() == "git" && it.operands().next() == Some("stash"));
     stashes.map(|command| command.operands().nth(1).is_none_or(|verb| verb == "push"))

@@ -43,7 +43,9 @@ pub(crate) fn plain(output: &str) -> String {
 pub(crate) fn error_lines(plain: &str) -> Vec<(Confidence, String)> {
     let lines: Vec<&str> =
         plain.split('\n').map(|line| head(line, MAX_LINE_CHARS)).filter(|line| !line.trim().is_empty()).collect();
-    let (mut found, mut longest, mut in_traceback) = (Vec::new(), None, false);
+    let mut found = Vec::new();
+    let mut longest = None;
+    let mut in_traceback = false;
     for (at, raw) in lines.iter().enumerate() {
         let line = without_log_prefix(raw);
         if line.starts_with("File \"") {
@@ -58,11 +60,17 @@ pub(crate) fn error_lines(plain: &str) -> Vec<(Confidence, String)> {
         } else if ends_traceback || is_exception(line) {
             found.push((Confidence::Exception, at));
         } else if !is_noise(line) {
-            found.extend(confidence(line).map(|confidence| (confidence, at)));
+            if let Some(confidence) = confidence(line) {
+                found.push((confidence, at));
+            }
             longest = longest.max(Some((line.split_whitespace().count(), at)));
         }
     }
-    found.extend(longest.filter(|_| lines.len() <= MAX_TERSE_LINES).map(|(_, at)| (Confidence::Guess, at)));
+    if lines.len() <= MAX_TERSE_LINES
+        && let Some((_, at)) = longest
+    {
+        found.push((Confidence::Guess, at));
+    }
     found.sort_by_key(|&(confidence, at)| {
         (std::cmp::Reverse(confidence), if confidence == Confidence::Exception { lines.len() - at } else { at })
     });

@@ -20,20 +20,22 @@ pub(crate) fn failed_command<'c>(commands: &'c [Command], error: &str) -> Option
     let is_reporting = |program: &str| {
         !program.is_empty() && mentions(error, &format!("{program}:")) || is_unrecognized(program, error)
     };
-    // The program that is missing may be a wrapper.
-    let named = commands.iter().find(|c| is_reporting(c.program()) || is_reporting(&c.words[0]));
-    let is_quoted = |word: &str| word.contains('/') && error.ends_with(&format!(" {word}"));
-    let named = named.or_else(|| {
-        commands.iter().filter(|c| c.program() != "cd").find(|c| c.operands().chain(c.output.as_deref()).any(is_quoted))
-    });
-    let is_subject = |word: &str| word.len() > 3 && error.contains(&format!("'{word}'"));
-    let named = named.or_else(|| commands.iter().find(|c| runs_program(c) && c.operands().any(is_subject)));
+    let ends_error = |word: &str| word.contains('/') && error.ends_with(&format!(" {word}"));
+    let is_quoted = |word: &str| word.len() > 3 && error.contains(&format!("'{word}'"));
     let is_unavailable = |word: &str| !error.contains("Error: ") && error.contains(&format!(" {word} "));
-    let named = named.or_else(|| commands.iter().find(|c| installs(c) && c.operands().skip(1).any(is_unavailable)));
     let is_rejected = |word: &str| word.starts_with("--") && word.len() > 2 && mentions(error, word);
-    let named = named.or_else(|| commands.iter().find(|c| runs_program(c) && c.argv().any(is_rejected)));
-    // A server that is started in the background prints its errors among those of the request that tries it.
-    let named = named.or_else(|| commands.iter().find(|c| runs_program(c) && c.text.ends_with('&')));
+    // The signs that a command is the one that failed, strongest first.
+    let signs: [&dyn Fn(&Command) -> bool; 6] = [
+        // The program that is missing may be a wrapper.
+        &|command| is_reporting(command.program()) || is_reporting(&command.words[0]),
+        &|command| command.program() != "cd" && command.operands().chain(command.output.as_deref()).any(ends_error),
+        &|command| runs_program(command) && command.operands().any(is_quoted),
+        &|command| installs(command) && command.operands().skip(1).any(is_unavailable),
+        &|command| runs_program(command) && command.argv().any(is_rejected),
+        // A server that is started in the background prints its errors among those of the request that tries it.
+        &|command| runs_program(command) && command.text.ends_with('&'),
+    ];
+    let named = signs.iter().find_map(|has_sign| commands.iter().find(|command| has_sign(command)));
     named.or_else(|| commands.iter().rfind(|command| runs_program(command))).or(commands.last())
 }
 

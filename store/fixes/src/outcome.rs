@@ -21,7 +21,8 @@ pub fn failure(action: &str, observation: &str) -> Option<ErrorSignature> {
 
 impl Outcome {
     pub fn of(action: &Action, output: &Output<'_>) -> Self {
-        let (start, observation) = (output.start(), output.text);
+        let start = output.start();
+        let observation = output.text;
         if *action == Action::Message || did_not_finish(start) || awaits_input(observation) {
             return Self::Unknown;
         }
@@ -50,12 +51,13 @@ impl Outcome {
     }
 }
 
-/// Errors in the output of such a command may be old, or mere text.
+/// Whether the command displays files. Errors in its output may be old, or mere text.
 pub(crate) fn shows_files(command: &Command) -> bool {
     among(command.program(), "cat head tail sed grep rg nl Get-Content Select-String findstr")
         && ToolKind::of_command(command) != ToolKind::Edit
 }
 
+/// Whether the output starts with a non-zero status, in the stored form of a step or in the wording of a client.
 pub(crate) fn has_failure_status(start: &str) -> bool {
     regex!(r"(?i)^(<returncode>|(error: )?exit ?code:? |command exited with code )-?[1-9]|^<tool_use_error>")
         .is_match(start)
@@ -69,6 +71,7 @@ fn starts_with_error(start: &str) -> bool {
     .is_match(start)
 }
 
+/// Whether the output starts by saying that the call was refused, was interrupted or is still running.
 pub(crate) fn did_not_finish(start: &str) -> bool {
     regex!(
         r"(?i)user (doesn't want|rejected|denied|cancell?ed)|(interrupted|rejected|aborted|cancell?ed) by (the )?user",
@@ -81,6 +84,7 @@ pub(crate) fn did_not_finish(start: &str) -> bool {
     .is_match(start)
 }
 
+/// Whether the output ends with a yes-or-no question.
 pub(crate) fn awaits_input(output: &str) -> bool {
     regex!(r"(?i)[\[(]y(es)?/no?[\])]:?$").is_match(output.trim_end().lines().next_back().unwrap_or_default())
 }
@@ -102,7 +106,7 @@ pub(crate) fn ran_tests(output: &str) -> bool {
     regex!(r"(?m)\b[1-9][0-9]* pass(ed|ing)\b|^--- PASS: ").is_match(output)
 }
 
-/// Passing tests often log the errors that they provoke.
+/// Whether a test runner reports success. Passing tests often log the errors that they provoke.
 fn tests_passed(output: &str) -> bool {
     let passed = regex!(
         r"(?m)^OK\b|test result: ok|\b[0-9]+ (tests? )?pass(ed|ing)?\b",
@@ -120,7 +124,7 @@ fn reports_failures(output: &str) -> bool {
     regex!(r"FAIL|\b[1-9][0-9]* (fail|error)|(?im:\b(fail(ed|ures)?|errors):? +[1-9][0-9]*(,|$))").is_match(output)
 }
 
-/// A check ran and found a wrong result. Whatever makes it pass is the task's own work.
+/// A check ran and found a wrong result. The change that makes it pass is the task's own work.
 pub(crate) fn is_failed_check(error: &ErrorSignature) -> bool {
     regex!(
         r"(?i)assert|^(--- )?(?-i:FAIL)|\btests?\b.* failed|[0-9] fail(ed|ing|ures?$|$)|expect\(|^expected.*\bgot\b|reproduced"

@@ -13,8 +13,8 @@ use crate::text::{head, mentions, stems};
 /// In longer output, error words may be data.
 const MAX_COMPLAINT_BYTES: usize = 300;
 
-/// Whether the retry got past the error. A different error does not prove that by itself: it may have come before the
-/// old one had its turn, or be caused by the fix.
+/// Whether the retry got past the error. A different error does not prove that by itself: it may stop the
+/// command before the old error would occur, or be caused by the fix.
 pub(crate) fn is_proven(episode: &Episode<'_>, fix: &[Instruction]) -> bool {
     let Episode { trace, error, failed, retry, last } = *episode;
     // A job that is sent to the background reports its failure elsewhere.
@@ -39,6 +39,7 @@ pub(crate) fn is_proven(episode: &Episode<'_>, fix: &[Instruction]) -> bool {
         return false;
     }
     let succeeded_later = reached_goal(trace, last);
+    // The fix shares a word with the old error that the new error lacks.
     let is_addressed =
         !(&stems(&added) & &stems(error.line())).is_subset(&stems(next.line())) && !is_syntax_error(next);
     let imports_or_renames = fix.iter().flat_map(|part| &part.diff).any(|line| match line.split_at_checked(1) {
@@ -98,7 +99,7 @@ fn hides_failure(episode: &Episode<'_>) -> bool {
     let did_nothing = retry.command.is_some_and(runs_tests)
         && start.contains("Warning")
         && !regex!(r"(?i)\b(ok|pass\w*|fail\w*|tests)\b").is_match(output);
-    // As printed by `echo "exit: $?"`.
+    // The agent printed a non-zero status itself, as with `echo "exit: $?"`.
     let echoes_status = trace.steps[retry.at].raw.action.contains("$?")
         && regex!(r"(?im)^\W*(exit|rc|status|return)[ _]?(code|status)?[:= ]+[1-9]").is_match(output);
     did_nothing

@@ -2,7 +2,7 @@
 
 use crate::advice::Recovery;
 use crate::condition;
-use crate::fix::{self, Attempt, Episode, Kind, reached_goal};
+use crate::fix::{self, Attempt, Episode, Instruction, Kind, reached_goal};
 use crate::goal::{runs_program, same_command, similar_scripts};
 use crate::outcome::{Outcome, is_failed_check, is_syntax_error, shows_files};
 use crate::proof::{is_proven, started};
@@ -10,7 +10,7 @@ use crate::retry::Goal;
 use crate::shell::Command;
 use crate::signature::ErrorSignature;
 use crate::step::Step;
-use crate::text::{among, mentions};
+use crate::text::{among, head, mentions};
 use crate::trace::Trace;
 
 /// Steps after a failure in which a retry is looked for. Later, too much else has changed.
@@ -36,6 +36,7 @@ pub fn recoveries(task: &str, steps: &[Step<'_>]) -> Vec<Recovery> {
     found
 }
 
+/// The recovery from the failure of step `at`, if it failed and a later step shows a fix.
 fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
     let step = &trace.steps[at];
     let Outcome::Failed(error) = &step.outcome else { return None };
@@ -51,28 +52,35 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
     }
     let retries = retries(trace, failed, goal, error)?;
     let last = *retries.last()?;
-    // The fix is in the first retry that got going; later ones deal with later errors.
+    // The fix is in the first retry that was launched. Later retries deal with later errors.
     let is_false_start = |retry: &&Attempt<'_>| match &trace.steps[retry.at].outcome {
         Outcome::Failed(next) => retry.command.is_none() || is_syntax_error(next) || !started(next),
         _ => false,
     };
     let false_starts = retries.iter().take_while(is_false_start).count();
-    // A script may take several edits to get going. Together they are the fix.
+    // A script may need several edits before it runs. Together they are the fix.
     let success = retries.iter().skip(false_starts + 1).find(|retry| reached_goal(trace, **retry));
     retries.iter().take(false_starts + 1).chain(success).find_map(|&retry| {
         let episode = Episode { trace, error, failed, retry, last };
         let fix = fix::find(&episode);
-        if success.is_some_and(|success| success.at == retry.at) && fix.iter().any(|part| part.kind != Kind::Edit) {
+        let is_later_success = success.is_some_and(|success| success.at == retry.at);
+        if is_later_success && fix.iter().any(|part| part.kind != Kind::Edit) {
             return None;
         }
-
-        let holds = !fix.is_empty() && is_proven(&episode, &fix) && repeats_culprit(&episode);
-        let recovery = (holds && !condition::is_unknown(&episode, &fix)).then(|| Recovery::new(&episode, &fix))?;
-        // Advice cannot be followed once a part of it has been redacted. A home directory is restored as `$HOME`.
-        let is_redacted =
-            fix.iter().any(|part| part.text.replace("[REDACTED:home-directory]", "").contains("REDACTED"));
-        (!is_redacted && !names_own_definition(trace, at, &recovery.error)).then_some(recovery)
+        recovery_by(&episode, &fix)
     })
+}
+
+/// The advice to apply `fix`, if the run proves it and another task can follow it.
+fn recovery_by(episode: &Episode<'_>, fix: &[Instruction]) -> Option<Recovery> {
+    let holds = !fix.is_empty() && is_proven(episode, fix) && repeats_culprit(episode);
+    // Advice cannot be followed once a part of it has been redacted. A home directory is restored as `$HOME`.
+    let is_redacted = fix.iter().any(|part| part.text.replace("[REDACTED:home-directory]", "").contains("REDACTED"));
+    if !holds || is_redacted || condition::is_unknown(episode, fix) {
+        return None;
+    }
+    let recovery = Recovery::new(episode, fix);
+    (!names_own_definition(episode.trace, episode.failed.at, &recovery.error)).then_some(recovery)
 }
 
 /// Whether the line is mostly data, like a row of a process list, or shows that the shell misread an assignment.
@@ -95,7 +103,7 @@ fn shows_old_error(command: &Command, error: &ErrorSignature) -> bool {
     shows_files(command) && !mentions(error.line(), command.program()) && !command.text.contains('|')
 }
 
-/// Whether the retry repeats whatever failed. Of several commands in one step, any may have, unless the error says.
+/// Whether the retry repeats the command that failed. Unless the error names it, that may be any command of the step.
 fn repeats_culprit(episode: &Episode<'_>) -> bool {
     let Some(goal) = episode.failed.command else { return true };
     let [old, new] = [episode.failed, episode.retry].map(|attempt| episode.commands(attempt));
@@ -134,7 +142,7 @@ fn names_own_definition(trace: &Trace<'_>, at: usize, error: &str) -> bool {
 /// Whether the message comes from the agent's own script, so that no other agent will meet it.
 fn prints(script: &str, error: &ErrorSignature) -> bool {
     let is_literal = |part: &str| {
-        let start = crate::text::head(part, 24);
+        let start = head(part, 24);
         start.contains(' ') && ['"', '\''].iter().any(|quote| script.contains(&format!("{quote}{start}")))
     };
     error.line().split(": ").take(2).any(is_literal)

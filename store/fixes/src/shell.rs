@@ -4,7 +4,7 @@ mod status;
 
 use crate::text::{among, program_name};
 
-/// Commands that are read of one action.
+/// The most commands that are read from one action.
 const MAX_COMMANDS: usize = 64;
 
 /// A pipeline, described by its first stage.
@@ -16,7 +16,7 @@ pub(crate) struct Command {
     pub words: Vec<String>,
     /// The file that standard output goes to.
     pub output: Option<String>,
-    /// Whether it is appended to.
+    /// Whether the output is appended to that file.
     pub appends: bool,
     pub heredoc: Option<String>,
     /// The words that decide which part of its output is displayed: redirections, and the pipeline's later stages.
@@ -58,7 +58,11 @@ impl Command {
     /// Source code that is given to an interpreter on the command line or on standard input.
     pub fn inline_script(&self) -> Option<&str> {
         let argument = self.argv().skip_while(|word| !among(word, "-c -e --eval")).nth(1);
-        self.heredoc.as_deref().or(argument.filter(|_| is_interpreter(self.program())))
+        match self.heredoc.as_deref() {
+            Some(body) => Some(body),
+            None if argument.is_some() && is_interpreter(self.program()) => argument,
+            None => None,
+        }
     }
 
     /// The text without the redirections and filters that only shorten the output.
@@ -89,25 +93,37 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
     );
     // PowerShell continues a line with a backtick.
     let script = &*script.replace("\r\n", "\n").replace(" `\n", " ");
-    let (mut commands, mut current) = (Vec::new(), Command::default());
+    let mut commands: Vec<Command> = Vec::new();
+    let mut current = Command::default();
     // Here-documents whose bodies begin on the next line: the command's index and the delimiter.
     let mut heredocs: Vec<(usize, &str)> = Vec::new();
-    let (mut rest, mut piped, mut redirection) = (script, false, None);
+    let mut rest = script;
+    let mut piped = false;
+    let mut redirection = None;
     let mut separators = Vec::new();
-    while let Some(found) = token.find(rest).filter(|_| commands.len() < MAX_COMMANDS) {
+    while commands.len() < MAX_COMMANDS
+        && let Some(found) = token.find(rest)
+    {
         let word = found.as_str().trim_start_matches([' ', '\t']);
         let word = word.strip_prefix("\\\n").map_or(word, str::trim_start);
         rest = &rest[found.end()..];
         if matches!(word, "&&" | "||" | ";" | "&" | "(" | ")" | "\n") {
-            current.text.push_str(if word == "&" { " &" } else { "" });
+            if word == "&" {
+                current.text.push_str(" &");
+            }
             finish(&mut current, &mut commands);
             if !matches!(word, "(" | ")") {
                 separators.resize(commands.len(), word);
             }
-            (piped, redirection) = (false, None);
-            for (index, delimiter) in heredocs.extract_if(.., |_| word == "\n") {
-                let body = take_heredoc(&mut rest, delimiter);
-                commands.get_mut(index).into_iter().for_each(|command| command.heredoc = Some(body.to_owned()));
+            piped = false;
+            redirection = None;
+            if word == "\n" {
+                for (index, delimiter) in heredocs.drain(..) {
+                    let body = take_heredoc(&mut rest, delimiter);
+                    if let Some(command) = commands.get_mut(index) {
+                        command.heredoc = Some(body.to_owned());
+                    }
+                }
             }
             continue;
         }
@@ -126,7 +142,8 @@ pub(crate) fn parse(script: &str) -> Vec<Command> {
         match redirection.take() {
             Some("<<" | "<<-") => heredocs.push((commands.len(), unquote(word).trim_start_matches('\\'))),
             Some(arrow @ (">" | ">>")) if !regex!(r"^/dev/|^(?i:\$null|nul)$").is_match(word) => {
-                (current.output, current.appends) = (Some(unquote(word).to_owned()), arrow == ">>");
+                current.output = Some(unquote(word).to_owned());
+                current.appends = arrow == ">>";
             }
             Some(_) => {}
             None if word == "|" => piped = true,
@@ -156,7 +173,10 @@ fn finish(current: &mut Command, commands: &mut Vec<Command>) {
     } else if let Some(program) = words.first_mut().filter(|word| among(word, "Set-Location Push-Location")) {
         "cd".clone_into(program);
     }
-    commands.extend(Some(std::mem::take(current)).filter(|command| !command.words.is_empty()));
+    let command = std::mem::take(current);
+    if !command.words.is_empty() {
+        commands.push(command);
+    }
 }
 
 fn take_heredoc<'a>(rest: &mut &'a str, delimiter: &str) -> &'a str {

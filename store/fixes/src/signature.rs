@@ -14,9 +14,9 @@ use crate::text::{among, basename, has_extension, head, mentions};
 const MAX_WORDS: usize = 20;
 /// Fixed words that a message needs to be recognisable without its unquoted names.
 const MIN_TEMPLATE_WORDS: usize = 4;
-/// Fixed words that it needs to be recognisable without its quoted names, which are the point of a short message.
+/// Fixed words that a message needs to be recognisable without its quoted names. In a short one they are the point.
 const MIN_QUOTED_TEMPLATE_WORDS: usize = 11;
-/// Errors that are taken from one output.
+/// The most errors that are taken from one output.
 const MAX_SIGNATURES: usize = 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ enum Role {
     Fixed,
     /// An identifier that was filled into the message.
     Name,
-    /// The same, in quotes.
+    /// An identifier in quotes.
     Quoted,
     /// The name of a file that is missing.
     File,
@@ -63,7 +63,7 @@ impl<'a> Output<'a> {
         Self { text, parsed: OnceCell::new() }
     }
 
-    /// The part in which clients put the status.
+    /// The start of the output, where clients put the status.
     pub fn start(&self) -> &'a str {
         head(self.text.trim_start(), 300)
     }
@@ -98,6 +98,7 @@ impl<'a> Output<'a> {
     }
 }
 
+/// The confidence of the best error line, capped at that of a diagnostic, and the distinct errors that reach it.
 fn best(plain: &str) -> (Confidence, Vec<ErrorSignature>) {
     let lines = error_lines(plain);
     let floor = lines.first().map_or(Confidence::Guess, |(best, _)| (*best).min(Confidence::Diagnostic));

@@ -52,7 +52,8 @@ fn is_whole(text: &str, at: usize, word: &str) -> bool {
 
 /// Replaces each occurrence that [`mentions`] would find.
 pub(crate) fn replace_word(text: &str, word: &str, with: &str) -> String {
-    let (mut out, mut copied) = (String::new(), 0);
+    let mut out = String::new();
+    let mut copied = 0;
     for (at, _) in text.match_indices(word).filter(|(at, _)| !word.is_empty() && is_whole(text, *at, word)) {
         out.extend([&text[copied..at], with]);
         copied = at + word.len();

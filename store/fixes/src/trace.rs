@@ -9,6 +9,9 @@ use crate::signature::Output;
 use crate::step::Step;
 use crate::text::{basename, is_scratch};
 
+/// The path of a script is looked for among this many words of a command.
+const MAX_LAUNCH_WORDS: usize = 6;
+
 pub(crate) struct ParsedStep<'a> {
     pub raw: Step<'a>,
     pub action: Action,
@@ -66,8 +69,10 @@ impl<'a> Trace<'a> {
 
     /// The file of the agent's own that a command of step `at` runs.
     pub fn script_path<'c>(&self, command: &'c Command, at: usize) -> Option<&'c str> {
-        let words = command.argv().take(if runs_program(command) { 6 } else { 0 });
-        words.into_iter().find(|word| {
+        if !runs_program(command) {
+            return None;
+        }
+        command.argv().take(MAX_LAUNCH_WORDS).find(|word| {
             word.contains('.')
                 && !is_config(word)
                 && (!runs_tests(command) || is_scratch(word))

@@ -15,6 +15,7 @@ pub(crate) const MAX_QUOTED_CHARS: usize = 140;
 /// Among more lines that look like errors, the chosen one may be a symptom or a mere log message.
 const MAX_ERROR_LINES: usize = 3;
 
+/// Whether other occurrences of the error line probably have the cause that `fix` removes.
 pub(crate) fn identifies_cause(episode: &Episode<'_>, fix: &[Instruction], basis: Basis) -> bool {
     let error = episode.error;
     // These errors have their usual remedies. Any other fix is for a rare cause.
@@ -43,7 +44,8 @@ fn stays_within_tool(episode: &Episode<'_>, fix: &[Instruction]) -> bool {
 
 /// Whether the line is a tool's own, specific account of the failure, although it does not point at the fix.
 fn is_diagnosis(episode: &Episode<'_>, basis: Basis, quoted: &str) -> bool {
-    let (error, output) = (episode.error, episode.output());
+    let error = episode.error;
+    let output = episode.output();
     let is_generic = is_summary(error)
         || is_runtime_bug(error)
         || regex!(r"(?i)(server|internal|unknown|unexpected) (error|response)|\b(400|422|500)\b").is_match(quoted);

@@ -33,11 +33,11 @@ pub(super) const STRICT_THRESHOLD: f32 = 5.9;
 /// The evidence for each unit of weight that a lesson shares with the message, in words and in pairs of words.
 const MESSAGE_WORD: f32 = 2.45;
 const MESSAGE_PAIR: f32 = 1.55;
-/// Likewise for the command, and for the rest of the output.
+/// The evidence for each unit of weight that a lesson shares with the command, and with the rest of the output.
 const COMMAND_WORD: f32 = 1.2;
 const CONTEXT_WORD: f32 = 1.1;
 const CONTEXT_PAIR: f32 = 0.7;
-/// The most evidence from those. A command fails in many ways, so they are never enough by themselves.
+/// The most evidence from the command and the rest of the output. A command fails in many ways, so it is never enough.
 const MAX_AROUND: f32 = 3.5;
 /// The most weight of the message's pairs that counts.
 const MAX_PAIRS: f32 = 3.0;
@@ -109,6 +109,8 @@ static DENIED_LINT: LazyLock<Regex> = LazyLock::new(|| pattern(r"#!?\[(?:deny|fo
 static NOTES: LazyLock<Memo<blake3::Hash, Arc<Note>>> = LazyLock::new(|| Memo::new(256));
 
 /// A failed command and its output, prepared for comparison with lessons that are written in prose.
+///
+/// It holds the weighted words and vectors of causes that the caller has found. It does not look for errors itself.
 #[derive(Debug, Clone)]
 pub struct Failure {
     findings: Vec<Finding>,
@@ -156,7 +158,8 @@ pub(super) struct Frequencies<'a> {
 impl Failure {
     /// `command` may be empty.
     pub fn new(command: &str, output: &str, causes: &[Cause]) -> Self {
-        let (command, output) = (shorten(command, COMMAND_BYTES), clean(output));
+        let command = shorten(command, COMMAND_BYTES);
+        let output = clean(output);
         let end = (output.len().saturating_sub(CONTEXT_BYTES).max(CONTEXT_BYTES)..output.len())
             .find_map(|at| output.get(at..));
         let context = format!("{}\n{}", shorten(&output, CONTEXT_BYTES), end.unwrap_or_default());
@@ -166,7 +169,8 @@ impl Failure {
         if let Some((first, lint)) = findings.first_mut().zip(DENIED_LINT.captures(&context)) {
             first.labels.push(split(&lint[1]));
         }
-        let (surroundings, messages) = (format!("{command}\n{context}"), findings.iter().map(|it| it.message.as_str()));
+        let surroundings = format!("{command}\n{context}");
+        let messages = findings.iter().map(|it| it.message.as_str());
         let terms = LexicalQuery::new(&messages.chain([surroundings.as_str()]).collect::<Vec<_>>().join("\n"));
         Self { findings, surroundings, terms }
     }
@@ -225,8 +229,10 @@ impl Finding {
     fn new(cause: &Cause, output: &str, [command, context]: &[Words; 2]) -> Self {
         let is_rule = cause.kind == CauseKind::LintRule;
         let cites_rule = |line: &&str| is_rule && line.contains(&cause.line);
-        let mut lines: Vec<_> = output.lines().filter(cites_rule).take(RULE_LINES).collect();
-        lines.extend(lines.is_empty().then_some(cause.line.as_str()));
+        let mut lines: Vec<&str> = output.lines().filter(cites_rule).take(RULE_LINES).collect();
+        if lines.is_empty() {
+            lines.push(&cause.line);
+        }
         let lines: Vec<_> = lines.into_iter().map(|line| shorten(line, LINE_BYTES)).collect();
         let message = LOCATION.replace_all(&lines.join("\n"), "").trim().to_owned();
         let labels =

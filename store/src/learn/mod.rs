@@ -65,7 +65,8 @@ impl Induced {
 /// A recovery with the tag [`folklore_fixes::tags::UNCONFIRMED`] should not be taught on this run's evidence alone.
 #[must_use]
 pub fn from_run(run: &Run, given: Given<'_>) -> Induced {
-    let (unlabelled, mut out) = (recovery::lessons(run, given), from_label(run, given));
+    let unlabelled = recovery::lessons(run, given);
+    let mut out = from_label(run, given);
     if !unlabelled.is_empty() {
         out.no_lesson.clear();
     }

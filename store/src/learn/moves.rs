@@ -102,6 +102,9 @@ pub fn effect(tool: &str) -> Effect {
 /// The line of an observation that says something went wrong; `None` when nothing does.
 ///
 /// A return code in front that is not zero, the first line beginning with an error word, or an exception's last line.
+///
+/// Only the rules for labelled runs use this finder. It sees no action and returns the line verbatim, because those
+/// rules quote it. Error tags come from [`folklore_fixes::Analysis`], which may choose another line.
 #[must_use]
 pub fn error_line(observation: &str) -> Option<&str> {
     let text = observation.trim_start();
@@ -116,7 +119,7 @@ pub fn error_line(observation: &str) -> Option<&str> {
         let named = body.clone().rfind(|line| is_exception(line));
         return named
             .or_else(|| body.clone().rfind(|line| says_error(line)))
-            .or_else(|| body.clone().next_back().filter(|_| failed));
+            .or_else(|| if failed { body.clone().next_back() } else { None });
     }
     let is_missing = |text: &str| text.contains("command not found") || text.contains("No module named");
     if is_missing(text) { body.clone().rfind(|line| is_missing(line)) } else { None }

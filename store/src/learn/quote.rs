@@ -102,7 +102,9 @@ pub fn check(content: &str, sources: Sources<'_>) -> Result<(), String> {
 
 /// Splits a line into clauses, never inside a backquoted span.
 fn clauses(line: &str) -> Vec<&str> {
-    let (mut out, mut start, mut in_quote) = (Vec::new(), 0, false);
+    let mut out = Vec::new();
+    let mut start = 0;
+    let mut in_quote = false;
     let mut marks = line.char_indices().peekable();
     while let Some((at, mark)) = marks.next() {
         in_quote ^= mark == '`';
@@ -137,7 +139,8 @@ fn check_clause(clause: &str, sources: Sources<'_>) -> Result<(), String> {
         rest = after;
         let Some((inside, behind)) = after.split_once(']') else { continue };
         let Some(found) = lookup(inside, sources) else { continue };
-        (rest, unproven) = (behind, behind);
+        rest = behind;
+        unproven = behind;
         if waiting.is_empty() {
             return Err(format!("no quote for [{inside}] in {clause:?}"));
         }

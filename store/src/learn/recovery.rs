@@ -44,7 +44,9 @@ fn was_injected(recovery: &Recovery, run: &Run, given: Given<'_>) -> bool {
 
 fn of_recovery(recovery: Recovery) -> LessonDraft {
     let mut tags = vec![tags::RECOVERY.to_owned(), recovery.error_tag, recovery.fix_tag];
-    tags.extend((!recovery.is_conclusive).then(|| tags::UNCONFIRMED.to_owned()));
+    if !recovery.is_conclusive {
+        tags.push(tags::UNCONFIRMED.to_owned());
+    }
     LessonDraft {
         kind: LessonKind::Pitfall,
         title: shorten(&one_line(&recovery.title), MAX_TITLE_BYTES),

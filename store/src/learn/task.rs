@@ -132,7 +132,8 @@ fn third_person(task: &str) -> String {
 
 /// Removes parenthesised remarks that give an id, such as "(user id is ana_lo_3668)".
 fn without_id_remarks(text: &str) -> String {
-    let (mut kept, mut rest) = (String::new(), text);
+    let mut kept = String::new();
+    let mut rest = text;
     while let Some((before, inside)) = rest.split_once(" (")
         && let Some((remark, after)) = inside.split_once(')')
     {
@@ -228,10 +229,10 @@ fn turn(sentence: &str, is_first: bool) -> String {
     if text.starts_with("they ") {
         text.replace_range(..4, "They");
     }
-    if let (true, Some(rest)) = (is_first, text.strip_prefix("Their ")) {
+    if is_first && let Some(rest) = text.strip_prefix("Their ") {
         text = format!("The user's {rest}");
     }
-    if let (true, Some(rest)) = (is_first, text.strip_prefix("They ")) {
+    if is_first && let Some(rest) = text.strip_prefix("They ") {
         let (verb, rest) = rest.split_once(' ').unwrap_or((rest, ""));
         let verb = match verb {
             "want" => "wants",

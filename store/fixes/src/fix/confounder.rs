@@ -19,7 +19,7 @@ pub(super) fn exists(episode: &Episode<'_>, fix: &[Instruction], stated: &[&Comm
     let error = episode.error;
     // No file or directory makes a program or an option known.
     let is_about_command_line = is_missing_program(error) || is_rejected_option(error);
-    // The program may be missed by a script, which an edit can rid of it.
+    // The missing program may be called by a script, and an edit can remove that call.
     let is_indirect = is_missing_program(error)
         && episode.failed.command.is_some_and(|command| !error.names().any(|name| mentions(&command.text, name)));
     let edits_matter = match (is_requested, is_launch_error(error)) {
@@ -32,7 +32,7 @@ pub(super) fn exists(episode: &Episode<'_>, fix: &[Instruction], stated: &[&Comm
         !has(Kind::Edit) && (edits_matter || drops_missing_name(episode) || omits_content(episode, stated));
     let omits_directory =
         !is_about_command_line && !stated.iter().any(|command| command.program() == "cd") && changed_directory(episode);
-    // What a server answers changes with its state.
+    // A server's answer depends on its state.
     let is_response = episode.failed.command.is_some_and(|command| command.program() == "curl")
         && !error.line().contains("curl")
         && !is_launch_error(error)

@@ -92,7 +92,9 @@ struct Line<'a> {
 }
 
 fn code_lines(text: &str) -> Vec<Line<'_>> {
-    let (mut lines, mut remarks, mut starts_paragraph) = (Vec::new(), String::new(), false);
+    let mut lines = Vec::new();
+    let mut remarks = String::new();
+    let mut starts_paragraph = false;
     for line in text.lines().take(MAX_LINES) {
         if regex!(r#"^\s*($|#( |$)|//|/\*|\* |""".*"""$|(print|console\.log)\(f?["'].*\);?$)"#).is_match(line) {
             remarks.extend([line, " "]);

@@ -32,14 +32,15 @@ pub(super) fn changes(episode: &Episode<'_>) -> FileChanges {
         touches_project,
         fix: moved_import(episode, &changed)
             .or_else(|| select(episode, &changed, &all))
-            .or_else(|| added_import(episode).filter(|_| all.is_empty())),
+            .or_else(|| if all.is_empty() { added_import(episode) } else { None }),
     }
 }
 
 /// The changes to the agent's own scripts between the failure and the retry, and whether the project changed too.
 fn script_hunks(episode: &Episode<'_>) -> (Vec<Hunk>, bool) {
     let Episode { trace, failed, retry, .. } = episode;
-    let (mut found, mut touches_project) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut touches_project = false;
     let runs_own_script = failed.command.is_some_and(|command| trace.script(command, failed.at).is_some());
     let mut compared: Vec<&str> = Vec::new();
     if let [Some(old), Some(new)] = [failed, retry].map(|attempt| trace.script(attempt.command?, attempt.at)) {
@@ -47,8 +48,8 @@ fn script_hunks(episode: &Episode<'_>) -> (Vec<Hunk>, bool) {
         compared.extend(retry.command.and_then(|command| trace.script_path(command, retry.at)));
     }
     for (at, step) in (failed.at + 1..).zip(episode.steps()) {
-        let others = step.action.commands().iter().filter(|command| Some(*command) != retry.command);
-        touches_project |= others.into_iter().any(|command| {
+        let mut others = step.action.commands().iter().filter(|command| Some(*command) != retry.command);
+        touches_project |= others.any(|command| {
             let reverts = regex!(r"^git (checkout|restore|stash|reset|revert)").is_match(&command.text);
             let rewrites = |script: String| regex!(r"\.write(lines|_text|File\w*)?\(").is_match(&script);
             reverts && failed.command.is_some_and(|failed| failed.program() != "git")
@@ -95,7 +96,9 @@ fn edit(diff: Vec<String>, key: String, basis: Basis) -> Instruction {
 
 /// The fix for an import that failed because it ran before the code that it depends on.
 fn moved_import(episode: &Episode<'_>, changed: &[Hunk]) -> Option<Instruction> {
-    changed.first()?;
+    if changed.is_empty() {
+        return None;
+    }
     let [old, new] = [episode.failed, episode.last].map(|attempt| episode.trace.script(attempt.command?, attempt.at));
     let (old, new) = (old?, new?);
     let import = old.lines().find(|line| is_import(line) && is_blamed(episode, line.trim()))?.trim();
@@ -139,13 +142,16 @@ fn select(episode: &Episode<'_>, changed: &[Hunk], all: &[Hunk]) -> Option<Instr
     let total = all.len();
     let reasoning: String = episode.steps().iter().flat_map(|step| [step.raw.think, "\n"]).collect();
     let is_moved = |line: &String| changed.iter().any(|h| h.removed.iter().any(|old| old.trim() == line.trim()));
-    let is_news = |hunk: &Hunk| match hunk.added.is_empty() {
-        true => episode.error.names().any(|name| hunk.lines().any(|line| mentions(line, name) && !is_import(line))),
-        false => !hunk.added.iter().all(is_moved),
+    let is_substantial = |hunk: &Hunk| {
+        if hunk.added.is_empty() {
+            episode.error.names().any(|name| hunk.lines().any(|line| mentions(line, name) && !is_import(line)))
+        } else {
+            !hunk.added.iter().all(is_moved)
+        }
     };
     // An import mostly serves another hunk, unless a missing name is the error.
     let is_helper = |hunk: &Hunk| total > 1 && hunk.lines().all(is_import) && !is_unresolved(episode.error);
-    let candidates = changed.iter().filter(|hunk| is_news(hunk) && !is_helper(hunk));
+    let candidates = changed.iter().filter(|hunk| is_substantial(hunk) && !is_helper(hunk));
     let mut scored: Vec<_> = candidates.map(|hunk| (score(episode, hunk, &reasoning), hunk)).collect();
     scored.sort_by_key(|(score, hunk)| (std::cmp::Reverse(*score), hunk.added.len()));
     let &(best, top) = scored.first()?;

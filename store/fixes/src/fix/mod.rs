@@ -189,7 +189,8 @@ fn shell_fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     let commands = setup::choose(episode, changed_command.is_empty() && !files.any)?;
     let mut fix = if commands.is_empty() { Vec::new() } else { vec![setup::describe(episode, &commands)?] };
     if !changed_command.is_empty() {
-        // Where both a set-up and the command changed, either may be idle, unless the set-up provides the new command.
+        // If both a set-up ran and the command changed, either may be unnecessary, unless the set-up provides the
+        // new command.
         let (failed, retry) = (episode.failed.command?, episode.retry.command?);
         let provides = |command: &&Command| {
             regex!(r" venv|virtualenv").is_match(&command.text) && failed.words.first() != retry.words.first()

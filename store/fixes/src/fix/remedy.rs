@@ -8,7 +8,7 @@ use crate::outcome::{is_encoding_error, is_missing_module, is_missing_program, i
 use crate::signature::ErrorSignature;
 use crate::text::mentions;
 
-/// A command that runs before the retry.
+/// Whether a command that runs before the retry is a standard remedy.
 pub(super) fn is_setup(error: &ErrorSignature, command: &str) -> bool {
     let is_missing = is_missing_program(error) || is_missing_module(error);
     let rows = [
@@ -42,7 +42,7 @@ pub(super) fn is_setup(error: &ErrorSignature, command: &str) -> bool {
         || has_row(&rows, error, command)
 }
 
-/// The words of the failed command that were replaced, and those that took their place. Either may be empty.
+/// Whether replacing some words of the failed command by others is a standard remedy. Either list may be empty.
 pub(super) fn is_rewording(error: &ErrorSignature, old: &[&str], new: &[&str]) -> bool {
     let rows = [
         (regex!(r"undefined (reference|symbol)"), regex!(r"^ =>( -(l\S+|L ?\S+|pthread))+$")),
@@ -83,7 +83,7 @@ pub(super) fn is_package(error: &ErrorSignature, package: &str) -> bool {
     PACKAGES.iter().any(|(module, name)| mentions(error.line(), module) && package.to_lowercase().starts_with(name))
 }
 
-/// One `NAME=value`.
+/// Whether setting a variable, given as `NAME=value`, is a standard remedy.
 pub(super) fn is_variable(error: &ErrorSignature, assignment: &str) -> bool {
     let rows = [
         (regex!(r"in @INC|cannot load such file|main class"), regex!(r"^(PERL5LIB|RUBYLIB|CLASSPATH)=")),
@@ -96,7 +96,7 @@ pub(super) fn is_variable(error: &ErrorSignature, assignment: &str) -> bool {
         || has_row(&rows, error, assignment)
 }
 
-/// The lines that an edit adds.
+/// Whether the lines that an edit adds are a standard remedy.
 pub(super) fn is_code(error: &ErrorSignature, added: &str) -> bool {
     let rows = [
         (regex!(r"(?i)no such table"), regex!(r"(?i)migrat|create_?(tables?|model|all)")),

@@ -58,7 +58,8 @@ fn is_task_work(episode: &Episode<'_>, hunk: &Hunk) -> bool {
 
 /// Whether the edited code still does what the failed code tried. Code that does something else runs too.
 fn keeps_purpose(episode: &Episode<'_>, hunk: &Hunk) -> bool {
-    let (error, (old, new)) = (episode.error, hunk.texts());
+    let error = episode.error;
+    let (old, new) = hunk.texts();
     // After a wrong guess about an API, the next probe asks another question.
     let inspects = regex!(
         r"\b(dir|help|vars)\(|\binspect\.|__(version|file|doc|dict|annotations)__|print\(sys\.",

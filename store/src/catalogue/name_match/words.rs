@@ -60,7 +60,8 @@ pub(super) struct Words {
 
 impl Words {
     pub fn new(text: &str) -> Self {
-        let (sequence, mut words) = (split(text), Self::default());
+        let sequence = split(text);
+        let mut words = Self::default();
         for word in &sequence {
             let known = words.weights.entry(word.term.clone()).or_default();
             *known = known.max(word.weight * if word.is_directory { DIRECTORY_SHARE } else { 1.0 });
@@ -99,9 +100,11 @@ impl Words {
 
 /// The words of `text` in order. `LOG_LEVEL`, `logLevel` and "log level" give the same two.
 pub(super) fn split(text: &str) -> Vec<Word> {
-    let (embedder, mut words) = (BuiltinEmbedder::new(), Vec::new());
+    let embedder = BuiltinEmbedder::new();
+    let mut words = Vec::new();
     for name in NAME.find_iter(text).map(|name| name.as_str()) {
-        let (start, is_directory) = (words.len(), name.ends_with('/'));
+        let start = words.len();
+        let is_directory = name.ends_with('/');
         for part in PART.find_iter(name.trim_start_matches("-W")).map(|part| part.as_str()) {
             let tokens = tokenize(part);
             // `python3` is followed by `python`. Only a script without spaces gives several words.

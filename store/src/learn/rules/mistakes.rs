@@ -44,7 +44,10 @@ fn unexpected_change(trace: &Trace<'_>, reference: &Reference<'_>) -> Option<Adv
         let line = format!("{title}. `{tool}` succeeds even when it is the wrong operation for the request.");
         return Some(pitfall(title, line, &[&[call], instead.as_slice()].concat()));
     }
-    let record = trace.record_of(call).filter(|_| instead.is_empty())?;
+    if !instead.is_empty() {
+        return None;
+    }
+    let record = trace.record_of(call)?;
     // One run does not show which field ruled the change out, so the advice gives no values.
     let fields = listed(record.categories().map(|(name, _)| name), ", ");
     if fields.is_empty() {
@@ -62,7 +65,8 @@ fn unexpected_change(trace: &Trace<'_>, reference: &Reference<'_>) -> Option<Adv
 /// The run used the right tool with an incomplete list or the wrong one of several candidates.
 fn wrong_argument(trace: &Trace<'_>, reference: &Reference<'_>) -> Option<Advice> {
     reference.comparison.changed.iter().take(MAX_LISTED).find_map(|(step, index, differences)| {
-        let (call, expected) = (trace.call_at(*step)?, reference.calls.get(*index)?.as_ref()?);
+        let call = trace.call_at(*step)?;
+        let expected = reference.calls.get(*index)?.as_ref()?;
         // On the wrong record every other argument differs too, so only the record's id counts.
         let record = trace.record_of(call);
         let id = differences.iter().find(|d| record.is_some_and(|record| record.arguments.contains_key(&d.argument)));
@@ -85,7 +89,8 @@ fn incomplete_list(call: &Call<'_>, difference: &Difference) -> Option<(String, 
 }
 
 fn wrong_candidate(trace: &Trace<'_>, call: &Call<'_>, difference: &Difference) -> Option<(String, String)> {
-    let (tool, name) = (call.tool, &difference.argument);
+    let tool = call.tool;
+    let name = &difference.argument;
     let (made, wanted) = (ids(name, difference.made.as_ref()?), ids(name, difference.wanted.as_ref()?));
     let right = trace.origin(wanted.iter().find(|id| !made.contains(id))?, usize::MAX)?;
     let wrong = trace.origin(made.iter().find(|id| !wanted.contains(id))?, usize::MAX);

@@ -10,7 +10,9 @@ const MAX_ARGUMENTS: usize = 16;
 
 /// The procedure of a successful run; `None` if no change depended on a lookup.
 pub(super) fn advice(trace: &Trace<'_>) -> Option<Advice> {
-    let (mut lines, mut writes, mut lookups) = (Vec::new(), Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut writes = Vec::new();
+    let mut lookups = Vec::new();
     for tool in distinct(trace.writes().map(|call| call.tool)) {
         let call = trace.writes().find(|call| call.tool == tool)?;
         if let Some((line, needed)) = preparation(trace, call).filter(|(_, needed)| !is_obvious(trace, call, needed)) {
@@ -83,7 +85,8 @@ pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(
 
 /// A phrase for each argument whose ids came from lookups, and those lookups.
 fn argument_sources<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> (Vec<String>, Vec<&'t Call<'t>>) {
-    let (mut phrases, mut lookups) = (Vec::new(), Vec::new());
+    let mut phrases = Vec::new();
+    let mut lookups = Vec::new();
     for (name, origins) in argument_origins(trace, call) {
         phrases.push(format!("`{name}` from {}", distinct(origins.iter().map(Origin::describe)).join(" or ")));
         lookups.extend(origins.iter().map(|origin| origin.call));

@@ -39,7 +39,7 @@ pub(super) fn fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Ins
     if failed.name != retry.name {
         let text = format!("call `{}` instead", retry.name);
         let is_slip = is_typo(&failed.name, &retry.name) && !episode.error.line().contains("deprecated");
-        return (!is_slip).then(|| Instruction::new(text)).into_iter().collect();
+        return if is_slip { Vec::new() } else { vec![Instruction::new(text)] };
     }
     same_tool_fix(episode, failed, retry)
 }
@@ -91,10 +91,12 @@ fn same_tool_fix(episode: &Episode<'_>, failed: &Call, retry: &Call) -> Vec<Inst
         }
         changes.retain(is_named);
     }
-    // Beside another name for the missing thing, the request itself changed.
+    // If more changed than the name of the missing thing, the retry is another request.
     let is_other_request = is_missing && changed > 1;
-    let basis = changes.iter().map(|change| change.basis).min().filter(|_| !is_other_request);
-    let basis = basis.unwrap_or(Basis::Doubtful);
+    let basis = match changes.iter().map(|change| change.basis).min() {
+        Some(weakest) if !is_other_request => weakest,
+        _ => Basis::Doubtful,
+    };
     let advice: Option<Vec<String>> = changes.into_iter().map(|change| change.advice).collect();
     let mut advice = advice.unwrap_or_default();
     advice.dedup();
@@ -126,5 +128,8 @@ fn asks_for_order(episode: &Episode<'_>) -> bool {
 /// The shell commands that made the unchanged retry work.
 fn shell_setup(episode: &Episode<'_>) -> Option<Instruction> {
     let commands = setup::choose(episode, false).filter(|commands| !commands.is_empty())?;
-    setup::describe(episode, &commands).filter(|_| !confounder::omits_command(episode, &commands))
+    if confounder::omits_command(episode, &commands) {
+        return None;
+    }
+    setup::describe(episode, &commands)
 }

@@ -12,7 +12,8 @@ use crate::text::stems;
 /// The calls that made the unchanged retry work.
 pub(super) fn find(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
     let error = &stems(episode.error.line()) - &stems(&failed.name);
-    let (mut named, mut others) = (Vec::new(), Vec::new());
+    let mut named = Vec::new();
+    let mut others = Vec::new();
     // What is not there yet may appear by itself, as an element does on a page that is loading.
     let is_absent = regex!(r"(?i)not (found|match|visible)|no (match|element)").is_match(episode.error.line());
     for step in episode.steps().iter().filter(|step| step.outcome == Outcome::Succeeded && step.edits.is_empty()) {

@@ -13,7 +13,9 @@ pub(super) fn of(change: &WordChange<'_>) -> Option<Basis> {
     let WordChange { episode, old, new, added, .. } = change;
     let error = episode.error;
     let (before, after) = (changed_part(old, new), changed_part(new, old));
-    if let Some(option) = change.blamed_option().filter(|_| change.keeps_program()) {
+    if change.keeps_program()
+        && let Some(option) = change.blamed_option()
+    {
         return of_rejected_option(change, option, before, after);
     }
     if is_missing_program(error) {

@@ -51,7 +51,7 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     }
     let (old, new) = (words(episode, failed), words(episode, retry));
     if old != new {
-        // Of a variable and another program, either may be idle.
+        // If both a variable and the program changed, either change may be unnecessary.
         if !fix.is_empty() && old.first() != new.first() {
             return None;
         }
@@ -138,7 +138,8 @@ impl WordChange<'_> {
         // The line may start with the command that prints it.
         let message = self.episode.error.line().rsplit(": error: ").next()?;
         let is_blamed = |word: &&str| word.starts_with('-') && mentions(message, basename(unquote(word)));
-        self.removed.iter().copied().find(is_blamed).filter(|_| is_rejected.is_match(message))
+        let option = self.removed.iter().copied().find(is_blamed)?;
+        is_rejected.is_match(message).then_some(option)
     }
 
     /// A typo, a wrong path, or a mistake that only this task's own script or feature allows.
@@ -220,47 +221,7 @@ impl WordChange<'_> {
                 .then(|| format!("use `{successor}` instead of `{option}`"));
         }
         if removed.is_empty() {
-            let part = changed_part(new, old);
-            let is_subject = |at: usize| {
-                at > 0 && part[at] != part[at - 1] && !part[at - 1].starts_with('-') && self.is_blamed(part[at])
-            };
-            // The value of a required option was this task's choice, unless the tool proposed it.
-            let is_choice = |word: &str| {
-                self.episode.error.line().contains("is required")
-                    && !word.starts_with('-')
-                    && !is_assignment(word)
-                    && !mentions(self.episode.output(), word)
-            };
-            // A value that is made from an operand is this task's too.
-            let is_derived = |word: &str| {
-                let names = self.failed.operands().filter(|operand| is_target(operand)).map(basename);
-                !word.starts_with('-') && names.filter(|name| name.len() > 3).any(|name| word.contains(name))
-            };
-            let shown = |at: usize| {
-                if part[at].contains(' ')
-                    || is_derived(part[at])
-                    || part[at].starts_with("/tmp/")
-                    || is_choice(part[at])
-                    || is_id(part[at])
-                    || is_subject(at)
-                    || at > 0 && part[at - 1] == "--force"
-                {
-                    "…"
-                } else {
-                    part[at]
-                }
-            };
-            let shown: Vec<&str> = (0..part.len()).map(shown).collect();
-            let is_option = added.first().is_some_and(|word| word.starts_with(['-', '+']) || is_assignment(word));
-            // A letter without its value says nothing.
-            let is_blank = matches!(shown[..], [option, "…"] if option.len() == 2);
-            return (is_option
-                && !is_blank
-                && part.len() <= added.len() + 1
-                && !part.contains(&"--")
-                && !part.iter().any(|word| word.contains('\n'))
-                && !added.iter().any(|word| word.contains('{')))
-            .then(|| format!("add `{}` to the command", shown.join(" ")));
+            return self.added_options();
         }
         if !self.is_equivalent_swap() {
             return None;
@@ -271,11 +232,61 @@ impl WordChange<'_> {
         {
             return Some(format!("use `{after}` instead of `{before}`"));
         }
+        if old.len() <= 4 {
+            return replacement(new, old);
+        }
         // In a long command, the other arguments are this task's.
-        let (new, old) =
-            if old.len() > 4 { (changed_part(new, old), changed_part(old, new)) } else { (&new[..], &old[..]) };
+        let (before, after) = (changed_part(old, new), changed_part(new, old));
         // A value that both forms share amid the change is this task's too.
-        replacement(new, old).filter(|_| self.old.len() <= 4 || new.len() <= added.len() + 1)
+        if after.len() > added.len() + 1 {
+            return None;
+        }
+        replacement(after, before)
+    }
+
+    /// Advice to add the options that only the retry has, with an ellipsis for each value that is this task's.
+    fn added_options(&self) -> Option<String> {
+        let Self { old, new, added, .. } = self;
+        let part = changed_part(new, old);
+        let is_subject = |at: usize| {
+            at > 0 && part[at] != part[at - 1] && !part[at - 1].starts_with('-') && self.is_blamed(part[at])
+        };
+        // The value of a required option was this task's choice, unless the tool proposed it.
+        let is_choice = |word: &str| {
+            self.episode.error.line().contains("is required")
+                && !word.starts_with('-')
+                && !is_assignment(word)
+                && !mentions(self.episode.output(), word)
+        };
+        // A value that is made from an operand is this task's too.
+        let is_derived = |word: &str| {
+            let names = self.failed.operands().filter(|operand| is_target(operand)).map(basename);
+            !word.starts_with('-') && names.filter(|name| name.len() > 3).any(|name| word.contains(name))
+        };
+        let shown = |at: usize| {
+            if part[at].contains(' ')
+                || is_derived(part[at])
+                || part[at].starts_with("/tmp/")
+                || is_choice(part[at])
+                || is_id(part[at])
+                || is_subject(at)
+                || at > 0 && part[at - 1] == "--force"
+            {
+                "…"
+            } else {
+                part[at]
+            }
+        };
+        let shown: Vec<&str> = (0..part.len()).map(shown).collect();
+        let is_option = added.first().is_some_and(|word| word.starts_with(['-', '+']) || is_assignment(word));
+        // A one-letter option whose value is hidden is no advice.
+        let is_blank = matches!(shown[..], [option, "…"] if option.len() == 2);
+        let is_plain = !part.contains(&"--")
+            && !part.iter().any(|word| word.contains('\n'))
+            && !added.iter().any(|word| word.contains('{'));
+        let is_contiguous = part.len() <= added.len() + 1;
+        (is_option && !is_blank && is_contiguous && is_plain)
+            .then(|| format!("add `{}` to the command", shown.join(" ")))
     }
 
     /// Whether the new words do what the old ones were meant to. Any other script would succeed too.
@@ -293,12 +304,9 @@ impl WordChange<'_> {
                 && !regex!(r"(?i)block|danger|discard").is_match(episode.error.line());
         }
         // Another runner does the same job; another test does not.
-        let swaps_runner = self
-            .old
-            .iter()
-            .take(2)
-            .chain(self.old.get(2).filter(|_| among(self.old[1], "-m run exec")))
-            .any(|word| removed.contains(word));
+        let has_launcher = self.old.get(1).is_some_and(|word| among(word, "-m run exec"));
+        let runner_words = if has_launcher { 3 } else { 2 };
+        let swaps_runner = self.old.iter().take(runner_words).any(|word| removed.contains(word));
         let both_test =
             swaps_runner && runs_tests(failed) && (new == "check" || episode.retry.command.is_some_and(runs_tests));
         let is_renamed = regex!(r"(?i)script|command|target|task").is_match(episode.error.line())
@@ -346,7 +354,7 @@ impl WordChange<'_> {
         let is_missing = is_launch_error(self.episode.error);
         // Some steps later, an unrelated program on the same input does another job.
         let is_related = new.iter().any(|word| strsim::jaro(basename(word), self.failed.program()) > 0.7);
-        // So does one that takes other options.
+        // A program that takes other options does another job too.
         let keeps_options =
             !self.removed.iter().any(|word| word.starts_with('-') && *word != "-m") && !self.added.contains(&"-");
         let omits_program = self.new[new.len()..].iter().any(|word| mentions(word, self.failed.program()));

@@ -19,7 +19,7 @@ pub(in crate::fix) fn describe(episode: &Episode<'_>, chosen: &[&Command]) -> Op
 fn instruction(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction> {
     let text = |command: &&Command| {
         // A later command may need the other packages.
-        let minimal = install::minimal(episode.error, command).filter(|_| chosen.len() == 1);
+        let minimal = if chosen.len() == 1 { install::minimal(episode.error, command) } else { None };
         on_reported_path(episode, command).or_else(|| portable(command).map(|text| minimal.unwrap_or(text)))
     };
     let texts: Vec<String> = chosen.iter().map(text).collect::<Option<_>>()?;
@@ -32,8 +32,11 @@ fn instruction(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction
         return assignments.iter().all(|word| is_assignment(word)).then(|| set_variables(&assignments));
     }
     let script = texts.join(" && ").replace("& &&", "&");
-    let place = other_directory(episode, chosen.first()?).filter(|_| chosen.iter().all(|c| c.program() != "cd"));
-    let place = place.map(|directory| format!(" in the directory {directory}")).unwrap_or_default();
+    let changes_directory = chosen.iter().any(|command| command.program() == "cd");
+    let place = match other_directory(episode, chosen.first()?) {
+        Some(directory) if !changes_directory => format!(" in the directory {directory}"),
+        _ => String::new(),
+    };
     Some(Instruction {
         key: regex!(r#" (-[pqy]|--quiet|--yes)\b|python3? -m |['"]"#).replace_all(&script, "").into_owned(),
         kind: Kind::Setup,

@@ -45,7 +45,7 @@ pub(in crate::fix) fn of_variables(episode: &Episode<'_>, assignments: &[&str]) 
 fn of_command(episode: &Episode<'_>, command: &Command) -> Basis {
     // Owners and whole trees differ between machines, and so does what is written to a file.
     let is_local = regex!(r"\bchown |\bchmod -R").is_match(&command.text) || command.output.is_some();
-    // What was in the way here is needed elsewhere.
+    // A file that was an obstacle in this task may be needed in another.
     let removes = command.argv().any(|word| among(word, "uninstall remove delete -d -D"));
     if is_local {
         Basis::Doubtful
@@ -89,7 +89,8 @@ fn of_file_operation(episode: &Episode<'_>, command: &Command) -> Basis {
 }
 
 fn of_install(episode: &Episode<'_>, command: &Command, is_alone: bool) -> Basis {
-    let (error, packages) = (episode.error, install::packages(command));
+    let error = episode.error;
+    let packages = install::packages(command);
     let is_forced = command.argv().any(|word| regex!("^--(force|legacy|upgrade)|^-U$").is_match(word));
     let is_pinned = packages.iter().any(|package| install::is_pinned(package) && !mentions(episode.output(), package));
     let is_exact = !packages.is_empty() && packages.iter().all(|package| install::is_named(error, package))

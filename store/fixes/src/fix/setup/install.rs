@@ -8,20 +8,24 @@ use crate::text::{among, mentions};
 
 /// The packages that a command installs, as written. Empty if it installs what the project's manifest lists.
 pub(crate) fn packages(command: &Command) -> Vec<&str> {
+    if !installs(command) {
+        return Vec::new();
+    }
     let words: Vec<&str> = command.argv().skip_while(|word| !among(word, INSTALL_VERBS)).collect();
     let takes_value = |option: &str| {
         regex!(r"^(-[reicft]|--(\S*-(url|dir|links|host)|filter|prefix|group|extra|python|target|registry|workspace))$")
             .is_match(option)
     };
     let is_package = |pair: &&[&str]| !pair[1].starts_with(['-', '.']) && !takes_value(pair[0]);
-    words.windows(2).filter(|_| installs(command)).filter(is_package).map(|pair| pair[1]).collect()
+    words.windows(2).filter(is_package).map(|pair| pair[1]).collect()
 }
 
 /// Whether `error` names the package, allowing for the usual affixes: `yaml` is in `pyyaml` and `@types/yaml`.
 pub(in crate::fix) fn is_named(error: &ErrorSignature, package: &str) -> bool {
     let normal = |text: &str| text.to_lowercase().replace('-', "_");
     let name = regex!(r"^@?[^@<>=~!\[]+").find(package).map_or(package, |found| found.as_str());
-    let (line, package) = (normal(error.line()), normal(name));
+    let line = normal(error.line());
+    let package = normal(name);
     let bare = regex!(r"^(python3?_|py|lib|@types/)|_(dev|devel|binary)$").replace_all(&package, "");
     mentions(&line, &package) || bare.len() > 1 && mentions(&line, &bare)
 }

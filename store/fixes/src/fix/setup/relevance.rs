@@ -47,7 +47,8 @@ fn candidates<'e>(episode: &'e Episode<'_>) -> Vec<&'e Command> {
     let mut seen: Vec<&Command> = episode.commands(episode.failed).iter().collect();
     let known = seen.len();
     for (at, step) in (episode.failed.at + 1..).zip(episode.steps()) {
-        let (commands, is_retry) = (step.action.commands(), at == episode.retry.at);
+        let commands = step.action.commands();
+        let is_retry = at == episode.retry.at;
         let stop = match &step.outcome {
             _ if is_retry => episode.retry.command,
             Outcome::Succeeded => None,
@@ -170,7 +171,7 @@ pub(super) fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Rele
     {
         return Some(Relevance::Named);
     }
-    // Version control goes on beside all other work.
+    // Agents use version control throughout a task, whatever the error.
     let failed_program = episode.failed.command.map(Command::program);
     let is_bookkeeping = command.argv().take(2).any(|word| word == "git")
         && !failed_program.is_some_and(|program| among(program, "git gh"))
