@@ -28,9 +28,11 @@ mod recall;
 mod recent_reads;
 mod refresh;
 mod remote;
+mod remote_cache;
 mod rescan;
 mod saving;
 mod search;
+mod serve;
 pub(crate) mod snapshot;
 mod spaces;
 mod state;
@@ -67,13 +69,8 @@ pub use self::{
     types::{Explained, FindError, Hit, Listed, Offered, Recalled, Wish},
 };
 use self::{
-    erasure::Erasure,
-    governance::Screening,
-    index::Index,
-    maintenance::Maintenance,
-    remote::{query_only, serve},
-    saving::CatalogueFile,
-    spaces::VectorSpaces,
+    erasure::Erasure, governance::Screening, index::Index, maintenance::Maintenance, remote::query_only,
+    saving::CatalogueFile, spaces::VectorSpaces,
 };
 use crate::{
     learn,

@@ -20,6 +20,7 @@ mod mapped;
 #[doc(hidden)]
 pub mod memo;
 mod parallel;
+mod raw;
 pub mod redact;
 pub mod replica;
 pub mod run;

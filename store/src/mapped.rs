@@ -10,7 +10,7 @@ use hashbrown::{HashTable, hash_table::Entry};
 use memmap2::MmapMut;
 use rayon::prelude::*;
 
-use crate::search::raw::{map_scratch, prefetch};
+use crate::raw::{map_scratch, prefetch};
 
 /// Rows per file. Tens of millions of lessons stay well below Linux's limit of 65,530 mappings.
 const CHUNK_ROWS: usize = 1 << 15;

@@ -3,6 +3,5 @@
 pub mod embed;
 pub mod eval;
 pub mod index;
-pub(crate) mod raw;
 pub mod recall;
 pub(crate) mod sections;

@@ -5,4 +5,5 @@ mod compression;
 pub mod error;
 pub mod frame;
 pub mod jobs;
+mod packer;
 pub mod runs;

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     parallel,
-    search::raw::{limit_heap_slack, trim_heap},
+    raw::{limit_heap_slack, trim_heap},
 };
 
 /// The catalogue is quiet if fewer items arrive between two calls of [`Maintenance::run`].

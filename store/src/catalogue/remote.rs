@@ -1,7 +1,5 @@
-//! Recall across nodes: a holder's answers, their merging at the asking node, and a query-only member's cache.
+//! The asking node's side of recall across nodes: merging the holders' answers, and the upkeep of a query-only cache.
 
-pub(super) mod cache;
 pub(super) mod merge;
 pub(super) mod query_only;
-pub(super) mod serve;
-mod statistics;
+pub(super) mod statistics;

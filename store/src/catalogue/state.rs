@@ -19,7 +19,7 @@ use super::{
     is_hidden,
     keys::KeyIndex,
     recent_reads::RecentReads,
-    remote::cache::Cache,
+    remote_cache::Cache,
     summaries::SummaryCache,
 };
 use crate::{

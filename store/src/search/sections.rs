@@ -20,7 +20,7 @@ use std::{
 use folklore_os::{Replacement, file::FileExt};
 use rayon::prelude::*;
 
-use crate::search::raw::Map;
+use crate::raw::Map;
 
 /// Bytes of a magic.
 pub(crate) const MAGIC_BYTES: usize = 8;

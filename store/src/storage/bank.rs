@@ -27,6 +27,7 @@ pub mod recover;
 mod remote_runs;
 pub(crate) mod run_logs;
 mod scan;
+mod signal;
 mod sled_support;
 pub(crate) mod summary;
 mod verify;
@@ -80,7 +81,7 @@ pub(crate) use self::{
 };
 use crate::storage::{
     error::{OpenError, open_io},
-    frame::Packer,
+    packer::Packer,
     runs::{RunRow, RunStored},
 };
 

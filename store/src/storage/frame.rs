@@ -22,8 +22,6 @@
 
 use std::fmt;
 
-use super::compression;
-
 /// Most payload bytes in one frame. A frame stays under 32 KiB, beyond which sled bloats; the longest record fits.
 pub const MAX_PART_BYTES: usize = 28 * 1024;
 /// Payload bytes in one frame of a run. sled has up to 16 values on a page, and keeps at least one page of each of its
@@ -36,8 +34,6 @@ pub const HEADER_BYTES: usize = 62;
 pub const MAX_FRAME_BYTES: usize = HEADER_BYTES + MAX_PART_BYTES;
 /// Maximum pack size. Equals the maximum frame size, so that every frame fits in a pack.
 pub const MAX_PACK_BYTES: usize = MAX_FRAME_BYTES;
-/// The size to which packs are filled. Larger ones are written faster, but sled loads about nine packs to read one.
-const PACK_BYTES: usize = 8 * 1024;
 /// The first byte of a pack's key. No tree has it.
 pub const PACK_LETTER: u8 = b'p';
 
@@ -366,42 +362,6 @@ pub(crate) fn find(pack: &[u8], key: Key) -> Result<Option<Frame<'_>>, FrameErro
     if found.is_none() && !rest.is_empty() { Err(FrameError::Header) } else { Ok(found) }
 }
 
-/// Puts frames of ascending arrival numbers into packs.
-#[derive(Debug, Default)]
-pub(crate) struct Packer {
-    first: u64,
-    /// Reused across packs: regrowing it would double the time.
-    bytes: Vec<u8>,
-    compresses: bool,
-}
-
-impl Packer {
-    /// A packer that, if it `compresses`, does so to the packs that are at least half full.
-    pub fn new(compresses: bool) -> Self {
-        Self { compresses, ..Self::default() }
-    }
-
-    /// Adds a frame. Returns a pack that had no room for it, with its lowest arrival number.
-    pub fn push(&mut self, frame: &Frame<'_>) -> Option<(u64, sled::IVec)> {
-        let full = if self.bytes.len() + frame.len() > PACK_BYTES { self.take() } else { None };
-        if self.bytes.is_empty() {
-            self.first = frame.key.arrival;
-            self.bytes.reserve(PACK_BYTES);
-        }
-        frame.append(&mut self.bytes);
-        full
-    }
-
-    /// The pack that is not full yet, if anything is in it.
-    pub fn take(&mut self) -> Option<(u64, sled::IVec)> {
-        let is_due = self.compresses && self.bytes.len() >= PACK_BYTES / 2;
-        let compressed = is_due.then(|| compression::compress(&self.bytes)).flatten();
-        let pack = (!self.bytes.is_empty()).then(|| (self.first, compressed.as_deref().unwrap_or(&self.bytes).into()));
-        self.bytes.clear();
-        pack
-    }
-}
-
 /// All good frames in raw bytes, with where each starts. Bytes between frames are passed over.
 pub fn carve(bytes: &[u8]) -> impl Iterator<Item = (usize, Frame<'_>)> {
     let mut from = 0;
@@ -421,6 +381,7 @@ pub fn carve(bytes: &[u8]) -> impl Iterator<Item = (usize, Frame<'_>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storage::packer::Packer;
     use proptest::prelude::*;
 
     fn framed(payload: &[u8]) -> (Key, Vec<u8>) {
@@ -504,23 +465,6 @@ mod tests {
             assert_eq!(found.map(|frame| frame.payload), wanted, "{arrival}");
         }
         assert_eq!(pack_first(&Key::first(Tree::Record, 10).to_bytes()), None);
-    }
-
-    #[test]
-    fn a_pack_is_cut_before_it_grows_too_long() {
-        let payload = vec![7; PACK_BYTES / 3];
-        let mut packer = Packer::default();
-        let frame = |arrival| Frame {
-            key: Key::first(Tree::Lesson, arrival),
-            kind: Kind::Value,
-            parts: 1,
-            generation: 1,
-            payload: &payload,
-        };
-        let mut packs: Vec<_> = (0..10).filter_map(|n| packer.push(&frame(n))).collect();
-        packs.extend(packer.take());
-        assert!(packs.iter().all(|(_, bytes)| bytes.len() <= MAX_PACK_BYTES));
-        assert_eq!(packs.iter().map(|(first, _)| *first).collect::<Vec<_>>(), [0, 2, 4, 6, 8]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Roster, Status, owners::resignations, rules::REINSTATED};
+use super::{Roster, Status, log::REINSTATED, owners::resignations};
 use crate::model::{
     canonical::{Lines, normalise, shorten},
     claim::{Claim, MAX_REASON_BYTES},

@@ -9,6 +9,9 @@ use crate::model::{
     statement::Statement,
 };
 
+/// A revocation that keeps every record undoes a removal.
+pub(super) const REINSTATED: u64 = u64::MAX;
+
 /// A control record, decoded and verified once.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Control {

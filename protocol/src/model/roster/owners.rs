@@ -5,10 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{
-    log::{Chains, Control, ControlLog, Link},
-    rules::REINSTATED,
-};
+use super::log::{Chains, Control, ControlLog, Link, REINSTATED};
 use crate::model::{claim::Claim, identity::AuthorId, record::RecordId, statement::Statement};
 
 /// The position of a decision: its round, its term's seniority, and its place within that term.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    log::{Chains, Control, ControlLog, Link},
+    log::{Chains, Control, ControlLog, Link, REINSTATED},
     owners::Owners,
     role::{Denial, InvitationState, Role, Status, Voice},
 };
@@ -13,9 +13,6 @@ use crate::model::{
     identity::AuthorId,
     statement::{InvitationId, Statement},
 };
-
-/// A revocation that keeps every record undoes a removal.
-pub(super) const REINSTATED: u64 = u64::MAX;
 
 /// One way in which a member entered. Of several, the greatest applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,12 +8,9 @@ use std::{
 use folklore_protocol::{Assessment, AuthorId, BankId, Lesson, LessonId, Record, Search, SearchHits, TermStatistics};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    cache::Cache,
-    merge::{RemoteHits, add_remote},
-};
+use super::merge::{RemoteHits, add_remote};
 use crate::{
-    catalogue::{Query, governance, index::Index, state::Inner, task_key},
+    catalogue::{Query, governance, index::Index, remote_cache::Cache, state::Inner, task_key},
     storage::{bank::Incoming, error::WriteError},
 };
 

@@ -16,7 +16,7 @@ fn term_hashes(query: &LexicalQuery) -> impl Iterator<Item = u32> {
     query.terms().iter().map(hash).map(u32::from_le_bytes)
 }
 
-pub(super) fn report(query: &LexicalQuery, counted: &Statistics) -> TermStatistics {
+pub(in crate::catalogue) fn report(query: &LexicalQuery, counted: &Statistics) -> TermStatistics {
     let narrow = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     let terms = term_hashes(query).zip(counted.frequencies.iter().copied().map(narrow));
     let mut report = TermStatistics::default();

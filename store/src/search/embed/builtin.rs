@@ -9,7 +9,7 @@ use ndarray::ArrayView1;
 
 use super::wordpiece::Pieces;
 use super::{EmbedError, Embedder, EmbedderIdentity};
-use crate::search::raw::{Kernels, Pick, prefetch};
+use crate::raw::{Kernels, Pick, prefetch};
 
 /// The built-in embedder's name in its identity.
 pub const BUILTIN_NAME: &str = "folklore-static";

@@ -34,9 +34,9 @@ pub(crate) use term_list::TermList;
 pub use weigh::Corpus;
 pub(crate) use weigh::Statistics;
 
-use crate::search::{
-    index::tokens::{chunk_terms, chunks},
+use crate::{
     raw::prefetch,
+    search::index::tokens::{chunk_terms, chunks},
 };
 use background::background_share;
 use chunk_cache::ChunkCache;

@@ -13,8 +13,8 @@ use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use super::{
     count::{Count, CountFile, ValueCount},
     facts::Fact,
-    maintenance::Signal,
     scan::WALKED_VALUES,
+    signal::Signal,
     sled_support::{SLED_PAGE_VALUES, SLED_QUEUE_PLACES, guarded, io_text},
     summary::{FileFingerprint, Summary},
 };
@@ -284,9 +284,14 @@ struct State {
     failures: u64,
 }
 
-/// Commit handle for a group and all earlier ones, with the failure count when it was issued.
+/// A place in the queue, for waiting until a group and all earlier ones are durable.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Ticket(u64, u64);
+pub(super) struct QueuePosition {
+    /// The number of groups queued up to here.
+    queued: u64,
+    /// The number of failures before the position was taken.
+    failures: u64,
+}
 
 impl Queue {
     pub fn new(durable: u64) -> Self {
@@ -315,28 +320,28 @@ impl Queue {
     }
 
     /// Queues a group. The caller must hold the lock that allocates arrival numbers.
-    pub fn push(&self, group: Group) -> Ticket {
+    pub fn push(&self, group: Group) -> QueuePosition {
         let mut state = self.lock();
         state.waiting.push_back(group);
         state.queued += 1;
-        Ticket(state.queued, state.failures)
+        QueuePosition { queued: state.queued, failures: state.failures }
     }
 
-    /// A commit handle for everything queued so far.
-    pub fn tail(&self) -> Ticket {
+    /// The position after everything queued so far.
+    pub fn tail(&self) -> QueuePosition {
         let state = self.lock();
-        Ticket(state.queued, state.failures)
+        QueuePosition { queued: state.queued, failures: state.failures }
     }
 
     /// Waits until the group and all earlier ones are durable, committing them if no other thread is.
-    pub fn wait(&self, ticket: Ticket, disk: &Disk) -> Result<(), WriteError> {
+    pub fn wait(&self, position: QueuePosition, disk: &Disk) -> Result<(), WriteError> {
         let mut state = self.lock();
         loop {
-            if state.failures > ticket.1 {
+            if state.failures > position.failures {
                 // A commit failed and writes resumed before this thread woke.
                 return Err(WriteError::Stopped("writes were interrupted".into()));
             }
-            if state.done >= ticket.0 {
+            if state.done >= position.queued {
                 return Ok(());
             }
             if let Some(reason) = &state.failed {

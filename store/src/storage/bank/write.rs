@@ -26,7 +26,8 @@ use crate::{
     parallel::in_order,
     storage::{
         error::WriteError,
-        frame::{self, Frame, Key, Kind, Packer, Tree},
+        frame::{self, Frame, Key, Kind, Tree},
+        packer::Packer,
         runs::{MAX_RUN_BYTES, MAX_TASK_KEY_BYTES, RunRow, RunStored},
     },
 };
@@ -437,7 +438,7 @@ impl Store {
         order: MutexGuard<'_, ()>,
         plan: impl FnOnce(&Self, &mut Plan<'_>) -> Result<T, WriteError>,
     ) -> Result<T, WriteError> {
-        let (result, ticket) = {
+        let (result, position) = {
             let _order = order;
             self.0.queue.check()?;
             let index = self.index();
@@ -445,7 +446,7 @@ impl Store {
             let result = plan(self, &mut planned)?;
             let (group, adds) = planned.finish();
             drop(index);
-            let ticket = if group.changes.is_empty() {
+            let position = if group.changes.is_empty() {
                 self.0.queue.tail()
             } else {
                 let mut index = self.index_mut();
@@ -454,9 +455,9 @@ impl Store {
                 drop(index);
                 self.0.queue.push(group)
             };
-            (result, ticket)
+            (result, position)
         };
-        self.0.queue.wait(ticket, &self.0.disk)?;
+        self.0.queue.wait(position, &self.0.disk)?;
         Ok(result)
     }
 

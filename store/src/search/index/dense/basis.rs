@@ -19,7 +19,7 @@
 use ndarray::{Array1, Array2, ArrayView1, ArrayView2, Axis};
 
 use super::integers;
-use crate::search::raw::{ENTRY_MAX, Kernels, Scan};
+use crate::raw::{ENTRY_MAX, Kernels, Scan};
 
 /// Code lengths are multiples of this: 8 positions of four bits, one step of the widest kernel.
 pub(super) const CODE_STEP: usize = 32;
@@ -559,7 +559,7 @@ mod tests {
             let vectors: Vec<Vec<f32>> = (0..rows).map(|seed| gaussian_unit(dim, seed)).collect();
             let sample = Array2::from_shape_vec((rows as usize, dim), vectors.concat()).unwrap();
             let basis = Basis::learn(sample.view(), 400, code_len(dim, false), 5);
-            let kernels = crate::search::raw::Kernels::best();
+            let kernels = crate::raw::Kernels::best();
             let (mut errors, mut bias, mut n) = (0.0, 0.0, 0.0);
             for q in 0..20 {
                 // Half way between a stored vector and another: cosines from −0.2 to 0.7.

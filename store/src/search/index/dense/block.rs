@@ -3,7 +3,7 @@
 //! A query scans the whole **hot** part, reads a few hundred rows of the **warm** part, and a few of the **cold** part.
 //!
 //! ```text
-//! hot    codes      128 groups of 32 vectors; layout in `crate::search::raw::Scan`
+//! hot    codes      128 groups of 32 vectors; layout in `crate::raw::Scan`
 //!        factors    i16 × 4096
 //! warm   integers   4096 × (i8 × components, padded to a multiple of 64, scale f32)
 //! cold   keys       4096 × (id 32 bytes, part u16, of u16, check u32)
@@ -20,7 +20,7 @@ use super::{
     basis::{Basis, Code, code_len},
     integers,
 };
-use crate::search::raw::{Buffer, GROUP, NIBBLE_BYTES, as_bytes, as_f32, as_i16, prefetch};
+use crate::raw::{Buffer, GROUP, NIBBLE_BYTES, as_bytes, as_f32, as_i16, prefetch};
 
 /// Vectors of a block. 80 KiB of codes at 256 components: large enough to be read at memory speed, small enough that a
 /// block that is not full may be kept in memory.

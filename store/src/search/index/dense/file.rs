@@ -33,7 +33,7 @@ use super::{
     log::{self, Entry, Log},
 };
 use crate::mapped::require_space;
-use crate::search::{embed::EmbedderIdentity, raw::Map};
+use crate::{raw::Map, search::embed::EmbedderIdentity};
 
 const MAGIC: &[u8; 8] = b"FLKVBLK2";
 /// Size of the header before each hot part: one page, to keep the hot part aligned.

@@ -5,7 +5,7 @@
 
 use ndarray::{Array1, ArrayView1};
 
-use crate::search::raw::{Kernels, as_i8};
+use crate::raw::{Kernels, as_i8};
 
 /// Rows are zero-padded to a multiple of this length, one step of the widest kernel.
 const ROW_STEP: usize = 64;

@@ -16,7 +16,7 @@ use std::{
 };
 
 use super::{block::Key, head::replace};
-use crate::search::raw::as_bytes;
+use crate::raw::as_bytes;
 
 const CHECK_BYTES: usize = 8;
 const VECTOR: u8 = 1;

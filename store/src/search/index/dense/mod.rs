@@ -48,9 +48,9 @@ pub use self::{
     slots::{NumberSet, SlotSet},
     spaces::SpaceOnDisk,
 };
-use crate::search::{
-    embed::EmbedderIdentity,
+use crate::{
     raw::{GROUP, Kernels},
+    search::embed::EmbedderIdentity,
 };
 
 /// Allowed deviation of a vector's norm from 1. Vectors within the tolerance are not renormalised.

@@ -15,7 +15,7 @@ use super::{
     block::{BLOCK_ROWS, Block, Key, OpenBlock, Precision, Shape},
     integers,
 };
-use crate::search::raw::{GROUP, Hit, Kernels};
+use crate::raw::{GROUP, Hit, Kernels};
 
 /// Minimum vector count for partitioning.
 pub(super) const PARTITION_MIN: usize = 1_000_000;

@@ -12,10 +12,8 @@ use super::{
 };
 use crate::{
     parallel,
-    search::{
-        index::{Filter, best_first},
-        raw::{GROUP, Hit, prefetch},
-    },
+    raw::{GROUP, Hit, prefetch},
+    search::index::{Filter, best_first},
 };
 
 /// Vectors up to which all are scored exactly.

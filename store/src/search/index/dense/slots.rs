@@ -1,6 +1,6 @@
 //! The mapping between vectors and slots, and the bitset used for filters.
 
-use crate::search::raw::prefetch;
+use crate::raw::prefetch;
 
 /// No slot, or no further vector.
 const NONE: u32 = u32::MAX;

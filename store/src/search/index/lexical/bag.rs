@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::{LexicalIndex, TermCounts, packed::Unpack, weigh::idf};
+use super::{LexicalIndex, TermCounts, background::idf, packed::Unpack};
 
 /// Sums of the same weights in different orders differ by less than this share.
 const ROUNDING: f32 = 1e-3;

@@ -7,7 +7,7 @@ use std::hash::BuildHasher;
 
 use foldhash::fast::RandomState;
 
-use crate::search::raw::prefetch;
+use crate::raw::prefetch;
 
 /// Entries per set.
 const WAYS: usize = 4;

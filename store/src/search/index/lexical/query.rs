@@ -2,8 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::background::{BACKGROUND_DOCS, background_share};
-use super::{B, K1, weigh::idf};
+use super::background::{BACKGROUND_DOCS, background_share, idf};
+use super::{B, K1};
 use crate::search::index::tokens::tokenize;
 
 /// Lower bound on a query's idf mass, in unknown words, so that one or two words, or function words alone, cannot be

@@ -2,13 +2,13 @@
 
 use std::sync::{MutexGuard, PoisonError};
 
-use super::{LexicalIndex, LexicalQuery, POSTINGS_PER_DOCUMENT, REMOVED, Weighed, stored::TermRef, weigh::idf};
-use crate::search::{
-    index::{
+use super::{LexicalIndex, LexicalQuery, POSTINGS_PER_DOCUMENT, REMOVED, Weighed, background::idf, stored::TermRef};
+use crate::{
+    raw::prefetch,
+    search::index::{
         Best, SlotSet,
         tokens::{chunk_terms, chunks},
     },
-    raw::prefetch,
 };
 
 /// Accumulators retained for reuse. Each takes 8 bytes per document.

@@ -2,7 +2,7 @@
 
 use super::{
     LexicalIndex, LexicalQuery, POSTINGS_PER_DOCUMENT, REMOVED, TermCounts, Weighed,
-    background::{BACKGROUND_DOCS, background_share, specificity_at},
+    background::{background_share, idf},
 };
 use crate::search::index::SlotSet;
 
@@ -148,19 +148,5 @@ impl LexicalIndex {
             });
         }
         counted
-    }
-}
-
-/// Inverse document frequency, never negative, of a term in `frequency` of `documents` and a share of the background.
-pub(super) fn idf(background_share: f32, frequency: usize, documents: usize) -> f32 {
-    // A corrupt index may report a frequency above the document count. Clamp it to keep the weight non-negative.
-    let frequency = frequency.min(documents) as f32 + background_share * BACKGROUND_DOCS;
-    let documents = documents as f32 + BACKGROUND_DOCS;
-    let at = |frequency: f32| (1.0 + (documents - frequency + 0.5) / (frequency + 0.5)).ln();
-    // Words such as "I" and "please" are rare in lessons. Without a cap, a large bank would take them for topics.
-    if background_share > 0.0 {
-        at(frequency).min(2.0 * specificity_at(background_share) * at(0.0))
-    } else {
-        at(frequency)
     }
 }

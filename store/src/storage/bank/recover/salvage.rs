@@ -14,7 +14,8 @@ use super::{Paths, SEGMENT_BYTES, open_sled, snapshots};
 use crate::storage::{
     compression,
     error::{OpenError, open_io},
-    frame::{self, Frame, Key, Kind, MAX_FRAME_BYTES, Packer, Tree},
+    frame::{self, Frame, Key, Kind, MAX_FRAME_BYTES, Tree},
+    packer::Packer,
     runs::log::Entry,
 };
 

@@ -23,7 +23,7 @@ use crate::search::{
 const MAX_FILE_BYTES: usize = 1024 * 1024;
 
 #[derive(Clone)]
-pub(in crate::catalogue) struct Cached {
+pub(super) struct Cached {
     pub lesson: Lesson,
     pub records: Vec<Record>,
     used: SystemTime,
@@ -37,7 +37,7 @@ struct BankCache {
 }
 
 #[derive(Default)]
-pub(in crate::catalogue) struct Cache {
+pub(super) struct Cache {
     /// `None` keeps the cache in memory.
     dir: Option<PathBuf>,
     banks: BTreeMap<BankId, BankCache>,

@@ -5,18 +5,16 @@ use std::collections::BTreeSet;
 use folklore_fixes::tags::CORRECTION;
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, Search, SearchHits, TermStatistics};
 
-use super::statistics::report;
-use crate::{
-    catalogue::{
-        Query, Wish, index::Index, listing::claims_page, recall::search_for_peer, secret_in, tags::tagged, task_key,
+use super::{
+    Query, Wish, index::Index, listing::claims_page, recall::search_for_peer, remote::statistics::report, secret_in,
+    tags::tagged, task_key,
+};
+use crate::search::{
+    index::{
+        SlotSet,
+        lexical::{Corpus, Statistics},
     },
-    search::{
-        index::{
-            SlotSet,
-            lexical::{Corpus, Statistics},
-        },
-        recall::TASK_KINDS,
-    },
+    recall::TASK_KINDS,
 };
 
 /// Corrections, and pitfalls, of a project that are added to the matches.
@@ -24,7 +22,7 @@ const PROJECT_LESSONS: usize = 8;
 /// Matches that take precedence over those.
 const LEADING_MATCHES: usize = 6;
 
-pub(in crate::catalogue) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> SearchHits {
+pub(super) fn serve_search(index: &Index, bank: &BankId, search: &Search) -> SearchHits {
     let _span = tracing::info_span!("serve", ?bank).entered();
     let (query, wanted) = (Query::from_search(search), search.hits as usize);
     let is_public = index.is_public(bank) == Some(true);
@@ -99,7 +97,7 @@ fn survey(index: &Index, query: &Query, options: &Wish, kinds: &[LessonKind]) ->
     (report(terms, &Statistics { eligible: eligible.len(), ..counted }), best)
 }
 
-pub(in crate::catalogue) fn changed_claims(
+pub(super) fn changed_claims(
     index: &Index,
     bank: &BankId,
     lessons: &[(LessonId, u32)],
