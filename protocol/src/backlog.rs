@@ -34,11 +34,11 @@ impl Backlog {
     /// Checks every bound. The error names the first one exceeded.
     pub fn check(&self) -> Result<(), String> {
         let pairs = self.connected.max(1) * self.banks.max(1);
-        // Reads on behalf of peers, plus at most one ticket per record awaiting admission.
-        let tickets = SERVED_PER_PEER * self.connected + (MAX_ADMITTING + MAX_FETCH) * self.banks;
+        // Reads on behalf of peers, plus at most one request per record awaiting admission.
+        let storage_requests = SERVED_PER_PEER * self.connected + (MAX_ADMITTING + MAX_FETCH) * self.banks;
         let bounds = [
             ("peers", self.peers, MAX_PEERS),
-            ("tickets", self.tickets, tickets),
+            ("tickets", self.tickets, storage_requests),
             ("wanted", self.wanted, MAX_WANTED),
             // Fetches in flight when the limit is reached may still return full batches.
             ("admitting", self.admitting, MAX_ADMITTING + REQUESTS_PER_PEER * MAX_FETCH * self.connected.max(1)),

@@ -138,8 +138,8 @@ impl Context {
         items: Vec<Incoming>,
     ) {
         if !items.is_empty() {
-            let ticket = self.out.issue(StorageRequest::Admit { bank, from, items: origins });
-            self.out.emit(Effect::Admit { ticket, bank, items });
+            let effect_id = self.out.issue(StorageRequest::Admit { bank, from, items: origins });
+            self.out.emit(Effect::Admit { ticket: effect_id, bank, items });
         }
     }
 }

@@ -19,9 +19,12 @@ use crate::{
     },
 };
 
-/// Links an effect to the event that answers it.
+/// An effect id, which links an effect to the event that answers it. Unrelated to the ticket that invites to a bank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
+
+// Private code uses this name, so that "ticket" means only an invitation there.
+pub(crate) use Ticket as EffectId;
 
 /// A record received from a peer. Storage must check its signature, its body and the bank's policy.
 #[derive(Debug, Clone)]

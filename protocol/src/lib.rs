@@ -21,8 +21,8 @@
 //!
 //! 1. After **every** [`Node::handle`], drain [`Node::next_effect`] until it returns `None`.
 //! 2. Send [`Event::Tick`] at [`Node::next_deadline`]. Time must be monotonic.
-//! 3. Answer each effect in this table exactly once, in any order. The event carries the effect's ticket or names the
-//!    run. Only dials time out; the node waits indefinitely for the other answers.
+//! 3. Answer each effect in this table exactly once, in any order. The event carries the effect's id (a [`Ticket`])
+//!    or names the run. Only dials time out; the node waits indefinitely for the other answers.
 //!
 //!    | effect | answered by |
 //!    | --- | --- |

@@ -13,7 +13,7 @@ pub use crate::backlog::Backlog;
 use crate::{
     config::Config,
     context::Context,
-    event::{Admission, Effect, Event, Ticket},
+    event::{Admission, Effect, EffectId, Event, Ticket},
     fetch::{priority, serve, want_bodies},
     membership::{Membership, credentials, handshake, introductions},
     model::{bank::BankId, identity::AuthorId, known::Root, record::RecordId, time::Time},
@@ -192,7 +192,7 @@ impl Node {
                 self.open_bank(bank, held);
             }
             Event::PolicyChanged { bank } => {
-                self.with_bank(bank, |bank, cx| bank.policy_since = Ticket(cx.out.next_number()));
+                self.with_bank(bank, |bank, cx| bank.policy_since = EffectId(cx.out.next_number()));
                 self.reconsider_declined(bank);
             }
             Event::Sync { peer } => self.sync(peer),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::{
-    event::{Effect, Ticket},
+    event::{Effect, EffectId},
     model::{bank::BankId, identity::AuthorId, known::ShortId, record::RecordId, time::Time},
     query_event::QueryEffect,
     wire::{
@@ -67,7 +67,7 @@ pub(crate) struct Outbox {
     query_effects: VecDeque<QueryEffect>,
     /// Ordered by deadline, then by creation.
     timers: BTreeSet<(Time, u64, Timer)>,
-    requests: BTreeMap<Ticket, StorageRequest>,
+    requests: BTreeMap<EffectId, StorageRequest>,
     last_number: u64,
 }
 
@@ -137,23 +137,23 @@ impl Outbox {
         self.timers.len()
     }
 
-    /// Registers a storage request and returns the ticket for its effect.
-    pub(crate) fn issue(&mut self, request: StorageRequest) -> Ticket {
-        let ticket = Ticket(self.next_number());
-        self.requests.insert(ticket, request);
-        ticket
+    /// Registers a storage request and returns its effect's id.
+    pub(crate) fn issue(&mut self, request: StorageRequest) -> EffectId {
+        let effect_id = EffectId(self.next_number());
+        self.requests.insert(effect_id, request);
+        effect_id
     }
 
-    /// Removes the storage request that `ticket` was issued for.
-    pub(crate) fn complete(&mut self, ticket: Ticket) -> Option<StorageRequest> {
-        self.requests.remove(&ticket)
+    /// Removes the storage request that `effect_id` was issued for.
+    pub(crate) fn complete(&mut self, effect_id: EffectId) -> Option<StorageRequest> {
+        self.requests.remove(&effect_id)
     }
 
-    pub(crate) fn request_mut(&mut self, ticket: Ticket) -> Option<&mut StorageRequest> {
-        self.requests.get_mut(&ticket)
+    pub(crate) fn request_mut(&mut self, effect_id: EffectId) -> Option<&mut StorageRequest> {
+        self.requests.get_mut(&effect_id)
     }
 
-    pub(crate) fn requests(&self) -> &BTreeMap<Ticket, StorageRequest> {
+    pub(crate) fn requests(&self) -> &BTreeMap<EffectId, StorageRequest> {
         &self.requests
     }
 }

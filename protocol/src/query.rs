@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     config::MAX_ASKS,
     context::Context,
-    event::{Answer, Effect, TaskAnswer, Ticket},
+    event::{Answer, Effect, EffectId, TaskAnswer},
     model::{bank::BankId, identity::AuthorId, time::Time},
     outbox::{StorageRequest, Timer},
     wire::{
@@ -179,13 +179,13 @@ fn result_effect(ask: u64, answers: Answers, silent: Vec<AuthorId>) -> Effect {
 
 pub(crate) fn receive_ask(cx: &mut Context, peer: AuthorId, bank: BankId, request: u64, query: String, hits: u32) {
     if cx.charge_query(peer, bank, request) && cx.acquire_read_slot(peer, bank, request) {
-        let ticket = cx.out.issue(StorageRequest::Search { peer, bank, request });
-        cx.out.emit(Effect::Search { ticket, bank, query, hits });
+        let effect_id = cx.out.issue(StorageRequest::Search { peer, bank, request });
+        cx.out.emit(Effect::Search { ticket: effect_id, bank, query, hits });
     }
 }
 
-pub(crate) fn found(cx: &mut Context, ticket: Ticket, items: Vec<Item>, held_len: impl FnOnce(&BankId) -> usize) {
-    let Some(StorageRequest::Search { peer, bank, request }) = cx.out.complete(ticket) else { return };
+pub(crate) fn found(cx: &mut Context, effect_id: EffectId, items: Vec<Item>, held_len: impl FnOnce(&BankId) -> usize) {
+    let Some(StorageRequest::Search { peer, bank, request }) = cx.out.complete(effect_id) else { return };
     cx.release_read_slot(&peer);
     let records = held_len(&bank) as u64;
     cx.out.send(peer, Message::Answer { bank, request, items, records });
@@ -195,13 +195,13 @@ pub(crate) fn receive_attempts(cx: &mut Context, peer: AuthorId, bank: BankId, r
     if !cx.is_reader(&bank, &peer) {
         cx.out.send(peer, Message::Attempted { bank, request, tasks: Vec::new() });
     } else if cx.acquire_read_slot(peer, bank, request) {
-        let ticket = cx.out.issue(StorageRequest::Attempts { peer, bank, request });
-        cx.out.emit(Effect::FindAttempts { ticket, peer, bank, names });
+        let effect_id = cx.out.issue(StorageRequest::Attempts { peer, bank, request });
+        cx.out.emit(Effect::FindAttempts { ticket: effect_id, peer, bank, names });
     }
 }
 
-pub(crate) fn attempts_found(cx: &mut Context, ticket: Ticket, tasks: Vec<ToldTask>) {
-    let Some(StorageRequest::Attempts { peer, bank, request }) = cx.out.complete(ticket) else { return };
+pub(crate) fn attempts_found(cx: &mut Context, effect_id: EffectId, tasks: Vec<ToldTask>) {
+    let Some(StorageRequest::Attempts { peer, bank, request }) = cx.out.complete(effect_id) else { return };
     cx.release_read_slot(&peer);
     cx.out.send(peer, Message::Attempted { bank, request, tasks });
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::{
     broadcast::Broadcast,
     context::Context,
-    event::{Admission, Ticket},
+    event::{Admission, EffectId},
     fetch::{Delivery, Fetcher, priority, serve, want_bodies},
     model::{
         bank::BankId,
@@ -28,8 +28,8 @@ pub(crate) struct Replication {
     pub broadcast: Broadcast,
     pub reconciler: Reconciler,
     fetcher: Fetcher,
-    /// Admissions with an earlier ticket may have been decided under an outdated roster.
-    pub policy_since: Ticket,
+    /// Admissions with an earlier effect id may have been decided under an outdated roster.
+    pub policy_since: EffectId,
 }
 
 impl Replication {
@@ -39,7 +39,7 @@ impl Replication {
             broadcast: Broadcast::new(bank),
             reconciler: Reconciler::new(bank),
             fetcher: Fetcher::new(bank),
-            policy_since: Ticket(0),
+            policy_since: EffectId(0),
         }
     }
 

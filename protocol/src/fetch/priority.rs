@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use crate::{
     context::Context,
-    event::{Effect, Ticket},
+    event::{Effect, EffectId},
     model::{
         bank::BankId,
         canonical::{Lines, normalise, shorten},
@@ -117,13 +117,13 @@ pub(crate) fn receive_suggest(
     from: u32,
 ) {
     if cx.acquire_read_slot(peer, bank, request) {
-        let ticket = cx.out.issue(StorageRequest::Suggest { peer, bank, request });
-        cx.out.emit(Effect::Suggest { ticket, bank, near, from: from as usize, count: MAX_FETCH });
+        let effect_id = cx.out.issue(StorageRequest::Suggest { peer, bank, request });
+        cx.out.emit(Effect::Suggest { ticket: effect_id, bank, near, from: from as usize, count: MAX_FETCH });
     }
 }
 
-pub(crate) fn suggested(cx: &mut Context, ticket: Ticket, ids: Vec<RecordId>) {
-    let Some(StorageRequest::Suggest { peer, bank, request }) = cx.out.complete(ticket) else { return };
+pub(crate) fn suggested(cx: &mut Context, effect_id: EffectId, ids: Vec<RecordId>) {
+    let Some(StorageRequest::Suggest { peer, bank, request }) = cx.out.complete(effect_id) else { return };
     cx.release_read_slot(&peer);
     let ids = ids.iter().take(MAX_FETCH).map(ShortId::of).collect();
     cx.out.send(peer, Message::Suggested { bank, request, ids });

@@ -2,7 +2,7 @@
 
 use crate::{
     context::Context,
-    event::{Effect, Ticket},
+    event::{Effect, EffectId},
     model::{
         bank::BankId,
         identity::AuthorId,
@@ -38,13 +38,13 @@ pub(crate) fn receive_fetch(
         cx.out.send(peer, Message::Records { bank, request, items: Vec::new(), absent: Vec::new(), unknown });
     } else if cx.acquire_read_slot(peer, bank, request) {
         ids.truncate(MAX_FETCH);
-        let ticket = cx.out.issue(StorageRequest::Serve { peer, bank, request, unknown });
-        cx.out.emit(Effect::Load { ticket, bank, ids, budget_bytes });
+        let effect_id = cx.out.issue(StorageRequest::Serve { peer, bank, request, unknown });
+        cx.out.emit(Effect::Load { ticket: effect_id, bank, ids, budget_bytes });
     }
 }
 
-pub(crate) fn loaded(cx: &mut Context, ticket: Ticket, items: Vec<Item>, absent: Vec<RecordId>) {
-    let Some(StorageRequest::Serve { peer, bank, request, unknown }) = cx.out.complete(ticket) else { return };
+pub(crate) fn loaded(cx: &mut Context, effect_id: EffectId, items: Vec<Item>, absent: Vec<RecordId>) {
+    let Some(StorageRequest::Serve { peer, bank, request, unknown }) = cx.out.complete(effect_id) else { return };
     cx.release_read_slot(&peer);
     if let Some(peer) = cx.peers.get_mut(&peer) {
         peer.records_out += items.len() as u64;

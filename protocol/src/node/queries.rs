@@ -2,7 +2,7 @@
 
 use super::Node;
 use crate::{
-    event::{Event, Ticket},
+    event::{EffectId, Event},
     membership::handshake,
     model::{bank::BankId, identity::AuthorId, time::Time},
     query_event::{QueryEffect, QueryEvent},
@@ -71,8 +71,8 @@ impl Node {
         }
     }
 
-    pub(super) fn resume_links(&mut self, ticket: Ticket) {
-        self.subscriptions.values_mut().flat_map(Subscription::links).for_each(|link| link.stored(ticket));
+    pub(super) fn resume_links(&mut self, effect_id: EffectId) {
+        self.subscriptions.values_mut().flat_map(Subscription::links).for_each(|link| link.stored(effect_id));
     }
 
     pub(super) fn poll_routing(&mut self) {

@@ -3,7 +3,7 @@
 use super::proof::{pack, page};
 use crate::{
     context::Context,
-    event::Ticket,
+    event::EffectId,
     membership::introductions,
     model::{bank::BankId, identity::AuthorId, lesson::LessonId, record::Record},
     outbox::StorageRequest,
@@ -36,12 +36,12 @@ pub(crate) fn receive(
         Request::Search { within_ms, search } => {
             let deadline = cx.now + u64::from(within_ms);
             let behind = replica.wanted.len() * BEHIND_RATIO > replica.known.held_len();
-            let ticket = cx.out.issue(StorageRequest::Hits { peer, bank, request, deadline, behind });
-            cx.out.emit_query(QueryEffect::Search { ticket, bank, search, deadline });
+            let effect_id = cx.out.issue(StorageRequest::Hits { peer, bank, request, deadline, behind });
+            cx.out.emit_query(QueryEffect::Search { ticket: effect_id, bank, search, deadline });
         }
         Request::Refresh { lessons } => {
-            let ticket = cx.out.issue(StorageRequest::Claims { peer, bank, request });
-            cx.out.emit_query(QueryEffect::LoadClaims { ticket, bank, lessons });
+            let effect_id = cx.out.issue(StorageRequest::Claims { peer, bank, request });
+            cx.out.emit_query(QueryEffect::LoadClaims { ticket: effect_id, bank, lessons });
         }
         Request::Roster { buckets, from, wants_holders } => {
             let differing = cx.rosters.get(&bank).map(|roster| roster.differing(&buckets)).unwrap_or_default();
@@ -61,8 +61,10 @@ pub(crate) fn receive(
     }
 }
 
-pub(crate) fn found(cx: &mut Context, ticket: Ticket, found: Option<SearchHits>) {
-    let Some(StorageRequest::Hits { peer, bank, request, deadline, behind }) = cx.out.complete(ticket) else { return };
+pub(crate) fn found(cx: &mut Context, effect_id: EffectId, found: Option<SearchHits>) {
+    let Some(StorageRequest::Hits { peer, bank, request, deadline, behind }) = cx.out.complete(effect_id) else {
+        return;
+    };
     cx.release_read_slot(&peer);
     let Some(SearchHits { lessons, statistics }) = found.filter(|_| cx.now <= deadline) else {
         return cx.out.send(peer, Message::Busy { bank, request });
@@ -84,8 +86,8 @@ fn has_synced(cx: &Context, bank: &BankId) -> bool {
         || cx.peers.iter().any(|(_, peer)| peer.complete_as_of.contains_key(bank))
 }
 
-pub(crate) fn claims_loaded(cx: &mut Context, ticket: Ticket, changed: Vec<(LessonId, u32, Vec<Record>)>) {
-    let Some(StorageRequest::Claims { peer, bank, request }) = cx.out.complete(ticket) else { return };
+pub(crate) fn claims_loaded(cx: &mut Context, effect_id: EffectId, changed: Vec<(LessonId, u32, Vec<Record>)>) {
+    let Some(StorageRequest::Claims { peer, bank, request }) = cx.out.complete(effect_id) else { return };
     cx.release_read_slot(&peer);
     let (changed, more) =
         page(changed.into_iter().map(|(lesson, total, records)| RawClaims { lesson, total, records: pack(&records) }));

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::proof::Verifier;
 use crate::{
     context::Context,
-    event::{Effect, Incoming, Ticket},
+    event::{Effect, EffectId, Incoming},
     model::{
         bank::BankId,
         identity::AuthorId,
@@ -55,7 +55,7 @@ enum Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Awaited {
     Response(u64),
-    Storage(Ticket),
+    Storage(EffectId),
 }
 
 #[derive(Debug)]
@@ -133,14 +133,14 @@ impl Link {
     }
 
     /// Continues after a successful write. After a failed one, the timeout restarts the round.
-    pub(crate) fn stored(&mut self, ticket: Ticket) {
-        if self.awaited == Some(Awaited::Storage(ticket)) {
+    pub(crate) fn stored(&mut self, effect_id: EffectId) {
+        if self.awaited == Some(Awaited::Storage(effect_id)) {
             (self.awaited, self.due) = (None, Time(0));
         }
     }
 
-    pub(crate) fn listed(&mut self, ticket: Ticket, lessons: &BTreeSet<LessonId>, every_ms: u64) {
-        if self.awaited == Some(Awaited::Storage(ticket)) {
+    pub(crate) fn listed(&mut self, effect_id: EffectId, lessons: &BTreeSet<LessonId>, every_ms: u64) {
+        if self.awaited == Some(Awaited::Storage(effect_id)) {
             self.totals.retain(|lesson, _| lessons.contains(lesson));
             if !self.again {
                 // On average one page per round, so that idle traffic does not grow with the cache.
@@ -165,8 +165,8 @@ impl Link {
         self.wait(cx, Some(Awaited::Response(request)), cx.config.request_timeout_ms);
     }
 
-    fn await_storage(&mut self, cx: &mut Context, ticket: Ticket) {
-        self.wait(cx, Some(Awaited::Storage(ticket)), cx.config.request_timeout_ms);
+    fn await_storage(&mut self, cx: &mut Context, effect_id: EffectId) {
+        self.wait(cx, Some(Awaited::Storage(effect_id)), cx.config.request_timeout_ms);
     }
 
     pub(super) fn poll(&mut self, cx: &mut Context, known: &Known, wants_holders: bool) {
@@ -207,9 +207,9 @@ impl Link {
             }
             Step::List if cx.now < self.refresh_due => self.end_round(cx),
             Step::List => {
-                let ticket = Ticket(cx.out.next_number());
-                cx.out.emit_query(QueryEffect::ListCached { ticket, bank: self.bank });
-                self.await_storage(cx, ticket);
+                let effect_id = EffectId(cx.out.next_number());
+                cx.out.emit_query(QueryEffect::ListCached { ticket: effect_id, bank: self.bank });
+                self.await_storage(cx, effect_id);
             }
             Step::Refresh { left } if left.is_empty() => self.end_round(cx),
             Step::Refresh { left } => {
@@ -274,10 +274,10 @@ impl Link {
         records.retain(|record| !known.holds(&record.id()));
         if !records.is_empty() {
             let origins = records.iter().map(|record| (record.id(), Origin::Fetched)).collect();
-            let ticket = cx.out.issue(StorageRequest::Admit { bank: self.bank, from: self.peer, items: origins });
+            let effect_id = cx.out.issue(StorageRequest::Admit { bank: self.bank, from: self.peer, items: origins });
             let items = records.into_iter().map(|record| Incoming { record, body: None }).collect();
-            cx.out.emit(Effect::Admit { ticket, bank: self.bank, items });
-            self.await_storage(cx, ticket);
+            cx.out.emit(Effect::Admit { ticket: effect_id, bank: self.bank, items });
+            self.await_storage(cx, effect_id);
         }
         Some(())
     }
@@ -319,9 +319,9 @@ impl Link {
         }
         self.proceed(Step::Refresh { left });
         if !records.is_empty() {
-            let ticket = Ticket(cx.out.next_number());
-            cx.out.emit_query(QueryEffect::UpdateCached { ticket, bank: self.bank, records });
-            self.await_storage(cx, ticket);
+            let effect_id = EffectId(cx.out.next_number());
+            cx.out.emit_query(QueryEffect::UpdateCached { ticket: effect_id, bank: self.bank, records });
+            self.await_storage(cx, effect_id);
         }
         Some(())
     }

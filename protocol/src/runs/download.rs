@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::{
     config::MAX_ASKS,
     context::Context,
-    event::{Effect, Ticket},
+    event::{Effect, EffectId},
     model::{bank::BankId, claim::RunDigest, identity::AuthorId, time::Time},
     outbox::{StorageRequest, Timer},
     wire::{
@@ -131,13 +131,20 @@ pub(crate) fn receive_attempt_fetch(
     if !cx.is_reader(&bank, &peer) {
         cx.out.send(peer, Message::AttemptPiece { bank, request, bytes: Vec::new(), left: 0 });
     } else if cx.acquire_read_slot(peer, bank, request) {
-        let ticket = cx.out.issue(StorageRequest::Attempt { peer, bank, request });
-        cx.out.emit(Effect::LoadAttempt { ticket, peer, bank, run, offset, budget_bytes: ITEMS_BUDGET_BYTES });
+        let effect_id = cx.out.issue(StorageRequest::Attempt { peer, bank, request });
+        cx.out.emit(Effect::LoadAttempt {
+            ticket: effect_id,
+            peer,
+            bank,
+            run,
+            offset,
+            budget_bytes: ITEMS_BUDGET_BYTES,
+        });
     }
 }
 
-pub(crate) fn attempt_loaded(cx: &mut Context, ticket: Ticket, bytes: Vec<u8>, left: u32) {
-    let Some(StorageRequest::Attempt { peer, bank, request }) = cx.out.complete(ticket) else { return };
+pub(crate) fn attempt_loaded(cx: &mut Context, effect_id: EffectId, bytes: Vec<u8>, left: u32) {
+    let Some(StorageRequest::Attempt { peer, bank, request }) = cx.out.complete(effect_id) else { return };
     cx.release_read_slot(&peer);
     cx.out.send(peer, Message::AttemptPiece { bank, request, bytes, left });
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     context::Context,
-    event::{Effect, Ticket},
+    event::{Effect, EffectId},
     model::{
         bank::{Access, BankId},
         identity::AuthorId,
@@ -106,8 +106,16 @@ impl Publisher {
         if !self.shared.contains_key(&(bank, run)) || !cx.is_reader(&bank, &peer) {
             cx.out.send(peer, Message::RunSteps { bank, request, run, pieces: Vec::new() });
         } else if cx.acquire_read_slot(peer, bank, request) {
-            let ticket = cx.out.issue(StorageRequest::Steps { peer, bank, request, run });
-            cx.out.emit(Effect::LoadSteps { ticket, peer, bank, run, from, offset, budget_bytes: ITEMS_BUDGET_BYTES });
+            let effect_id = cx.out.issue(StorageRequest::Steps { peer, bank, request, run });
+            cx.out.emit(Effect::LoadSteps {
+                ticket: effect_id,
+                peer,
+                bank,
+                run,
+                from,
+                offset,
+                budget_bytes: ITEMS_BUDGET_BYTES,
+            });
         }
     }
 
@@ -116,8 +124,8 @@ impl Publisher {
     }
 }
 
-pub(crate) fn steps_loaded(cx: &mut Context, ticket: Ticket, pieces: Vec<StepPiece>) {
-    let Some(StorageRequest::Steps { peer, bank, request, run }) = cx.out.complete(ticket) else { return };
+pub(crate) fn steps_loaded(cx: &mut Context, effect_id: EffectId, pieces: Vec<StepPiece>) {
+    let Some(StorageRequest::Steps { peer, bank, request, run }) = cx.out.complete(effect_id) else { return };
     cx.release_read_slot(&peer);
     cx.out.send(peer, Message::RunSteps { bank, request, run, pieces });
 }
