@@ -112,12 +112,13 @@ fn exponential(rng: &mut ChaCha8Rng, mean_ms: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::scenario::Study;
 
     #[test]
     fn tasks_come_at_the_rate_asked_for_and_the_commonest_family_as_often_as_zipf_says() {
         let text = "[run]\nduration = \"100h\"\n[[site]]\nname = \"a\"\nnodes = 20\n[workload]\nfamilies = 10\nzipf = 1.0\n\
                     task_every = \"5m\"\n";
-        let scenario = Scenario::parse("t", text).unwrap();
+        let scenario = Study::parse("t", text).unwrap().scenario;
         let families = Families::builtin().unwrap();
         let tasks = schedule(&scenario, 3, &families);
         assert_eq!(tasks, schedule(&scenario, 3, &families));

@@ -6,6 +6,7 @@
 mod agent;
 mod audit;
 mod collusion;
+mod compat;
 pub(crate) mod faults;
 mod governance;
 mod mailbox;
@@ -42,6 +43,8 @@ pub use audit::{
     NOTHING_WITHDRAWN_SERVED, QUEUES_ARE_BOUNDED, REMOVED_GET_NOTHING, REQUESTS_ARE_ANSWERED, ROOTS_ARE_EQUAL,
     VISIBLE_BANKS_ARE_EQUAL,
 };
+#[allow(deprecated, reason = "keeps the released path")]
+pub use compat::run;
 
 /// The node that owns the bank.
 const OWNER: usize = 0;
@@ -128,18 +131,10 @@ enum Call {
     Look,
 }
 
-/// Runs a scenario in one arm with one seed; `observer` sees what happens.
+/// Runs one seed of one arm, and reports its events to `observer`.
 ///
 /// # Errors
 /// When the tasks cannot be read, or recall fails.
-pub fn run(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<RunEnd, RunError> {
-    run_study(&scenario.clone().into(), arm, seed, observer)
-}
-
-/// Like [`run`], with the study's options.
-///
-/// # Errors
-/// As [`run`].
 pub fn run_study(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<RunEnd, RunError> {
     let families = match &study.scenario.workload.tasks {
         Some(path) => Families::load(path)?,
@@ -153,7 +148,7 @@ pub fn run_study(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer
 /// The world of a scenario's Folklore arm after its first minute and before its agents work: for looking at what it takes.
 ///
 /// # Errors
-/// As [`run`].
+/// As [`run_study`].
 pub fn hold(scenario: &Scenario, seed: u64) -> Result<World, RunError> {
     let (study, mut observer) = (scenario.clone().into(), ());
     let mut experiment = Experiment::new(&study, Arm::Folklore, seed, Families::builtin()?, &mut observer)?;

@@ -2,6 +2,7 @@
 
 mod columns;
 pub mod compare;
+mod compat;
 mod conclusion;
 mod csv;
 mod html;
@@ -17,21 +18,16 @@ mod timeline;
 
 use std::{io, path::Path};
 
+#[allow(deprecated, reason = "keeps the released path")]
+pub use self::compat::write;
 pub use crate::number::number;
-use crate::{
-    results::{Results, StudyResults},
-    scenario::Scenario,
-};
+use crate::{results::StudyResults, scenario::Scenario};
 
-/// Writes everything about an experiment into a directory, which is made if it is not there.
-pub fn write(directory: &Path, results: &Results, scenario: &Scenario) -> io::Result<()> {
-    write_study(directory, &results.clone().into(), scenario)
-}
-
-/// Like [`write()`]. Each baseline gets a column in the page's tables, and its own report in a subdirectory.
+/// Writes a report into a directory, which is created if necessary. Each baseline gets a column in the page's tables,
+/// and its own report in a subdirectory.
 pub fn write_study(directory: &Path, study: &StudyResults, scenario: &Scenario) -> io::Result<()> {
     for (name, baseline) in &study.baselines {
-        write(&directory.join(name), baseline, scenario)?;
+        write_study(&directory.join(name), &baseline.clone().into(), scenario)?;
     }
     let results = &study.results;
     std::fs::create_dir_all(directory)?;

@@ -12,7 +12,7 @@ use crate::{
         summary::{self, Band, BandSum, RunRow},
     },
     number::number,
-    scenario::{Arm, Bound, Scenario},
+    scenario::{Arm, Bound, Scenario, Study},
 };
 
 /// Version of the form of `results.json`.
@@ -164,7 +164,7 @@ impl Gathering {
             program: format!("folklore-sim {}", env!("CARGO_PKG_VERSION")),
             scenario: scenario.name.clone(),
             about: scenario.about.clone(),
-            file: scenario.to_toml(),
+            file: Study::from(scenario.clone()).to_toml(),
 
             seeds,
             seeds_asked: scenario.run.seeds,

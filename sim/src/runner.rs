@@ -1,6 +1,8 @@
 //! Runs a scenario's seeds and arms in parallel. Results are aggregated in seed order, so they do not depend on the
 //! thread count.
 
+mod compat;
+
 use std::{
     collections::BTreeMap,
     panic::{AssertUnwindSafe, catch_unwind},
@@ -14,6 +16,8 @@ use std::{
 
 use rayon::iter::{ParallelBridge, ParallelIterator};
 
+#[allow(deprecated, reason = "keeps the released path")]
+pub use self::compat::shipped;
 use crate::{
     checks::Violation,
     experiment,
@@ -196,13 +200,8 @@ fn gather(
     Ok(gathering.results(scenario))
 }
 
-/// The engine that is shipped: [`experiment::run`]. That a cut cut nothing is no failure of the nodes, but the run then says
-/// nothing of what it is written for.
-pub fn shipped(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<Ending, String> {
-    simulate(&scenario.clone().into(), arm, seed, observer)
-}
-
-/// Like [`shipped`], for a study.
+/// The simulator's own engine: [`experiment::run_study`]. A partition that stopped no message is an error rather than a
+/// violation, because the run then did not test what its scenario describes.
 pub fn simulate(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<Ending, String> {
     let end = experiment::run_study(study, arm, seed, observer).map_err(|error| error.to_string())?;
     if let Some(violation) = end.violations.iter().find(|violation| violation.check == experiment::CUT_CUTS) {

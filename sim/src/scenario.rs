@@ -25,6 +25,7 @@
 //! selected by site: `"a"` is all of site a, `"a/0"` its first node, `"a/0-3"` its first four, `"*"` all nodes.
 
 mod codec;
+mod compat;
 mod expect;
 mod fault;
 mod nodes;
@@ -306,21 +307,6 @@ impl Study {
 }
 
 impl Scenario {
-    /// Like [`Study::parse`], but discards the file's [`Options`].
-    pub fn parse(name: &str, text: &str) -> Result<Self, ScenarioError> {
-        Study::parse(name, text).map(|study| study.scenario)
-    }
-
-    /// Like [`Study::load`], but discards the file's [`Options`].
-    pub fn load(path: &Path) -> Result<Self, ScenarioError> {
-        Study::load(path).map(|study| study.scenario)
-    }
-
-    /// The inverse of [`Scenario::parse`]. Omits default values.
-    pub fn to_toml(&self) -> String {
-        Study::from(self.clone()).to_toml()
-    }
-
     /// How many nodes.
     pub fn nodes(&self) -> usize {
         self.sites.iter().map(|site| site.nodes).sum()

@@ -66,7 +66,7 @@ pub fn draw(seed: u64, plant: Option<Plant>) -> Scenario {
         let share = nodes / sites + usize::from(site < nodes % sites);
         file.push_str(&format!("[[site]]\nname = \"s{site}\"\nnodes = {share}\n"));
     }
-    let mut scenario = Scenario::parse(&format!("swarm-{seed}"), &file).unwrap_or_else(|error| {
+    let Study { mut scenario, .. } = Study::parse(&format!("swarm-{seed}"), &file).unwrap_or_else(|error| {
         // The text above is made of numbers within the limits that it is read with.
         unreachable!("{error}: {file}")
     });

@@ -1,15 +1,64 @@
-//! The released [`MemoryApi`] trait. Frozen: a new operation gets a service method and a route, and nothing here.
+//! The released [`MemoryApi`] trait, and the types that only it uses. Frozen: a new operation gets a service method and
+//! a route, and nothing here.
 //!
 //! `memory::compat` implements it with the services, and `http::compat` serves a library user's own implementation.
 
+#![allow(deprecated, reason = "this module implements the deprecated API")]
+
 use folklore_protocol::Verdict;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 use super::*;
 
+/// Response of `recall`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[deprecated(note = "use `DetailedRecall`")]
+pub struct RecallResponse {
+    /// The hits, best first.
+    pub hits: Vec<Hit>,
+    /// Why there are no hits. Null if there are any.
+    #[schemars(with = "Option<schema::EmptyReason>")]
+    pub reason: Option<EmptyReason>,
+    /// The embedder used for the query. Null if none was available.
+    pub embedder: Option<EmbedderInfo>,
+    /// The peers queried.
+    pub peers: AskedPeers,
+    /// Human-readable detail, such as the best score below the threshold.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+    /// Query statistics, if requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explain: Option<RecallExplanation>,
+}
+
+impl From<RecallResponse> for DetailedRecall {
+    fn from(RecallResponse { hits, reason, embedder, peers, note, explain }: RecallResponse) -> Self {
+        let hits = hits.into_iter().map(DetailedHit::from).collect();
+        Self { hits, reason, embedder, peers, note, explain, unanswered: Vec::new() }
+    }
+}
+
+impl From<DetailedRecall> for RecallResponse {
+    fn from(DetailedRecall { hits, reason, embedder, peers, note, explain, .. }: DetailedRecall) -> Self {
+        Self { hits: hits.into_iter().map(|detailed| detailed.hit).collect(), reason, embedder, peers, note, explain }
+    }
+}
+
+/// Request body of `forget`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[deprecated(note = "use `POST /v1/forget` of the HTTP API")]
+pub struct ForgetRequest {
+    /// Lesson id or prefix.
+    pub id: String,
+}
+
 /// The core operations of the HTTP API, for library users. Every method returns only after its effect is durable.
 ///
 /// Later operations and options are available only over HTTP.
+#[deprecated(note = "use the HTTP API, which `daemon::run` serves")]
 pub trait MemoryApi: Clone + Send + Sync + 'static {
     /// Reports the node's identity, banks, peers and health.
     fn status(&self) -> impl Future<Output = Answer<Status>> + Send;

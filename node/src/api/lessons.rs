@@ -323,14 +323,6 @@ pub struct WithdrawRequest {
     pub reason: Option<String>,
 }
 
-/// Request body of `forget`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct ForgetRequest {
-    /// Lesson id or prefix.
-    pub id: String,
-}
-
 /// Response of `forget`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ForgetResponse {

@@ -47,7 +47,8 @@ mod why;
 
 pub(crate) use banks::*;
 pub(crate) use briefing::*;
-pub use compat::MemoryApi;
+#[allow(deprecated, reason = "keeps the released path")]
+pub use compat::{ForgetRequest, MemoryApi, RecallResponse};
 pub use context::{ContextRequest, ContextResponse, OtherBanks};
 pub(crate) use cure::*;
 pub(crate) use dashboard::*;
@@ -231,13 +232,14 @@ mod tests {
 
     #[test]
     fn a_recall_answer_says_null_where_there_is_no_reason() {
-        let answer = RecallResponse {
+        let answer = DetailedRecall {
             hits: vec![],
             reason: None,
             embedder: None,
             peers: AskedPeers::default(),
             note: None,
             explain: None,
+            unanswered: vec![],
         };
         let value = serde_json::to_value(answer).unwrap();
         assert_eq!(value["reason"], Value::Null);

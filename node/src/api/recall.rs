@@ -238,26 +238,6 @@ pub struct UnansweredBank {
     pub bank_name: String,
 }
 
-/// Response of `recall`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct RecallResponse {
-    /// The hits, best first.
-    pub hits: Vec<Hit>,
-    /// Why there are no hits. Null if there are any.
-    #[schemars(with = "Option<schema::EmptyReason>")]
-    pub reason: Option<EmptyReason>,
-    /// The embedder used for the query. Null if none was available.
-    pub embedder: Option<EmbedderInfo>,
-    /// The peers queried.
-    pub peers: AskedPeers,
-    /// Human-readable detail, such as the best score below the threshold.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub note: Option<String>,
-    /// Query statistics, if requested.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub explain: Option<RecallExplanation>,
-}
-
 /// A [`Hit`] with its origin. In JSON, all fields are on one level.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -285,7 +265,7 @@ impl From<Hit> for DetailedHit {
     }
 }
 
-/// Response of `recall` with the origin of each hit. Its JSON extends the [plain response](RecallResponse).
+/// Response of `recall` with the origin of each hit. Its JSON extends the [plain response](super::RecallResponse).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct DetailedRecall {
@@ -309,15 +289,9 @@ pub struct DetailedRecall {
     pub unanswered: Vec<UnansweredBank>,
 }
 
-impl From<RecallResponse> for DetailedRecall {
-    fn from(RecallResponse { hits, reason, embedder, peers, note, explain }: RecallResponse) -> Self {
-        let hits = hits.into_iter().map(DetailedHit::from).collect();
-        Self { hits, reason, embedder, peers, note, explain, unanswered: Vec::new() }
-    }
-}
-
-impl From<DetailedRecall> for RecallResponse {
-    fn from(DetailedRecall { hits, reason, embedder, peers, note, explain, .. }: DetailedRecall) -> Self {
-        Self { hits: hits.into_iter().map(|detailed| detailed.hit).collect(), reason, embedder, peers, note, explain }
+impl DetailedRecall {
+    /// Takes the hits out, without their origins.
+    pub(crate) fn take_hits(&mut self) -> Vec<Hit> {
+        self.hits.drain(..).map(|detailed| detailed.hit).collect()
     }
 }

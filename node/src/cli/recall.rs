@@ -13,7 +13,7 @@ use super::{
 use crate::{
     api::{
         Answer, ApiError, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason, Hit, HitExplanation, MAX_K,
-        MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, RecallResponse, Scope,
+        MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, Scope,
     },
     client,
     recall::compact,
@@ -154,20 +154,20 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         fields.remove("scope");
     }
     let answer = client.post_long("recall", &body, allowed).await?;
-    if wants_peers && !context.out.is_json() && client::typed::<RecallResponse>(&answer)?.peers.asked.is_empty() {
+    if wants_peers && !context.out.is_json() && client::typed::<DetailedRecall>(&answer)?.peers.asked.is_empty() {
         context.out.note("folklore: no peer was asked: none is connected ('folklore peers' tells why)");
     }
     if context.out.is_json() || format == Format::Text {
         return context.show(&answer, text);
     }
-    let response: DetailedRecall = client::typed(&answer)?;
+    let mut response: DetailedRecall = client::typed(&answer)?;
     if response.hits.is_empty() {
         // stdout goes into a prompt, so explain on stderr.
         context.out.note(&format!("folklore: {}", nothing(&response)));
     } else {
-        let response = RecallResponse::from(response);
+        let all_hits = response.take_hits();
         let mut blocks = Vec::new();
-        for hits in response.hits.chunks(if attempts { 1 } else { response.hits.len() }) {
+        for hits in all_hits.chunks(if attempts { 1 } else { all_hits.len() }) {
             blocks.extend(match format {
                 Format::Compact => compact_block(hits, budget, context),
                 _ => Some(prompt(hits, response.note.as_deref())),
@@ -409,8 +409,15 @@ mod tests {
     }
 
     fn response(hits: Vec<Hit>) -> DetailedRecall {
-        RecallResponse { hits, reason: None, embedder: None, peers: AskedPeers::default(), note: None, explain: None }
-            .into()
+        DetailedRecall {
+            hits: hits.into_iter().map(DetailedHit::from).collect(),
+            reason: None,
+            embedder: None,
+            peers: AskedPeers::default(),
+            note: None,
+            explain: None,
+            unanswered: vec![],
+        }
     }
 
     #[test]

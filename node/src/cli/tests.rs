@@ -71,6 +71,7 @@ struct Served {
     _runtime: tokio::runtime::Runtime,
 }
 
+#[allow(deprecated, reason = "only `serve` accepts a test double")]
 fn served() -> Served {
     let dir = tempfile::tempdir().unwrap();
     let (home, _) = Home::create(dir.path(), DEFAULT_BANK).unwrap();

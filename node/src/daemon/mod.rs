@@ -363,7 +363,6 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::api::MemoryApi;
 
     fn request<T: serde::de::DeserializeOwned>(fields: Value) -> T {
         serde_json::from_value(fields).unwrap()
@@ -371,7 +370,10 @@ mod tests {
 
     /// The daemon's routes do not use this trait, so no other test reaches it.
     #[tokio::test(flavor = "multi_thread")]
+    #[allow(deprecated, reason = "tests the deprecated trait")]
     async fn the_released_memory_api_serves_lessons_runs_and_banks() {
+        use crate::api::MemoryApi;
+
         let dir = tempfile::tempdir().unwrap();
         let (home, _) = Home::create(dir.path(), "home").unwrap();
         let plan = Plan::new(&home, UpOptions::default()).unwrap();

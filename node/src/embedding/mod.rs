@@ -10,6 +10,7 @@
 //! It therefore survives a crash and cannot diverge from the store.
 
 mod backend;
+mod compat;
 pub mod local;
 mod options;
 mod settings;
@@ -30,6 +31,8 @@ use folklore_store::{
 };
 use parking_lot::Mutex;
 
+#[allow(deprecated, reason = "keeps the released path")]
+pub use self::compat::Services;
 pub use self::options::{DEFAULT_TEXTS_AN_HOUR, EmbedderOptions};
 pub(crate) use self::{
     backend::Backend,
@@ -39,7 +42,7 @@ pub(crate) use self::{
 use self::{options::KEYS, texts::Texts};
 use crate::{
     activity::{self, Pacer},
-    service::{CallError, Purpose, RemoteEmbedder},
+    service::{CallError, Purpose},
 };
 
 /// How often it is looked whether new lessons wait.
@@ -90,20 +93,6 @@ pub struct Former {
     pub error: Option<String>,
 }
 
-/// The embedders that are services.
-pub struct Services {
-    /// The one configured.
-    pub second: RemoteEmbedder,
-    /// Most texts that it is sent in an hour, queries apart.
-    pub texts_an_hour: u32,
-    /// Where it is kept how many were.
-    pub store: Store,
-    /// The one that answered before it.
-    pub former: Option<RemoteEmbedder>,
-    /// Notes, for the next start, that the second is now the one that answers. What it returns is why it could not.
-    pub remember: Box<dyn Fn() -> Result<(), String> + Send + Sync>,
-}
-
 /// The second embedder at work. The work ends with this value.
 pub struct Embedding {
     shared: Arc<Shared>,
@@ -133,13 +122,8 @@ struct State {
 }
 
 impl Embedding {
-    /// Sets the services to work on a catalogue. Must be called in a runtime.
-    pub fn start(services: Services, catalogue: Arc<Catalogue>) -> Self {
-        let Services { second, texts_an_hour, store, former, remember } = services;
-        Self::start_backend(second.into(), former.map(Backend::from), texts_an_hour, store, remember, catalogue)
-    }
-
-    /// Like [`Embedding::start`] with the fields of [`Services`], for any backend.
+    /// Starts embedding the catalogue's lessons. `former` serves queries until `backend` takes over, which `remember`
+    /// then records for the next start. Must be called in a runtime.
     pub(crate) fn start_backend(
         backend: Backend,
         former: Option<Backend>,

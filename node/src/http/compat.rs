@@ -1,5 +1,7 @@
 //! Serves a library user's own [`MemoryApi`]. Frozen: every route that is not listed here answers 404.
 
+#![allow(deprecated, reason = "this module implements the deprecated API")]
+
 use std::{io, sync::Arc};
 
 use axum::extract::Request;
@@ -20,6 +22,7 @@ use super::{
 use crate::api::*;
 
 /// Serves requests until `stop` is cancelled, then gives in-flight calls a grace period to finish.
+#[deprecated(note = "use `daemon::run`, which serves the whole HTTP API")]
 pub async fn serve<M: MemoryApi>(
     listener: TcpListener,
     memory: M,

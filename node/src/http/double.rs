@@ -1,4 +1,4 @@
-//! A memory for tests of the doors: answers from fixed values, remembers what it was asked.
+//! A test double for the HTTP server and the CLI. It returns fixed values and records its requests.
 
 use std::{
     path::PathBuf,
@@ -109,6 +109,7 @@ fn dial() -> DialInfo {
     }
 }
 
+#[allow(deprecated, reason = "`http::serve` takes its double through this trait")]
 impl MemoryApi for Double {
     async fn status(&self) -> Answer<Status> {
         self.note("status");

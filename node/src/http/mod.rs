@@ -32,6 +32,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use folklore_store::runs::log::MAX_STEP_BYTES;
 use tokio::net::TcpListener;
 
+#[allow(deprecated, reason = "keeps the released path")]
 pub use compat::serve;
 pub(crate) use proxy::ProxyListener;
 pub(crate) use remote::RemoteListener;

@@ -22,6 +22,7 @@ struct Opened {
 async fn open() -> Opened {
     let listener = bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let (address, memory, stop) = (listener.local_addr().unwrap(), Double::default(), CancellationToken::new());
+    #[allow(deprecated, reason = "only `serve` accepts a test double")]
     let served = tokio::spawn(serve(listener, memory.clone(), Token::from("right".to_owned()), stop.clone()));
     Opened { address, memory, stop, served, client: Client::builder().no_proxy().build().unwrap() }
 }

@@ -256,7 +256,7 @@ impl Attempts {
                 bank: Some(bank.to_string()),
                 ..api::RecallRequest::new(run.task.clone())
             };
-            for hit in api::RecallResponse::from(self.recall.deliver(recall).await?).hits {
+            for hit in self.recall.deliver(recall).await?.take_hits() {
                 let fields = &hit.lesson.fields;
                 texts.push(format!("{}\nWhen: {}\n{}", fields.title, fields.applies_when, fields.content));
                 ids.push(hit.lesson.id);

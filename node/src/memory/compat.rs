@@ -1,5 +1,7 @@
 //! The released [`MemoryApi`] on top of the services. Frozen: nothing in the daemon calls it.
 
+#![allow(deprecated, reason = "this module implements the deprecated API")]
+
 use tokio::sync::mpsc::Sender;
 
 use super::{ImportOptions, Memory};

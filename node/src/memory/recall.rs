@@ -108,10 +108,10 @@ impl Recall {
     }
 
     /// The lessons for a resumed run's task.
-    pub(super) fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::RecallResponse> {
+    pub(super) fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::DetailedRecall> {
         let lookup = Lookup { query: Query::new(task), options, is_step: false, lease: Some(lease.clone()) };
         let responses = wait(self.plan(&lookup, api::Scope::Local, None).ask(&self.banks.engine));
-        self.rank(lookup, responses).map(Into::into)
+        self.rank(lookup, responses)
     }
 
     fn prepare(&self, mut request: api::RecallRequest) -> Answer<(Plan, Lookup)> {

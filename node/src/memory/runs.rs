@@ -238,10 +238,10 @@ impl Runs {
         };
         let Checkpoint { info, steps, uncertain, beyond } = self.banks.store.checkpoint(&lease.name)?;
         let options = Wish { k: request.k, bank: Some(info.bank), ..Wish::default() };
-        let answer = (request.k > 0).then(|| self.recall.for_resume(&info.task, options, &lease)).transpose()?;
-        let given =
-            answer.as_ref().map_or(Ok(Vec::new()), |answer| self.earlier_lessons(&lease, &info, &answer.hits))?;
-        for lesson in answer.iter().flat_map(|answer| &answer.hits).map(|hit| &hit.lesson).chain(&given) {
+        let mut answer = (request.k > 0).then(|| self.recall.for_resume(&info.task, options, &lease)).transpose()?;
+        let hits = answer.as_mut().map(api::DetailedRecall::take_hits).unwrap_or_default();
+        let given = if answer.is_some() { self.earlier_lessons(&lease, &info, &hits)? } else { Vec::new() };
+        for lesson in hits.iter().map(|hit| &hit.lesson).chain(&given) {
             self.ingest.usage().gave_lesson(info.bank, lesson);
         }
         let (embedder, note, reason) =
@@ -268,7 +268,7 @@ impl Runs {
                 .into_iter()
                 .map(|mark| step_view(mark.n, mark.what, mark.at_ms, String::new()))
                 .collect(),
-            lessons: answer.map(|answer| answer.hits).unwrap_or_default(),
+            lessons: hits,
             given,
             reason,
             embedder,

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     measure::{stats::Interval, summary::Band},
     results::Verdict,
-    scenario::Scenario,
+    scenario::Study,
     sweep::{SweepPoint, SweepResults},
 };
 
@@ -21,8 +21,8 @@ pub fn write(directory: &Path, sweep: &SweepResults) -> io::Result<()> {
     std::fs::create_dir_all(directory)?;
     for point in &sweep.points {
         let results = &point.results.results;
-        let scenario = Scenario::parse(&results.scenario, &results.file).map_err(io::Error::other)?;
-        super::write_study(&directory.join(subdirectory(point)), &point.results, &scenario)?;
+        let study = Study::parse(&results.scenario, &results.file).map_err(io::Error::other)?;
+        super::write_study(&directory.join(subdirectory(point)), &point.results, &study.scenario)?;
     }
     let (put, plot) = (|name: &str, text: &str| std::fs::write(directory.join(name), text), plot(sweep));
     put("sweep.json", &serde_json::to_string(sweep).map_err(io::Error::other)?)?;

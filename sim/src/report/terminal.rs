@@ -1,9 +1,13 @@
 //! The terminal summary: the conclusion, headline metrics and expectation results.
 
+mod compat;
+
 use std::fmt::Write;
 
+#[allow(deprecated, reason = "keeps the released path")]
+pub use self::compat::summary;
 use super::{columns::Column, conclusion, labels, number};
-use crate::results::{Results, StudyResults, Verdict};
+use crate::results::{StudyResults, Verdict};
 
 /// Lines of prose are wrapped at this many characters.
 const WIDTH: usize = 100;
@@ -33,12 +37,7 @@ const SHOWN: [&str; 22] = [
     "poison.blast_radius",
 ];
 
-/// The conclusion, the table and the verdicts.
-pub fn summary(results: &Results) -> String {
-    study_summary(&results.clone().into())
-}
-
-/// Like [`summary`], with a column for each baseline.
+/// The conclusion, a table with a column for each arm and baseline, and the verdicts.
 pub fn study_summary(study: &StudyResults) -> String {
     let (results, columns) = (&study.results, Column::all(study));
     let mut text = wrapped(&conclusion::of_study(study));

@@ -1,7 +1,7 @@
 //! The sentence that opens a report claims only what the intervals support.
 
 use folklore_sim::{
-    Arm, Results, RunFigures, Scenario, StudyResults,
+    Arm, Results, RunFigures, Study, StudyResults,
     measure::summary::RunRow,
     report,
     results::{Ended, Gathering},
@@ -20,7 +20,7 @@ fn results(file: &str, rates: &[(Arm, &[f64])]) -> Results {
             gathering.take(Ended { row, run: RunFigures::default(), converged: true });
         }
     }
-    gathering.results(&Scenario::parse("test", file).unwrap())
+    gathering.results(&Study::parse("test", file).unwrap().scenario)
 }
 
 fn first_paragraph(summary: &str) -> String {
@@ -28,7 +28,7 @@ fn first_paragraph(summary: &str) -> String {
 }
 
 fn conclusion(file: &str, rates: &[(Arm, &[f64])]) -> String {
-    first_paragraph(&report::terminal::summary(&results(file, rates)))
+    first_paragraph(&report::terminal::study_summary(&results(file, rates).into()))
 }
 
 #[test]
@@ -46,7 +46,8 @@ fn differences_are_judged_by_their_paired_intervals() {
     assert_eq!(conclusion(FILE, &rates), expected);
 
     let directory = tempfile::tempdir().unwrap();
-    report::write(directory.path(), &results(FILE, &rates), &Scenario::parse("test", FILE).unwrap()).unwrap();
+    let scenario = Study::parse("test", FILE).unwrap().scenario;
+    report::write_study(directory.path(), &results(FILE, &rates).into(), &scenario).unwrap();
     let page = std::fs::read_to_string(directory.path().join("report.html")).unwrap();
     assert!(page.contains(&format!("</h1>\n<p class=\"conclusion\">{expected}</p>")));
 }

@@ -4,6 +4,7 @@ mod admission;
 mod announce;
 mod baselines;
 mod cli;
+mod compat;
 mod conclusion;
 mod experiment;
 mod figures;

@@ -1,6 +1,6 @@
 //! Checks each metric against a synthetic event stream with known results.
 
-use folklore_sim::{Arm, Class, LossCause, Meter, Observed, Observer, RunFigures, Scenario, measure::figures};
+use folklore_sim::{Arm, Class, LossCause, Meter, Observed, Observer, RunFigures, Study, measure::figures};
 
 /// Two sites of two nodes, cut from 100 s to 200 s, hostile node 4 at a third site that is not measured.
 const FILE: &str = r#"
@@ -40,7 +40,7 @@ struct Stream(Meter);
 
 impl Stream {
     fn new(arm: Arm) -> Self {
-        let scenario = Scenario::parse("hand", FILE).expect("a scenario");
+        let scenario = Study::parse("hand", FILE).expect("a scenario").scenario;
         let mut stream = Self(Meter::new(&scenario, arm));
         for node in 0..5 {
             stream.at(0, Observed::Up { node });
@@ -315,7 +315,7 @@ fn a_node_that_comes_late_is_stale_only_from_then_on() {
     let mut stream = Stream::new(Arm::Folklore);
     stream.at(5, Observed::Down { node: 3 });
     stream.taught(10, 0, 0, 7);
-    let late = Scenario::parse("hand", FILE).expect("a scenario");
+    let late = Study::parse("hand", FILE).expect("a scenario").scenario;
     let mut late = Stream(Meter::new(&late, Arm::Folklore));
     late.at(0, Observed::Up { node: 0 }).taught(10, 0, 0, 7).at(300, Observed::Up { node: 3 }).stored(302, 3, 0, 0, 1);
     is(&late.finish(), "staleness.max_s", 2.0);

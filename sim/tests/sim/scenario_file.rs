@@ -1,7 +1,7 @@
 //! The scenario file as somebody meets it who writes one: what is read, and what an error says.
 
 use folklore_sim::{
-    Arm, Scenario,
+    Arm, Scenario, Study,
     scenario::{Burst, FaultKind},
 };
 
@@ -21,11 +21,11 @@ nodes = 2
 "#;
 
 fn parsed(more: &str) -> Scenario {
-    Scenario::parse("test", &format!("{TWO_SITES}{more}")).unwrap_or_else(|error| panic!("{error}\n{more}"))
+    Study::parse("test", &format!("{TWO_SITES}{more}")).unwrap_or_else(|error| panic!("{error}\n{more}")).scenario
 }
 
 fn refused(more: &str) -> String {
-    match Scenario::parse("test", &format!("{TWO_SITES}{more}")) {
+    match Study::parse("test", &format!("{TWO_SITES}{more}")) {
         Ok(_) => panic!("should be refused: {more}"),
         Err(error) => error.to_string(),
     }
@@ -211,11 +211,11 @@ at_most = 1.1
 interval = true
 "#;
     let scenario = parsed(more);
-    let written = scenario.to_toml();
-    let again = Scenario::parse("test", &written).unwrap_or_else(|error| panic!("{error}\n{written}"));
+    let written = Study::from(scenario.clone()).to_toml();
+    let again = Study::parse("test", &written).unwrap_or_else(|error| panic!("{error}\n{written}")).scenario;
     assert_eq!(again, scenario, "{written}");
     let planted =
         TWO_SITES.replace("[run]", "[run]\nplant = { bug = \"lose-tail\", node = \"b/1\" }\narms = [\"folklore\"]");
-    let planted = Scenario::parse("test", &planted).expect("a scenario");
-    assert_eq!(Scenario::parse("test", &planted.to_toml()).expect("a scenario"), planted);
+    let planted = Study::parse("test", &planted).expect("a scenario");
+    assert_eq!(Study::parse("test", &planted.to_toml()).expect("a scenario"), planted);
 }

@@ -14,7 +14,7 @@ fn assert_passes(mut study: Study) {
     let is_needed = |arm: &Arm| *arm == Arm::Folklore || bounds.iter().any(|b| b.arm == *arm || b.of == Some(*arm));
     study.scenario.run.arms.retain(is_needed);
     let results = runner::run_study(&study, 2, &Arc::default(), &mut |_| {}, None).unwrap();
-    assert!(results.pass(), "{}", report::terminal::summary(&results));
+    assert!(results.pass(), "{}", report::terminal::study_summary(&results.into()));
 }
 
 /// A bound on a confidence interval needs all of the scenario's seeds. The others are checked on the first.

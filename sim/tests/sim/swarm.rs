@@ -2,13 +2,11 @@
 //! is found and made small.
 
 use folklore_sim::{
-    Plant,
+    Plant, Study,
     checks::HELD_IS_DURABLE,
     experiment::{NOTHING_FORGED, ROOTS_ARE_EQUAL},
-    runner,
-    scenario::Scenario,
-    shrink::{MAX_RUNS, shrink},
-    swarm::{self, draw, look},
+    shrink::{MAX_RUNS, shrink_study},
+    swarm::{self, draw},
 };
 
 /// In an ordinary test run; `folklore-sim swarm --seeds 500` takes longer.
@@ -30,18 +28,18 @@ fn what_is_shipped_holds_under_drawn_schedules() {
 #[test]
 fn seeds_that_once_failed_hold() {
     for seed in [306, 2911, 3951] {
-        let found = look(runner::shipped, &draw(seed, None));
+        let found = swarm::check(&draw(seed, None).into());
         assert!(!found.failed(), "swarm:{seed}: {:?}", found.violations);
     }
 }
 
 fn found_and_shrunk(plant: Plant, check: &str) {
-    let of_seed = |seed| Some(draw(seed, Some(plant))).filter(|scenario| look(runner::shipped, scenario).failed());
+    let of_seed = |seed| Some(Study::from(draw(seed, Some(plant)))).filter(|study| swarm::check(study).failed());
     let failing = SEEDS.into_iter().find_map(of_seed).unwrap_or_else(|| panic!("{plant:?} is not found"));
-    let before = (failing.nodes(), failing.faults.len());
-    let shrunk = shrink(runner::shipped, &failing, &mut |_, _| {}).expect("it fails");
+    let before = (failing.scenario.nodes(), failing.scenario.faults.len());
+    let (shrunk, _) = shrink_study(&failing, &mut |_, _| {}).expect("it fails");
     let small = &shrunk.scenario;
-    let text = small.to_toml();
+    let text = Study::from(small.clone()).to_toml();
     println!(
         "{plant:?}: {before:?} nodes and faults to {:?} in {} runs, {} lines",
         (small.nodes(), small.faults.len()),
@@ -52,10 +50,10 @@ fn found_and_shrunk(plant: Plant, check: &str) {
     assert!(shrunk.runs <= MAX_RUNS);
     assert!(shrunk.found.names().contains(&check), "{:?}", shrunk.found);
     // What is written fails by itself, and without the bug it does not.
-    let mut again = Scenario::parse("small", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    assert_eq!(look(runner::shipped, &again).names(), shrunk.found.names());
-    again.run.plant = None;
-    assert!(!look(runner::shipped, &again).failed(), "it is the bug that fails:\n{text}");
+    let mut again = Study::parse("small", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    assert_eq!(swarm::check(&again).names(), shrunk.found.names());
+    again.scenario.run.plant = None;
+    assert!(!swarm::check(&again).failed(), "it is the bug that fails:\n{text}");
 }
 
 #[test]

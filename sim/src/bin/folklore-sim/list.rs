@@ -1,6 +1,6 @@
 //! `folklore-sim scenarios` and `folklore-sim figures`.
 
-use folklore_sim::{Scenario, measure::figures, scenario::shipped};
+use folklore_sim::{Study, measure::figures, scenario::shipped};
 
 use crate::{Failure, args::ScenariosArgs, say};
 
@@ -14,8 +14,8 @@ pub(crate) fn scenarios(args: &ScenariosArgs) -> Result<(), Failure> {
     }
     let mut rows = Vec::new();
     for (name, text) in shipped::ALL {
-        let scenario = Scenario::parse(name, text).map_err(|error| Failure::Broken(format!("{name}: {error}")))?;
-        rows.push((*name, scenario));
+        let study = Study::parse(name, text).map_err(|error| Failure::Broken(format!("{name}: {error}")))?;
+        rows.push((*name, study.scenario));
     }
     if args.json {
         let list = rows.iter().map(|(name, scenario)| {
