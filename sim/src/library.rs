@@ -98,7 +98,7 @@ impl Library {
         &self.entries[number as usize].record
     }
 
-    /// The body a record names, if anybody had it.
+    /// The lesson body that a record names, if any node has had it.
     pub fn body(&self, number: Number) -> Option<&Arc<[u8]>> {
         self.entries[number as usize].body.as_ref()
     }

@@ -22,7 +22,7 @@ pub(crate) const LONGEST_RTO_MS: u64 = 120_000;
 /// ([`folklore_protocol::DIAL_TIMEOUT_MS`]).
 pub(crate) const DIAL_AT_MS: [u64; 4] = [0, 1_000, 3_000, 7_000];
 
-/// When TCP sends again what it first sent at `first_ms` and nobody acknowledged: the first such time that is not before `now_ms`.
+/// The first time, at or after `now_ms`, at which TCP retransmits a segment that it first sent at `first_ms`.
 pub(crate) fn sent_again(first_ms: u64, rto_ms: u64, now_ms: u64) -> u64 {
     let (mut at_ms, mut wait_ms) = (first_ms, rto_ms.clamp(1, LONGEST_RTO_MS));
     while at_ms < now_ms {
@@ -57,7 +57,7 @@ impl Default for Link {
 }
 
 impl Link {
-    /// After how long TCP first sends again what nobody acknowledged, milliseconds.
+    /// TCP's initial retransmission timeout in milliseconds.
     pub(crate) fn rto_ms(&self) -> u64 {
         LEAST_RTO_MS + 2 * self.latency_ms
     }

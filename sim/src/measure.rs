@@ -182,7 +182,7 @@ impl Meter {
             self.holding.report(&mut run);
             self.healing.report(&mut run);
         }
-        // What goes between processes is encrypted: how much it was is told by who carried it, what it was by nobody.
+        // Traffic between processes is encrypted, so its size is known but its kind is not.
         if self.arm != Arm::Real {
             self.traffic.report(&mut run, self.holding.taught(), self.holding.delivered());
         }

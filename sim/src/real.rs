@@ -134,7 +134,7 @@ pub fn run_one(
     let converged = meter.converged();
     let mut run = meter.finish();
     let mut figures = std::mem::take(&mut run.figures);
-    // Nobody sees over how many links a record came.
+    // Hop counts cannot be observed on real daemons.
     figures.retain(|name, _| !name.starts_with("hops."));
     run.paths = Default::default();
     figures.insert("bytes".into(), ending.bytes as f64);

@@ -109,7 +109,7 @@ pub struct Run {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Arm {
-    /// Nobody shares anything.
+    /// Nodes share nothing.
     Isolated,
     /// One server holds all memory. See also [`Options::central_cache`].
     Central,

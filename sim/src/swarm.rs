@@ -46,7 +46,7 @@ impl Draw {
         all
     }
 
-    /// Two groups, both with somebody in them.
+    /// Splits the nodes into two non-empty groups.
     fn groups(&mut self, nodes: usize) -> Vec<Vec<usize>> {
         let one = self.some(nodes, nodes);
         let other = (0..nodes).filter(|node| !one.contains(node)).collect();
@@ -147,7 +147,7 @@ fn fault(draw: &mut Draw, nodes: usize) -> Fault {
         3 => FaultKind::OneWay { from: some(draw), to: (0..nodes).collect() },
         4 if nodes > 2 => {
             let mut groups = draw.groups(nodes);
-            // Somebody of the larger group is the bridge.
+            // A node of the larger group is the bridge.
             let larger = usize::from(groups[1].len() > groups[0].len());
             let bridge = groups[larger].pop().into_iter().collect();
             FaultKind::Bridge { groups, bridge }

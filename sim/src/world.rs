@@ -31,32 +31,33 @@ use crate::{
     seeds::{self, Purpose},
 };
 
-/// A store that finds that its bank may be an old copy goes on numbering this far above what it shows, as
-/// `folklore_store::bank` does.
+/// How far sequence numbers jump after a restore from backup, so that none is reused. `folklore_store::bank` does the
+/// same.
 const RESTORE_GAP: u64 = 1 << 40;
 
-/// What a world starts from.
+/// The initial conditions of a [`World`].
 #[derive(Debug, Clone)]
 pub struct WorldConfig {
-    /// Decides everything.
+    /// The seed from which all keys and all randomness derive.
     pub seed: u64,
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: usize,
-    /// Every link, until changed.
+    /// The initial properties of every link.
     pub link: Link,
     /// The protocol's tunables.
     pub protocol: Config,
-    /// An end of a connection that has heard nothing for so long gives it up, milliseconds. Pings go every
-    /// [`PING_INTERVAL_MS`], so a cut is noticed up to so much sooner.
+    /// A node closes a connection after this many milliseconds of silence. Pings are sent every [`PING_INTERVAL_MS`],
+    /// so it notices a cut up to that much sooner.
     pub silent_ms: u64,
-    /// A bug for the checks to find.
+    /// An injected bug, to prove that a check can fail.
     pub plant: Option<Plant>,
-    /// Every message goes through bytes and back, so that whatever a node says is also within every limit of the wire. Without,
-    /// messages are handed over as they are and only their length is worked out, which is what makes thousands of nodes cheap.
+    /// Whether to encode and decode every message, which checks it against the wire limits. Otherwise only its length
+    /// is computed, which is much cheaper with thousands of nodes.
     pub through_bytes: bool,
-    /// What [`World::had_by`] and [`World::overdue`] tell is kept. It takes memory for each record and each request.
+    /// Whether to keep the data for [`World::had_by`] and [`World::overdue`], which costs memory for each record and
+    /// request.
     pub keeps_account: bool,
-    /// Facts are gathered for [`World::take_facts`].
+    /// Whether to collect facts for [`World::take_facts`].
     pub tells_facts: bool,
 }
 
@@ -76,7 +77,7 @@ impl Default for WorldConfig {
     }
 }
 
-/// What went over the links, and what came of it.
+/// Totals of network traffic and of handled events.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Messages sent, by kind.
@@ -87,11 +88,11 @@ pub struct Counters {
     pub record_copies: u64,
     /// Messages lost to loss and cuts.
     pub lost: u64,
-    /// Messages and dials that a partition kept from passing, lost or late.
+    /// Messages and dials that a partition dropped or delayed.
     pub stopped: u64,
-    /// Messages that a state machine was given.
+    /// Messages delivered to a node's state machine.
     pub handled_messages: u64,
-    /// Deadlines that had come when a state machine was woken. Wake-ups with nothing due are not counted and not made.
+    /// Timer deadlines delivered to a state machine. A node with nothing due is not woken.
     pub handled_timers: u64,
 }
 
@@ -108,32 +109,33 @@ pub(crate) struct SimNode {
     pub(crate) disk: Disk,
     pub(crate) seq: BTreeMap<BankId, u64>,
     pub(crate) up: bool,
-    /// Goes up at every start, so that what an earlier life had under way does nothing.
+    /// The incarnation number. It rises at each crash and restart, which invalidates the events scheduled before.
     pub(crate) life: u32,
     pub(crate) answered: BTreeMap<u64, (Vec<Answer>, Vec<AuthorId>)>,
-    /// When it is to be woken: one wake-up is under way at a time, or each message would leave one more for ever.
+    /// The time of the pending wake-up. There is at most one, or each message would start another endless chain of
+    /// them.
     pub(crate) wake_at: Option<u64>,
-    /// The life in which its process died, what it had handed to its disk still being written; none after a power cut.
+    /// The incarnation that was killed, whose pending writes still reach the disk. `None` after a power cut.
     pub(crate) settles: Option<u32>,
-    /// Until when it stands still, if it does: what would happen to it waits.
+    /// The end of the current pause. The node's events are delayed until then.
     pub(crate) paused_until: Option<u64>,
     pub(crate) clock: Clock,
-    /// When it looks for silent connections: so long after each full [`SILENCE_CHECK_MS`].
+    /// The offset, within each [`SILENCE_CHECK_MS`], at which the node checks for silent connections.
     pub(crate) looks_ms: u64,
-    /// Jitter and loss of what it sends.
+    /// Draws the jitter and loss of the node's outgoing messages.
     pub(crate) rng: ChaCha8Rng,
-    /// When its disk first had each record.
+    /// When each record was first stored on the node's disk.
     pub(crate) since: BTreeMap<(BankId, RecordId), u64>,
-    /// What was acknowledged to its own agent.
+    /// The records whose write was acknowledged to the node's own agent.
     pub(crate) acknowledged: BTreeSet<RecordId>,
-    /// What it does that no honest node would.
+    /// The node's attacks, if it is hostile.
     pub(crate) hostile: Option<Box<Hostile>>,
 }
 
-/// What is owed to whom: (asker, asked, what, number).
+/// An unanswered request: its sender, receiver, kind and number.
 pub(crate) type Owed = (usize, usize, &'static str, u64);
 
-/// Nodes on virtual time.
+/// A cluster of protocol nodes with a virtual clock, network and disks.
 pub struct World {
     pub(crate) config: WorldConfig,
     pub(crate) now_ms: u64,
@@ -146,44 +148,44 @@ pub struct World {
     pub(crate) connections: Connections,
     pub(crate) counters: Counters,
     pub(crate) log: EventLog,
-    /// Requests that came and were not answered yet, with when and over which connection.
+    /// Unanswered requests, with their arrival time and connection.
     pub(crate) open: BTreeMap<Owed, (u64, u64)>,
     pub(crate) replies: u64,
-    /// Deliver this many more messages, then cut the link between the two.
+    /// The number of messages left to deliver before the link between two nodes is cut.
     pub(crate) cut_after: Option<(u64, (usize, usize))>,
-    /// What waits behind a partition, by connection: it comes late, or is lost with the connection.
+    /// The deliveries that a partition holds, by connection. They arrive late, or are lost with the connection.
     pub(crate) held: BTreeMap<u64, Vec<Happening>>,
-    /// A call that has come.
+    /// The number that [`World::run_to_call`] is about to return.
     pub(crate) called: Option<u64>,
     /// Whether [`World::run_to_call`] also returns after each write, with `u64::MAX`, so that its caller can react.
     pub(crate) calls_after_writes: bool,
-    /// For how long all were up when it began; see [`up_since_ms`].
+    /// See [`up_since_ms`].
     pub(crate) up_since_ms: u64,
     pub(crate) facts: Vec<Fact>,
     pub(crate) policy_bug: Option<PolicyBug>,
     pub(crate) queries: queries::QueryState,
 }
 
-/// A running digest of everything that happened; equal digests, equal runs.
+/// A running digest of all events, for comparing runs.
 #[derive(Default)]
 pub(crate) struct EventLog(u64);
 
 impl EventLog {
     pub(crate) fn note(&mut self, values: &[u64]) {
         for value in values {
-            // FNV-1a over 64-bit words: this tells runs apart, it secures nothing.
+            // FNV-1a over 64-bit words. It only has to tell runs apart, so it need not be cryptographic.
             self.0 = (self.0 ^ value).wrapping_mul(0x0100_0000_01b3).rotate_left(23);
         }
     }
 }
 
-/// For how long all nodes of a run have been up when it begins, milliseconds: less than from one ping to the next.
+/// The uptime of all nodes at the start of a run, in milliseconds. It is less than one ping interval.
 pub(crate) fn up_since_ms(seed: u64) -> u64 {
     seeds::below(&mut seeds::stream(seed, seeds::WORLD, Purpose::Carrier), PING_INTERVAL_MS)
 }
 
 impl World {
-    /// Nodes that know nobody and have no bank.
+    /// Creates nodes that have no peers and no banks.
     pub fn new(config: WorldConfig) -> Self {
         let nodes: Vec<SimNode> = (0..config.nodes)
             .map(|n| {
@@ -240,22 +242,22 @@ impl World {
         }
     }
 
-    /// Virtual time, milliseconds.
+    /// The virtual time in milliseconds.
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
 
-    /// What went over the links so far.
+    /// The traffic so far.
     pub fn counters(&self) -> &Counters {
         &self.counters
     }
 
-    /// A digest of everything that happened so far.
+    /// A digest of all events so far.
     pub fn digest(&self) -> u64 {
         self.log.0
     }
 
-    /// What happened since this was last asked, in order; nothing unless [`WorldConfig::tells_facts`].
+    /// Moves the facts collected since the last call to `into`, in order. Requires [`WorldConfig::tells_facts`].
     pub fn take_facts(&mut self, into: &mut Vec<Fact>) {
         into.append(&mut self.facts);
     }
@@ -266,12 +268,12 @@ impl World {
         }
     }
 
-    /// Who node `n` is.
+    /// The public key of node `n`.
     pub fn author(&self, n: usize) -> AuthorId {
         self.nodes[n].key.author()
     }
 
-    /// How many nodes.
+    /// The number of nodes.
     pub fn len(&self) -> usize {
         self.nodes.len()
     }
@@ -281,17 +283,17 @@ impl World {
         self.nodes.is_empty()
     }
 
-    /// Which node an author is.
+    /// The index of the node with this key.
     pub fn number_of(&self, author: &AuthorId) -> Option<usize> {
         self.index.get(author).copied()
     }
 
-    /// Until when node `n` stands still, if it does.
+    /// The time until which node `n` is paused, if it is.
     pub fn paused_until(&self, n: usize) -> Option<u64> {
         self.nodes[n].paused_until.filter(|until| *until > self.now_ms)
     }
 
-    /// Whether node `n` runs.
+    /// Whether node `n` is running.
     pub fn is_up(&self, n: usize) -> bool {
         self.nodes[n].up
     }
@@ -301,46 +303,46 @@ impl World {
         &self.library
     }
 
-    /// The disk of node `n`, to look at.
+    /// The disk of node `n`.
     pub fn disk(&self, n: usize) -> &Disk {
         &self.nodes[n].disk
     }
 
-    /// What the disk of node `n` holds of a bank, by the ids it is filed under.
+    /// A bank's records on the disk of node `n`, by the ids that they are stored under.
     pub fn entries(&self, n: usize, bank: &BankId) -> BTreeMap<RecordId, Stored> {
         self.nodes[n].disk.entries(&self.library, bank)
     }
 
-    /// Records whose teaching or withdrawing was acknowledged at node `n`.
+    /// The records whose write was acknowledged at node `n`.
     pub fn acknowledged(&self, n: usize) -> impl Iterator<Item = &RecordId> {
         self.nodes[n].acknowledged.iter()
     }
 
-    /// Records of a bank that the disk of node `n` had by a time.
+    /// A bank's records that node `n` had stored by `at_ms`.
     pub fn had_by(&self, n: usize, bank: &BankId, at_ms: u64) -> Vec<RecordId> {
         let since = self.nodes[n].since.iter();
         since.filter(|((of, _), at)| of == bank && **at <= at_ms).map(|((_, id), _)| *id).collect()
     }
 
-    /// Requests that came to a node this long ago and were not answered, over connections that still stand: the node, and
-    /// what was asked.
+    /// The requests on open connections that have been unanswered for at least `ms`, each as its receiver and a
+    /// description.
     pub fn overdue(&self, ms: u64) -> Vec<(usize, String)> {
         let due = |(_, (at, _)): &(&_, &(u64, u64))| self.now_ms >= at + ms;
         let open = self.open.iter().filter(due);
         open.map(|((asker, asked, what, _), (at, _))| (*asked, format!("{what} of node {asker} at {at} ms"))).collect()
     }
 
-    /// The state machine of node `n`, to look at.
+    /// The state machine of node `n`.
     pub fn node(&self, n: usize) -> &Node {
         &self.nodes[n].node
     }
 
-    /// The disk of node `n`, to break.
+    /// The injected faults of the disk of node `n`.
     pub fn disk_faults(&mut self, n: usize) -> &mut DiskFaults {
         &mut self.nodes[n].disk.faults
     }
 
-    /// Sites of nodes and the links between them; see [`Links::place`].
+    /// Assigns nodes to sites and sets the links between sites; see [`Links::place`].
     pub fn place_sites(&mut self, site_of: Vec<u16>, between: Vec<Link>) {
         self.links.place(site_of, between);
     }
@@ -380,23 +382,23 @@ impl World {
         }
     }
 
-    /// Tells node `n` where node `to` is; it dials it for ever.
+    /// Gives node `n` the address of node `to`, which it then redials indefinitely.
     pub fn introduce(&mut self, n: usize, to: usize) {
         let (peer, address) = (Some(self.author(to)), format!("/sim/{to}"));
         self.handle(n, Event::AddressLearned { peer, address, keep: true });
     }
 
-    /// Node `n` teaches lesson number `number` (the text follows from the number). `None` if its disk took nothing.
+    /// Node `n` teaches the [`lesson`] with this number. Returns `None` if the write fails.
     pub fn teach(&mut self, n: usize, bank: BankId, number: u64) -> Option<RecordId> {
         self.teach_all(n, bank, [number]).pop()
     }
 
-    /// Node `n` teaches several lessons in one group.
+    /// Node `n` teaches several lessons in one commit.
     pub fn teach_all(&mut self, n: usize, bank: BankId, numbers: impl IntoIterator<Item = u64>) -> Vec<RecordId> {
         self.publish(n, bank, numbers.into_iter().map(teaching))
     }
 
-    /// Puts a record on the disk of node `n`, with the body it names or, as one that lost it would have it, without.
+    /// Stores a record on the disk of node `n`. Omit `body` to simulate a lost lesson body.
     pub fn place(&mut self, n: usize, bank: BankId, record: &Record, body: Option<Arc<[u8]>>) {
         self.nodes[n].disk.write(&mut self.library, bank, &[(record.clone(), body)]);
         self.handle(n, Event::BankOpened { bank, held: vec![record.id()] });
@@ -407,19 +409,19 @@ impl World {
         self.nodes[n].disk.write(&mut self.library, bank, items);
     }
 
-    /// Something outside the world goes into the digest of the run.
+    /// Adds an external event to the run's digest.
     pub(crate) fn mark(&mut self, values: &[u64]) {
         self.log.note(&[self.now_ms]);
         self.log.note(values);
     }
 
-    /// Node `n` withdraws lesson number `number`. `None` if its disk took nothing.
+    /// Node `n` withdraws the [`lesson`] with this number. Returns `None` if the write fails.
     pub fn withdraw(&mut self, n: usize, bank: BankId, number: u64) -> Option<RecordId> {
         let claim = Claim::Withdrawn { lesson_id: lesson(number).id(), reason: "it misleads".into() };
         self.publish(n, bank, [(claim, None)]).pop()
     }
 
-    /// Node `n` writes records of its own, durable and acknowledged at once. Nothing if it is down or its disk is full.
+    /// Node `n` signs claims and commits them at once. Returns their ids, or none if it is down or its disk is full.
     pub fn publish(
         &mut self,
         n: usize,
@@ -430,8 +432,8 @@ impl World {
         self.commit(n, bank, items)
     }
 
-    /// Node `n` writes one record of its own: it is synced, acknowledged and announced when the disk is done, and a crash
-    /// before that leaves nothing of it. Gives its id.
+    /// Node `n` signs a claim, and returns the record's id. The record is acknowledged and announced after the disk's
+    /// sync delay, and is lost if the node crashes first.
     pub fn publish_later(&mut self, n: usize, bank: BankId, claim: Claim, body: Option<Arc<[u8]>>) -> Option<RecordId> {
         if !self.nodes[n].up {
             return None;
@@ -458,12 +460,12 @@ impl World {
         claims.into_iter().map(sign).collect()
     }
 
-    /// Records signed with this seq by node `n`, which does not count it as used.
+    /// Signs a claim as node `n` with the given sequence number, without advancing the node's counter.
     pub(crate) fn sign_as(&self, n: usize, bank: BankId, seq: u64, claim: Claim) -> Record {
         Record::sign(&self.nodes[n].key, bank, seq.max(1), self.now_ms, claim).expect("a claim within limits")
     }
 
-    /// The highest seq that node `n` gave out in a bank.
+    /// The highest sequence number that node `n` has used in a bank.
     pub(crate) fn seq_of(&self, n: usize, bank: &BankId) -> u64 {
         self.nodes[n].seq.get(bank).copied().unwrap_or_default()
     }
@@ -539,7 +541,7 @@ impl World {
         roster.is_some()
     }
 
-    /// Node `n` may show its peers what its agents are working on.
+    /// Tells node `n` what its agents are working on, which it may share with its peers.
     pub fn work_on(&mut self, n: usize, text: &str) {
         self.handle(n, Event::WorkingOn { texts: vec![text.into()] });
     }
@@ -550,12 +552,12 @@ impl World {
         self.handle(n, Event::Ask { ask, bank, query: query.into(), hits: 4, deadline });
     }
 
-    /// The answers to a query, and who stayed silent, once it has ended.
+    /// The answers to a finished query, and the peers that did not answer.
     pub fn answered(&self, n: usize, ask: u64) -> Option<&(Vec<Answer>, Vec<AuthorId>)> {
         self.nodes[n].answered.get(&ask)
     }
 
-    /// Node `n` reconciles with all.
+    /// Node `n` reconciles with all its peers.
     pub fn sync(&mut self, n: usize) {
         self.handle(n, Event::Sync { peer: None });
     }
@@ -571,7 +573,7 @@ impl World {
         self.links.get_mut(a, b)
     }
 
-    /// Cuts the links between the two groups; each end notices after a while, by its pings. It lasts until [`World::heal`].
+    /// Cuts the links between two groups until [`World::heal`]. Each end notices when its pings time out.
     pub fn cut(&mut self, left: &[usize], right: &[usize]) {
         let mut groups = vec![0; self.nodes.len()];
         left.iter().for_each(|n| groups[*n] = 1);
@@ -579,14 +581,14 @@ impl World {
         self.split(Split::new(groups).between(1, 2, Passage::Cut));
     }
 
-    /// Begins a partition: what passes between two nodes is from now on what it says. Gives the number to [`World::mend`] it.
+    /// Starts a partition. Returns its number, for [`World::mend`].
     pub fn split(&mut self, split: Split) -> u64 {
         let hit: Vec<(u32, u64)> = self
             .connections
             .all()
             .filter(|(_, c)| {
                 let (a, b) = c.ends();
-                // One end that hears nothing is enough: a ping takes both ways.
+                // A cut in one direction is enough, because a ping needs both.
                 split.passage(a, b).max(split.passage(b, a)) == Passage::Cut && self.links.is_open(a, b)
             })
             .map(|(slot, c)| (slot, c.number))
@@ -601,7 +603,7 @@ impl World {
         number
     }
 
-    /// Ends a partition. What it held or stopped comes late, if its connection outlived the partition.
+    /// Ends a partition. The messages that it delayed are delivered if their connection is still open.
     pub fn mend(&mut self, number: u64) {
         self.links.mend(number);
         self.release();
@@ -612,7 +614,7 @@ impl World {
         !self.links.is_open(a, b)
     }
 
-    /// What passes from one node to another.
+    /// Whether messages from one node to another pass, are held or are dropped.
     pub fn passage(&self, from: usize, to: usize) -> Passage {
         self.links.passage(from, to)
     }
@@ -622,14 +624,14 @@ impl World {
         self.cut_after = Some((messages, (a, b)));
     }
 
-    /// Mends every cut.
+    /// Ends all partitions.
     pub fn heal(&mut self) {
         self.links.mend_all();
         self.release();
     }
 
-    /// Stops node `n` dead: what was not synced is gone, and so are its connections. Its peers hear of it a trip later, as if its
-    /// process had died; of a machine that goes silent they hear nothing, which is a crash while it is cut off.
+    /// Crashes node `n`, which loses its unsynced writes and its connections. Peers see the connections close after the
+    /// link's latency. To simulate a machine that goes silent, cut it off first.
     pub fn crash(&mut self, n: usize) {
         let now_ms = self.now_ms;
         if self.nodes[n].up {
@@ -647,14 +649,14 @@ impl World {
         }
     }
 
-    /// The process of node `n` dies. What it had handed to its disk gets there all the same.
+    /// Kills the process of node `n`. Unlike after a crash, its pending writes still reach the disk.
     pub fn kill(&mut self, n: usize) {
         let life = self.nodes[n].life;
         self.crash(n);
         self.nodes[n].settles = Some(life);
     }
 
-    /// Takes node `n` out before it ever ran: it is there to join later.
+    /// Keeps node `n` down from the start, so that it can join later.
     pub fn keep_out(&mut self, n: usize) {
         self.nodes[n].up = false;
     }
@@ -692,13 +694,13 @@ impl World {
         }
     }
 
-    /// What is on the disk of node `n` now, as a backup.
+    /// A backup of the disk of node `n`.
     pub fn copy_disk(&self, n: usize) -> Disk {
         self.nodes[n].disk.clone()
     }
 
-    /// Puts a backup on the disk of node `n`, which must be down. What was acknowledged since is gone, and its store goes on
-    /// numbering far above what it shows. Gives the ids that are acknowledged no longer.
+    /// Restores a backup to node `n`, which must be down, and advances its sequence numbers. Returns the ids of the
+    /// acknowledged records that were lost.
     pub fn restore_disk(&mut self, n: usize, copy: Disk) -> Vec<RecordId> {
         let node = &mut self.nodes[n];
         node.disk.restore(copy);
@@ -711,7 +713,7 @@ impl World {
         gone
     }
 
-    /// Node `n` stands still for a while, as a stopped virtual machine does: what would happen to it waits.
+    /// Pauses node `n` like a suspended virtual machine, which delays all its events.
     pub fn pause(&mut self, n: usize, ms: u64) {
         let until = self.now_ms + ms;
         self.nodes[n].paused_until = Some(until);
@@ -723,7 +725,7 @@ impl World {
         }
     }
 
-    /// The clock of node `n`, to set wrong.
+    /// The clock of node `n`, for injecting skew or drift.
     pub fn clock(&mut self, n: usize) -> &mut Clock {
         &mut self.nodes[n].clock
     }
@@ -739,17 +741,17 @@ impl World {
         roots.len() == 1
     }
 
-    /// Teachings that node `n` holds on disk together with their lesson.
+    /// The number of `Taught` records that node `n` stores together with their lesson body.
     pub fn whole_teachings(&self, n: usize, bank: &BankId) -> usize {
         self.nodes[n].disk.whole_teachings(&self.library, bank)
     }
 
-    /// Records node `n` holds on disk.
+    /// The ids of a bank's records on the disk of node `n`.
     pub fn on_disk(&self, n: usize, bank: &BankId) -> Vec<RecordId> {
         self.nodes[n].disk.ids(&self.library, bank)
     }
 
-    /// Runs until `done` holds, looking after every happening, or until `limit_ms` more have passed. Tells whether it held.
+    /// Runs until `done` holds, which is checked after every event, or for at most `limit_ms`. Returns whether it held.
     pub fn run_until(&mut self, limit_ms: u64, mut done: impl FnMut(&mut Self) -> bool) -> bool {
         let end = self.now_ms + limit_ms;
         while !done(self) {
@@ -764,17 +766,17 @@ impl World {
         true
     }
 
-    /// Runs for this long.
+    /// Runs for `ms` of virtual time.
     pub fn run_for(&mut self, ms: u64) {
         self.run_until(ms, |_| false);
     }
 
-    /// Whoever runs the world is called at this time; see [`World::run_to_call`].
+    /// Makes [`World::run_to_call`] return `number` at the time `at_ms`.
     pub fn call_at(&mut self, at_ms: u64, number: u64) {
         self.schedule_at(at_ms.max(self.now_ms), Happening::Call(number));
     }
 
-    /// Runs until a call comes, and gives its number; `None` once `end_ms` has come.
+    /// Runs until the next [scheduled call](World::call_at) and returns its number, or `None` at `end_ms`.
     pub fn run_to_call(&mut self, end_ms: u64) -> Option<u64> {
         loop {
             match self.heap.peek() {
@@ -797,7 +799,7 @@ pub(crate) fn teaching(number: u64) -> (Claim, Option<Arc<[u8]>>) {
     (Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("sim") }, Some(lesson.bytes().clone()))
 }
 
-/// The lesson that simulated nodes teach under a number: different text for every number.
+/// A synthetic lesson, whose text differs for every number.
 pub fn lesson(number: u64) -> Lesson {
     let words = ["refund", "index", "migrate", "login", "invoice", "deploy", "parse", "cancel"];
     let word = words[(number % words.len() as u64) as usize];

@@ -28,7 +28,7 @@ pub const VISIBLE_BANKS_ARE_EQUAL: &str = "visible banks are equal";
 pub const QUEUES_ARE_BOUNDED: &str = "queues are bounded";
 /// Always: what a node says it holds is on its disk, and nothing else is.
 pub const HELD_IS_DURABLE: &str = crate::checks::HELD_IS_DURABLE;
-/// Always, where no link loses and nobody is hostile: a request that reached a node is answered.
+/// Without lossy links or hostile nodes, every request that reaches a node is answered.
 pub const REQUESTS_ARE_ANSWERED: &str = crate::checks::REQUESTS_ARE_ANSWERED;
 /// Always: after an exchange, the node and the mailbox each have what the other had before it, except declined records.
 pub const MAILBOX_DELIVERS: &str = "the mailbox delivers";

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Curve, Phase, Phases, RunFigures, holding::Holding};
 use crate::{observe::Observed, scenario::Scenario};
 
-/// Attempts at families that somebody had learnt, and those of them that failed.
+/// Attempts at task families that some node had learnt, and the failures among them.
 #[derive(Debug, Clone, Copy, Default)]
 struct Tally {
     attempts: u64,
@@ -38,7 +38,7 @@ pub struct Attempts {
     by_phase: [Tally; 3],
     by_site: Vec<Tally>,
     by_phase_and_site: Vec<[Tally; 3]>,
-    /// Families that somebody learnt since the cuts began, and nobody at the site.
+    /// The families learnt since the cuts began, but only at other sites.
     elsewhere: [Tally; 3],
     steps: Vec<Tally>,
     /// Attempts at learned problems; a failure is one where no matching lesson ranked first.

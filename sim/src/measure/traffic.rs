@@ -3,7 +3,7 @@
 use super::RunFigures;
 use crate::observe::{Class, LossCause, Observed};
 
-/// Counts bytes, messages and copies that nobody needed.
+/// Counts bytes, messages and redundant copies of records.
 #[derive(Debug, Default)]
 pub struct Traffic {
     bytes: [u64; 3],

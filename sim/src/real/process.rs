@@ -126,7 +126,7 @@ impl Process {
             let mut first = String::new();
             let _ = stdout.read_line(&mut first);
             let _ = sender.send(first);
-            // Read on, so that the daemon never writes into a pipe that nobody holds.
+            // Keep reading, so that the daemon never writes to a closed pipe.
             let _ = std::io::copy(&mut stdout, &mut std::io::sink());
         });
         let line = line.recv_timeout(UP_WITHIN).unwrap_or_default();

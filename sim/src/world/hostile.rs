@@ -10,29 +10,29 @@ use crate::{
     world::World,
 };
 
-/// Records a hostile node remembers to misuse.
+/// The number of received records that a hostile node keeps for its attacks.
 const REMEMBERED: usize = 256;
-/// Lessons a flood writes at a time, and ids it makes up beside them.
+/// The numbers of lessons and of invented ids in each burst of a flood.
 const FLOOD_LESSONS: usize = 16;
 const FLOOD_IDS: usize = 64;
-/// Old records that are replayed at a time.
+/// The number of old records in each replay.
 const REPLAYED: usize = 16;
-/// Where the author's key begins in a record: behind the format's version and the bank
+/// The offset of the author's key in a record, after the format version and the bank id
 /// (`docs/reference/wire-format.md`).
 const AUTHOR_AT: usize = 33;
 
 /// What a hostile node does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Attack {
-    /// Pushes records in the name of others, signed by itself, and true ones with a flipped signature.
+    /// Pushes records that it signed under other authors' names, and genuine records with a corrupted signature.
     Forge,
-    /// Signs two records with one seq and tells one half of its peers the one, the other half the other.
+    /// Signs two records with the same sequence number, and sends each to half of its peers.
     Equivocate,
-    /// Writes worthless lessons without end, and announces ids that nobody has.
+    /// Keeps teaching junk lessons, and announces ids that do not exist.
     Flood,
-    /// Takes everything and gives nothing on.
+    /// Accepts records but never passes them on.
     Withhold,
-    /// Pushes old records again and again, and greets with old roots.
+    /// Keeps pushing old records, and sends outdated roots in its handshakes.
     Replay,
     /// Teaches well-formed lessons that mislead.
     Poison,
@@ -45,7 +45,7 @@ pub struct Hostile {
     bank: BankId,
     pub(crate) every_ms: u64,
     rng: ChaCha8Rng,
-    /// Lessons that mislead, the next to be taught last.
+    /// Misleading lessons, in reverse order of teaching.
     lies: Vec<Lesson>,
     heard: Vec<Item>,
     old_greeting: Option<Message>,
@@ -53,7 +53,7 @@ pub struct Hostile {
 }
 
 impl World {
-    /// Makes node `n` hostile from now on: it attacks every `every_ms`. `lies` are lessons that mislead, each taught once.
+    /// Makes node `n` attack every `every_ms`. `lies` are misleading lessons, each of which it teaches once.
     pub fn turn_hostile(&mut self, n: usize, attack: Attack, bank: BankId, every_ms: u64, mut lies: Vec<Lesson>) {
         lies.reverse();
         let rng = seeds::stream(self.config.seed, n as u64, Purpose::Hostile);
@@ -64,7 +64,7 @@ impl World {
         self.schedule_attack(n, every_ms);
     }
 
-    /// Node `n` is honest again. What it did stays.
+    /// Stops the attacks of node `n`, without undoing their effects.
     pub fn turn_honest(&mut self, n: usize) {
         self.nodes[n].hostile = None;
     }
@@ -74,7 +74,7 @@ impl World {
         self.schedule(in_ms, Happening::Attack { node: n as u32, life });
     }
 
-    /// A hostile node listens to what comes.
+    /// Lets a hostile node collect material for its attacks from a received message.
     pub(crate) fn overhear(&mut self, n: usize, message: &Message) {
         let Some(hostile) = &mut self.nodes[n].hostile else { return };
         let items: &[Item] = match message {
@@ -86,7 +86,7 @@ impl World {
         hostile.heard.extend(items.iter().take(room).cloned());
     }
 
-    /// What node `from` really says instead of a message; `None`: nothing.
+    /// The message that node `from` sends in place of `message`. `None` if it withholds the message.
     pub(crate) fn tampered(&mut self, from: usize, message: Message) -> Option<Message> {
         let Some(hostile) = &mut self.nodes[from].hostile else { return Some(message) };
         match (hostile.attack, message) {
@@ -99,7 +99,8 @@ impl World {
                 | Message::Offer { .. },
             ) => None,
             (Attack::Replay, message @ Message::Hello { .. }) => {
-                // A greeting is to one peer; an old one to another is a tag that fits nothing, which is an attack too.
+                // A `Hello` is specific to one peer, so another peer gets a bank tag that matches nothing. That is an
+                // attack too.
                 Some(hostile.old_greeting.get_or_insert(message).clone())
             }
             (_, message) => Some(message),
@@ -165,7 +166,7 @@ impl World {
             let item = Item { record: record.bytes().to_vec(), body: body.as_ref().map(|body| body.to_vec()) };
             self.transmit(n, to, Message::Push { bank: hostile.bank, hops: 0, item });
         }
-        // It keeps the first itself, so that its own next number is another.
+        // Advance the counter, so that the node's next record gets a new sequence number.
         self.nodes[n].seq.insert(hostile.bank, seq);
         self.commit(n, hostile.bank, vec![sides.swap_remove(0)]);
     }
@@ -215,7 +216,7 @@ fn made_up(rng: &mut ChaCha8Rng) -> RecordId {
     id
 }
 
-/// A well-formed lesson that says nothing.
+/// A well-formed but meaningless lesson.
 fn junk(number: u64, by: usize) -> Lesson {
     Lesson::new(LessonDraft {
         kind: LessonKind::Strategy,

@@ -23,14 +23,14 @@ impl World {
         if let Some(until) = happening.node().and_then(|node| self.nodes[node].paused_until)
             && at_ms < until
         {
-            // Its clock rings when it goes on, and no earlier wake-up stands in the way of the next.
+            // The node is woken when it resumes, so this wake-up must not block the next one.
             if let Happening::Wake { node, .. } = happening
                 && let wake_at = &mut self.nodes[node as usize].wake_at
                 && *wake_at == Some(at_ms)
             {
                 *wake_at = Some(until);
             }
-            // It keeps its place among what waits: sequence numbers only grow.
+            // Delayed events keep their order, because sequence numbers only grow.
             self.schedule_at(until, happening);
             return;
         }
@@ -66,7 +66,7 @@ impl World {
                     self.commit(node as usize, bank, items);
                 } else {
                     let n = node as usize;
-                    // A process that dies leaves to its disk what it had handed over; nobody was told.
+                    // A killed process's pending write still reaches the disk, but is never acknowledged.
                     if self.nodes[n].settles == Some(life) && self.nodes[n].disk.write(&mut self.library, bank, &items)
                     {
                         return;
@@ -85,7 +85,7 @@ impl World {
                         self.counters.handled_timers += 1;
                         self.handle(n, Event::Tick);
                     } else {
-                        // What it was to be woken for is done with.
+                        // The deadline of this wake-up has been handled already.
                         self.arm(n);
                     }
                 }
@@ -204,7 +204,7 @@ impl World {
         self.handle(n, event);
     }
 
-    /// Keeps account of requests: what came to `to`, or that what it is owed came.
+    /// Tracks unanswered requests: records a request that reached `to`, or clears one whose reply did.
     fn note_request(&mut self, from: usize, to: usize, connection: u64, message: &Message) {
         let asked = |what, number| (from, to, what, number);
         let answered = |what, number| (to, from, what, number);
@@ -227,7 +227,7 @@ impl World {
             Message::Answer { request, .. } => drop(open.remove(&answered("ask", *request))),
             Message::Probed { session, .. } => drop(open.remove(&answered("probe", *session))),
             Message::Sketched { session, .. } => drop(open.remove(&answered("sketch", *session))),
-            // It may be about any of them.
+            // A refusal may answer any of the open requests.
             Message::Refusal { .. } => open.retain(|(asker, other, ..), _| (*asker, *other) != (to, from)),
             _ => {}
         }
@@ -273,7 +273,7 @@ impl World {
         self.arm(n);
     }
 
-    /// Sees to it that node `n` is woken at its next deadline.
+    /// Schedules a wake-up of node `n` for its next deadline.
     fn arm(&mut self, n: usize) {
         let node = &mut self.nodes[n];
         let Some(deadline) = node.node.next_deadline() else { return };
@@ -317,7 +317,7 @@ impl World {
             Effect::Suggest { ticket, bank, near, from, count } => {
                 self.schedule(0, read(ticket, bank, Reading::Suggest { near, from, count }));
             }
-            // Nobody here begins a run or asks for one, so none is told of.
+            // Simulated nodes neither begin nor follow runs.
             Effect::RunHeard { .. } | Effect::StoreSteps { .. } | Effect::LoadSteps { .. } => {}
             Effect::FindAttempts { .. } | Effect::LoadAttempt { .. } => {}
             Effect::AttemptsAnswered { .. } | Effect::AttemptFetched { .. } => {}
@@ -335,7 +335,7 @@ impl World {
         }
     }
 
-    /// Puts a message onto the link to `to`, if a connection stands.
+    /// Sends a message to `to`, if the two nodes are connected.
     pub(crate) fn transmit(&mut self, from: usize, to: usize, message: Message) {
         self.transmit_frame(from, to, Frame::Message(message));
     }
@@ -385,7 +385,7 @@ impl World {
     }
 }
 
-/// Records a message carries.
+/// The number of records in a message.
 pub(crate) fn copies(message: &Message) -> usize {
     match message {
         Message::Push { .. } => 1,

@@ -15,10 +15,10 @@ use crate::{
 };
 
 impl World {
-    /// What happens to connections.
+    /// Handles a transport event.
     pub(crate) fn carry_on(&mut self, happening: Happening) {
         match happening {
-            // What an earlier life dialled is nothing to this one.
+            // Ignore the dials of an earlier incarnation.
             Happening::Knock { from, life, .. }
             | Happening::DialEnds { from, life, .. }
             | Happening::DialFails { from, life, .. }
@@ -43,20 +43,20 @@ impl World {
         }
     }
 
-    /// The first packet of a dial is sent, `again` times after the first.
+    /// Sends the first packet of a dial. `again` counts its retransmissions.
     ///
-    /// Where it comes through, TCP takes one trip there and back and Noise another; with its third message the dialler asks for
-    /// Yamux and a stream of ours in it, and the acknowledgement of that stream makes its session, after three round trips. The
-    /// other has it when the stream that it opens in turn is acknowledged, one trip later.
+    /// TCP and Noise take one round trip each. With its third message, the dialler requests Yamux and a Folklore
+    /// stream. Its session starts when that stream is acknowledged, after three round trips. The listener's session
+    /// starts one trip later, when its own stream is acknowledged.
     pub(crate) fn knock(&mut self, (from, to): (usize, usize), life: u32, again: u8, began_ms: u64) {
         let now_ms = self.now_ms;
         let open = self.links.is_open(from, to);
-        // A cut that keeps two nodes from connecting cuts traffic, though no message was sent.
+        // A blocked dial counts as stopped traffic, although no message was sent.
         self.counters.stopped += u64::from(again == 0 && !open && self.nodes[to].up);
         let fails = Happening::DialFails { from: from as u32, to: to as u32, life };
         let gives_up_ms = began_ms + DIAL_TIMEOUT_MS;
         let target = &self.nodes[to];
-        // The machine of a process that died says that nobody listens; one without power says nothing.
+        // The host of a killed process refuses the connection. A host without power does not answer.
         let refuses = !target.up && target.settles.is_some();
         if !open || !(target.up || refuses) {
             match DIAL_AT_MS.get(usize::from(again) + 1) {
@@ -100,15 +100,16 @@ impl World {
         let standing = self.connections.between(from, to).and_then(|slot| Some((slot, self.connections.number(slot)?)));
         if let Some((slot, number)) = standing {
             match self.connections.get(slot, number).map(|c| c.state(from)) {
-                // Both dialled at once, and the other was faster.
+                // Both nodes dialled at once, and the other dial won.
                 Some(State::Up) => return,
                 Some(State::Coming) => {
-                    // It will stand in a moment, unless the link is cut before.
+                    // The connection is about to be established, unless the link is cut first.
                     let (from, to) = (from as u32, to as u32);
                     self.schedule(round_ms.max(1), Happening::DialEnds { from, to, life, later_ms, began_ms });
                     return;
                 }
-                // The other end has not found out that this one gave it up. Now it does: a new one takes its place.
+                // The other end does not know yet that this end closed the old connection. The new connection replaces
+                // it.
                 _ => self.hung_up((from, to), slot, number),
             }
         }
@@ -119,7 +120,7 @@ impl World {
         let ping_in_ms = self.first_ping_in_ms();
         if let Some(connection) = self.connections.get_mut(slot, number) {
             connection.rise(from, now_ms, ping_in_ms);
-            // What is said at once waits there until the other has its session.
+            // Early messages wait until the listener's session has started.
             connection.lane(from).after(accepted_ms);
         }
         self.schedule_at(accepted_ms, Happening::Accepted { to: to as u32, slot, connection: number });
@@ -127,9 +128,9 @@ impl World {
         self.handle(from, Event::Connected { peer: self.author(to), dialled: Some(format!("/sim/{to}")) });
     }
 
-    /// After how long a new connection is first pinged: at once. Those of the beginning count as made before it, by up to a whole
-    /// interval, as nodes are up for some time when something begins; else all of an experiment would hang on how long before a
-    /// fault its clock was started. How much is drawn once for a run; a run on real processes waits as long.
+    /// The delay before a new connection's first ping, normally zero. The initial connections count as up to one
+    /// interval old, so that results do not depend on how the start of a run aligns with its faults. That age is drawn
+    /// once per run, and a run on real processes waits equally long.
     fn first_ping_in_ms(&self) -> u64 {
         if self.now_ms < PING_INTERVAL_MS { PING_INTERVAL_MS - self.up_since_ms } else { 0 }
     }
@@ -142,18 +143,18 @@ impl World {
             return;
         }
         if !self.links.is_open(from, to) || !self.nodes[to].up {
-            // The handshake breaks off here; who dialled finds out by the silence, or when this end's machine can say so.
+            // The handshake ends here. The dialler finds out by a timeout, or when this host can reset the connection.
             self.give_up(to, slot, number);
             return;
         }
         connection.rise(to, now_ms, ping_in_ms);
         let peer = self.author(from);
         self.handle(to, Event::Connected { peer, dialled: None });
-        // The two tell each other where they can be dialled (identify), so whichever finds the other gone dials it.
+        // The nodes exchange their addresses (libp2p identify), so either can redial the other.
         self.handle(to, Event::AddressLearned { peer: Some(peer), address: format!("/sim/{from}"), keep: false });
     }
 
-    /// Node `n` gives up its end of a connection, and hears that it is over.
+    /// Closes the end of a connection at node `n`, and notifies that node.
     pub(crate) fn let_go(&mut self, n: usize, slot: u32, number: u64) {
         let Some((was_up, other)) = self.connections.get(slot, number).map(|c| (c.is_up(n), c.other(n))) else {
             return;
@@ -164,7 +165,7 @@ impl World {
         }
     }
 
-    /// Takes down the end of node `n`. The other one is told, as soon as that can be.
+    /// Closes the end of a connection at node `n`. The other end finds out as soon as the link allows.
     fn give_up(&mut self, n: usize, slot: u32, number: u64) {
         let Some(connection) = self.connections.get_mut(slot, number) else { return };
         let other = connection.other(n);
@@ -194,7 +195,7 @@ impl World {
         }
     }
 
-    /// Node `to` hears that the other end of a connection is gone.
+    /// Notifies node `to` that the other end has closed a connection.
     fn hung_up(&mut self, (from, to): (usize, usize), slot: u32, number: u64) {
         let Some(was_up) = self.connections.get(slot, number).map(|c| c.is_up(to)) else { return };
         let passage = self.links.passage(from, to);
@@ -210,7 +211,7 @@ impl World {
         }
     }
 
-    /// A connection is no more, at either end: what waited to come over it never will.
+    /// Removes a connection at both ends, and drops the messages held for it.
     fn shut(&mut self, slot: u32, number: u64) {
         self.connections.close(slot);
         let at_ms = self.now_ms;
@@ -223,7 +224,7 @@ impl World {
         }
     }
 
-    /// Nothing comes back over a connection from now on, and these ends will notice.
+    /// Marks a connection as silent, which the nodes in `ends` will notice.
     pub(crate) fn goes_silent(&mut self, slot: u32, number: u64, ends: &[usize]) {
         let now_ms = self.now_ms;
         let Some(connection) = self.connections.get_mut(slot, number) else { return };
@@ -233,7 +234,8 @@ impl World {
         }
     }
 
-    /// Node `n` looks whether a connection is silent, as it does every [`SILENCE_CHECK_MS`]; while it may become so it does again.
+    /// The check for a silent connection that node `n` makes every [`SILENCE_CHECK_MS`]. It is repeated while the
+    /// connection may still time out.
     fn look_for_silence(&mut self, n: usize, slot: u32, number: u64) {
         let now_ms = self.now_ms;
         let Some(connection) = self.connections.get(slot, number).filter(|c| c.is_up(n)) else { return };
@@ -241,7 +243,7 @@ impl World {
         if silent_ms < now_ms {
             self.let_go(n, slot, number);
         } else if connection.is_dead() {
-            // The first look after that.
+            // The first check after that time.
             let looks_ms = self.nodes[n].looks_ms;
             let at_ms = (silent_ms + SILENCE_CHECK_MS - looks_ms) / SILENCE_CHECK_MS * SILENCE_CHECK_MS + looks_ms;
             let node = n as u32;
@@ -249,7 +251,7 @@ impl World {
         }
     }
 
-    /// Node `n` stood still until now; what came meanwhile waited for it.
+    /// Resumes node `n` after a pause.
     fn goes_on(&mut self, n: usize) {
         let now_ms = self.now_ms;
         if self.paused_until(n).is_some() {
@@ -266,7 +268,7 @@ impl World {
         }
     }
 
-    /// A message that a partition does not let pass.
+    /// Handles a message that a partition blocks.
     pub(crate) fn stopped(&mut self, passage: Passage, delivery: Happening) {
         let Happening::Deliver { from, to, .. } = &delivery else { return };
         let (at_ms, from, to) = (self.now_ms, *from as usize, *to as usize);
@@ -275,7 +277,7 @@ impl World {
         self.keep_back(passage, delivery);
     }
 
-    /// Something that goes over a connection waits until a partition lets it pass.
+    /// Holds a delivery until the partition ends.
     fn keep_back(&mut self, passage: Passage, what: Happening) {
         let (Happening::Deliver { from, slot, connection: number, .. }
         | Happening::Hangup { from, slot, connection: number, .. }) = &what
@@ -290,8 +292,8 @@ impl World {
         self.held.entry(number).or_default().push(what);
     }
 
-    /// A partition is over. What it held comes now, in the order it was sent, behind what is under way; what a cut stopped comes
-    /// when TCP sends it again.
+    /// Delivers what a partition blocked. Held messages arrive in order, after those in flight. Dropped messages arrive
+    /// when TCP retransmits them.
     pub(crate) fn release(&mut self) {
         let now_ms = self.now_ms;
         let is_back = |a: usize, b: usize| {
@@ -337,7 +339,7 @@ mod tests {
     use super::*;
     use crate::{link::Link, world::WorldConfig};
 
-    /// Two nodes that are connected and have a bank; the first has told the second where it is.
+    /// Two connected nodes that share a bank.
     fn pair(seed: u64) -> World {
         let link = Link { latency_ms: 50, jitter_ms: 10, ..Link::default() };
         let mut world = World::new(WorldConfig { seed, link, tells_facts: true, ..WorldConfig::default() });
@@ -347,7 +349,7 @@ mod tests {
         world
     }
 
-    /// Whether a node of the pair takes the other for connected.
+    /// Whether node `n` considers the other node connected.
     fn sees(world: &World, n: usize) -> bool {
         world.node(n).peers().get(&world.author(1 - n)).is_some_and(|peer| peer.connected)
     }
@@ -375,7 +377,7 @@ mod tests {
         let (mut first, mut apart) = (Vec::new(), 0);
         for seed in 0..20 {
             let mut world = pair(seed);
-            // Pings go at different times of the seconds before the cut.
+            // Vary the timing of the pings relative to the cut.
             world.run_for(60_000 + seed * 511);
             world.cut(&[0], &[1]);
             let cut_ms = world.now_ms();
@@ -435,7 +437,7 @@ mod tests {
         world.let_go(0, slot, number);
         assert!(!sees(&world, 0) && sees(&world, 1));
         world.heal();
-        // Its farewell is under way, and so is its next dial; whichever comes first, they end up connected, once.
+        // Its close and its next dial are both in flight. In either order, the nodes end up with one connection.
         world.run_for(5_000);
         assert!(sees(&world, 0) && sees(&world, 1));
         assert_eq!(world.connections.all().count(), 1);

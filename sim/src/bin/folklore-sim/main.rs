@@ -62,7 +62,7 @@ fn main() -> ExitCode {
     })
 }
 
-/// Prints to stdout. Whoever stopped reading (`| head`) has enough.
+/// Prints to stdout. A closed pipe, as with `| head`, is not an error.
 pub(crate) fn say(text: &str) {
     use std::io::Write;
     let mut out = std::io::stdout().lock();
