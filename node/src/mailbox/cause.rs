@@ -1,20 +1,21 @@
 //! Why git could not fetch or push, and the remedy. Hosts word their errors freely, so this only chooses the advice.
 
-/// What git had to identify the user with. A shell may have more.
+/// The means of authentication that git had. The user's shell may have more.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Access {
+pub(super) struct Credentials {
     pub askpass: Askpass,
     pub lacks_ssh_agent: bool,
     /// The checkout reaches the mailbox's host by SSH.
     pub checkout_uses_ssh: bool,
 }
 
-/// What became of `GIT_ASKPASS`.
+/// Whether git could use `GIT_ASKPASS`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Askpass {
     #[default]
     Unset,
     Used,
+    /// It might open a dialog.
     Ignored,
     /// The host is not one of the checkout's.
     Withheld,
@@ -39,8 +40,15 @@ pub(crate) enum Cause {
     Unknown,
 }
 
+/// A fetch or push that git did not complete.
+pub(super) struct Failure {
+    /// The message of git or the host.
+    pub reason: String,
+    pub cause: Cause,
+}
+
 /// Messages of git, curl and OpenSSH, in lower case.
-const OFFLINE: [&str; 12] = [
+const OFFLINE: [&str; 11] = [
     "could not resolve",
     "failed to connect",
     "connect to host",
@@ -52,23 +60,22 @@ const OFFLINE: [&str; 12] = [
     "returned error: 429",
     "rpc failed; http 5",
     "rpc failed; curl",
-    "git was stopped after",
 ];
 const NO_PASSWORD: [&str; 3] = ["could not read username", "could not read password", "unable to get password"];
-/// Words of hosts.
+/// Words in the refusals of hosts.
 const COMMITTER: [&str; 3] = ["committer", "author", "email"];
 const NO_WRITE_ACCESS: [&str; 5] = ["permission", "write access", "read-only", "read only", "not allowed to push"];
 
 impl Cause {
-    pub(super) fn of_fetch(reason: &str, access: Access) -> Self {
-        Self::of_connection(&reason.to_lowercase(), access).unwrap_or(Self::Unknown)
+    pub(super) fn of_fetch(reason: &str, credentials: Credentials) -> Self {
+        Self::of_connection(&reason.to_lowercase(), credentials).unwrap_or(Self::Unknown)
     }
 
-    pub(super) fn of_push(reason: &str, access: Access) -> Self {
+    pub(super) fn of_push(reason: &str, credentials: Credentials) -> Self {
         let reason = reason.to_lowercase();
         // A URL or an address may contain any word.
         let mut words = reason.split([' ', '\'']).map(|word| word.trim_matches(|it: char| !it.is_alphanumeric()));
-        if let Some(cause) = Self::of_connection(&reason, access) {
+        if let Some(cause) = Self::of_connection(&reason, credentials) {
             cause
         } else if words.any(|word| COMMITTER.contains(&word)) {
             Self::UnknownCommitter
@@ -79,18 +86,18 @@ impl Cause {
         }
     }
 
-    fn of_connection(reason: &str, access: Access) -> Option<Self> {
+    fn of_connection(reason: &str, credentials: Credentials) -> Option<Self> {
         if mentions(reason, &NO_PASSWORD) {
-            Some(match access.askpass {
+            Some(match credentials.askpass {
                 Askpass::Ignored => Self::IgnoredAskpass,
                 Askpass::Withheld => Self::WithheldAskpass,
-                _ if access.checkout_uses_ssh => Self::OnlySshKeys,
+                _ if credentials.checkout_uses_ssh => Self::OnlySshKeys,
                 _ => Self::NoPassword,
             })
         } else if reason.contains("authentication failed") {
             Some(Self::RejectedPassword)
         } else if reason.contains("permission denied (") && reason.contains("publickey") {
-            Some(if access.lacks_ssh_agent { Self::NoSshAgent } else { Self::RejectedKey })
+            Some(if credentials.lacks_ssh_agent { Self::NoSshAgent } else { Self::RejectedKey })
         } else if reason.contains("host key verification failed") {
             Some(Self::UnknownHostKey)
         } else if mentions(reason, &OFFLINE) {
@@ -169,7 +176,7 @@ mod tests {
             ("Committer's address is not permitted", Cause::UnknownCommitter),
             ("Host key verification failed.", Cause::UnknownHostKey),
         ] {
-            assert_eq!(Cause::of_push(reason, Access::default()), cause, "{reason}");
+            assert_eq!(Cause::of_push(reason, Credentials::default()), cause, "{reason}");
         }
     }
 }

@@ -27,10 +27,11 @@ impl Drift {
     /// `None` if all is well, and for a team that the home has never joined.
     pub fn of(home: &Path, project: &Project) -> Option<Self> {
         let file = TeamFile::read(&project.root).ok()??;
-        let (teams, tags) = (Settings::load(&Home::at(home)).ok()?, project.tags());
-        let is_files = |team: &Settings| team.bank.starts_with(&file.bank);
+        let teams = Settings::load(&Home::at(home)).ok()?;
+        let tags = project.tags();
+        let is_named_in_file = |team: &Settings| team.bank.starts_with(&file.bank);
         if let Some(team) = teams.iter().find(|team| team.covers(&tags)) {
-            if !is_files(team) {
+            if !is_named_in_file(team) {
                 return Some(Self::OtherTeam);
             }
             let has_moved = remote::address(&file.remote?) != remote::address(&team.location.url);
@@ -38,7 +39,7 @@ impl Drift {
         }
         let former = ProjectHistory::new(home).former_tags(&tags);
         let joined_as = |tags: &Vec<String>| tags.first().is_some_and(|tag| former.contains(tag));
-        let team = teams.iter().find(|team| is_files(team))?;
+        let team = teams.iter().find(|team| is_named_in_file(team))?;
         Some(if team.projects.iter().any(joined_as) { Self::Renamed } else { Self::OtherRemote })
     }
 }

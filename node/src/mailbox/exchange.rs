@@ -5,20 +5,18 @@
 
 use std::{collections::HashSet, time::Duration};
 
-use folklore_protocol::{Claim, LessonId, Record, RecordId};
-use folklore_store::bank::BankInfo;
-
 use super::{
-    cause::Cause,
-    contents::{self, BANK_FILE, CheckIn, Contents, Delivered, Files, Received},
+    batch::{self, Files, Received},
+    cause::{Cause, Failure},
+    contents::{self, BANK_FILE, CheckIn, Contents},
     error::{MailboxError, Result},
-    repository::{Blob, Commit, Repository},
-    schedule::{Ending, Pace, PushLog, is_long_ago},
-    settings::Settings,
+    publisher::Publisher,
+    repository::{Blob, Commit, PushResult, Repository},
+    schedule::{Pace, PushLog, SyncOutcome, allows_next_push},
+    warning::Warning,
 };
 use crate::{
     api::{ApiError, TimeMs, ticket::Ticket},
-    ingest::Ingest,
     transfer::bundle,
 };
 
@@ -30,71 +28,13 @@ const BACKOFF_STEP_MS: u64 = 100;
 /// A member checks in this often, so that one who only reads is not taken for absent.
 const CHECK_IN_MS: u64 = 12 * 3_600_000;
 
-/// Which of a bank's records a node pushes.
-pub(super) struct Publisher<'a> {
-    pub ingest: &'a Ingest,
-    pub bank: &'a BankInfo,
-    pub settings: &'a Settings,
-}
-
-impl Publisher<'_> {
-    /// Whether the node pushes other authors' records too: any member of a team, or a community's curator.
-    fn relays(&self) -> bool {
-        let (roster, me) = (self.ingest.catalogue().roster(&self.bank.id), self.ingest.author());
-        roster.is_some_and(|roster| roster.may_write(&me) && (!self.bank.is_public() || roster.role(&me).curator))
-    }
-
-    /// The records to push, oldest first. Its enrolment alone is no reason for a CI job to push, nor are its ratings
-    /// for a follower of a public bank, who seldom may.
-    pub fn undelivered(&self, delivered: &Delivered) -> Result<Vec<RecordId>> {
-        let (store, catalogue, bank) = (self.ingest.store(), self.ingest.catalogue(), &self.bank.id);
-        let (relays, me) = (self.relays(), self.ingest.author());
-        let has_text = |lesson: LessonId| store.has_lesson(&lesson) && catalogue.may_share(bank, &lesson);
-        let mut candidates = store.record_ids(bank);
-        candidates.retain(|id| delivered.get(id).is_none_or(|missing| missing.is_some_and(has_text)));
-        let (mut ids, mut is_worthwhile) = (Vec::new(), false);
-        for id in candidates {
-            let Some(record) = store.record(&id).map_err(ApiError::from)? else { continue };
-            if relays || record.author() == me {
-                ids.push(id);
-                is_worthwhile |= match record.claim() {
-                    Claim::Rated { .. } => relays,
-                    claim => !(self.settings.ci && claim.is_control() && record.author() == me),
-                };
-            }
-        }
-        Ok(if is_worthwhile { ids } else { Vec::new() })
-    }
-
-    /// The undelivered records that this node wrote, apart from ratings, whose delay does no harm.
-    pub fn waiting(&self, delivered: &Delivered) -> Result<Vec<Record>> {
-        let mut records = Vec::new();
-        for id in self.undelivered(delivered)? {
-            let record = self.ingest.store().record(&id).map_err(ApiError::from)?;
-            let is_awaited =
-                |it: &Record| it.author() == self.ingest.author() && !matches!(it.claim(), Claim::Rated { .. });
-            records.extend(record.filter(is_awaited));
-        }
-        Ok(records)
-    }
-
-    /// Whether this node owns the bank, or has checked in, which takes a push.
-    pub fn is_known_to_push(&self, contents: &Contents) -> bool {
-        let me = self.ingest.author();
-        self.ingest.catalogue().roster(&self.bank.id).is_some_and(|roster| {
-            roster.owner() == me
-                || contents.check_ins.keys().any(|key| *key == me || roster.role(key).current_key == me)
-        })
-    }
-}
-
 /// What a sync has done so far.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(super) struct Progress {
     pub fetched: Option<TimeMs>,
     pub received: Received,
     pub sent: u64,
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 pub(super) struct Exchange<'a> {
@@ -123,7 +63,7 @@ enum Change {
 enum Pushed {
     Accepted,
     LostRace,
-    Refused(String),
+    Refused(Failure),
 }
 
 impl Exchange<'_> {
@@ -140,47 +80,46 @@ impl Exchange<'_> {
         if tips == self.contents.tips {
             return Ok(false);
         }
-        let (Publisher { ingest, bank, .. }, before) = (&self.publisher, self.contents.record_ids());
+        let Publisher { ingest, bank, .. } = self.publisher;
+        let before = self.contents.record_ids();
         let old_files: Vec<_> =
-            self.contents.files.values().flatten().filter(|it| contents::is_batch(it)).cloned().collect();
+            self.contents.files.values().flatten().filter(|it| batch::is_batch(it)).cloned().collect();
         self.contents.update(self.repository, tips, ingest, &bank.id, &mut self.progress.received)?;
         let lost = before.difference(&self.contents.record_ids()).count();
         if lost > 0 {
-            self.progress.warnings.push(format!(
-                "the mailbox lost {lost} of its records: it was rewound, deleted or altered. Each member that can push \
-                 restores those that it holds"
-            ));
+            self.progress.warnings.push(Warning::LostRecords(lost));
         }
         // A file that is gone may have held an erased lesson.
         self.repository.prune(old_files.iter().any(|file| !self.contents.has(file)))?;
         Ok(true)
     }
 
-    pub fn push(&mut self) -> Result<Ending> {
-        if let damaged @ 1.. = self.contents.damaged() {
-            self.progress.warnings.push(format!(
-                "ignored truncated or altered records in {damaged} of the mailbox's files. Each member that can push \
-                 restores those that it holds"
-            ));
+    pub fn push(&mut self) -> Result<SyncOutcome> {
+        let damaged = self.contents.damaged_files();
+        if damaged > 0 {
+            self.progress.warnings.push(Warning::DamagedFiles(damaged));
         }
         if self.contents.has_newer_files() {
-            self.progress.warnings.push("a newer version wrote some of the mailbox's files: upgrade folklore".into());
+            self.progress.warnings.push(Warning::NewerFiles);
         }
-        let catalogue = self.publisher.ingest.catalogue();
-        let roster = catalogue.roster(&self.publisher.bank.id);
-        if let Some(Err(denial)) = roster.map(|roster| roster.check_write(&self.publisher.ingest.author())) {
-            let refusal = ApiError::refused(format!("the team does not get this node's lessons: {denial}"));
-            return if self.publisher.bank.is_public() { Ok(Ending::Complete) } else { Err(refusal.into()) };
+        let Publisher { ingest, bank, .. } = self.publisher;
+        if let Some(roster) = ingest.catalogue().roster(&bank.id)
+            && let Err(denial) = roster.check_write(&ingest.author())
+        {
+            if bank.is_public() {
+                return Ok(SyncOutcome::Complete);
+            }
+            return Err(ApiError::refused(format!("the team does not get this node's lessons: {denial}")).into());
         }
         for round in 1..=MAX_ROUNDS {
-            let Some(change) = self.next_change()? else { return Ok(Ending::Complete) };
+            let Some(change) = self.next_change()? else { return Ok(SyncOutcome::Complete) };
             if !self.take_slot()? {
-                return Ok(Ending::Deferred);
+                return Ok(SyncOutcome::Deferred);
             }
             let accepted = match change {
                 Change::Append(files, records) => match self.append(&files, records) {
                     // Few followers of a public bank may push. A connected member can take the contribution instead.
-                    Err(MailboxError::Refused { .. }) if !self.publisher.relays() => return Ok(Ending::Complete),
+                    Err(MailboxError::Refused { .. }) if !self.publisher.relays() => return Ok(SyncOutcome::Complete),
                     result => result?,
                 },
                 Change::Clean(name) => self.clean(name)?,
@@ -188,7 +127,7 @@ impl Exchange<'_> {
             };
             if !accepted {
                 if self.pace != Pace::Requested {
-                    return Ok(Ending::Deferred);
+                    return Ok(SyncOutcome::Deferred);
                 }
                 let pause = getrandom::u64().unwrap_or_default() % (round.min(20) * BACKOFF_STEP_MS);
                 std::thread::sleep(Duration::from_millis(pause));
@@ -207,21 +146,20 @@ impl Exchange<'_> {
             if self.publisher.relays() {
                 return Ok(Some(Change::Clean(name)));
             }
-            let warning = "the mailbox keeps erased or damaged lessons until one of the bank's curators syncs";
-            self.progress.warnings.push(warning.into());
+            self.progress.warnings.push(Warning::AwaitsCurator);
         }
         // A CI job that has nothing to deliver may have no right to push either.
         if !self.publisher.relays() || (self.publisher.settings.ci && self.progress.sent == 0) {
             return Ok(None);
         }
-        let cluttered = self.contents.tips.keys().find(|name| self.contents.clutter(name).is_some());
+        let cluttered = self.contents.tips.keys().find(|name| self.contents.files_to_merge(name).is_some());
         Ok(cluttered.cloned().map(Change::Consolidate))
     }
 
     /// Whether this node may push now. If so, the push is noted.
     ///
-    /// Each push builds on the latest, so members that yield to its time keep one pace together. A wrong clock can only
-    /// make them push sooner.
+    /// Each push builds on the latest commit, so members that wait after that commit's time share one rate limit. A
+    /// wrong clock can only make them push sooner.
     pub fn take_slot(&self) -> Result<bool> {
         let url = self.repository.url();
         match self.pace {
@@ -229,7 +167,7 @@ impl Exchange<'_> {
                 self.pushes.note(&url);
                 Ok(true)
             }
-            Pace::Yielding if !self.repository.commit_times()?.into_iter().all(is_long_ago) => Ok(false),
+            Pace::Yielding if !self.repository.commit_times()?.into_iter().all(allows_next_push) => Ok(false),
             Pace::Yielding | Pace::Spaced => Ok(self.pushes.try_note(&url)),
         }
     }
@@ -237,12 +175,15 @@ impl Exchange<'_> {
     /// The files of the next push, and the number of records in them.
     fn outgoing(&self) -> Result<(Files, u64)> {
         let Publisher { ingest, bank, .. } = self.publisher;
-        let (mut files, mut records, mut size) = (Files::new(), 0, 0);
+        let mut files = Files::new();
+        let mut records = 0;
+        let mut size = 0;
         for ids in self.publisher.undelivered(&self.contents.delivered())?.chunks(bundle::BATCH) {
             let mut bytes = Vec::new();
             bundle::write_records(ingest, &bank.id, ids, &mut bytes)?;
-            (records, size) = (records + ids.len() as u64, size + bytes.len());
-            files.push((contents::batch_path(&bytes), bytes));
+            records += ids.len() as u64;
+            size += bytes.len();
+            files.push(batch::file(bytes));
             if size > MAX_PUSH_BYTES {
                 break;
             }
@@ -258,22 +199,23 @@ impl Exchange<'_> {
         Ok((files, records))
     }
 
-    /// A curator checks in only to be dialled: its working hours are none of the public's business.
+    /// The file with this node's check-in, if one is due.
     fn check_in(&self) -> Option<(String, Vec<u8>)> {
-        let (me, time, addresses) = (self.publisher.ingest.author(), TimeMs::now(), self.addresses.clone());
-        let is_current = |last: &CheckIn| {
-            last.addresses == addresses
-                && last.projects == self.projects
-                && time.0.saturating_sub(last.time.0) < CHECK_IN_MS
-        };
-        let is_needless = self.publisher.settings.ci || (self.publisher.bank.is_public() && addresses.is_empty());
-        if is_needless || self.contents.check_ins.get(&me).is_some_and(is_current) {
+        // A curator checks in only to be dialled, because check-ins would publish its working hours.
+        if self.publisher.settings.ci || (self.publisher.bank.is_public() && self.addresses.is_empty()) {
             return None;
         }
-        Some((
-            contents::check_in_path(&me),
-            serde_json::to_vec(&CheckIn { time, addresses, projects: self.projects.clone() }).ok()?,
-        ))
+        let me = self.publisher.ingest.author();
+        let time = TimeMs::now();
+        if let Some(last) = self.contents.check_ins.get(&me)
+            && last.addresses == self.addresses
+            && last.projects == self.projects
+            && time.0.saturating_sub(last.time.0) < CHECK_IN_MS
+        {
+            return None;
+        }
+        let check_in = CheckIn { time, addresses: self.addresses.clone(), projects: self.projects.clone() };
+        Some((contents::check_in_path(&me), serde_json::to_vec(&check_in).ok()?))
     }
 
     /// Adds files to the first ref that the host accepts. Returns false if another node was first.
@@ -282,25 +224,23 @@ impl Exchange<'_> {
         for name in self.repository.writable_refs(&self.contents.tips, self.publisher.settings.branch) {
             let parent = self.contents.tips.get(&name).map(String::as_str);
             let result = self.repository.push(&name, parent, &Commit { parent, added, ..Commit::default() })?;
-            match self.judge(result)? {
+            match self.after_push(result)? {
                 Pushed::Accepted => {
                     self.progress.sent += records;
-                    return self.repository.prune(false).map(|()| true);
+                    self.repository.prune(false)?;
+                    return Ok(true);
                 }
                 Pushed::LostRace => return Ok(false),
-                Pushed::Refused(reason) => {
-                    let cause = Cause::of_push(&reason, self.repository.access);
-                    if cause.holds_for_all_refs() {
-                        refusal = Some((reason, cause));
-                        break;
-                    }
-                    refusal = refusal.or(Some((reason, cause)));
+                Pushed::Refused(failure) if failure.cause.holds_for_all_refs() => {
+                    refusal = Some(failure);
+                    break;
                 }
+                Pushed::Refused(failure) => refusal = refusal.or(Some(failure)),
             }
         }
         // The copy must not keep what was never delivered, and may yet be erased.
         self.repository.prune(true)?;
-        let (reason, cause) = refusal.unwrap_or((String::new(), Cause::RefusedRef));
+        let Failure { reason, cause } = refusal.unwrap_or(Failure { reason: String::new(), cause: Cause::RefusedRef });
         Err(MailboxError::Refused { url: self.repository.url(), reason, cause })
     }
 
@@ -319,19 +259,21 @@ impl Exchange<'_> {
         match self.rewrite(&name, &paths(&dropped), &added, false)? {
             Pushed::Accepted => Ok(true),
             Pushed::LostRace => Ok(false),
-            Pushed::Refused(reason) => Err(MailboxError::NotRewritten { url: self.repository.url(), name, reason }),
+            Pushed::Refused(Failure { reason, .. }) => {
+                Err(MailboxError::NotRewritten { url: self.repository.url(), name, reason })
+            }
         }
     }
 
     /// Replaces small files by full ones. Returns false if another node was first.
     fn consolidate(&mut self, name: String) -> Result<bool> {
-        let mut small = self.contents.clutter(&name).unwrap_or_default();
+        let mut small = self.contents.files_to_merge(&name).unwrap_or_default();
         let mut size = 0;
         small.retain(|file| {
             size += file.bytes;
             size <= MAX_PUSH_BYTES as u64
         });
-        let added = contents::merge(self.repository, &small, &self.publisher.bank.id)?;
+        let added = batch::merge(self.repository, &small, &self.publisher.bank.id)?;
         let dropped = paths(&small);
         // A new history lets the host delete the old commits, but git then transfers every file again.
         let total: u64 = self.contents.files.get(&name).into_iter().flatten().map(|file| file.bytes).sum();
@@ -341,7 +283,7 @@ impl Exchange<'_> {
             // The host may forbid force pushes.
             pushed = self.rewrite(&name, &dropped, &added, true)?;
         }
-        if let Pushed::Refused(reason) = &pushed {
+        if let Pushed::Refused(Failure { reason, .. }) = &pushed {
             tracing::warn!(name, reason, "cannot merge the small files of the mailbox");
             self.contents.unmergeable.insert(name);
         }
@@ -359,20 +301,20 @@ impl Exchange<'_> {
             Commit { kept, added, ..Commit::default() }
         };
         let result = self.repository.push(name, tip, &commit)?;
-        let pushed = self.judge(result)?;
+        let pushed = self.after_push(result)?;
         if matches!(pushed, Pushed::Accepted) {
             self.repository.prune(true)?;
         }
         Ok(pushed)
     }
 
-    /// Hosts word their errors freely, so a lost race is recognised by a ref that has moved.
-    fn judge(&mut self, result: std::result::Result<(), String>) -> Result<Pushed> {
-        Ok(match result {
-            Ok(()) => self.load().map(|()| Pushed::Accepted)?,
-            Err(_) if self.fetch()? => Pushed::LostRace,
-            Err(reason) => Pushed::Refused(reason),
-        })
+    /// Reads the mailbox again. Hosts word their errors freely, so a lost race is recognised by a ref that has moved.
+    fn after_push(&mut self, result: PushResult) -> Result<Pushed> {
+        let Err(failure) = result else {
+            self.load()?;
+            return Ok(Pushed::Accepted);
+        };
+        Ok(if self.fetch()? { Pushed::LostRace } else { Pushed::Refused(failure) })
     }
 }
 

@@ -22,6 +22,7 @@ const STALL: Duration = Duration::from_secs(60);
 const MAX_RUN_TIME: Duration = Duration::from_secs(1800);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(25);
 const MAX_OUTPUT_BYTES: u64 = 64 * 1024 * 1024;
+/// Older versions ignore settings in the environment.
 const MIN_VERSION: [u32; 2] = [2, 31];
 const MAX_REASON_BYTES: usize = 400;
 
@@ -43,6 +44,11 @@ const REPOSITORY_VARIABLES: [&str; 11] = [
 /// Keys and values of a git configuration, in the order in which they apply.
 pub(super) type Config = Vec<(String, String)>;
 
+/// The value of `key` that is in force, which is the last one.
+pub(super) fn config_value<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
+    config.iter().rfind(|(other, _)| other == key).map(|(_, value)| value.as_str())
+}
+
 #[derive(Clone)]
 pub(super) struct Git {
     environment: GitEnvironment,
@@ -55,6 +61,8 @@ pub(super) struct Git {
 pub(super) struct Output {
     /// `None` if git was killed.
     pub code: Option<i32>,
+    /// Whether this node killed git, because it stalled or exceeded a limit.
+    pub was_stopped: bool,
     pub stdout: Vec<u8>,
     pub stderr: String,
 }
@@ -116,11 +124,9 @@ impl Git {
         cfg!(unix) && !self.environment.0.get("SSH_AUTH_SOCK").is_some_and(|socket| Path::new(socket).exists())
     }
 
-    /// Older versions ignore settings in the environment.
     pub fn check_version(&self) -> Result<()> {
-        let printed = String::from_utf8_lossy(&self.run(&["version"], &[])?.stdout).into_owned();
-        let numbers: Vec<u32> = printed.split([' ', '.']).filter_map(|part| part.parse().ok()).take(2).collect();
-        if numbers[..] < MIN_VERSION[..] { Err(MailboxError::NoGit) } else { Ok(()) }
+        let printed = self.run(&["version"], &[])?.stdout;
+        if is_supported_version(&String::from_utf8_lossy(&printed)) { Ok(()) } else { Err(MailboxError::NoGit) }
     }
 
     /// Makes OpenSSH fail where it would ask. `configured` is the value of `core.sshCommand`.
@@ -152,13 +158,16 @@ impl Git {
         self.run_while(args, input, || true)
     }
 
-    /// Stops git unless it may `proceed`, which is asked whenever git prints something.
+    /// Runs git, calls `proceed` whenever git prints something, and kills git if that returns false.
     ///
     /// The streams are files, because a helper that outlives git, such as an SSH master, would keep a pipe open.
     pub fn run_while(&self, args: &[&str], input: &[u8], proceed: impl Fn() -> bool) -> Result<Output> {
         let file = || tempfile::tempfile_in(&self.scratch);
-        let (mut stdin, stdout, stderr) = (file()?, file()?, file()?);
-        stdin.write_all(input).and_then(|()| stdin.rewind())?;
+        let mut stdin = file()?;
+        stdin.write_all(input)?;
+        stdin.rewind()?;
+        let stdout = file()?;
+        let stderr = file()?;
         let mut command = Command::new("git");
         command.args(args).current_dir(&self.scratch).env_clear().envs(&self.environment.0);
         command.stdin(stdin).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
@@ -166,8 +175,10 @@ impl Git {
             io::ErrorKind::NotFound => MailboxError::NoGit,
             _ => error.into(),
         })?;
-        let (tree, began) = (ProcessTree::adopt(child.id())?, Instant::now());
-        let (mut written, mut active) = (0, began);
+        let tree = ProcessTree::adopt(child.id())?;
+        let began = Instant::now();
+        let mut last_output = began;
+        let mut written = 0;
         let status = loop {
             if let Some(status) = child.try_wait()? {
                 break Some(status);
@@ -177,9 +188,10 @@ impl Git {
                 if !proceed() {
                     break None;
                 }
-                (written, active) = (length, Instant::now());
+                written = length;
+                last_output = Instant::now();
             }
-            let is_stuck = active.elapsed() > STALL || began.elapsed() > MAX_RUN_TIME || length > MAX_OUTPUT_BYTES;
+            let is_stuck = last_output.elapsed() > STALL || began.elapsed() > MAX_RUN_TIME || length > MAX_OUTPUT_BYTES;
             if is_stuck || self.stop.is_cancelled() {
                 break None;
             }
@@ -194,14 +206,22 @@ impl Git {
             Some(_) => String::from_utf8_lossy(&contents(stderr)?).into_owned(),
             None => format!("git was stopped after {} s without finishing", began.elapsed().as_secs()),
         };
-        Ok(Output { code: status.and_then(|status| status.code()), stdout: contents(stdout)?, stderr })
+        let code = status.and_then(|status| status.code());
+        Ok(Output { code, was_stopped: status.is_none(), stdout: contents(stdout)?, stderr })
     }
+}
+
+/// `printed` is the output of `git version`.
+fn is_supported_version(printed: &str) -> bool {
+    let numbers: Vec<u32> = printed.split([' ', '.']).filter_map(|part| part.parse().ok()).take(2).collect();
+    numbers[..] >= MIN_VERSION[..]
 }
 
 fn contents(mut file: File) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     file.rewind()?;
-    file.read_to_end(&mut bytes).map(|_| bytes)
+    file.read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 impl Output {
@@ -215,9 +235,49 @@ impl Output {
         let lines = self.stderr.split(['\r', '\n']).map(|line| line.trim_start_matches("remote:").trim());
         let said = lines.filter(|line| !line.contains("% (") && !noise.iter().any(|start| line.starts_with(start)));
         let words: Vec<&str> = said.flat_map(|line| line.trim_start_matches("fatal:").split_whitespace()).collect();
-        match words.is_empty() {
-            true => "git ended without a message".into(),
-            false => folklore_store::run::shorten(&redacted(&words.join(" ")), MAX_REASON_BYTES),
+        if words.is_empty() {
+            return "git ended without a message".into();
+        }
+        folklore_store::run::shorten(&redacted(&words.join(" ")), MAX_REASON_BYTES)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn git(variables: &[(&str, &str)], keeps_askpass: bool) -> Git {
+        let variables = variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+        Git::new(GitEnvironment(variables), keeps_askpass, Path::new(""), &CancellationToken::new())
+    }
+
+    #[test]
+    fn git_must_have_version_2_31() {
+        for (printed, is_supported) in [
+            ("git version 2.31.0\n", true),
+            ("git version 2.39.5 (Apple Git-154)\n", true),
+            ("git version 2.47.1.windows.2\n", true),
+            ("git version 3.0.0\n", true),
+            ("git version 2.30.9\n", false),
+            ("git version 2.4.11\n", false),
+            ("git version 1.99.0\n", false),
+            ("", false),
+        ] {
+            assert_eq!(is_supported_version(printed), is_supported, "{printed}");
+        }
+    }
+
+    #[test]
+    fn askpass_reaches_git_only_if_it_is_kept_and_not_withheld() {
+        let script = [("GIT_ASKPASS", "print-token")];
+        for (git, askpass, variable) in [
+            (git(&script, true), Askpass::Used, "print-token"),
+            (git(&script, false), Askpass::Ignored, ""),
+            (git(&script, true).without_askpass(), Askpass::Withheld, ""),
+            (git(&[], true).without_askpass(), Askpass::Unset, ""),
+        ] {
+            assert_eq!(git.askpass, askpass);
+            assert_eq!(git.environment.0["GIT_ASKPASS"], variable, "{askpass:?}");
         }
     }
 }

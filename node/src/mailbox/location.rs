@@ -35,12 +35,13 @@ impl Location {
         remotes.into_iter().map(at).collect()
     }
 
-    /// The name of its copy in the home.
+    /// The name of the folder in the home that holds the mailbox's copy.
     pub(super) fn key(&self) -> String {
         blake3::hash(format!("{}\0{}", self.url, self.slot).as_bytes()).to_hex()[..16].to_owned()
     }
 
-    /// Whether the checkout's tokens may go there. The team file can name any host.
+    /// Whether one of the checkout's remotes is on the mailbox's host. Only then may the checkout's tokens be sent
+    /// there, because the team file can name any host.
     pub(super) fn is_on_known_host(&self, checkout: &Config) -> bool {
         remotes(checkout).any(|(_, url)| host(url) == host(&self.url))
     }
@@ -55,27 +56,47 @@ impl Location {
     /// The checkout's own URL applies only while it names the same repository. It may have a fresh token or another
     /// protocol, but pointing `origin` at a fork must not publish the bank there.
     pub(super) fn settings(&self, checkout: &Config, mut user: Config) -> Config {
-        let same = |url: &str| remote::address(url).is_some_and(|it| Some(it) == remote::address(&self.url));
-        let own = remotes(checkout).find(|(_, url)| same(url));
-        let mut settings = vec![("remote.mailbox.url".to_owned(), own.map_or(&*self.url, |(_, url)| url).to_owned())];
+        let own_remote = remotes(checkout).find(|(_, url)| self.is_at(url));
+        let url = own_remote.map_or(self.url.as_str(), |(_, url)| url);
+        let mut settings = vec![("remote.mailbox.url".to_owned(), url.to_owned())];
         for entry @ (key, value) in checkout {
-            let of_remote = own.and_then(|(name, _)| key.strip_prefix(&format!("remote.{name}.")));
-            match (of_remote, key.split_once('.').unwrap_or_default()) {
-                (Some(option @ ("proxy" | "pushurl")), _) if option == "proxy" || same(value) => {
+            if let Some((name, _)) = own_remote
+                && let Some(option) = key.strip_prefix(&format!("remote.{name}."))
+            {
+                if option == "proxy" || (option == "pushurl" && self.is_at(value)) {
                     settings.push((format!("remote.mailbox.{option}"), value.clone()));
                 }
-                (_, ("http", "extraheader") | ("credential", "helper")) if !self.is_on_known_host(checkout) => {}
-                (_, ("credential" | "http" | "url" | "ssh", _) | ("core", "sshcommand" | "gitproxy")) => {
-                    match user.iter().position(|it| it == entry) {
-                        Some(at) => drop(user.remove(at)),
-                        None => settings.push(entry.clone()),
-                    }
-                }
-                _ => {}
+                continue;
+            }
+            if !is_about_connections(key) || (sends_token_to_any_host(key) && !self.is_on_known_host(checkout)) {
+                continue;
+            }
+            // Git reads the user's settings by itself, and would send a repeated header twice.
+            if let Some(at) = user.iter().position(|of_user| of_user == entry) {
+                user.remove(at);
+            } else {
+                settings.push(entry.clone());
             }
         }
         settings
     }
+
+    /// Whether `url` names the mailbox's repository, by any protocol.
+    fn is_at(&self, url: &str) -> bool {
+        remote::address(url).is_some_and(|address| Some(address) == remote::address(&self.url))
+    }
+}
+
+fn is_about_connections(key: &str) -> bool {
+    matches!(
+        key.split_once('.'),
+        Some(("credential" | "http" | "url" | "ssh", _) | ("core", "sshcommand" | "gitproxy"))
+    )
+}
+
+/// These keys name no URL, unlike `http.URL.extraheader`.
+fn sends_token_to_any_host(key: &str) -> bool {
+    matches!(key, "http.extraheader" | "credential.helper")
 }
 
 fn host(url: &str) -> Option<String> {
@@ -87,10 +108,88 @@ fn remotes(config: &Config) -> impl Iterator<Item = (&str, &str)> {
     config.iter().filter_map(|(key, url)| Some((key.strip_prefix("remote.")?.strip_suffix(".url")?, url.as_str())))
 }
 
+/// A URL without its credentials, or a local path made absolute.
 fn stored_form(checkout: &Path, url: &str) -> String {
     if remote::address(url).is_none() && !url.contains("://") {
         let path = checkout.join(url);
         return folklore_os::dirs::canonicalize(&path).unwrap_or(path).display().to_string();
     }
     remote::without_credentials(url)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MAILBOX: &str = "https://forge.example/acme/shop.git";
+
+    fn config(entries: &[&str]) -> Config {
+        let entries = entries.iter().map(|entry| entry.split_once('=').unwrap());
+        entries.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    }
+
+    fn settings(checkout: &[&str], user: &[&str]) -> Config {
+        let location = Location { url: MAILBOX.into(), slot: "team".into(), checkout: None };
+        location.settings(&config(checkout), config(user))
+    }
+
+    #[test]
+    fn the_checkouts_url_is_used_only_for_the_same_repository() {
+        for (origin, is_used) in [
+            ("https://ci:token@forge.example/acme/shop", true),
+            ("git@forge.example:acme/shop.git", true),
+            ("https://forge.example/north/shop.git", false),
+            ("https://other.example/acme/shop.git", false),
+            ("../shop", false),
+        ] {
+            let url = if is_used { origin } else { MAILBOX };
+            let settings = settings(&[&format!("remote.origin.url={origin}")], &[]);
+            assert_eq!(settings, config(&[&format!("remote.mailbox.url={url}")]), "{origin}");
+        }
+    }
+
+    #[test]
+    fn only_connection_settings_are_taken_from_the_checkout() {
+        let origin = format!("remote.origin.url={MAILBOX}");
+        for (entry, taken) in [
+            ("remote.origin.proxy=proxy.example", Some("remote.mailbox.proxy=proxy.example")),
+            (
+                "remote.origin.pushurl=git@forge.example:acme/shop",
+                Some("remote.mailbox.pushurl=git@forge.example:acme/shop"),
+            ),
+            ("remote.origin.pushurl=git@forge.example:north/shop", None),
+            ("remote.origin.fetch=+refs/heads/*:refs/remotes/origin/*", None),
+            ("remote.fork.proxy=proxy.example", None),
+            ("http.sslcainfo=ca.pem", Some("http.sslcainfo=ca.pem")),
+            ("core.sshcommand=ssh -i key", Some("core.sshcommand=ssh -i key")),
+            ("core.hookspath=hooks", None),
+            ("user.name=North", None),
+        ] {
+            assert_eq!(settings(&[&origin, entry], &[])[1..], config(taken.as_slice()), "{entry}");
+        }
+    }
+
+    #[test]
+    fn a_setting_that_git_reads_from_the_user_is_not_repeated() {
+        let origin = format!("remote.origin.url={MAILBOX}");
+        let header = "http.extraheader=X-Team: shop";
+        assert_eq!(settings(&[&origin, header], &[header])[1..], config(&[]));
+        assert_eq!(settings(&[&origin, header, header], &[header])[1..], config(&[header]));
+    }
+
+    #[test]
+    fn tokens_for_any_host_are_withheld_from_a_foreign_one() {
+        let known = "remote.origin.url=https://forge.example/acme/other.git";
+        let foreign = "remote.origin.url=https://other.example/acme/shop.git";
+        for (origin, entry, is_taken) in [
+            (known, "http.extraheader=Authorization: token", true),
+            (known, "credential.helper=print-token", true),
+            (foreign, "http.extraheader=Authorization: token", false),
+            (foreign, "credential.helper=print-token", false),
+            // Git itself limits this one to the URL in its key.
+            (foreign, "http.https://other.example/.extraheader=Authorization: token", true),
+        ] {
+            assert_eq!(settings(&[origin, entry], &[]).contains(&config(&[entry])[0]), is_taken, "{origin} {entry}");
+        }
+    }
 }

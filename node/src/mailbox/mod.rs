@@ -3,9 +3,15 @@
 //! The mailbox is a ref whose files are bundles of the bank's signed records. A node admits them like a peer's, and
 //! pushes those that the mailbox lacks. It keeps no cursor: what to push follows from comparing the store with the
 //! mailbox, so any member repairs any loss.
+//!
+//! From the top down: [`Mailboxes`] has a [`Link`] for each bank, which decides when to sync. One sync is an `exchange`,
+//! which compares the store with the mailbox's `contents`. Those are read from a local `repository` by running `git`.
 
+mod addresses;
+mod batch;
 mod cause;
 mod contents;
+mod context;
 mod drift;
 mod error;
 mod exchange;
@@ -15,9 +21,11 @@ mod location;
 mod notices;
 mod page;
 mod project_names;
+mod publisher;
 mod repository;
 mod schedule;
 mod settings;
+mod warning;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -27,6 +35,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use self::{contents::Contents, context::Context, git::config_value, schedule::PushLog};
 pub(crate) use self::{
     drift::Drift,
     link::Link,
@@ -35,7 +44,6 @@ pub(crate) use self::{
     page::PageState,
     settings::{Settings, team_bank},
 };
-use self::{error::MailboxError, link::Context, schedule::PushLog};
 use crate::{
     activity::Pacer,
     api::{Answer, GitEnvironment, ticket::Ticket},
@@ -132,7 +140,8 @@ impl Mailboxes {
         environment: &GitEnvironment,
     ) -> Answer<(Option<String>, Vec<Location>)> {
         let config = self.context.git(environment, false)?.config(checkout)?;
-        Ok((repository::last(&config, "user.name").map(Into::into), Location::in_remotes(checkout, &config, slot)))
+        let user_name = config_value(&config, "user.name").map(Into::into);
+        Ok((user_name, Location::in_remotes(checkout, &config, slot)))
     }
 
     /// Fetches a mailbox and returns the banks that it names, or `None` if the repository has no such mailbox.
@@ -145,19 +154,30 @@ impl Mailboxes {
         let links = self.all();
         let sharing = links.iter().find(|link| link.settings.location.key() == location.key());
         let _paused = sharing.map(|link| link.pause());
-        let look = || -> Result<_, MailboxError> {
-            let repository = self.context.open(location, self.context.git(environment, is_ci)?)?;
-            let mut contents = contents::Contents::default();
-            contents.list(&repository, repository.fetch(repository.tips()?.is_empty())?)?;
-            Ok((!contents.tips.is_empty()).then_some(contents.tickets))
-        };
-        Ok(look()?)
+        let repository = self.context.open(location, environment, is_ci)?;
+        let is_first_fetch = repository.tips()?.is_empty();
+        let mut contents = Contents::default();
+        contents.list(&repository, repository.fetch(is_first_fetch)?)?;
+        Ok((!contents.tips.is_empty()).then_some(contents.tickets))
     }
 
     /// The ids of the teams that have a mailbox in the repository of `location`, whose slot must be unused.
     pub fn teams_at(&self, location: &Location, environment: &GitEnvironment, is_ci: bool) -> Answer<Vec<String>> {
-        let slots = self.context.open(location, self.context.git(environment, is_ci)?)?.slots()?;
+        let slots = self.context.open(location, environment, is_ci)?.slots()?;
         Ok(slots.into_iter().filter(|slot| TeamFile::is_id(slot)).collect())
+    }
+
+    /// Writes a public bank's page. `create` is the user's choice whether a missing page is created.
+    pub fn publish_page(
+        &self,
+        link: &Link,
+        bank: &BankInfo,
+        create: Option<bool>,
+        environment: &GitEnvironment,
+    ) -> Answer<PageState> {
+        let _paused = link.pause();
+        let repository = self.context.open(&link.settings.location, environment, false)?;
+        Ok(page::publish(&self.context, &repository, bank, create)?)
     }
 
     /// Starts syncing a bank with a mailbox, in place of any earlier one. A project belongs to one team only.
@@ -174,7 +194,8 @@ impl Mailboxes {
                 Arc::new(Link::new(self.context.clone(), settings))
             });
         }
-        self.replace(links).map(|()| link)
+        self.replace(links)?;
+        Ok(link)
     }
 
     /// Stops syncing a bank, after a last attempt to deliver its records. Returns why that failed, if it did.
@@ -183,12 +204,13 @@ impl Mailboxes {
         let (leaving, staying): (Vec<_>, Vec<_>) = self.all().into_iter().partition(|link| link.settings.bank == bank);
         let Some(link) = leaving.first() else { return Ok(None) };
         link.sync();
-        if link.settings.name.is_some()
+        if link.settings.is_team()
             && let Err(error) = Invitation::new(self.home.dir(), bank).dismiss()
         {
             tracing::warn!(%error, "conversations may invite the user to the team again");
         }
-        self.replace(staying).map(|()| link.report().problem)
+        self.replace(staying)?;
+        Ok(link.report().problem)
     }
 
     fn replace(&self, links: Vec<Arc<Link>>) -> Answer<()> {

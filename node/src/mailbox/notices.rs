@@ -1,4 +1,5 @@
-//! The two things that a conversation can be told about a team. Each is said seldom, and only if the user can act.
+//! The two notices about a team that a conversation can show: an invitation to join, and a warning that lessons are not
+//! getting through. Each is shown seldom, and only if the user can act.
 
 use std::{
     fs,
@@ -48,7 +49,7 @@ impl Invitation {
 pub(super) struct Stranded {
     /// When the oldest was taught.
     since: TimeMs,
-    /// How long the failure may last before it is worth a word.
+    /// How long the failure may last before the user is notified.
     patience: Duration,
 }
 
@@ -65,7 +66,7 @@ impl Stranded {
         Self { since, patience }
     }
 
-    /// Whether to tell a user who was last `told` then. Reminders come after a day, and then ever more seldom.
+    /// Whether to notify the user, who was last notified at `told`. The pause between reminders doubles from one day.
     pub fn is_due(&self, told: Option<TimeMs>, now: TimeMs) -> bool {
         let pause = |told: TimeMs| Duration::from_millis(told.0.saturating_sub(self.since.0)).max(DAY);
         between(self.since, now) >= self.patience && told.is_none_or(|told| between(told, now) >= pause(told))

@@ -13,9 +13,9 @@ use self::{
     branch::{Branch, FILE, NAME},
     text::Listing,
 };
-use super::{Link, Mailboxes, contents::is_erased, error::Result, exchange::Exchange, link::Context};
+use super::{batch::is_erased, context::Context, error::Result, exchange::Exchange, repository::Repository};
 use crate::{
-    api::{Answer, ApiError, GitEnvironment},
+    api::{Answer, ApiError},
     recall::FollowerView,
 };
 
@@ -24,7 +24,7 @@ const MAX_ROUNDS: usize = 3;
 
 /// What a repository has after an update of its page.
 pub(crate) enum PageState {
-    /// It has no page's branch.
+    /// The page's branch does not exist.
     Absent,
     Current,
     /// The update waits, so that the repository gets no more pushes than hosts allow.
@@ -47,24 +47,20 @@ enum Mode {
     Create,
 }
 
-impl Mailboxes {
-    /// Writes the page for `bank publish`. Without a `wish`, only a repository without branches gets a new page.
-    pub fn publish_page(
-        &self,
-        link: &Link,
-        bank: &BankInfo,
-        wish: Option<bool>,
-        environment: &GitEnvironment,
-    ) -> Answer<PageState> {
-        let _paused = link.pause();
-        let repository = self.context.open(&link.settings.location, self.context.git(environment, false)?)?;
-        let page = Page { context: &self.context, branch: Branch(&repository), bank, take_slot: &|| Ok(true) };
-        let may_create = match wish {
-            Some(wish) => wish,
-            None => !page.branch.host_has_branches()?,
-        };
-        Ok(page.update(if may_create { Mode::Create } else { Mode::Rewrite })?)
-    }
+/// Writes the page for `bank publish`. `create` says whether a missing page is created. By default, that happens only
+/// in a repository without branches.
+pub(super) fn publish(
+    context: &Context,
+    repository: &Repository,
+    bank: &BankInfo,
+    create: Option<bool>,
+) -> Result<PageState> {
+    let page = Page { context, branch: Branch(repository), bank, take_slot: &|| Ok(true) };
+    let may_create = match create {
+        Some(create) => create,
+        None => !page.branch.host_has_branches()?,
+    };
+    page.update(if may_create { Mode::Create } else { Mode::Rewrite })
 }
 
 /// Updates the bank's page, if it has one and this node curates it.
@@ -78,16 +74,11 @@ pub(super) fn refresh(context: &Context, exchange: &Exchange<'_>) -> Result<Page
         .update(Mode::Refresh)
 }
 
-/// Whether a sync's warning is about the page, and so ends once the page is in order.
-pub(super) fn is_warning(warning: &str) -> bool {
-    warning.contains(&format!("the branch {NAME}"))
-}
-
 struct Page<'a> {
     context: &'a Context,
     branch: Branch<'a>,
     bank: &'a BankInfo,
-    /// Whether a push may start now. An erasure does not ask.
+    /// Whether a push may start now. A push that removes an erased lesson never waits.
     take_slot: &'a dyn Fn() -> Result<bool>,
 }
 
@@ -132,7 +123,7 @@ impl Page<'_> {
     fn create(&self) -> Result<Attempt> {
         Ok(match self.branch.push(None, None, &self.render(&self.listing()?))? {
             Ok(()) => Attempt::Done(PageState::Current),
-            Err(reason) => Attempt::Refused { reason, shows_erased: false },
+            Err(failure) => Attempt::Refused { reason: failure.reason, shows_erased: false },
         })
     }
 
@@ -152,7 +143,9 @@ impl Page<'_> {
             let obstacle = if before.is_empty() && after.is_empty() && self.branch.is_all_generated(tip)? {
                 match self.branch.push(Some(tip), None, &new)? {
                     Ok(()) => return Ok(Attempt::Done(PageState::Current)),
-                    Err(reason) => format!("the host refused to replace it ({reason}): allow force pushes to it"),
+                    Err(failure) => {
+                        format!("the host refused to replace it ({}): allow force pushes to it", failure.reason)
+                    }
                 }
             } else {
                 "it has changes that Folklore did not make: save those, delete the branch, and run 'folklore bank \
@@ -173,7 +166,7 @@ impl Page<'_> {
         }
         Ok(match self.branch.push(Some(tip), Some(tip), &new)? {
             Ok(()) => Attempt::Done(state),
-            Err(reason) => Attempt::Refused { reason, shows_erased },
+            Err(failure) => Attempt::Refused { reason: failure.reason, shows_erased },
         })
     }
 

@@ -27,7 +27,8 @@ use crate::{
 /// Marks the project whose own repository holds the mailbox.
 const HOLDS_MAILBOX: &str = "mailbox";
 /// The newest lessons whose projects are read at the first sync, and at each later one.
-const LESSONS_READ: (usize, usize) = (5_000, 200);
+const LESSONS_READ_FIRST: usize = 5_000;
+const LESSONS_READ_LATER: usize = 200;
 /// Keeps a check-in well below the size that members read.
 const MAX_ANNOUNCED_BYTES: usize = 6 * 1024;
 
@@ -44,7 +45,8 @@ impl ProjectNames<'_> {
         let Some(roster) = self.ingest.catalogue().roster(&self.bank.id) else { return Ok(Vec::new()) };
         let check_ins = contents.check_ins.iter().filter(|(node, _)| roster.may_write(node));
         let announced: Vec<&Marks> = check_ins.flat_map(|(_, check_in)| &check_in.projects).collect();
-        let (mut all, mut bytes) = (Vec::new(), 0);
+        let mut all = Vec::new();
+        let mut bytes = 0;
         for tags in &self.settings.projects {
             let marks = self.update_project(tags, &announced)?;
             bytes += marks.iter().map(|mark| mark.len() + 4).sum::<usize>();
@@ -57,8 +59,8 @@ impl ProjectNames<'_> {
 
     fn update_project(&self, tags: &[String], announced: &[&Marks]) -> Result<Marks> {
         let saved = self.history.team_names(tags);
-        let limit = if saved.is_none() { LESSONS_READ.0 } else { LESSONS_READ.1 };
-        // A fork's own name, and a former name that no shared lesson has, are none of the team's business.
+        let limit = if saved.is_none() { LESSONS_READ_FIRST } else { LESSONS_READ_LATER };
+        // The team is told neither a fork's own name, nor a former name that no shared lesson has.
         let mut marks: Marks = tags.iter().take(1).chain(saved.iter().flatten()).cloned().collect();
         marks.extend(self.history.former_tags(tags).into_iter().filter(|tag| self.has_lessons(tag)));
         if self.holds_mailbox(tags) {

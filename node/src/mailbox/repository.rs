@@ -11,9 +11,9 @@ use std::{
 use walkdir::WalkDir;
 
 use super::{
-    cause::{Access, Askpass, Cause},
+    cause::{Askpass, Cause, Credentials, Failure},
     error::{MailboxError, Result},
-    git::{Config, Git, Output},
+    git::{Config, Git, Output, config_value},
     location::Location,
 };
 use crate::api::TimeMs;
@@ -24,7 +24,7 @@ const BRANCHES: &str = "refs/heads";
 const OUTGOING: &str = "refs/outgoing";
 const MAX_FILES: usize = 200_000;
 const MAX_TOTAL_BYTES: u64 = 512 * 1024 * 1024;
-/// With room for history.
+/// A download also contains the history.
 const MAX_DOWNLOAD_BYTES: u64 = 2 * MAX_TOTAL_BYTES;
 
 /// Settings of the user that would sign, prompt, run hooks or leave work behind are overridden.
@@ -52,13 +52,17 @@ pub(super) struct Blob {
 /// The commit of each of a mailbox's refs.
 pub(super) type Tips = BTreeMap<String, String>;
 
+/// Whether the host accepted a push. A refusal is an ordinary outcome, unlike a [`MailboxError`].
+pub(super) type PushResult = std::result::Result<(), Failure>;
+
 /// The contents of a new commit.
 #[derive(Default)]
 pub(super) struct Commit<'a> {
     /// Without a parent, the commit starts a new history.
     pub parent: Option<&'a str>,
+    /// Existing files that a commit without a parent keeps.
     pub kept: Vec<&'a Blob>,
-    /// Files of the parent.
+    /// The parent's files that the commit deletes.
     pub removed: Vec<&'a Blob>,
     pub added: &'a [(String, Vec<u8>)],
     /// Replaces the subject of a mailbox's commits.
@@ -71,7 +75,7 @@ pub(super) struct Repository {
     location: Location,
     /// A name and an address in angle brackets.
     committer: String,
-    pub access: Access,
+    credentials: Credentials,
 }
 
 impl Repository {
@@ -82,27 +86,16 @@ impl Repository {
             remove_leftovers(dir);
         } else {
             git.check_version()?;
-            let format = format!("--object-format={}", last(&checkout, "extensions.objectformat").unwrap_or("sha1"));
+            let format =
+                format!("--object-format={}", config_value(&checkout, "extensions.objectformat").unwrap_or("sha1"));
             let made = git.run(&["init", "--quiet", "--bare", "--template=", &format, &dir.to_string_lossy()], &[])?;
             if !made.succeeded() {
                 return Err(discard(dir, made.reason()));
             }
         }
         let user = git.config(dir)?;
-        let git = if location.is_on_known_host(&checkout) { git } else { git.without_askpass() };
-        let git = git.with_batch_ssh(last(&checkout, "core.sshcommand").or(last(&user, "core.sshcommand")));
-        let own = OWN_SETTINGS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-        let git = git.configured(location.settings(&checkout, user).into_iter().chain(own).collect());
-        // Git counts a script that prints a token as interactive too.
-        let interactive = (git.askpass == Askpass::Used).to_string();
-        let git = git.configured(vec![("credential.interactive".into(), interactive)]);
-        let access = Access {
-            askpass: git.askpass,
-            lacks_ssh_agent: git.lacks_ssh_agent(),
-            checkout_uses_ssh: location.is_on_ssh_host(&checkout),
-        };
-        let git = git.keeping_credentials();
-        Ok(Self { git, dir: dir.to_owned(), location: location.clone(), committer: committer.into(), access })
+        let (git, credentials) = configure(git, location, &checkout, user);
+        Ok(Self { git, dir: dir.to_owned(), location: location.clone(), committer: committer.into(), credentials })
     }
 
     pub fn url(&self) -> String {
@@ -123,16 +116,15 @@ impl Repository {
 
     /// The refs as they were last fetched or pushed.
     pub fn tips(&self) -> Result<Tips> {
-        let (listed, names) = (self.local(&["for-each-ref", "--format=%(refname) %(objectname)"], &[])?, self.refs());
-        let listed = String::from_utf8_lossy(&listed);
+        let names = self.refs();
+        let listed = self.local_text(&["for-each-ref", "--format=%(refname) %(objectname)"], "")?;
         let tips = listed.lines().filter_map(|line| line.split_once(' ')).map(|(name, id)| (name.into(), id.into()));
         Ok(tips.filter(|(name, _)| names.contains(name)).collect())
     }
 
     /// When the latest commit of each ref was made, by its committer's clock.
     pub fn commit_times(&self) -> Result<Vec<TimeMs>> {
-        let listed = self.local(&["for-each-ref", "--format=%(committerdate:unix)"], &[])?;
-        let listed = String::from_utf8_lossy(&listed);
+        let listed = self.local_text(&["for-each-ref", "--format=%(committerdate:unix)"], "")?;
         let seconds = listed.lines().filter_map(|line| line.parse::<u64>().ok());
         Ok(seconds.map(|seconds| TimeMs(seconds.saturating_mul(1000))).collect())
     }
@@ -161,42 +153,38 @@ impl Repository {
         }
         // The fault may be on this side, after a power cut.
         self.local(&["rev-list", "--objects", "--quiet", "--max-count=1", "--all"], &[])?;
-        let reason = fetched.reason();
-        Err(MailboxError::Unreachable { url: self.url(), cause: Cause::of_fetch(&reason, self.access), reason })
+        Err(self.unreachable(&fetched))
     }
 
     /// The slots of all mailboxes in the remote.
     pub fn slots(&self) -> Result<Vec<String>> {
         let listed = self.run(&["ls-remote", "--refs", "mailbox", "folklore/*/mailbox"], &[])?;
         if !listed.succeeded() {
-            let reason = listed.reason();
-            return Err(MailboxError::Unreachable {
-                url: self.url(),
-                cause: Cause::of_fetch(&reason, self.access),
-                reason,
-            });
+            return Err(self.unreachable(&listed));
         }
-        Ok(String::from_utf8_lossy(&listed.stdout)
-            .lines()
-            .filter_map(|it| it.rsplit('/').nth(1))
-            .map(Into::into)
-            .collect())
+        let listed = String::from_utf8_lossy(&listed.stdout);
+        Ok(listed.lines().filter_map(|line| line.rsplit('/').nth(1)).map(Into::into).collect())
     }
 
-    /// The files of a commit. Those with a name that this node would never write are left out.
+    fn unreachable(&self, output: &Output) -> MailboxError {
+        let Failure { reason, cause } = self.failure(output, Cause::of_fetch);
+        MailboxError::Unreachable { url: self.url(), reason, cause }
+    }
+
+    /// A transfer that had to be stopped counts as an outage. Otherwise `classify` finds the cause in git's message.
+    fn failure(&self, output: &Output, classify: fn(&str, Credentials) -> Cause) -> Failure {
+        let reason = output.reason();
+        let cause = if output.was_stopped { Cause::Offline } else { classify(&reason, self.credentials) };
+        Failure { reason, cause }
+    }
+
+    /// The files of a commit.
     pub fn files(&self, commit: &str) -> Result<Vec<Blob>> {
         let listed = self.run(&["ls-tree", "-r", "-l", commit], &[])?;
         if listed.code.is_none() {
             return Err(MailboxError::TooLarge);
         }
-        let blob = |line: &str| {
-            let [_, "blob", id, bytes, path] = line.split_whitespace().collect::<Vec<_>>()[..] else { return None };
-            let is_plain = path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-".contains(&byte));
-            Some(Blob { path: is_plain.then_some(path)?.into(), id: id.into(), bytes: bytes.parse().ok()? })
-        };
-        let files: Vec<_> = String::from_utf8_lossy(&self.checked(listed)?).lines().filter_map(blob).collect();
-        let bytes = files.iter().fold(0, |sum: u64, file| sum.saturating_add(file.bytes));
-        if files.len() > MAX_FILES || bytes > MAX_TOTAL_BYTES { Err(MailboxError::TooLarge) } else { Ok(files) }
+        parse_files(&String::from_utf8_lossy(&self.checked(listed)?))
     }
 
     /// The contents of `files`, in the same order.
@@ -213,13 +201,8 @@ impl Repository {
         files.iter().map(&mut next).collect::<Option<_>>().ok_or_else(|| discard(&self.dir, "a file is missing".into()))
     }
 
-    /// Moves the remote's ref `name` to a new commit, if it is still at `expected`. The inner error is git's reason.
-    pub fn push(
-        &self,
-        name: &str,
-        expected: Option<&str>,
-        commit: &Commit<'_>,
-    ) -> Result<std::result::Result<(), String>> {
+    /// Moves the remote's ref `name` to a new commit, if it is still at `expected`.
+    pub fn push(&self, name: &str, expected: Option<&str>, commit: &Commit<'_>) -> Result<PushResult> {
         self.local(&["fast-import", "--quiet", "--force"], &commit.to_stream(&self.committer))?;
         let lease = format!("--force-with-lease={name}:{}", expected.unwrap_or_default());
         let pushed =
@@ -228,10 +211,10 @@ impl Repository {
             self.local(&["update-ref", name, OUTGOING], &[])?;
         }
         self.local(&["update-ref", "-d", OUTGOING], &[])?;
-        Ok(if pushed.succeeded() { Ok(()) } else { Err(pushed.reason()) })
+        Ok(if pushed.succeeded() { Ok(()) } else { Err(self.failure(&pushed, Cause::of_push)) })
     }
 
-    /// Deletes the objects that no ref needs: `now`, or else once there are many.
+    /// Deletes the objects that no ref needs. Unless `now` is set, git waits until there are many.
     pub fn prune(&self, now: bool) -> Result<()> {
         let gc = ["-c", "gc.auto=256", "gc", "--quiet", "--prune=now", if now { "--force" } else { "--auto" }];
         self.local(&gc, &[]).map(drop)
@@ -246,6 +229,11 @@ impl Repository {
         self.checked(self.run(args, input)?)
     }
 
+    /// Like [`local`](Self::local), for a command that reads and prints text.
+    pub fn local_text(&self, args: &[&str], input: &str) -> Result<String> {
+        Ok(String::from_utf8_lossy(&self.local(args, input.as_bytes())?).into_owned())
+    }
+
     fn checked(&self, output: Output) -> Result<Vec<u8>> {
         if output.succeeded() { Ok(output.stdout) } else { Err(discard(&self.dir, output.reason())) }
     }
@@ -258,7 +246,9 @@ impl Commit<'_> {
         let seconds = TimeMs::now().0 / 1000;
         let mut text = format!("commit {OUTGOING}\ncommitter {committer} {seconds} +0000\n");
         text += &format!("data {}\n{message}", message.len());
-        text.extend(self.parent.map(|parent| format!("from {parent}\n")));
+        if let Some(parent) = self.parent {
+            text += &format!("from {parent}\n");
+        }
         text.extend(self.kept.iter().map(|file| format!("M 100644 {} {}\n", file.id, file.path)));
         text.extend(self.removed.iter().map(|file| format!("D {}\n", file.path)));
         let mut stream = text.into_bytes();
@@ -271,11 +261,44 @@ impl Commit<'_> {
     }
 }
 
-/// The value in force.
-pub(super) fn last<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
-    config.iter().rfind(|(other, _)| other == key).map(|(_, value)| value.as_str())
+/// Sets up git to reach `location` with the settings of the `checkout` and the `user`.
+fn configure(mut git: Git, location: &Location, checkout: &Config, user: Config) -> (Git, Credentials) {
+    if !location.is_on_known_host(checkout) {
+        git = git.without_askpass();
+    }
+    git = git.with_batch_ssh(config_value(checkout, "core.sshcommand").or(config_value(&user, "core.sshcommand")));
+    let mut settings = location.settings(checkout, user);
+    settings.extend(OWN_SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    // Git counts a script that prints a token as interactive too.
+    settings.push(("credential.interactive".into(), (git.askpass == Askpass::Used).to_string()));
+    let credentials = Credentials {
+        askpass: git.askpass,
+        lacks_ssh_agent: git.lacks_ssh_agent(),
+        checkout_uses_ssh: location.is_on_ssh_host(checkout),
+    };
+    (git.configured(settings).keeping_credentials(), credentials)
 }
 
+/// Parses the output of `git ls-tree -r -l`, and applies the limits on a mailbox's size.
+fn parse_files(listing: &str) -> Result<Vec<Blob>> {
+    let files: Vec<Blob> = listing.lines().filter_map(parse_file).collect();
+    let bytes = files.iter().map(|file| file.bytes).fold(0, u64::saturating_add);
+    if files.len() > MAX_FILES || bytes > MAX_TOTAL_BYTES {
+        return Err(MailboxError::TooLarge);
+    }
+    Ok(files)
+}
+
+/// `None` unless the line is a file with a name that Folklore could have written.
+fn parse_file(line: &str) -> Option<Blob> {
+    let [_, "blob", id, bytes, path] = line.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    if !path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-".contains(&byte)) {
+        return None;
+    }
+    Some(Blob { path: path.into(), id: id.into(), bytes: bytes.parse().ok()? })
+}
+
+/// Deletes a damaged copy, and returns the error that says so.
 fn discard(dir: &Path, reason: String) -> MailboxError {
     if let Err(error) = fs::remove_dir_all(dir) {
         tracing::debug!(%error, "cannot delete the copy of a mailbox");
@@ -296,5 +319,61 @@ fn remove_leftovers(dir: &Path) {
     for path in locks.chain(downloads(dir)) {
         // If a lock stays, the next git command names it.
         let _ = fs::remove_file(path);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio_util::sync::CancellationToken;
+
+    use super::*;
+    use crate::api::GitEnvironment;
+
+    fn listing(files: usize, bytes_each: u64) -> String {
+        format!("100644 blob 1a {bytes_each}\tbank\n").repeat(files)
+    }
+
+    #[test]
+    fn a_mailbox_is_limited_in_files_and_bytes() {
+        for (files, bytes_each, fits) in [
+            (MAX_FILES, 1, true),
+            (MAX_FILES + 1, 1, false),
+            (2, MAX_TOTAL_BYTES / 2, true),
+            (2, MAX_TOTAL_BYTES / 2 + 1, false),
+            (2, 1 << 63, false),
+        ] {
+            match parse_files(&listing(files, bytes_each)) {
+                Ok(parsed) => assert!(fits && parsed.len() == files, "{files} files of {bytes_each} bytes"),
+                Err(error) => assert!(!fits && matches!(error, MailboxError::TooLarge), "{files} files: {error}"),
+            }
+        }
+    }
+
+    #[test]
+    fn entries_that_folklore_never_writes_are_left_out() {
+        for (line, is_listed) in [
+            ("100644 blob 1a      12\trecords/a/b/cd-0", true),
+            ("100644 blob 1a      12\tREADME.md", false),
+            ("100644 blob 1a      12\ttwo words", false),
+            ("160000 commit 1a       -\tsubmodule", false),
+        ] {
+            assert_eq!(parse_file(line).is_some(), is_listed, "{line}");
+        }
+    }
+
+    #[test]
+    fn the_token_of_a_ci_job_is_withheld_from_a_foreign_host() {
+        let checkout = vec![("remote.origin.url".to_owned(), "https://forge.example/acme/shop.git".to_owned())];
+        for (url, askpass) in [
+            ("https://forge.example/acme/lessons.git", Askpass::Used),
+            ("https://other.example/acme/shop.git", Askpass::Withheld),
+        ] {
+            let environment = GitEnvironment([("GIT_ASKPASS".to_owned(), "print-token".to_owned())].into());
+            let git = Git::new(environment, true, Path::new(""), &CancellationToken::new());
+            let location = Location { url: url.into(), slot: "team".into(), checkout: None };
+            let (git, credentials) = configure(git, &location, &checkout, Config::new());
+            assert_eq!(git.askpass, askpass, "{url}");
+            assert_eq!(credentials.askpass, askpass, "{url}");
+        }
     }
 }

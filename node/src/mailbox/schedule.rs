@@ -12,16 +12,18 @@ use crate::{api::TimeMs, project::remote};
 pub(super) const PUSH_SPACING: Duration = Duration::from_secs(12);
 /// New records wait this long after a sync, so that a burst becomes one push.
 const GATHERING: Duration = Duration::from_secs(5);
-/// The pause after a failure doubles from the first to the second.
-const RETRY: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(300));
+/// The pause after a failure. It doubles with each further one.
+const FIRST_RETRY: Duration = Duration::from_secs(15);
+/// The longest pause after failures, unless the regular one is longer.
+const MAX_RETRY: Duration = Duration::from_secs(300);
 /// A node that has yielded to others this often pushes anyway, because earlier releases never yield.
 const MAX_DEFERRALS: u32 = 20;
 /// A node that may only read tries this often whether that has changed.
 const FOLLOWER_RETRY: Duration = Duration::from_secs(3600);
-/// A conversation that starts waits for this part of the interval at most.
+/// When a conversation starts, the pause is cut to the interval divided by this.
 const START_DIVISOR: u32 = 4;
 
-/// A clock that was set back counts like one that went on, so that nothing waits for it to catch up.
+/// The distance between two times in either order, so that nothing waits for a clock that was set back.
 pub(super) fn between(one: TimeMs, other: TimeMs) -> Duration {
     Duration::from_millis(one.0.abs_diff(other.0))
 }
@@ -32,13 +34,13 @@ pub(super) struct PushLog(Mutex<HashMap<String, TimeMs>>);
 
 impl PushLog {
     pub fn is_free(&self, url: &str) -> bool {
-        self.0.lock().get(&key(url)).is_none_or(|last| is_long_ago(*last))
+        self.0.lock().get(&key(url)).is_none_or(|last| allows_next_push(*last))
     }
 
     /// Notes a push, unless the last one was too recent. Returns whether it did.
     pub fn try_note(&self, url: &str) -> bool {
         let mut pushes = self.0.lock();
-        let is_free = pushes.get(&key(url)).is_none_or(|last| is_long_ago(*last));
+        let is_free = pushes.get(&key(url)).is_none_or(|last| allows_next_push(*last));
         if is_free {
             pushes.insert(key(url), TimeMs::now());
         }
@@ -55,24 +57,24 @@ fn key(url: &str) -> String {
 }
 
 /// Whether a push at `time` leaves room for another now.
-pub(super) fn is_long_ago(time: TimeMs) -> bool {
+pub(super) fn allows_next_push(time: TimeMs) -> bool {
     between(time, TimeMs::now()) >= PUSH_SPACING
 }
 
 /// How freely a sync may push.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// Someone waits for it, so it pushes all at once.
+    /// A user waits for the sync, so it pushes everything without pauses.
     Requested,
-    /// It pushes once, and keeps its distance from this node's last push.
+    /// The sync pushes only if [`PUSH_SPACING`] has passed since this node's last push.
     Spaced,
-    /// It also keeps its distance from the last push of any member.
+    /// That time must also have passed since the last push of any member.
     Yielding,
 }
 
 /// How a sync ended.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(super) enum SyncOutcome {
     Complete,
     /// Something is left to push.
     Deferred,
@@ -93,9 +95,9 @@ pub(super) struct Schedule {
     /// Keeps the nodes that yielded to one push from returning together.
     jitter: Duration,
     refused: Option<TimeMs>,
-    /// This node's own records when the latest sync began to push. Those from peers wait for the next regular sync,
+    /// The number of this node's records when the latest sync began to push. Those from peers wait for the next regular sync,
     /// because their authors usually push them.
-    pub records: u64,
+    pub own_records: u64,
 }
 
 impl Schedule {
@@ -111,7 +113,7 @@ impl Schedule {
             deferrals: 0,
             jitter: Duration::ZERO,
             refused: None,
-            records: 0,
+            own_records: 0,
         }
     }
 
@@ -143,7 +145,8 @@ impl Schedule {
         if self.is_running {
             return None;
         }
-        Some(self.ended.map_or(Duration::ZERO, |ended| self.pause(ended, has_news).saturating_sub(between(ended, now))))
+        let Some(ended) = self.ended else { return Some(Duration::ZERO) };
+        Some(self.pause(ended, has_news).saturating_sub(between(ended, now)))
     }
 
     fn pause(&self, ended: TimeMs, has_news: bool) -> Duration {
@@ -151,7 +154,7 @@ impl Schedule {
         let quiet = Duration::from_millis(ended.0.saturating_sub(self.active.0));
         let regular = quiet.clamp(self.interval, self.idle_interval);
         let pause = if self.failures > 0 {
-            RETRY.0.saturating_mul(1 << (self.failures - 1).min(16)).min(regular.max(RETRY.1))
+            FIRST_RETRY.saturating_mul(1 << (self.failures - 1).min(16)).min(regular.max(MAX_RETRY))
         } else if self.deferrals > 0 {
             PUSH_SPACING + self.jitter
         } else if has_news {
@@ -172,11 +175,11 @@ impl Schedule {
         self.is_awaited = false;
     }
 
-    pub fn end(&mut self, now: TimeMs, ending: Ending) {
+    pub fn end(&mut self, now: TimeMs, outcome: SyncOutcome) {
         self.is_running = false;
         self.ended = Some(now);
-        self.failures = if ending == Ending::Failed { self.failures.saturating_add(1) } else { 0 };
-        self.deferrals = if ending == Ending::Deferred { self.deferrals.saturating_add(1) } else { 0 };
+        self.failures = if outcome == SyncOutcome::Failed { self.failures.saturating_add(1) } else { 0 };
+        self.deferrals = if outcome == SyncOutcome::Deferred { self.deferrals.saturating_add(1) } else { 0 };
         self.jitter = PUSH_SPACING * (getrandom::u32().unwrap_or_default() % 1_000) / 1_000;
     }
 }
@@ -194,12 +197,12 @@ mod tests {
     }
 
     /// The seconds at which syncs start, if each ends at once.
-    fn syncs(schedule: &mut Schedule, seconds: std::ops::Range<u64>, ending: Ending) -> Vec<u64> {
+    fn syncs(schedule: &mut Schedule, seconds: std::ops::Range<u64>, outcome: SyncOutcome) -> Vec<u64> {
         let mut started = Vec::new();
         for second in seconds {
             if schedule.take_turn(at(second), false) {
                 schedule.begin();
-                schedule.end(at(second), ending);
+                schedule.end(at(second), outcome);
                 started.push(second);
             }
         }
@@ -209,19 +212,19 @@ mod tests {
     #[test]
     fn a_quiet_link_backs_off_until_an_agent_works_again() {
         let mut schedule = schedule();
-        assert_eq!(syncs(&mut schedule, 0..3_000, Ending::Complete), [0, 60, 120, 240, 480, 960, 1_860, 2_760]);
+        assert_eq!(syncs(&mut schedule, 0..3_000, SyncOutcome::Complete), [0, 60, 120, 240, 480, 960, 1_860, 2_760]);
         schedule.note_activity(at(3_000));
-        assert_eq!(syncs(&mut schedule, 3_000..3_130, Ending::Complete), [3_000, 3_060, 3_120]);
+        assert_eq!(syncs(&mut schedule, 3_000..3_130, SyncOutcome::Complete), [3_000, 3_060, 3_120]);
     }
 
     #[test]
     fn failures_back_off_until_a_conversation_starts() {
         let mut schedule = schedule();
-        assert_eq!(syncs(&mut schedule, 0..800, Ending::Failed), [0, 15, 45, 105, 225, 465]);
+        assert_eq!(syncs(&mut schedule, 0..800, SyncOutcome::Failed), [0, 15, 45, 105, 225, 465]);
         schedule.note_conversation();
-        assert_eq!(syncs(&mut schedule, 800..805, Ending::Complete), [800]);
+        assert_eq!(syncs(&mut schedule, 800..805, SyncOutcome::Complete), [800]);
         schedule.note_conversation();
-        assert_eq!(syncs(&mut schedule, 805..830, Ending::Complete), [815]);
+        assert_eq!(syncs(&mut schedule, 805..830, SyncOutcome::Complete), [815]);
     }
 
     #[test]
@@ -229,8 +232,48 @@ mod tests {
         let mut schedule = schedule();
         for _ in 0..MAX_DEFERRALS {
             assert!(schedule.pace() == Pace::Yielding);
-            schedule.end(at(0), Ending::Deferred);
+            schedule.end(at(0), SyncOutcome::Deferred);
         }
         assert!(schedule.pace() == Pace::Spaced);
+    }
+
+    #[test]
+    fn the_pause_depends_on_the_last_outcome_and_on_new_records() {
+        for (outcome, has_news, seconds) in [
+            (SyncOutcome::Complete, false, 60..=60),
+            (SyncOutcome::Complete, true, 5..=5),
+            (SyncOutcome::Failed, true, 15..=15),
+            // Half of this pause is random.
+            (SyncOutcome::Deferred, true, 12..=24),
+        ] {
+            let mut schedule = schedule();
+            schedule.end(at(0), outcome);
+            let pause = schedule.time_left(at(0), has_news).unwrap().as_secs();
+            assert!(seconds.contains(&pause), "{pause} s is not in {seconds:?}");
+        }
+    }
+
+    #[test]
+    fn no_sync_is_due_while_one_runs() {
+        let mut schedule = schedule();
+        assert!(schedule.take_turn(at(0), false));
+        assert_eq!(schedule.time_left(at(10_000), true), None);
+        assert!(!schedule.take_turn(at(10_000), true));
+    }
+
+    #[test]
+    fn a_clock_that_was_set_back_delays_no_sync() {
+        let mut schedule = schedule();
+        schedule.end(at(100_000), SyncOutcome::Complete);
+        assert!(schedule.take_turn(at(0), false));
+    }
+
+    #[test]
+    fn a_follower_tries_to_push_again_after_an_hour() {
+        let mut schedule = schedule();
+        assert!(!schedule.was_just_refused(at(0)));
+        schedule.note_refusal(at(0));
+        assert!(schedule.was_just_refused(at(3_599)));
+        assert!(!schedule.was_just_refused(at(3_600)));
     }
 }

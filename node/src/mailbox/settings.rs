@@ -23,7 +23,7 @@ pub(crate) struct Settings {
     pub projects: Vec<Vec<String>>,
     /// The name that this node enrols under, in a team.
     pub name: Option<String>,
-    /// The node is short-lived.
+    /// The node runs in a CI job, and so is short-lived.
     pub ci: bool,
     /// The node may create a branch if the host refuses other refs.
     pub branch: bool,
@@ -41,9 +41,14 @@ impl Settings {
         home.write_json(FILE, &all)
     }
 
-    /// Who reads the bank. A team's members have names, and a community's do not.
+    /// A team's members have names, and a community's do not.
+    pub(super) fn is_team(&self) -> bool {
+        self.name.is_some()
+    }
+
+    /// Who reads the bank.
     pub fn readers(&self) -> Readers {
-        if self.name.is_some() { Readers::Team(self.projects.clone()) } else { Readers::Public }
+        if self.is_team() { Readers::Team(self.projects.clone()) } else { Readers::Public }
     }
 
     /// Whether the bank gets the lessons of a project with these tags. All must agree, because a private fork shares

@@ -15,7 +15,6 @@ const VERSION: u32 = 1;
 /// Larger than any record, lesson or database value.
 pub(super) const MAX_ENTRY_BYTES: usize = 1024 * 1024;
 const MAX_HEADER_BYTES: u64 = 32;
-pub(crate) const NEWER_VERSION: &str = "a newer version wrote it; upgrade folklore";
 const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Debug, Clone, Copy)]
@@ -40,6 +39,16 @@ impl Kind {
     fn header(self) -> String {
         format!("{} {VERSION}\n", self.name())
     }
+}
+
+/// The file is intact, but in a later version of the format.
+#[derive(Debug, thiserror::Error)]
+#[error("a newer version wrote it; upgrade folklore")]
+struct NewerVersion;
+
+/// Whether reading failed only because the file is in a later version of the format.
+pub(crate) fn is_newer_version(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|cause| cause.is::<NewerVersion>())
 }
 
 pub(super) fn invalid(reason: impl Into<String>) -> io::Error {
@@ -115,7 +124,7 @@ fn verify(kind: Kind, mut file: impl Read + Seek) -> io::Result<()> {
         return Err(invalid("it is truncated or altered (checksum mismatch); copy it again, or write a new one"));
     }
     if !header.starts_with(kind.header().as_bytes()) {
-        return Err(invalid(NEWER_VERSION));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, NewerVersion));
     }
     Ok(())
 }

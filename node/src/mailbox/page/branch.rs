@@ -9,11 +9,11 @@ use crate::{
     api::ApiError,
     mailbox::{
         error::Result,
-        repository::{Commit, Repository},
+        repository::{Commit, PushResult, Repository},
     },
 };
 
-/// Followers fetch every ref below `folklore/`, and have no use for this one.
+/// The name is not below `folklore/`, because followers fetch every ref there and do not need this one.
 pub(super) const NAME: &str = "folklore-lessons";
 pub(super) const FILE: &str = "README.md";
 const REF: &str = "refs/heads/folklore-lessons";
@@ -44,7 +44,7 @@ impl Branch<'_> {
     }
 
     fn tip(&self) -> Result<Option<String>> {
-        let listed = self.local(&["for-each-ref", "--format=%(refname) %(objectname)", REF], "")?;
+        let listed = self.0.local_text(&["for-each-ref", "--format=%(refname) %(objectname)", REF], "")?;
         Ok(listed.lines().find_map(|line| line.strip_prefix(REF)?.strip_prefix(' ')).map(str::to_owned))
     }
 
@@ -56,37 +56,29 @@ impl Branch<'_> {
 
     /// Every lesson that the page has listed in the history of a commit.
     pub fn ever_listed(&self, commit: &str) -> Result<BTreeSet<LessonId>> {
-        let commits = self.local(&["rev-list", commit], "")?;
-        let changes = self.local(&["diff-tree", "--stdin", "--root", "-p", "-U0", "--text", "--", FILE], &commits)?;
+        let commits = self.0.local_text(&["rev-list", commit], "")?;
+        let changes =
+            self.0.local_text(&["diff-tree", "--stdin", "--root", "-p", "-U0", "--text", "--", FILE], &commits)?;
         Ok(text::listed_ids(changes.lines().filter_map(|line| line.strip_prefix('+'))))
     }
 
     /// Whether Folklore made every commit in the history of `commit`, and the page is its only file.
     pub fn is_all_generated(&self, commit: &str) -> Result<bool> {
-        let history = self.local(&["rev-list", "--format=%s", commit], "")?;
-        let files = self.local(&["ls-tree", "--name-only", commit], "")?;
+        let history = self.0.local_text(&["rev-list", "--format=%s", commit], "")?;
+        let files = self.0.local_text(&["ls-tree", "--name-only", commit], "")?;
         // Each commit is a line with its id, and then one with its subject.
         let is_generated = |lines: &[&str]| lines.get(1) == Some(&SUBJECT);
         Ok(history.lines().collect::<Vec<_>>().chunks(2).all(is_generated) && files.trim_end() == FILE)
     }
 
-    /// Commits the page, if the host's branch is still at `expected`. The inner error is git's reason.
-    pub fn push(
-        &self,
-        expected: Option<&str>,
-        parent: Option<&str>,
-        document: &str,
-    ) -> Result<std::result::Result<(), String>> {
+    /// Commits the page, if the host's branch is still at `expected`.
+    pub fn push(&self, expected: Option<&str>, parent: Option<&str>, document: &str) -> Result<PushResult> {
         let added = [(FILE.to_owned(), document.as_bytes().to_vec())];
         let commit = Commit { parent, added: &added, subject: Some(SUBJECT), ..Commit::default() };
         let pushed = self.0.push(REF, expected, &commit)?;
         // The copy must keep neither a replaced history nor an undelivered page.
         self.0.prune(pushed.is_err() || expected != parent)?;
         Ok(pushed)
-    }
-
-    fn local(&self, args: &[&str], input: &str) -> Result<String> {
-        Ok(String::from_utf8_lossy(&self.0.local(args, input.as_bytes())?).into_owned())
     }
 
     fn remote(&self, args: &[&str]) -> Result<String> {

@@ -35,7 +35,7 @@ pub(in crate::memory) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -
         refused: report.refused,
         problem: report.problem,
         following: report.following,
-        warnings: report.warnings,
+        warnings: report.warnings.iter().map(ToString::to_string).collect(),
         members: if bank.is_public() { Vec::new() } else { members(banks, bank, report.check_ins, is_following)? },
     })
 }
