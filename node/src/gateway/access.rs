@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 use super::error::GatewayError;
 use crate::hooks::Relay;
 
-/// After this time a token is checked again, beside the request that presents it.
+/// After this time a token is checked again in the background.
 const RECHECK_AFTER: Duration = Duration::from_secs(2);
-/// A token that was not checked for this long waits for its check, unless the daemon is away.
+/// After this time a request waits for the check of its token, but for no longer than [`STALE_WAIT`].
 const STALE_AFTER: Duration = Duration::from_secs(10);
 const STALE_WAIT: Duration = Duration::from_millis(500);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);

@@ -18,13 +18,13 @@ pub(super) struct Call<'a> {
     pub request: &'a ModelRequest<'a>,
     pub labels: &'a Labels,
     pub outline: Outline,
-    /// The turns from position `first` on. The request does not repeat the earlier ones.
     turns: Vec<Turn>,
+    /// The position of the first of `turns`. The request does not repeat the earlier ones.
     pub first: usize,
     /// Whether the call is taken for an agent's task.
     pub is_followed: bool,
-    /// The conversation in the gateway's memory that has the earlier turns.
-    pub owner: Option<u64>,
+    /// The table's id of the call's conversation, if something other than the turns has identified it.
+    pub conversation: Option<u64>,
     /// The request's only prompt, if it has no history.
     pub prompt: Option<rebuilt::Prompt>,
     /// The failure of a call that the request leaves out. It stands at the end of the last turn.
@@ -36,7 +36,7 @@ pub(super) struct Call<'a> {
 /// The part of a conversation that a request continues without repeating it.
 #[derive(Default)]
 pub(super) struct Earlier {
-    pub owner: Option<u64>,
+    pub conversation: Option<u64>,
     pub marks: Vec<Mark>,
     pub reply: Option<Reply>,
 }
@@ -59,21 +59,21 @@ impl<'a> Call<'a> {
             turns,
             first,
             is_followed: false,
-            owner: earlier.owner,
+            conversation: earlier.conversation,
             prompt,
             dropped: None,
             rebuilt_at: None,
         }
     }
 
-    /// Makes the request's only prompt the result of `step`, which follows the turns `marks` of `owner`.
-    pub fn continue_step(&mut self, owner: u64, marks: Vec<Mark>, step: &rebuilt::Step) {
+    /// Makes the request's only prompt the result of `step`, which follows the turns `marks` of `conversation`.
+    pub fn continue_step(&mut self, conversation: u64, marks: Vec<Mark>, step: &rebuilt::Step) {
         let Some(Turn::Prompt(text, place)) = self.turns.first() else { return };
         self.rebuilt_at = Some(*place);
         self.turns = turns::read(&[json!({"role": "tool", "content": step.result(text)})], Some(step.reply.clone()));
         self.first = marks.len();
         self.outline = Outline::new(marks, &self.turns, self.labels.run.is_some());
-        self.owner = Some(owner);
+        self.conversation = Some(conversation);
     }
 
     pub fn is_rebuilt(&self) -> bool {
@@ -134,13 +134,51 @@ impl<'a> Call<'a> {
         self.has_results() && (self.is_rebuilt() || !self.has_calls())
     }
 
-    /// The hash of the caller and its system prompt, if that can tell an agent that has no tools.
+    /// The hash of the caller and its system prompt, if the request offers no tools and the prompt is long enough to
+    /// identify an agent.
     pub fn agent_prompt(&self) -> Option<Mark> {
         if self.request.offers_tools() {
             return None;
         }
         let prompt = self.request.system_prompt();
-        let can_tell = prompt.len() >= MIN_AGENT_PROMPT_BYTES;
-        can_tell.then(|| hash("system", [self.labels.caller().as_str(), &prompt]))
+        let is_distinct = prompt.len() >= MIN_AGENT_PROMPT_BYTES;
+        is_distinct.then(|| hash("system", [self.labels.caller().as_str(), &prompt]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gateway::{api::Api, splice::splice, testing::labels};
+
+    #[test]
+    fn text_is_spliced_into_the_last_turn_and_no_other_byte_changes() {
+        // The text belongs at the `@`.
+        for (api, template) in [
+            (Api::Chat, r#"{"top_p": 1.0e0,  "messages": [{"content": "caf\u00e9@", "role": "user"}]}"#),
+            (
+                Api::Chat,
+                r#"{"messages": [{"role": "user", "content": "hi"},
+                    {"role": "assistant", "tool_calls": [{"id": "1", "function": {"name": "ls", "arguments": "{}"}}]},
+                    {"role": "tool", "tool_call_id": "1", "content": "empty@"}]}"#,
+            ),
+            (
+                Api::Messages,
+                r#"{"system": "s", "messages": [{"role": "user", "content": "hi"},
+                    {"role": "assistant", "content": [{"type": "tool_use", "id": "1", "name": "ls", "input": {}}]},
+                    {"role": "user", "content": [{"type": "tool_result", "tool_use_id": "1",
+                        "content": [{"type": "text", "text": "empty@"}]}]}]}"#,
+            ),
+            (Api::Responses, r#"{"input": "hi@", "store": false}"#),
+            (Api::Gemini, r#"{"contents": [{"role": "user", "parts": [{"text": "a"}, {"text": "b@"}]}]}"#),
+        ] {
+            let body = template.replace('@', "");
+            let request = ModelRequest::parse(api, "", body.as_bytes()).unwrap();
+            let labels = labels(&[]);
+            let call = Call::new(&request, &labels, Earlier::default());
+            let spot = call.spot(call.outline.marks.len() - 1).unwrap();
+            let spliced = splice(body.as_bytes(), vec![(spot, "lesson".into())]);
+            assert_eq!(String::from_utf8_lossy(&spliced), template.replace('@', r"\n\nlesson"));
+        }
     }
 }

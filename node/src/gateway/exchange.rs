@@ -2,30 +2,28 @@
 
 use std::{sync::Arc, time::Instant};
 
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
+use folklore_store::run::elide;
 
 use super::{
     call::Call,
-    conversations::{Conversations, RECEIPT_WAIT},
+    conversation::{Conversation, shortened},
     dropped::{LastText, OpenCall},
-    history::{Additions, Mark, Progress, ReplyOutline, mark_of_signature},
+    events::PendingText,
+    history::{Additions, Mark, ReplyOutline, RequestState, mark_of_signature},
     keys::Keys,
     labels::Labels,
     rebuilt,
     receipts::Saving,
-    recorder::Advice,
-    table::{Conversation, StoredResponse},
+    tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
     conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, Receipt},
     formats::turns::Reply,
 };
 
-/// The responses of a conversation that `previous_response_id` can continue without a receipt.
-const MAX_STORED_RESPONSES: usize = 16;
-
 pub(super) struct Exchange {
-    conversations: Arc<Conversations>,
+    tracker: Arc<Tracker>,
+    /// The table's ids of the conversation and of this request.
     conversation: u64,
     request: u64,
     labels: Labels,
@@ -43,27 +41,23 @@ pub(super) struct Exchange {
     pub prompt: Option<rebuilt::Prompt>,
 }
 
-pub(super) fn shortened(text: &str) -> String {
-    elide(text, MAX_STEP_TEXT_BYTES)
-}
-
 impl Exchange {
-    /// `call` is the latest request of `conversation`, whose number in the table is `id`.
-    pub fn new(conversations: Arc<Conversations>, id: u64, conversation: &Conversation, call: &Call<'_>) -> Self {
+    /// `call` is the latest request of `conversation`, whose id in the table is `id`.
+    pub fn new(tracker: Arc<Tracker>, id: u64, conversation: &Conversation, call: &Call<'_>) -> Self {
         let origin = &conversation.channel.origin;
         let receipt = Receipt {
             session: origin.session.clone(),
             branch: origin.branch.clone(),
             project: origin.project.clone(),
             run: call.labels.run_hash(),
-            number: conversation.number,
+            number: conversation.requests,
             is_reported: conversation.is_reported,
             has_tools: conversation.has_tools,
             model: conversation.model.clone(),
             ..Receipt::default()
         };
         Self {
-            conversations,
+            tracker,
             conversation: id,
             request: conversation.latest_request,
             labels: call.labels.clone(),
@@ -81,16 +75,20 @@ impl Exchange {
 
     /// Runs `change` unless a later request has overtaken this one.
     fn update(&self, change: impl FnOnce(&mut Conversation)) {
-        let mut table = self.conversations.table.lock();
-        table.open.get_mut(&self.conversation).filter(|it| it.latest_request == self.request).map(change);
+        let mut table = self.tracker.table.lock();
+        if let Some(conversation) = table.open.get_mut(&self.conversation)
+            && conversation.latest_request == self.request
+        {
+            change(conversation);
+        }
     }
 
     /// Waits for the daemon's texts until the deadline, and keeps them for the conversation's later requests.
-    pub async fn await_advice(&mut self, awaited: Vec<(usize, Advice)>) {
-        let recorder = &self.conversations.recorder;
+    pub async fn await_texts(&mut self, awaited: Vec<(usize, PendingText)>) {
+        let recorder = &self.tracker.recorder;
         let deadline = recorder.deadline();
-        for (at, advice) in awaited {
-            let Some(Some(new)) = recorder.wait(advice, deadline).await else { continue };
+        for (at, pending) in awaited {
+            let Some(new) = recorder.wait(pending, deadline).await else { continue };
             // A branch is a new conversation to the daemon, but has its origin's texts.
             if self.additions.values().flatten().all(|known| known.text != new.text) {
                 self.additions.entry(at).or_default().push(new);
@@ -108,36 +106,44 @@ impl Exchange {
 
     /// Notes the model's reply. `id` is the one by which a later request can continue it.
     pub fn answered(&mut self, reply: Reply, id: Option<&str>) -> Option<Saving> {
-        let action = reply.calls.first().map_or_else(|| reply.written_action(), |(_, action)| shortened(action));
-        let is_action = !reply.calls.is_empty() || !action.is_empty();
+        let action = first_action(&reply);
+        let has_call = !reply.calls.is_empty();
+        let is_action = has_call || !action.is_empty();
         if !is_action && let Some(prompt) = &self.agent_prompt {
-            self.conversations.agent_prompts.lock().remove(prompt);
+            self.tracker.agent_prompts.lock().remove(prompt);
         }
         if !is_action && !self.receipt.is_reported {
-            // The call was no agent's, so it takes no room.
-            self.conversations.table.lock().open.remove(&self.conversation);
+            // The call was not an agent's, so the table need not keep it.
+            self.tracker.table.lock().open.remove(&self.conversation);
             return None;
         }
         let outline = ReplyOutline::new(&reply, self.marks.len(), self.chain);
         let id = self.thread.as_deref().or(id);
-        let keys = Keys(&self.labels);
-        let own_keys = keys.of_reply(&outline).into_iter().chain(id.map(|id| keys.stored(id)));
-        let saving = self.save(own_keys.chain(self.latest_keys()).collect(), id.map(|_| calls_of(&reply)));
-        let step = self.prompt.take().and_then(|prompt| prompt.answered(reply.clone(), outline.at));
-        let open_call = self.last_text.filter(|_| is_action).map(|before| OpenCall { before, action });
+        let mut keys = Keys(&self.labels).of_reply(&outline);
+        let mut calls = None;
+        if let Some(id) = id {
+            keys.push(Keys(&self.labels).stored(id));
+            calls = Some(calls_of(&reply));
+        }
+        keys.extend(self.latest_keys());
+        let saving = self.save(keys, calls);
+        let step = self.prompt.take().and_then(|prompt| prompt.answered(&reply, &action, outline.at));
+        let open_call = match self.last_text {
+            Some(before) if has_call => Some(OpenCall { before, action: shortened(&action) }),
+            Some(before) if is_action => Some(OpenCall { before, action }),
+            _ => None,
+        };
         let outcome = self.labels.outcome.take();
         self.update(|conversation| {
-            conversation.history.progress = Progress::Answered(outline.mark);
+            conversation.note_reply(&reply, outline.mark);
             conversation.history.signature = outline.signature.or(conversation.history.follows);
-            conversation.touched = Instant::now();
-            conversation.answer = reply.calls.is_empty().then(|| shortened(&reply.text));
             conversation.step = step;
             conversation.open_call = open_call;
             if let Some(id) = id {
-                store(conversation, id, Some(reply));
+                conversation.note_stored(id, Some(reply));
             }
             if outcome.is_some() {
-                self.conversations.end(conversation, outcome);
+                self.tracker.end(conversation, outcome);
             }
         });
         Some(saving)
@@ -146,21 +152,27 @@ impl Exchange {
     /// Notes a response that runs in the background. [`polled`] notes its reply.
     pub fn queued(&self, id: &str) -> Saving {
         self.update(|conversation| {
-            store(conversation, id, None);
+            conversation.note_stored(id, None);
             if self.labels.outcome.is_some() {
-                self.conversations.end(conversation, self.labels.outcome);
+                self.tracker.end(conversation, self.labels.outcome);
             }
         });
-        self.save([Keys(&self.labels).stored(id)].into_iter().chain(self.latest_keys()).collect(), None)
+        let mut keys = vec![Keys(&self.labels).stored(id)];
+        keys.extend(self.latest_keys());
+        self.save(keys, None)
     }
 
     /// The keys that lead to the latest receipt of the conversation, and of its run.
-    fn latest_keys(&self) -> impl Iterator<Item = u64> + use<> {
-        let keys = Keys(&self.labels);
+    fn latest_keys(&self) -> Vec<u64> {
+        let mut keys = Vec::new();
         // A request with an outcome ends its conversation, which then marks this key as ended.
-        let goes_on = self.labels.outcome.is_none();
-        let conversation = goes_on.then(|| keys.conversation(&self.receipt.session, self.receipt.branch.as_deref()));
-        conversation.into_iter().chain(self.labels.run.as_ref().map(|_| keys.run()))
+        if self.labels.outcome.is_none() {
+            keys.push(Keys(&self.labels).conversation(&self.receipt.session, self.receipt.branch.as_deref()));
+        }
+        if self.labels.run.is_some() {
+            keys.push(Keys(&self.labels).run());
+        }
+        keys
     }
 
     fn save(&self, keys: Vec<u64>, calls: Option<Vec<(String, String)>>) -> Saving {
@@ -169,15 +181,15 @@ impl Exchange {
             let ids = texts.iter().filter_map(|text| text.id);
             added.extend(ids.map(|text| AddedText { at: *at, turn: self.marks[*at], text }));
         }
-        self.conversations.receipts.save(keys, Receipt { added, calls, ..self.receipt.clone() })
+        self.tracker.receipts.save(keys, Receipt { added, calls, ..self.receipt.clone() })
     }
 }
 
 impl Drop for Exchange {
     fn drop(&mut self) {
         self.update(|conversation| {
-            if conversation.history.progress == Progress::InFlight {
-                conversation.history.progress = Progress::Failed;
+            if conversation.history.state == RequestState::InFlight {
+                conversation.history.state = RequestState::Failed;
                 conversation.touched = Instant::now();
             }
         });
@@ -185,31 +197,32 @@ impl Drop for Exchange {
 }
 
 /// Notes the reply of a background response, which any gateway may have started.
-pub(super) async fn polled(conversations: Arc<Conversations>, labels: Labels, id: String, reply: Reply) {
-    for conversation in conversations.table.lock().open.values_mut().filter(|it| labels.is_caller_of(&it.labels)) {
+pub(super) async fn polled(tracker: Arc<Tracker>, labels: Labels, id: String, reply: Reply) {
+    for conversation in tracker.table.lock().open.values_mut().filter(|it| labels.is_caller_of(&it.labels)) {
         let Some(stored) = conversation.stored.iter_mut().rfind(|it| it.id == id && it.reply.is_none()) else {
             continue;
         };
         stored.reply = Some(reply.clone());
         if stored.turns == conversation.history.marks.len() {
-            conversation.history.progress = Progress::Answered(ReplyOutline::new(&reply, stored.turns, 0).mark);
-            conversation.touched = Instant::now();
-            conversation.answer = reply.calls.is_empty().then(|| shortened(&reply.text));
+            let mark = ReplyOutline::new(&reply, stored.turns, 0).mark;
+            conversation.note_reply(&reply, mark);
         }
     }
     let keys = vec![Keys(&labels).stored(&id)];
-    let found = conversations.receipts.find(keys.clone(), tokio::time::Instant::now() + RECEIPT_WAIT).await;
+    let found = tracker.receipts.find(keys.clone(), tokio::time::Instant::now() + RECEIPT_WAIT).await;
     if let Ok(Some(found)) = found
         && found.receipt.calls.is_none()
     {
-        let _ = conversations.receipts.save(keys, Receipt { calls: Some(calls_of(&reply)), ..found.receipt }).await;
+        let _ = tracker.receipts.save(keys, Receipt { calls: Some(calls_of(&reply)), ..found.receipt }).await;
     }
 }
 
-fn store(conversation: &mut Conversation, id: &str, reply: Option<Reply>) {
-    let turns = conversation.history.marks.len();
-    conversation.stored.push_back(StoredResponse { id: id.to_owned(), turns, reply });
-    conversation.stored.drain(..conversation.stored.len().saturating_sub(MAX_STORED_RESPONSES));
+/// The action of the reply's first call, or else the one that is written in its text. Empty if there is none.
+fn first_action(reply: &Reply) -> String {
+    match reply.calls.first() {
+        Some((_, action)) => action.clone(),
+        None => reply.written_action(),
+    }
 }
 
 /// What the next request's results are paired with.

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Instant};
 
 use super::{
     call::{Call, Earlier},
-    conversations::{Conversations, RECEIPT_WAIT},
-    exchange::{self, Exchange},
+    conversation::{Conversation, shortened},
+    exchange::Exchange,
     history::{Additions, Relation},
     keys::Keys,
     labels::Labels,
@@ -13,7 +13,8 @@ use super::{
     report::{self, Unreported},
     request::ModelRequest,
     splice::Spot,
-    table::{Anchor, Conversation, Position, Table},
+    table::{Anchor, Position, Table},
+    tracker::{RECEIPT_WAIT, Tracker},
     traffic::Unread,
 };
 use crate::{
@@ -41,7 +42,7 @@ pub(super) struct Treatment {
 /// A call that passes as it is.
 pub(super) struct Unfollowed {
     pub reason: Unread,
-    /// Whether it has signed thinking, and may lack text that was added before.
+    /// The call has signed thinking and may lack text that was added to earlier turns, so the provider may refuse it.
     pub may_be_refused: bool,
 }
 
@@ -51,7 +52,7 @@ impl From<Unread> for Unfollowed {
     }
 }
 
-impl Conversations {
+impl Tracker {
     /// Reports a request's new turns, and finds the text for it. One that `only_counts` tokens changes nothing.
     pub async fn follow(
         self: &Arc<Self>,
@@ -90,7 +91,7 @@ impl Conversations {
         }
         let (mut exchange, unreported) = self.begin(&call, anchor.as_ref(), is_task);
         if let Some(unreported) = unreported {
-            exchange.await_advice(report::send(&self.recorder, &call, unreported)).await;
+            exchange.await_texts(report::send(&self.recorder, &call, unreported)).await;
         }
         let additions = spots(&call, &exchange.additions);
         exchange.prompt = call.prompt;
@@ -125,13 +126,15 @@ impl Conversations {
         }
         match self.receipts.find(vec![Keys(labels).stored(id)], self.recorder.deadline()).await {
             Ok(Some(found)) => {
+                if let Some(known) = known
+                    && let Some(id) = known.conversation
+                    && self.table.lock().open.get(&id).is_some_and(|it| it.requests >= found.receipt.number)
+                {
+                    return Ok((known, None));
+                }
                 let mut reply = Reply::default();
                 reply.calls = found.receipt.calls.clone().unwrap_or_default();
-                let number = |it: &Earlier| Some(self.table.lock().open.get(&it.owner?)?.number);
-                match known.filter(|it| number(it) >= Some(found.receipt.number)) {
-                    Some(known) => Ok((known, None)),
-                    None => Ok((Earlier { reply: Some(reply), ..Earlier::default() }, Some(found))),
-                }
+                Ok((Earlier { reply: Some(reply), ..Earlier::default() }, Some(found)))
             }
             Ok(None) => Ok((known.unwrap_or_default(), None)),
             Err(NoAnswer) => Ok((known.ok_or(Unread::NoDaemon)?, None)),
@@ -141,12 +144,13 @@ impl Conversations {
     /// The receipt of the call's latest reply that has one, unless the gateway's memory is enough.
     async fn anchor(&self, call: &Call<'_>, may_be_followed: bool) -> Result<Option<Anchor>, Unfollowed> {
         let is_signed = call.outline.is_signed();
-        let known = self.table.lock().relation(call);
-        let is_certain = matches!(known, Some((_, true)));
+        let known = self.table.lock().closest(call);
+        let is_certain = known.is_some_and(|known| known.is_certain);
         if call.outline.replies.is_empty() || is_certain || !(may_be_followed || is_signed) {
             return Ok(None);
         }
-        let keys = Keys(call.labels).of_request(&call.outline, !matches!(known, Some((Relation::Extended, _))));
+        let is_extension = known.is_some_and(|known| known.relation == Relation::Extended);
+        let keys = Keys(call.labels).of_request(&call.outline, !is_extension);
         let mut deadline = self.recorder.deadline();
         if is_signed {
             deadline = deadline.max(tokio::time::Instant::now() + RECEIPT_WAIT);
@@ -166,16 +170,25 @@ impl Conversations {
         is_task: bool,
     ) -> (Exchange, Option<Unreported>) {
         let mut table = self.table.lock();
-        table.requests += 1;
-        let request = table.requests;
+        let request = table.next_id();
         let position = table.locate(call, anchor);
-        let (id, mut conversation) = self.take_conversation(&mut table, call, anchor, &position);
-        let Position { history, new_from, number, is_branch, is_compacted, .. } = position;
-        conversation.is_ended &= new_from == history.marks.len() && call.dropped.is_none();
-        conversation.has_outcome &= conversation.is_ended;
+        let continued = match position.known {
+            Some(id) if !position.is_branch => table.open.remove_entry(&id),
+            _ => None,
+        };
+        let (id, mut conversation) = match continued {
+            Some(continued) => continued,
+            None => (request, self.new_conversation(&mut table, request, call, anchor, &position)),
+        };
+        let Position { history, new_from, earlier_requests, is_branch, is_compacted, .. } = position;
+        let has_new_turns = new_from != history.marks.len() || call.dropped.is_some();
+        if has_new_turns {
+            conversation.is_ended = false;
+            conversation.has_outcome = false;
+        }
         conversation.history = history;
         conversation.latest_request = request;
-        conversation.number = number + 1;
+        conversation.requests = earlier_requests + 1;
         conversation.touched = Instant::now();
         conversation.has_tools |= call.request.offers_tools() || anchor.is_some_and(|it| it.found.receipt.has_tools);
         conversation.answer = None;
@@ -189,48 +202,37 @@ impl Conversations {
             let batch = conversation.channel.batch();
             unreported = Some(Unreported { batch, new_from, is_first, opening, is_branch, is_compacted });
         } else if let Some(Turn::Prompt(text, _)) = call.turn(0) {
-            conversation.opening = Some(exchange::shortened(text));
+            conversation.opening = Some(shortened(text));
         }
         let exchange = Exchange::new(self.clone(), id, &conversation, call);
         table.open.insert(id, conversation);
         (exchange, unreported)
     }
 
-    /// Takes the call's conversation out of the table, or makes room for a new one.
-    fn take_conversation(
+    /// Creates the state of a conversation that the table lacks, and makes room for it.
+    fn new_conversation(
         &self,
         table: &mut Table,
+        id: u64,
         call: &Call<'_>,
         anchor: Option<&Anchor>,
         position: &Position,
-    ) -> (u64, Conversation) {
-        if !position.is_branch
-            && let Some(continued) = position.known.and_then(|id| table.open.remove_entry(&id))
-        {
-            return continued;
-        }
-        let origin = match (position.known, anchor) {
-            (Some(id), _) => table.open.get(&id).map(|it| {
-                let origin = &it.channel.origin;
-                (origin.session.clone(), origin.branch.clone(), origin.project.clone(), it.is_reported)
-            }),
-            (_, Some(Anchor { found: FoundReceipt { receipt: it, .. }, .. })) => {
-                Some((it.session.clone(), it.branch.clone(), it.project.clone(), it.is_reported))
-            }
-            _ => None,
+    ) -> Conversation {
+        let mut conversation = if let Some(parent) = position.known.and_then(|known| table.open.get(&known)) {
+            Conversation::new(call.labels, parent.channel.fork(), parent.is_reported)
+        } else if let Some(anchor) = anchor {
+            Conversation::from_receipt(call.labels, &self.recorder.scope, &anchor.found.receipt)
+        } else {
+            Conversation::new(call.labels, self.recorder.open(call.labels, id), false)
         };
+        if position.is_branch {
+            conversation.channel.origin.branch = Some(self.recorder.unique_name(id));
+        }
+        conversation.opening_turns = call.outline.marks.len();
         if table.open.len() >= MAX_CONVERSATIONS {
             self.evict(table);
         }
-        let mut conversation = match origin {
-            Some((session, branch, project, is_reported)) => {
-                let branch = if position.is_branch { Some(self.recorder.unique_name(table.requests)) } else { branch };
-                Conversation::new(call.labels, self.recorder.join(session, branch, project), is_reported)
-            }
-            None => Conversation::new(call.labels, self.recorder.open(call.labels, table.requests), false),
-        };
-        conversation.opening_turns = call.outline.marks.len();
-        (table.requests, conversation)
+        conversation
     }
 }
 

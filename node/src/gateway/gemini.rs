@@ -26,8 +26,11 @@ fn part(part: &Value) -> Value {
         let response = &result["response"];
         let is_error = response.get("error").is_some_and(|error| !error.is_null() && error != "" && error != false);
         let is_wrapper = response.as_object().is_some_and(|fields| fields.len() == 1);
-        let inside = RESULT_FIELDS.iter().find_map(|name| response.get(name)).filter(|_| is_wrapper);
-        return json!({"type": "tool_result", "content": inside.unwrap_or(response), "is_error": is_error});
+        let content = match RESULT_FIELDS.iter().find_map(|name| response.get(name)) {
+            Some(inside) if is_wrapper => inside,
+            _ => response,
+        };
+        return json!({"type": "tool_result", "content": content, "is_error": is_error});
     }
     match part["text"].as_str() {
         Some(text) if part["thought"] != true => json!({"type": "text", "text": text}),

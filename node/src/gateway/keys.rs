@@ -17,7 +17,7 @@ pub(super) struct ReplyKey {
 pub(super) struct Keys<'a>(pub &'a Labels);
 
 impl Keys<'_> {
-    /// Only the conversation's client has a signature, so it holds even after that client's token has changed.
+    /// Only the conversation's client knows a signature, so this key does not depend on the token, which may change.
     pub fn signature(&self, signature: Mark) -> u64 {
         signature
     }
@@ -50,9 +50,17 @@ impl Keys<'_> {
 
     /// The keys of a reply, the most exact one first. The last is for a client that rewrites the reply.
     pub fn of_reply(&self, reply: &ReplyOutline) -> Vec<u64> {
-        let unique =
-            [reply.signature.map(|it| self.signature(it)), reply.call_id.map(|id| self.call(id))].into_iter().flatten();
-        unique.chain([self.history(reply.chain), self.history(reply.chain_before)]).collect()
+        let mut keys = self.unique_to(reply);
+        keys.extend([self.history(reply.chain), self.history(reply.chain_before)]);
+        keys
+    }
+
+    /// The keys that no other reply can have.
+    fn unique_to(&self, reply: &ReplyOutline) -> Vec<u64> {
+        [reply.signature.map(|it| self.signature(it)), reply.call_id.map(|id| self.call(id))]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// The keys of a request's replies, from the latest backwards.
@@ -62,12 +70,13 @@ impl Keys<'_> {
     pub fn of_request(&self, request: &Outline, as_last_resort: bool) -> Vec<ReplyKey> {
         let mut keys = Vec::new();
         for (age, reply) in request.replies.iter().rev().enumerate() {
-            let mut own = self.of_reply(reply);
-            if reply.signature.is_some() {
-                // The same history may have had other text in another conversation, which the signature would expose.
-                own.truncate(own.len() - 2);
-            } else if age > 0 || !as_last_resort {
-                own.pop();
+            let mut own = self.unique_to(reply);
+            // The same history may have had other text in another conversation, which a signature would expose.
+            if reply.signature.is_none() {
+                own.push(self.history(reply.chain));
+                if age == 0 && as_last_resort {
+                    own.push(self.history(reply.chain_before));
+                }
             }
             keys.extend(own.into_iter().map(|key| ReplyKey { key, at: reply.at }));
         }

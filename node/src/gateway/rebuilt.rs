@@ -52,14 +52,14 @@ impl Prompt {
         }
     }
 
-    /// `None` if the reply has no action.
-    pub fn answered(self, mut reply: Reply, turns: usize) -> Option<Step> {
-        let action = reply.calls.first().map_or_else(|| reply.written_action(), |(_, action)| action.clone());
+    /// `None` unless `action`, the first of `reply`, is one that the next prompt can quote.
+    pub fn answered(self, reply: &Reply, action: &str, turns: usize) -> Option<Step> {
         if action.is_empty() || action.len() > MAX_ACTION_BYTES {
             return None;
         }
-        reply.calls = vec![(String::new(), action.clone())];
-        let action = single_spaced(&action);
+        let mut reply = reply.clone();
+        reply.calls = vec![(String::new(), action.to_owned())];
+        let action = single_spaced(action);
         let quotations = self.text.matches(&action).count();
         Some(Step { frame: self.frame, lines: self.lines, action, quotations, reply, turns })
     }
@@ -75,8 +75,10 @@ impl Step {
         }
         let is_distinct = self.action.len() >= MIN_ACTION_BYTES && self.action.contains([' ', '(', '[', '{']);
         let is_quoted = is_distinct && next.text.matches(&self.action).count() > self.quotations;
-        (is_named || is_quoted)
-            .then(|| self.lines.intersection(&next.lines).count() * 1_000_000 / self.lines.len().max(1))
+        if !is_named && !is_quoted {
+            return None;
+        }
+        Some(self.lines.intersection(&next.lines).count() * 1_000_000 / self.lines.len().max(1))
     }
 
     /// The lines of the next prompt that are new, without the quotation of the action.
@@ -98,7 +100,8 @@ mod tests {
     use super::*;
 
     fn step(prompt: &str, reply: &str) -> Step {
-        Prompt::new("", prompt).answered(Reply::of(&[json!({"role": "assistant", "content": reply})]), 1).unwrap()
+        let reply = Reply::of(&[json!({"role": "assistant", "content": reply})]);
+        Prompt::new("", prompt).answered(&reply, &reply.written_action(), 1).unwrap()
     }
 
     #[test]

@@ -20,7 +20,7 @@ use crate::{
     hooks::Relay,
 };
 
-/// Calls at once.
+/// Concurrent calls to the daemon.
 const MAX_CALLS: usize = 64;
 /// The receipts that may wait for the daemon.
 const MAX_WAITING: usize = 16_384;
@@ -33,7 +33,7 @@ pub(super) struct Receipts {
     /// Lets one receipt at a time try whether the daemon is back.
     retrying: Semaphore,
     tasks: TaskTracker,
-    /// Whether the daemon has an author, once it has said so.
+    /// Whether the daemon has a model that reflects on conversations. `None` until it has said so.
     has_author: Mutex<Option<bool>>,
     is_overflowing: AtomicBool,
 }
@@ -73,7 +73,8 @@ impl Receipts {
     pub fn save(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt) -> Saving {
         let (attempted, saving) = oneshot::channel::<()>();
         let is_full = self.tasks.len() >= MAX_WAITING;
-        if !self.is_overflowing.swap(is_full, Ordering::Relaxed) && is_full {
+        let was_full = self.is_overflowing.swap(is_full, Ordering::Relaxed);
+        if is_full && !was_full {
             tracing::warn!("too many receipts wait for the daemon, so other gateways cannot continue the newest turns");
         }
         if is_full {
@@ -84,7 +85,8 @@ impl Receipts {
         self.tasks.spawn(async move {
             let slot = this.calls.acquire().await;
             let is_saved = this.relay.save_receipt(&request).await;
-            drop((slot, attempted));
+            drop(slot);
+            drop(attempted);
             if !is_saved {
                 let _turn = this.retrying.acquire().await;
                 while !this.relay.save_receipt(&request).await {

@@ -2,13 +2,19 @@
 
 use std::sync::Arc;
 
+use folklore_fixes::step::call_action;
+
 use super::{
     call::Call,
-    recorder::{Advice, Batch, Recorder, Report},
+    events::{Batch, PendingText},
+    recorder::Recorder,
 };
 use crate::{
     conversations::Kind,
-    formats::{steps, turns::Turn},
+    formats::{
+        steps,
+        turns::{ToolResult, Turn},
+    },
 };
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
@@ -25,48 +31,68 @@ pub(super) struct Unreported {
     pub opening: Option<String>,
     /// Whether the turns before `new_from` are known to the daemon, but under another conversation.
     pub is_branch: bool,
+    /// Whether the client has dropped turns with added text.
     pub is_compacted: bool,
 }
 
 /// Sends the events. Returns the replies that may have text, each with the position of the turn that would get it.
-pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unreported) -> Vec<(usize, Advice)> {
+pub(super) fn send(recorder: &Arc<Recorder>, call: &Call<'_>, unreported: Unreported) -> Vec<(usize, PendingText)> {
     let Unreported { mut batch, new_from, is_first, opening, is_branch, is_compacted } = unreported;
-    let (fresh_from, end) = (call.outline.fresh_from(), call.outline.marks.len());
-    let takes_text = |at: usize| at >= fresh_from && call.spot(at).is_some();
+    let fresh_from = call.outline.fresh_from();
+    let end = call.outline.marks.len();
+    let last = end - 1;
     let mut awaited = Vec::new();
-    let mut report = |batch: &mut Batch, id: String, report: Report, target: usize| {
-        if takes_text(target) {
-            awaited.push((target, batch.ask(id, report, || call.request.closed_toolset())));
+    // The daemon's text for the event would go to the turn at `target`.
+    let mut report = |batch: &mut Batch, id: String, kind: Kind, target: usize| {
+        if target >= fresh_from && call.spot(target).is_some() {
+            awaited.push((target, batch.push_awaited(id, kind, || call.request.closed_toolset())));
         } else {
-            batch.tell(id, report);
+            batch.push(id, kind);
         }
     };
-    if let Some(text) = opening.filter(|_| call.first > 0) {
-        report(&mut batch, call.event_id(0), Report(Kind::Prompt { text: steps::user_text(&text) }), end - 1);
+    if call.first > 0
+        && let Some(text) = opening
+    {
+        report(&mut batch, call.event_id(0), Kind::Prompt { text: steps::user_text(&text) }, last);
     }
     let from = if is_first || is_branch { call.first } else { new_from };
     let recent = from.max(end.saturating_sub(MAX_REPLAYED_TURNS));
-    // The task is kept, however long the history is.
+    // The first turn has the task, so it is kept however long the history is.
     for at in (from..recent).take(1).chain(recent..end) {
         let Some(turn) = call.turn(at) else { continue };
-        let Some(event) = Report::of(turn) else { continue };
+        let Some(kind) = event_of_turn(turn) else { continue };
         if let Some(Turn::Reply(reply)) = at.checked_sub(1).and_then(|before| call.turn(before)) {
-            batch.hear(&reply.text);
+            batch.add_said(&reply.text);
         }
         if is_branch && !is_first && at < new_from {
-            batch.inherit(call.event_id(at), event);
+            batch.push_inherited(call.event_id(at), kind);
         } else {
             // An earlier turn cannot change, so a briefing that comes late goes to the latest one.
             let is_late_briefing = is_first && at == 0 && at < fresh_from && matches!(turn, Turn::Prompt(..));
-            report(&mut batch, call.event_id(at), event, if is_late_briefing { end - 1 } else { at });
+            report(&mut batch, call.event_id(at), kind, if is_late_briefing { last } else { at });
         }
     }
     if let Some(failure) = &call.dropped {
-        report(&mut batch, format!("{}-dropped", call.event_id(end - 1)), Report::of_result(failure), end - 1);
+        report(&mut batch, format!("{}-dropped", call.event_id(last)), event_of_result(failure), last);
     }
     if is_compacted {
-        report(&mut batch, format!("{}-compacted", call.event_id(end - 1)), Report(Kind::Compacted), end - 1);
+        report(&mut batch, format!("{}-compacted", call.event_id(last)), Kind::Compacted, last);
     }
     recorder.deliver(batch);
     awaited
+}
+
+fn event_of_turn(turn: &Turn) -> Option<Kind> {
+    match turn {
+        Turn::Prompt(text, _) => {
+            let text = steps::user_text(text);
+            (!text.is_empty()).then_some(Kind::Prompt { text })
+        }
+        Turn::Result(result, _) => Some(event_of_result(result)),
+        Turn::Reply(_) => None,
+    }
+}
+
+fn event_of_result(result: &ToolResult) -> Kind {
+    Kind::Tool { action: call_action(&result.action), observation: result.observation() }
 }

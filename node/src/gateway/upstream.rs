@@ -77,9 +77,11 @@ impl Upstream {
             request = request.body(reqwest::Body::wrap_stream(body.into_data_stream()));
         }
         let mut answer = request.send().await.map_err(|error| self.failure(error))?;
-        let (status, headers) = (answer.status(), end_to_end(std::mem::take(answer.headers_mut())));
+        let status = answer.status();
+        let headers = end_to_end(std::mem::take(answer.headers_mut()));
         let mut response = Response::new(Body::from_stream(answer.bytes_stream()));
-        (*response.status_mut(), *response.headers_mut()) = (status, headers);
+        *response.status_mut() = status;
+        *response.headers_mut() = headers;
         Ok(response)
     }
 

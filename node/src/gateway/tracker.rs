@@ -1,4 +1,4 @@
-//! What all requests share: the conversations in memory, and the ways to the daemon.
+//! The state that all requests share. `follow.rs` and `ending.rs` have its operations.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -9,7 +9,7 @@ use super::{history::Mark, receipts::Receipts, recorder::Recorder, table::Table}
 /// The least wait for a receipt without which the provider may refuse the request, or an outcome would be lost.
 pub(super) const RECEIPT_WAIT: Duration = Duration::from_secs(5);
 
-pub(super) struct Conversations {
+pub(super) struct Tracker {
     pub recorder: Arc<Recorder>,
     pub receipts: Arc<Receipts>,
     pub table: Mutex<Table>,
@@ -17,7 +17,7 @@ pub(super) struct Conversations {
     pub agent_prompts: Mutex<HashSet<Mark>>,
 }
 
-impl Conversations {
+impl Tracker {
     pub fn new(recorder: Arc<Recorder>, receipts: Arc<Receipts>) -> Self {
         Self { recorder, receipts, table: Mutex::default(), agent_prompts: Mutex::default() }
     }

@@ -1,0 +1,148 @@
+//! What the gateway keeps in memory about one conversation.
+
+use std::{collections::VecDeque, time::Instant};
+
+use folklore_protocol::Outcome;
+use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
+
+use super::{
+    dropped::OpenCall,
+    events::{Batch, Channel, Conclusion},
+    history::{History, Mark, RequestState},
+    keys::Keys,
+    labels::Labels,
+    rebuilt,
+};
+use crate::{
+    conversations::receipts::{Receipt, Scope},
+    formats::turns::Reply,
+};
+
+/// The responses of a conversation that `previous_response_id` can continue without a receipt.
+const MAX_STORED_RESPONSES: usize = 16;
+
+pub(super) struct Conversation {
+    pub labels: Labels,
+    pub history: History,
+    pub channel: Channel,
+    /// The table's id for the latest request.
+    pub latest_request: u64,
+    /// The number of requests so far, at all gateways.
+    pub requests: u64,
+    /// The number of turns in the first request that this gateway saw.
+    pub opening_turns: usize,
+    /// When the latest request or reply was seen.
+    pub touched: Instant,
+    /// The provider and the model of the latest request.
+    pub model: (String, String),
+    /// Whether any of its requests has offered tools.
+    pub has_tools: bool,
+    /// The latest reply, if it has no calls.
+    pub answer: Option<String>,
+    pub stored: VecDeque<StoredResponse>,
+    /// The latest step, if its request had no history.
+    pub step: Option<rebuilt::Step>,
+    /// The latest reply's action, until the next request.
+    pub open_call: Option<OpenCall>,
+    /// False until a call shows that the conversation is an agent's task. The daemon hears nothing before that.
+    pub is_reported: bool,
+    /// The first prompt, until it is reported.
+    pub opening: Option<String>,
+    /// Whether its end was sent to the daemon. A request with new turns opens it again.
+    pub is_ended: bool,
+    /// Whether the caller gave an outcome with that end.
+    pub has_outcome: bool,
+}
+
+/// A response that the server keeps with its history.
+pub(super) struct StoredResponse {
+    pub id: String,
+    /// The number of turns before it.
+    pub turns: usize,
+    /// `None` while it runs in the background.
+    pub reply: Option<Reply>,
+}
+
+/// Cuts a text to the length that a step keeps.
+pub(super) fn shortened(text: &str) -> String {
+    elide(text, MAX_STEP_TEXT_BYTES)
+}
+
+impl Conversation {
+    pub fn new(labels: &Labels, channel: Channel, is_reported: bool) -> Self {
+        Self {
+            labels: labels.clone(),
+            history: History::default(),
+            channel,
+            latest_request: 0,
+            requests: 0,
+            opening_turns: 0,
+            touched: Instant::now(),
+            model: Default::default(),
+            has_tools: false,
+            answer: None,
+            stored: VecDeque::new(),
+            step: None,
+            open_call: None,
+            is_reported,
+            opening: None,
+            is_ended: false,
+            has_outcome: false,
+        }
+    }
+
+    /// A conversation that only the daemon remembers.
+    pub fn from_receipt(labels: &Labels, scope: &Scope, receipt: &Receipt) -> Self {
+        let channel = Channel::new(scope, receipt.session.clone(), receipt.branch.clone(), receipt.project.clone());
+        Self {
+            model: receipt.model.clone(),
+            requests: receipt.number,
+            ..Self::new(labels, channel, receipt.is_reported)
+        }
+    }
+
+    pub fn is_named_in(&self, receipt: &Receipt) -> bool {
+        self.channel.origin.session == receipt.session && self.channel.origin.branch == receipt.branch
+    }
+
+    /// The key of its latest receipt.
+    pub fn key(&self) -> u64 {
+        Keys(&self.labels).conversation(&self.channel.origin.session, self.channel.origin.branch.as_deref())
+    }
+
+    /// Notes the reply to the latest request. `mark` is the reply's.
+    pub fn note_reply(&mut self, reply: &Reply, mark: Mark) {
+        self.history.state = RequestState::Answered(mark);
+        self.touched = Instant::now();
+        self.answer = reply.calls.is_empty().then(|| shortened(&reply.text));
+    }
+
+    /// Notes that the model's server keeps the response to the latest request under `id`.
+    pub fn note_stored(&mut self, id: &str, reply: Option<Reply>) {
+        self.stored.push_back(StoredResponse { id: id.to_owned(), turns: self.history.marks.len(), reply });
+        if self.stored.len() > MAX_STORED_RESPONSES {
+            self.stored.pop_front();
+        }
+    }
+
+    /// Marks the conversation as ended, and returns what the daemon is to be told.
+    pub fn conclude(&mut self, outcome: Option<Outcome>) -> (Batch, Conclusion) {
+        self.is_ended = true;
+        self.has_outcome = outcome.is_some();
+        (self.channel.batch(), Conclusion { outcome, answer: self.answer.clone(), model: Some(self.model.clone()) })
+    }
+
+    /// Whether the daemon has recorded the conversation, and has had no end event for it.
+    pub fn is_running(&self) -> bool {
+        self.is_reported && !self.is_ended
+    }
+
+    pub fn size_bytes(&self) -> usize {
+        let of_reply = |it: &Reply| it.text.len() + it.calls.iter().map(|(_, action)| action.len()).sum::<usize>();
+        let stored: usize = self.stored.iter().map(|it| it.id.len() + it.reply.as_ref().map_or(0, of_reply)).sum();
+        let texts: usize = [&self.answer, &self.opening].into_iter().flatten().map(String::len).sum();
+        let step = self.step.as_ref().map_or(0, rebuilt::Step::size_bytes);
+        let open_call = self.open_call.as_ref().map_or(0, |it| it.action.len());
+        self.history.size_bytes() + stored + texts + step + open_call + self.model.1.len()
+    }
+}

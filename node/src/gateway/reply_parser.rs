@@ -1,0 +1,312 @@
+//! Finds the model's reply in the bytes of a response, whole or streamed, in any of the APIs.
+
+use std::{collections::BTreeMap, io};
+
+use serde_json::{Value, json};
+
+use super::{api::Api, gemini};
+use crate::formats::turns::Reply;
+
+/// A longer response, or a stream with a longer event, is not read.
+const MAX_BUFFERED_BYTES: usize = 16 * 1024 * 1024;
+/// The decoded bytes of a response that are read.
+const MAX_TOTAL_BYTES: usize = 128 * 1024 * 1024;
+
+/// Something in a response that the conversation's next request may depend on.
+pub(super) enum Finding {
+    /// The signature of the first thinking block in a stream.
+    Signature(String),
+    /// The server generates the reply in the background.
+    Queued { id: String },
+    /// A later request can continue the reply by its `id`, if it has one.
+    Reply { reply: Reply, id: Option<String> },
+}
+
+pub(super) struct ReplyParser {
+    api: Api,
+    is_stream: bool,
+    /// The whole body, or the incomplete last line of a stream.
+    buffer: Vec<u8>,
+    total_bytes: usize,
+    deltas: Deltas,
+    findings: Vec<Finding>,
+}
+
+/// The parts of a streamed reply.
+#[derive(Default)]
+struct Deltas {
+    /// By content block.
+    texts: BTreeMap<u64, String>,
+    /// By index.
+    calls: BTreeMap<u64, PartialCall>,
+    /// Finished output items, for servers whose last event does not repeat them, or Gemini's parts.
+    items: Vec<Value>,
+    signature: Option<String>,
+}
+
+#[derive(Default)]
+struct PartialCall {
+    id: String,
+    name: String,
+    arguments: String,
+}
+
+impl ReplyParser {
+    pub fn new(api: Api, is_stream: bool) -> Self {
+        Self { api, is_stream, buffer: Vec::new(), total_bytes: 0, deltas: Deltas::default(), findings: Vec::new() }
+    }
+
+    /// Takes the next bytes. Returns what a stream's complete lines have shown.
+    pub fn push(&mut self, bytes: &[u8]) -> io::Result<Vec<Finding>> {
+        self.total_bytes += bytes.len();
+        if self.buffer.len() + bytes.len() > MAX_BUFFERED_BYTES || self.total_bytes > MAX_TOTAL_BYTES {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        if !self.is_stream {
+            self.buffer.extend_from_slice(bytes);
+            return Ok(Vec::new());
+        }
+        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.buffer.extend_from_slice(piece);
+            if piece.ends_with(b"\n") {
+                let line = std::mem::take(&mut self.buffer);
+                if let Ok(event) = serde_json::from_slice(line.strip_prefix(b"data:").unwrap_or(&line)) {
+                    self.event(event);
+                }
+            }
+        }
+        Ok(std::mem::take(&mut self.findings))
+    }
+
+    /// Parses a response that is not streamed, if all of it has arrived.
+    pub fn flush(&mut self) -> Vec<Finding> {
+        if !self.is_stream
+            && matches!(self.buffer.trim_ascii_end().last(), Some(b'}' | b']'))
+            && let Ok(response) = serde_json::from_slice(&self.buffer)
+        {
+            self.buffer = Vec::new();
+            self.whole(&response);
+        }
+        std::mem::take(&mut self.findings)
+    }
+
+    fn answered(&mut self, reply: Reply, id: Option<&str>) {
+        self.findings.push(Finding::Reply { reply, id: id.map(String::from) });
+    }
+
+    fn queued(&mut self, response: &Value) {
+        if let Some(id) = response["id"].as_str() {
+            self.findings.push(Finding::Queued { id: id.to_owned() });
+        }
+    }
+
+    fn signed(&mut self, signature: &Value) {
+        let signature = signature.as_str().unwrap_or_default();
+        if self.deltas.signature.is_none() && !signature.is_empty() {
+            self.deltas.signature = Some(signature.to_owned());
+            self.findings.push(Finding::Signature(signature.to_owned()));
+        }
+    }
+
+    fn whole(&mut self, response: &Value) {
+        let items = match self.api {
+            Api::Chat => std::slice::from_ref(&response["choices"][0]["message"]),
+            Api::Ollama => std::slice::from_ref(&response["message"]),
+            Api::Messages => std::slice::from_ref(response),
+            Api::Responses if response["status"] == "queued" || response["status"] == "in_progress" => {
+                return self.queued(response);
+            }
+            Api::Responses => response["output"].as_array().filter(|it| !it.is_empty()).unwrap_or(&self.deltas.items),
+            // Without `alt=sse`, a stream is one list of chunks.
+            Api::Gemini => {
+                for chunk in response.as_array().map_or(std::slice::from_ref(response), Vec::as_slice) {
+                    gemini::extend(&mut self.deltas.items, &chunk["candidates"][0]["content"]);
+                }
+                return self.gemini_end();
+            }
+        };
+        let id = if self.api == Api::Responses { response["id"].as_str() } else { None };
+        self.answered(Reply::of(items), id);
+    }
+
+    fn gemini_end(&mut self) {
+        let message = gemini::message(&json!({"role": "model", "parts": self.deltas.items}));
+        self.answered(Reply::of(&[message]), None);
+    }
+
+    fn gemini_chunk(&mut self, candidate: &Value) {
+        gemini::extend(&mut self.deltas.items, &candidate["content"]);
+        if candidate["finishReason"].is_string() {
+            self.gemini_end();
+        }
+    }
+
+    fn ollama_chunk(&mut self, chunk: &Value) {
+        self.deltas.add_text(0, &chunk["message"]["content"]);
+        for call in chunk["message"]["tool_calls"].as_array().into_iter().flatten() {
+            let arguments = call["function"]["arguments"].to_string().into();
+            self.deltas.add_call(self.deltas.calls.len() as u64, &call["id"], &call["function"]["name"], &arguments);
+        }
+        if chunk["done"] == true {
+            self.answered(self.deltas.reply(), None);
+        }
+    }
+
+    fn event(&mut self, mut event: Value) {
+        match self.api {
+            Api::Gemini => return self.gemini_chunk(&event["candidates"][0]),
+            Api::Ollama => return self.ollama_chunk(&event),
+            Api::Chat | Api::Responses | Api::Messages => {}
+        }
+        let index = event["index"].as_u64().unwrap_or(0);
+        let delta = &event["delta"];
+        match event["type"].as_str().unwrap_or_default() {
+            "response.output_item.done" => self.deltas.items.extend(event.get_mut("item").map(Value::take)),
+            "response.completed" | "response.incomplete" => self.whole(&event["response"]),
+            // The client may leave this stream, and fetch the reply later.
+            "response.created" if event["response"]["background"] == true => self.queued(&event["response"]),
+            "content_block_start" if event["content_block"]["type"] == "redacted_thinking" => {
+                self.signed(&event["content_block"]["data"]);
+            }
+            "content_block_delta" if delta["signature"].is_string() => self.signed(&delta["signature"]),
+            "content_block_start" if event["content_block"]["id"].is_string() => {
+                let block = &event["content_block"];
+                self.deltas.add_call(index, &block["id"], &block["name"], &Value::Null);
+            }
+            "content_block_delta" if delta["partial_json"].is_string() => {
+                self.deltas.add_call(index, &Value::Null, &Value::Null, &delta["partial_json"]);
+            }
+            "content_block_delta" => self.deltas.add_text(index, &delta["text"]),
+            "message_delta" => self.answered(self.deltas.reply(), None),
+            _ => self.chat_chunk(&event["choices"][0]),
+        }
+    }
+
+    /// Of several choices, the first is followed.
+    fn chat_chunk(&mut self, choice: &Value) {
+        if choice["index"].as_u64().unwrap_or(0) != 0 {
+            return;
+        }
+        self.deltas.add_text(0, &choice["delta"]["content"]);
+        for (call, position) in choice["delta"]["tool_calls"].as_array().into_iter().flatten().zip(0..) {
+            let index = call["index"].as_u64().unwrap_or(position);
+            let function = &call["function"];
+            self.deltas.add_call(index, &call["id"], &function["name"], &function["arguments"]);
+        }
+        if choice["finish_reason"].as_str().is_some_and(|reason| !reason.is_empty()) {
+            self.answered(self.deltas.reply(), None);
+        }
+    }
+}
+
+impl Deltas {
+    fn add_text(&mut self, index: u64, text: &Value) {
+        self.texts.entry(index).or_default().extend(text.as_str());
+    }
+
+    /// Some servers repeat the id and the name in every chunk.
+    fn add_call(&mut self, index: u64, id: &Value, name: &Value, arguments: &Value) {
+        let call = self.calls.entry(index).or_default();
+        if call.id.is_empty() {
+            call.id.extend(id.as_str());
+        }
+        if call.name.is_empty() {
+            call.name.extend(name.as_str());
+        }
+        call.arguments.extend(arguments.as_str());
+    }
+
+    fn reply(&self) -> Reply {
+        let call = |call: &PartialCall| {
+            let arguments = if call.arguments.is_empty() { "{}" } else { &call.arguments };
+            json!({"id": call.id, "name": call.name, "arguments": arguments})
+        };
+        let content: Vec<&String> = self.texts.values().collect();
+        let calls: Vec<Value> = self.calls.values().map(call).collect();
+        let mut reply = Reply::of(&[json!({"role": "assistant", "content": content, "tool_calls": calls})]);
+        reply.signature.clone_from(&self.signature);
+        reply
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Describes what is found in a response that arrives one byte at a time.
+    fn findings(api: Api, is_stream: bool, body: &str) -> Vec<String> {
+        let mut parser = ReplyParser::new(api, is_stream);
+        let mut findings = Vec::new();
+        for byte in body.bytes() {
+            findings.extend(parser.push(&[byte]).unwrap());
+            findings.extend(parser.flush());
+        }
+        let describe = |finding| match finding {
+            Finding::Signature(signature) => format!("signed {signature}"),
+            Finding::Queued { id } => format!("queued {id}"),
+            Finding::Reply { reply, id } => {
+                let actions = reply.calls.into_iter().map(|(_, action)| format!(" `{action}`"));
+                let id = id.map(|id| format!(" as {id}"));
+                [reply.text].into_iter().chain(actions).chain(id).collect()
+            }
+        };
+        findings.into_iter().map(describe).collect()
+    }
+
+    #[test]
+    fn a_whole_response_is_read_in_every_api() {
+        let message = json!({"role": "assistant", "content": "Hello"});
+        for (api, response, expected) in [
+            (Api::Chat, json!({"id": "c1", "choices": [{"message": message}]}), "Hello"),
+            (Api::Ollama, json!({"message": message}), "Hello"),
+            (Api::Messages, json!({"role": "assistant", "content": [{"type": "text", "text": "Hello"}]}), "Hello"),
+            (Api::Gemini, json!({"candidates": [{"content": {"parts": [{"text": "Hello"}]}}]}), "Hello"),
+            (Api::Responses, json!({"id": "r1", "output": [message]}), "Hello as r1"),
+            (Api::Responses, json!({"id": "r1", "status": "queued"}), "queued r1"),
+        ] {
+            assert_eq!(findings(api, false, &response.to_string()), [expected], "{response}");
+        }
+    }
+
+    #[test]
+    fn a_streamed_reply_is_reported_once_when_it_is_complete() {
+        let chat_call = |arguments: &str| {
+            let call = json!({"index": 0, "id": "1", "function": {"name": "bash", "arguments": arguments}});
+            json!({"choices": [{"delta": {"tool_calls": [call]}}]})
+        };
+        let chat = vec![
+            json!({"choices": [{"delta": {"content": "Look"}}]}),
+            json!({"choices": [{"index": 1, "delta": {"content": "another choice"}}]}),
+            chat_call(r#"{"command":"#),
+            chat_call(r#""ls"}"#),
+            json!({"choices": [{"finish_reason": "tool_calls"}]}),
+        ];
+        let messages = vec![
+            json!({"type": "content_block_delta", "index": 0, "delta": {"signature": "s1"}}),
+            json!({"type": "content_block_delta", "index": 1, "delta": {"text": "Look"}}),
+            json!({"type": "content_block_start", "index": 2, "content_block": {"id": "1", "name": "bash"}}),
+            json!({"type": "content_block_delta", "index": 2, "delta": {"partial_json": r#"{"command":"ls"}"#}}),
+            json!({"type": "message_delta"}),
+        ];
+        let responses = vec![
+            json!({"type": "response.output_item.done", "item": {"role": "assistant", "content": "Look"}}),
+            json!({"type": "response.completed", "response": {"id": "r1", "output": []}}),
+        ];
+        let gemini = vec![
+            json!({"candidates": [{"content": {"parts": [{"text": "hmm", "thought": true}, {"text": "Lo"}]}}]}),
+            json!({"candidates": [{"content": {"parts": [{"text": "ok"}]}, "finishReason": "STOP"}]}),
+        ];
+        let ollama = vec![json!({"message": {"content": "Lo"}}), json!({"message": {"content": "ok"}, "done": true})];
+        for (api, events, expected) in [
+            (Api::Chat, chat, vec!["Look `ls`"]),
+            (Api::Messages, messages, vec!["signed s1", "Look `ls`"]),
+            (Api::Responses, responses, vec!["Look as r1"]),
+            (Api::Gemini, gemini, vec!["Look"]),
+            (Api::Ollama, ollama, vec!["Look"]),
+        ] {
+            let prefix = if api == Api::Ollama { "" } else { "data: " };
+            let lines: Vec<String> = events.iter().map(|event| format!("{prefix}{event}\n\n")).collect();
+            assert_eq!(findings(api, true, &lines.concat()), expected, "{api:?}");
+        }
+    }
+}

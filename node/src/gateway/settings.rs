@@ -1,0 +1,17 @@
+//! The settings of `folklore gateway`.
+
+use std::time::Duration;
+
+pub(crate) struct Settings {
+    pub bank: Option<String>,
+    /// The project of requests that name none.
+    pub project: String,
+    /// The base URL at which the daemon reaches the model that judges finished runs.
+    pub induce_url: Option<String>,
+    /// How long a request waits for lessons.
+    pub wait: Duration,
+    /// After this time without a request, a run whose model has given its answer is over.
+    pub idle: Duration,
+    /// How long open requests may go on after the gateway was told to stop.
+    pub stop: Duration,
+}
