@@ -25,13 +25,13 @@ use folklore_store::{
     redact::{Classes, redact},
     run,
 };
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::dialect::Manner;
 #[doc(hidden)]
 pub use self::request::{Sampling, Schemas};
 use self::{dialect::Dialect, request::Ordered};
+pub use super::chat_provider::ChatProvider;
 use super::{CallError, Cause, Endpoint, Patience, Secret, Service, diagnosis, error::ConfigError};
 
 /// Longest answer that is read, bytes: a few lessons have some thousand, reasoning before them some hundred thousand.
@@ -40,56 +40,6 @@ const MAX_ANSWER_BYTES: usize = 4 * 1024 * 1024;
 pub const MAX_ANSWER_TOKENS: u32 = 8_192;
 /// The version of the Messages API that is spoken.
 const ANTHROPIC_VERSION: &str = "2023-06-01";
-
-/// The interface that a chat model's service speaks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ChatProvider {
-    /// `POST /v1/chat/completions`: OpenAI, vLLM, Ollama, llama.cpp and others.
-    #[value(name = "openai")]
-    OpenAi,
-    /// `models/…:generateContent` of the Gemini API.
-    Gemini,
-    /// `POST /v1/messages` of the Anthropic API.
-    Anthropic,
-}
-
-impl ChatProvider {
-    /// All of them.
-    pub const ALL: [Self; 3] = [Self::OpenAi, Self::Gemini, Self::Anthropic];
-
-    /// Its name in flags and JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::OpenAi => "openai",
-            Self::Gemini => "gemini",
-            Self::Anthropic => "anthropic",
-        }
-    }
-
-    /// The provider of this name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|provider| provider.as_str() == name)
-    }
-
-    /// Where the service of the interface's author answers.
-    pub fn default_url(self) -> &'static str {
-        match self {
-            Self::OpenAi => "https://api.openai.com",
-            Self::Gemini => "https://generativelanguage.googleapis.com",
-            Self::Anthropic => "https://api.anthropic.com",
-        }
-    }
-
-    /// The environment variables that may hold its key; the first one set counts.
-    pub fn key_variables(self) -> [&'static str; 2] {
-        match self {
-            Self::OpenAi => ["FOLKLORE_LLM_KEY", "OPENAI_API_KEY"],
-            Self::Gemini => ["FOLKLORE_LLM_KEY", "GEMINI_API_KEY"],
-            Self::Anthropic => ["FOLKLORE_LLM_KEY", "ANTHROPIC_API_KEY"],
-        }
-    }
-}
 
 /// A chat model as the user names it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,6 +9,7 @@
 mod auth;
 pub mod call;
 pub mod chat;
+mod chat_provider;
 mod diagnosis;
 pub mod embed;
 mod endpoint;
