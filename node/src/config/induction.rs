@@ -15,19 +15,19 @@ use crate::service::{
 
 /// The names of the APIs and clients that can be asked.
 pub(crate) const PROVIDERS: [&str; 6] = ["openai", "gemini", "anthropic", "claude-code", "codex", "gemini-cli"];
-/// Calls in an hour when the configuration does not say.
+/// The default limit on calls in an hour.
 pub const DEFAULT_CALLS_AN_HOUR: u32 = 1_000;
-/// Tokens in an hour, prompts and answers, when the configuration does not say: as many calls of 4,000 each.
+/// The default limit on the tokens of prompts and answers in an hour, which allows 4,000 for each call.
 pub const DEFAULT_TOKENS_AN_HOUR: u64 = 4_000_000;
-/// Seconds that one call may take when the configuration does not say; the providers' own libraries wait as long.
+/// The default timeout of a call, the same as in the providers' own libraries.
 pub const DEFAULT_TIMEOUT_S: u64 = 600;
 /// The default for a self-hosted model, which may run on a CPU.
 pub(crate) const SELF_HOSTED_TIMEOUT_S: u64 = 1_800;
-/// Most seconds that one call may take.
+/// The longest timeout that can be configured.
 const MAX_TIMEOUT_S: u64 = 3_600;
-/// Bytes of a prompt's material when the configuration does not say. A small context window lowers it.
+/// The default size of the runs in a prompt. A small context window lowers it.
 pub const DEFAULT_PROMPT_BYTES: usize = 48 * 1024;
-/// Least and most bytes of a prompt's material.
+/// The valid range of `prompt_bytes`.
 pub const PROMPT_BYTES: RangeInclusive<usize> = 4 * 1024..=1024 * 1024;
 pub(crate) const DEFAULT_ENDED: bool = true;
 pub(crate) const DEFAULT_JUDGE: bool = true;
@@ -88,14 +88,14 @@ pub(crate) fn is_same_address(provider: Option<ChatProvider>, a: Option<&str>, b
 /// The key is in no argument and in no request: it is read from `key_file`, else from the environment of the daemon,
 /// `FOLKLORE_LLM_KEY`, then `OPENAI_API_KEY`, `GEMINI_API_KEY` or `ANTHROPIC_API_KEY`. A request may name another address
 /// or model, but no key, and a key goes to no other address than that of this configuration (one of the environment also to
-/// the provider's own): else whoever may speak to the daemon could have it sent anywhere.
+/// the provider's own). Otherwise any caller of the daemon could have the key sent anywhere.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct InductionOptions {
-    /// The interface it speaks; none: lessons are drawn without a model.
+    /// The model's API. Without one, lessons are extracted by the rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub provider: Option<ChatProvider>,
-    /// Base address of the service; none: that of the interface's author.
+    /// The service's base URL. Defaults to the provider's own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
     /// The model's name there.
@@ -104,25 +104,25 @@ pub struct InductionOptions {
     /// A file that holds the key and nothing else.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_file: Option<PathBuf>,
-    /// Whether runs that end on this node are given to it; as a rule yes.
+    /// Whether the model gets the runs that end on this node. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended: Option<bool>,
-    /// Whether it judges runs that have no label; as a rule yes.
+    /// Whether the model judges runs that have no label. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub judge: Option<bool>,
-    /// Whether successes are also split into procedures; as a rule no.
+    /// Whether successes are also split into procedures. Defaults to false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub procedures: Option<bool>,
     /// Bytes of runs in one prompt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prompt_bytes: Option<usize>,
-    /// Seconds that one call may take; a model of one's own on a small machine needs more.
+    /// The timeout of one call. A self-hosted model on a small machine needs a long one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u64>,
     /// Most calls in an hour.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls_an_hour: Option<u32>,
-    /// Most tokens in an hour, prompts and answers together, as far as they can be told beforehand.
+    /// Most tokens in an hour, prompts and answers together, as estimated before each call.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tokens_an_hour: Option<u64>,
 }
@@ -168,19 +168,25 @@ impl InductionOptions {
         Ok(())
     }
 
-    /// These, where they say something, on top of `file`. What `file` says of another provider's service, its address, model and
-    /// key, is no default for this one; and its key goes to no other address than that which it is for.
+    /// Fills the unset options from `file`. Its URL and model apply only to the same provider, and its key only to the
+    /// same URL.
     #[must_use]
-    pub fn over(self, file: Self) -> Self {
+    pub fn over(self, mut file: Self) -> Self {
         let provider = self.provider.or(file.provider);
-        let same = self.provider.is_none() || self.has_provider_of(&file);
-        let url = self.url.or(file.url.clone().filter(|_| same));
-        let there = same && is_same_address(provider, url.as_deref(), file.url.as_deref());
+        if self.provider.is_some() && !self.has_provider_of(&file) {
+            file.url = None;
+            file.model = None;
+            file.key_file = None;
+        }
+        let url = self.url.or(file.url.clone());
+        if !is_same_address(provider, url.as_deref(), file.url.as_deref()) {
+            file.key_file = None;
+        }
         Self {
             provider,
             url,
-            model: self.model.or(file.model.filter(|_| same)),
-            key_file: self.key_file.or(file.key_file.filter(|_| there)),
+            model: self.model.or(file.model),
+            key_file: self.key_file.or(file.key_file),
             ended: self.ended.or(file.ended),
             judge: self.judge.or(file.judge),
             procedures: self.procedures.or(file.procedures),
@@ -197,10 +203,10 @@ impl InductionOptions {
         self.prompt_bytes.unwrap_or(DEFAULT_PROMPT_BYTES)
     }
 
-    /// Where a job for these options is to be sent: what has to be known of them when it is done later, the key excepted.
+    /// The model that these options name, in the form that a queued job stores.
     ///
     /// # Errors
-    /// When they do not name a model that could be asked, in words for the user.
+    /// A message for the user, if the options name no usable model.
     pub fn target(&self) -> Result<Target, String> {
         self.check()?;
         if let Some(client) = self.client() {
@@ -215,10 +221,10 @@ impl InductionOptions {
     }
 }
 
-/// Least tokens of a budget: they let one call of the largest answer through.
+/// The smallest token budget, which allows one call with the longest answer.
 pub const MIN_TOKENS: u64 = 2 * MAX_ANSWER_TOKENS as u64;
 
-/// A model and the way to it, as a job keeps it. It holds no key.
+/// A model and its service, as a job stores them. It holds no key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Target {
     /// The interface.
@@ -230,7 +236,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// What lessons say drew them.
+    /// The model's name in the evidence of its lessons.
     #[must_use]
     pub fn name(&self) -> String {
         match self.client() {
@@ -261,7 +267,7 @@ impl Target {
     /// The model, with its key. `configured` is what the home's own configuration says, `variable` reads the environment.
     ///
     /// # Errors
-    /// When its key file cannot be read, in words for the user.
+    /// A message for the user, if the key file cannot be read.
     pub fn open(
         &self,
         configured: &InductionOptions,

@@ -5,27 +5,27 @@
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// Longest answer that is looked through, bytes. Reasoning is part of it.
+/// The longest answer that is parsed, including its reasoning.
 pub const MAX_ANSWER_BYTES: usize = 1024 * 1024;
-/// Places at which an object is tried: each opening brace that is not inside an object that was read.
+/// The most opening braces at which parsing is attempted.
 const MAX_TRIES: usize = 512;
-/// Bytes that are looked through for what can be mended, over all tries: an answer of nothing but braces costs no more.
-const MAX_MENDED_BYTES: usize = 4 * MAX_ANSWER_BYTES;
+/// The bytes that all attempts to repair JSON may scan together. This bounds the work for an answer full of braces.
+const MAX_REPAIR_BYTES: usize = 4 * MAX_ANSWER_BYTES;
 
-/// One lesson of an answer, as it stands there.
+/// A lesson as the model wrote it, before validation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToldLesson {
-    /// One line that says it; for a procedure the subquestion.
+    /// A one-line summary, or a procedure's subquestion.
     pub title: String,
     /// When to use it.
     #[serde(default)]
     pub applies_when: String,
-    /// When not to.
+    /// When not to use it.
     #[serde(default)]
     pub not_when: String,
     /// What to know or do.
     pub content: String,
-    /// The steps that show it.
+    /// The quotations that support it.
     #[serde(default)]
     pub evidence: Vec<ToldEvidence>,
 }
@@ -33,12 +33,12 @@ pub struct ToldLesson {
 /// A quotation from a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToldEvidence {
-    /// Which run of the prompt, from 1; of one run it need not be said.
+    /// The number of the run in the prompt, from 1. Defaults to the first.
     #[serde(default)]
     pub run: Option<usize>,
-    /// Which step of it, from 1.
+    /// The number of the step in that run, from 1.
     pub step: usize,
-    /// A piece of it, letter for letter.
+    /// A verbatim part of the step.
     pub quote: String,
 }
 
@@ -57,7 +57,7 @@ pub struct ToldLessons {
 pub struct ToldVerdict {
     /// `success`, `failure`, `partial` or `unclear`.
     pub verdict: String,
-    /// Why.
+    /// The reason for the verdict.
     pub reason: String,
     /// The steps that decide it.
     #[serde(default)]
@@ -67,7 +67,7 @@ pub struct ToldVerdict {
 /// The lessons of an answer.
 ///
 /// # Errors
-/// What is wrong with the answer, in words for the model.
+/// A message for the model, if the answer has no such object.
 pub fn lessons(text: &str) -> Result<ToldLessons, String> {
     read(text, "lessons")
 }
@@ -75,28 +75,30 @@ pub fn lessons(text: &str) -> Result<ToldLessons, String> {
 /// The verdict of an answer.
 ///
 /// # Errors
-/// What is wrong with the answer, in words for the model.
+/// A message for the model, if the answer has no such object.
 pub fn verdict(text: &str) -> Result<ToldVerdict, String> {
     read(text, "verdict")
 }
 
-/// The last object in a text that has the field: reasoning may try out others before it.
+/// Parses the last JSON object that has `field`, because the model's reasoning may contain earlier drafts.
 pub(super) fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
     if text.len() > MAX_ANSWER_BYTES {
         return Err(format!("it has {} bytes, more than the {MAX_ANSWER_BYTES} that are read", text.len()));
     }
     let text = without_thinking(text);
     let mut last: Option<Result<T, String>> = None;
-    let (mut at, mut tries, mut broken) = (0, 0, false);
-    let mut looked_through = 0;
+    let mut at = 0;
+    let mut tries = 0;
+    let mut broken = false;
+    let mut scanned = 0;
     while let Some(open) = text.get(at..).and_then(|rest| rest.find('{')) {
         let start = at + open;
         tries += 1;
         if tries > MAX_TRIES {
             break;
         }
-        looked_through += text.len() - start;
-        match object_at(text, start, looked_through <= MAX_MENDED_BYTES) {
+        scanned += text.len() - start;
+        match object_at(text, start, scanned <= MAX_REPAIR_BYTES) {
             Some((value, end)) => {
                 if value.get(field).is_some() {
                     last = Some(
@@ -121,28 +123,33 @@ pub(super) fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, St
     })
 }
 
-/// What follows the last mark that thinking is over, if there is one.
+/// The text after the last tag that closes a model's reasoning, or all of it if there is no such tag.
 pub(super) fn without_thinking(text: &str) -> &str {
     let ends = ["</think>", "</thinking>", "</reasoning>"];
     let end = ends.iter().filter_map(|mark| Some(text.rfind(mark)? + mark.len())).max();
     end.and_then(|end| text.get(end..)).unwrap_or(text)
 }
 
-/// The JSON object that begins at `start`, and where it ends; `mend`: also one that is not quite JSON.
-fn object_at(text: &str, start: usize, mend: bool) -> Option<(serde_json::Value, usize)> {
+/// The JSON object that begins at `start`, and its end. Invalid JSON is repaired if `may_repair` is set.
+fn object_at(text: &str, start: usize, may_repair: bool) -> Option<(serde_json::Value, usize)> {
     let rest = text.get(start..)?;
     let mut stream = serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
     if let Some(Ok(value)) = stream.next() {
         return Some((value, start + stream.byte_offset()));
     }
-    let len = if mend { balanced(rest)? } else { return None };
-    let mended = without_loose_commas(rest.get(..len)?);
-    serde_json::from_str(&mended).ok().map(|value| (value, start + len))
+    if !may_repair {
+        return None;
+    }
+    let len = balanced_length(rest)?;
+    let value = serde_json::from_str(&repaired(rest.get(..len)?)).ok()?;
+    Some((value, start + len))
 }
 
-/// The length of a text up to the brace that closes its first one; `None` when none does.
-fn balanced(text: &str) -> Option<usize> {
-    let (mut depth, mut in_string, mut escaped) = (0_usize, false, false);
+/// The length of a text up to the brace that closes its first one.
+fn balanced_length(text: &str) -> Option<usize> {
+    let mut depth = 0_usize;
+    let mut in_string = false;
+    let mut escaped = false;
     for (at, byte) in text.bytes().enumerate() {
         match byte {
             _ if escaped => escaped = false,
@@ -161,11 +168,11 @@ fn balanced(text: &str) -> Option<usize> {
     None
 }
 
-/// Without commas before a closing bracket or brace, and with line breaks inside strings escaped: what models add to JSON and
-/// no reader of JSON takes.
-fn without_loose_commas(text: &str) -> String {
+/// Repairs two mistakes that models make in JSON: trailing commas, and unescaped line breaks in strings.
+fn repaired(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut in_string, mut escaped) = (false, false);
+    let mut in_string = false;
+    let mut escaped = false;
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match c {

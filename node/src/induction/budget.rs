@@ -10,53 +10,53 @@ use serde::{Deserialize, Serialize};
 
 use crate::service::hour::Hour;
 
-/// The bank's setting that keeps what was used.
+/// The store setting that holds the usage.
 pub const SETTING: &str = "induction-spent";
-/// Imports with a bound of their own whose jobs wait at one time; what is kept of them is written with each job's end.
+/// The most imports that can have their own limit at once. All are saved with each job's result.
 pub const MAX_IMPORTS: usize = 16;
-/// Room for what is kept: three numbers for the hour and five for each import, of at most nine bytes.
-const MAX_KEPT_BYTES: usize = 64 * (MAX_IMPORTS + 1);
+/// The saved usage has three numbers for the hour and five for each import, of at most nine bytes each.
+const MAX_SAVED_BYTES: usize = 64 * (MAX_IMPORTS + 1);
 
 /// Calls and tokens, used or allowed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Amount {
-    /// Calls, those that failed too.
+    /// Calls, including failed ones.
     pub calls: u64,
     /// Tokens of prompts and answers.
     pub tokens: u64,
 }
 
-/// What may be used of something, and what was.
+/// The limit and the usage of the hour, or of one import.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Account {
-    most: Amount,
+    limit: Amount,
     used: Amount,
-    /// Tokens that calls under way may use.
-    held: u64,
-    /// There was no room for a call.
-    spent: bool,
-    /// Calls under way hold the room that another one needs.
-    crowded: bool,
-    /// Of an import that is still being read: its jobs are yet to come.
-    open: bool,
+    /// The tokens that calls in progress have reserved.
+    reserved: u64,
+    /// A call was refused because the usage leaves no room for it.
+    is_spent: bool,
+    /// A call was refused because of the reservations, so it may fit once another call ends.
+    is_blocked: bool,
+    /// The import is still being read, so it may queue more jobs.
+    is_open: bool,
 }
 
 impl Account {
-    fn of(most: Amount, used: Amount) -> Self {
-        Self { most, used, ..Self::default() }
+    fn of(limit: Amount, used: Amount) -> Self {
+        Self { limit, used, ..Self::default() }
     }
 
-    /// Room for so many tokens. A call that is larger than the whole budget would otherwise wait for ever.
-    fn room(&self, tokens: u64) -> u64 {
-        tokens.min(self.most.tokens)
+    /// The tokens that a call reserves. A call that is larger than the limit reserves only that, or it would never run.
+    fn reservation(&self, tokens: u64) -> u64 {
+        tokens.min(self.limit.tokens)
     }
 
-    fn lacks(&self, tokens: u64) -> bool {
-        self.used.calls >= self.most.calls || self.exceeds(self.room(tokens))
+    fn lacks_room(&self, tokens: u64) -> bool {
+        self.used.calls >= self.limit.calls || self.exceeds(self.reservation(tokens))
     }
 
     fn exceeds(&self, tokens: u64) -> bool {
-        self.used.tokens.saturating_add(tokens) > self.most.tokens
+        self.used.tokens.saturating_add(tokens) > self.limit.tokens
     }
 }
 
@@ -65,41 +65,42 @@ impl Account {
 pub struct Budget {
     hour: Account,
     began: Hour,
-    /// By their ids, the oldest first.
+    /// By id, and so oldest first.
     imports: BTreeMap<u64, Account>,
 }
 
-/// What is kept over a restart.
+/// The value of [`SETTING`].
 #[derive(Debug, Serialize, Deserialize)]
-struct Kept {
+struct Saved {
     began_ms: u64,
     hour: Amount,
-    /// Id, allowed and used.
+    /// The id, the limit and the usage of each import.
     imports: Vec<(u64, Amount, Amount)>,
 }
 
 impl Budget {
-    /// The budget of an hour that may have `most`, with what was `kept` of it.
+    /// A budget with an hourly `limit`. `saved` is the value of [`SETTING`], and is ignored if it is damaged.
     #[must_use]
-    pub fn new(most: Amount, kept: Option<&[u8]>, now_ms: u64) -> Self {
-        let mut out =
-            Self { hour: Account::of(most, Amount::default()), began: Hour::begin(), imports: BTreeMap::new() };
-        let kept = kept.and_then(|bytes| canonical::decode::<Kept, MAX_KEPT_BYTES>(bytes).ok());
-        let Some(Kept { began_ms, hour, imports }) = kept else { return out };
-        out.imports = imports.into_iter().map(|(id, most, used)| (id, Account::of(most, used))).collect();
+    pub fn new(limit: Amount, saved: Option<&[u8]>, now_ms: u64) -> Self {
+        let mut budget =
+            Self { hour: Account::of(limit, Amount::default()), began: Hour::begin(), imports: BTreeMap::new() };
+        let saved = saved.and_then(|bytes| canonical::decode::<Saved, MAX_SAVED_BYTES>(bytes).ok());
+        let Some(Saved { began_ms, hour, imports }) = saved else { return budget };
+        budget.imports = imports.into_iter().map(|(id, limit, used)| (id, Account::of(limit, used))).collect();
         if let Some(began) = Hour::resume(began_ms, now_ms) {
-            (out.hour.used, out.began) = (hour, began);
+            budget.hour.used = hour;
+            budget.began = began;
         }
-        out
+        budget
     }
 
-    /// What is to be kept.
+    /// Encodes the value of [`SETTING`].
     #[must_use]
     pub fn to_bytes(&self, now_ms: u64) -> Vec<u8> {
-        canonical::encode(&Kept {
+        canonical::encode(&Saved {
             began_ms: self.began.began_ms(now_ms),
             hour: self.hour.used,
-            imports: self.imports.iter().map(|(id, account)| (*id, account.most, account.used)).collect(),
+            imports: self.imports.iter().map(|(id, account)| (*id, account.limit, account.used)).collect(),
         })
     }
 
@@ -108,140 +109,145 @@ impl Budget {
         std::iter::once(&mut self.hour).chain(import)
     }
 
-    /// Takes room for a call of at most so many tokens; false when there is none, now or at all.
+    /// Counts a call and reserves `tokens` for it. Returns false if the hour or the import has no room.
     pub fn take(&mut self, import: Option<u64>, tokens: u64) -> bool {
-        let mut free = true;
+        let mut fits = true;
         for account in self.accounts(import) {
-            let lacks = account.lacks(tokens);
-            account.spent |= lacks;
-            free &= !lacks;
+            let lacks_room = account.lacks_room(tokens);
+            account.is_spent |= lacks_room;
+            fits &= !lacks_room;
         }
-        if !free {
+        if !fits {
             return false;
         }
         for account in self.accounts(import) {
-            let crowded = account.exceeds(account.held.saturating_add(account.room(tokens)));
-            account.crowded |= crowded;
-            free &= !crowded;
+            let is_blocked = account.exceeds(account.reserved.saturating_add(account.reservation(tokens)));
+            account.is_blocked |= is_blocked;
+            fits &= !is_blocked;
         }
-        if !free {
+        if !fits {
             return false;
         }
         for account in self.accounts(import) {
             account.used.calls += 1;
-            account.held += account.room(tokens);
+            account.reserved += account.reservation(tokens);
         }
         true
     }
 
-    /// Counts another try of a call that has its room, and what the last one `used`; false when there is no room for it.
+    /// Counts a retry of a call that has its reservation, and the tokens that the failed attempt `used`. Returns false
+    /// if there is no room for the retry.
     pub fn take_again(&mut self, import: Option<u64>, tokens: u64, used: u64) -> bool {
-        let mut free = true;
+        let mut fits = true;
         for account in self.accounts(import) {
-            let lacks = account.lacks(tokens) || account.exceeds(used.saturating_add(account.room(tokens)));
-            account.spent |= lacks;
-            free &= !lacks;
+            let lacks_room =
+                account.lacks_room(tokens) || account.exceeds(used.saturating_add(account.reservation(tokens)));
+            account.is_spent |= lacks_room;
+            fits &= !lacks_room;
         }
-        if free {
+        if fits {
             for account in self.accounts(import) {
                 account.used.calls += 1;
                 account.used.tokens = account.used.tokens.saturating_add(used);
             }
         }
-        free
+        fits
     }
 
-    /// A call for which room was taken is over and used so many tokens.
+    /// Releases the `tokens` that a finished call reserved, and counts those that it `used`.
     pub fn settle(&mut self, import: Option<u64>, tokens: u64, used: u64) {
         for account in self.accounts(import) {
-            account.held = account.held.saturating_sub(account.room(tokens));
+            account.reserved = account.reserved.saturating_sub(account.reservation(tokens));
             account.used.tokens = account.used.tokens.saturating_add(used);
-            account.crowded = false;
+            account.is_blocked = false;
         }
     }
 
-    /// The last try of a call reached nobody: an import's bound is for what it costs. The hour's is for how often
-    /// anybody is asked, too.
+    /// Refunds an import for a call that reached no model, because an import's limit bounds its cost. The hourly limit
+    /// also bounds the rate of attempts, so the call still counts there.
     pub fn reached_nobody(&mut self, import: Option<u64>) {
         if let Some(account) = import.and_then(|id| self.imports.get_mut(&id)) {
             account.used.calls = account.used.calls.saturating_sub(1);
-            account.spent = false;
+            account.is_spent = false;
         }
     }
 
-    /// Whether no call can be made before another ends, or the hour does.
+    /// Whether all calls must wait, for another call or for the hour to end.
     pub fn is_closed(&mut self) -> bool {
         if self.began.is_over() {
-            (self.began, self.hour.used, self.hour.spent) = (Hour::begin(), Amount::default(), false);
+            self.began = Hour::begin();
+            self.hour.used = Amount::default();
+            self.hour.is_spent = false;
         }
-        self.hour.crowded || self.hour.spent
+        self.hour.is_blocked || self.hour.is_spent
     }
 
-    /// What was used within the hour, and what may be.
+    /// The usage in this hour, and the hourly limit.
     #[must_use]
     pub fn of_hour(&self) -> (Amount, Amount) {
-        // A new hour begins with the next job that is looked at.
+        // The usage is reset only by the next call of `is_closed`.
         let over = self.began.is_over();
-        (if over { Amount::default() } else { self.hour.used }, self.hour.most)
+        (if over { Amount::default() } else { self.hour.used }, self.hour.limit)
     }
 
-    /// Imports whose jobs are held back because what they may cost is used up.
+    /// The imports that have reached their limit.
     #[must_use]
     pub fn spent_imports(&self) -> Vec<u64> {
-        self.imports.iter().filter(|(_, account)| account.spent).map(|(id, _)| *id).collect()
+        self.imports.iter().filter(|(_, account)| account.is_spent).map(|(id, _)| *id).collect()
     }
 
-    /// Imports that no call can be made for now: what they may cost is used up, or calls under way may use the rest.
+    /// The imports that have reached their limit, or whose remainder is reserved.
     #[must_use]
     pub fn full_imports(&self) -> Vec<u64> {
-        self.imports.iter().filter(|(_, account)| account.spent || account.crowded).map(|(id, _)| *id).collect()
+        self.imports.iter().filter(|(_, account)| account.is_spent || account.is_blocked).map(|(id, _)| *id).collect()
     }
 
-    /// A bound for one import; its id, or none when [`MAX_IMPORTS`] others have one that are not
-    /// [closed](Self::close_import) or whose jobs are still `wanted`.
-    pub fn open_import(&mut self, most: Amount, now_ms: u64, wanted: &[u64]) -> Option<u64> {
+    /// Sets a limit for a new import, and returns its id. `wanted` are the imports with queued jobs.
+    ///
+    /// Returns `None` if [`MAX_IMPORTS`] others are wanted or not yet [closed](Self::close_import).
+    pub fn open_import(&mut self, limit: Amount, now_ms: u64, wanted: &[u64]) -> Option<u64> {
         while self.imports.len() >= MAX_IMPORTS {
-            let is_over = |(id, account): &(&u64, &Account)| !account.open && !wanted.contains(id);
+            let is_over = |(id, account): &(&u64, &Account)| !account.is_open && !wanted.contains(id);
             let over = *self.imports.iter().find(is_over)?.0;
             self.imports.remove(&over);
         }
         let last = self.imports.keys().next_back().copied().unwrap_or_default();
         let id = now_ms.max(last.saturating_add(1));
-        self.imports.insert(id, Account { open: true, ..Account::of(most, Amount::default()) });
+        self.imports.insert(id, Account { is_open: true, ..Account::of(limit, Amount::default()) });
         Some(id)
     }
 
-    /// An import has been read: its bound is kept as long as its jobs are.
+    /// Notes that an import has queued all its jobs. Its limit is kept for as long as they are.
     pub fn close_import(&mut self, import: u64) {
         if let Some(account) = self.imports.get_mut(&import) {
-            account.open = false;
+            account.is_open = false;
         }
     }
 
-    /// An import may cost what it wants, within the hour's budget.
+    /// Removes an import's limit. The hourly one still applies.
     pub fn lift(&mut self, import: u64) {
         self.imports.remove(&import);
     }
 
-    /// That the hour's budget is used up, in words.
+    /// A message for the user, if the hourly limit is reached.
     #[must_use]
     pub fn hour_shortage(&self) -> Option<String> {
-        let Account { most, used, .. } = self.hour;
-        self.hour.spent.then(|| {
+        let Account { limit, used, .. } = self.hour;
+        self.hour.is_spent.then(|| {
             format!(
                 "{} calls and about {} tokens were used within an hour, of {} and {} allowed; jobs will \
                  resume automatically",
-                used.calls, used.tokens, most.calls, most.tokens
+                used.calls, used.tokens, limit.calls, limit.tokens
             )
         })
     }
 
-    /// That an import has used up what it may cost, in words.
+    /// A message for the user, if an import has reached its limit.
     #[must_use]
     pub fn import_shortage(&self, import: u64) -> Option<String> {
-        let Account { most, used, .. } = self.imports.get(&import).filter(|account| account.spent)?;
+        let Account { limit, used, .. } = self.imports.get(&import).filter(|account| account.is_spent)?;
         Some(format!(
-            "{} calls and about {} tokens were used for an import that may cost {most}: 'folklore jobs retry all' does the \
+            "{} calls and about {} tokens were used for an import that may cost {limit}: 'folklore jobs retry all' does the \
              rest without that bound, 'folklore jobs drop all' leaves it",
             used.calls, used.tokens
         ))
@@ -249,7 +255,7 @@ impl Budget {
 }
 
 impl fmt::Display for Amount {
-    /// What is bounded, as `100 calls and 50000 tokens`.
+    /// Leaves out an unlimited part. For example: `100 calls and 50000 tokens`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.calls, self.tokens) {
             (calls, u64::MAX) => write!(f, "{calls} calls"),
@@ -294,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn an_import_that_is_used_up_holds_nobody_else_back() {
+    fn an_import_that_is_used_up_delays_no_other_job() {
         let mut budget = Budget::new(Amount { calls: 100, tokens: 100_000 }, None, 0);
         let id = budget.open_import(MOST, 7, &[]);
         assert_eq!(id, Some(7));
@@ -310,14 +316,14 @@ mod tests {
     }
 
     #[test]
-    fn an_import_whose_calls_may_use_up_its_bound_holds_nobody_else_back() {
+    fn an_import_whose_remainder_is_reserved_delays_no_other_job() {
         let mut budget = Budget::new(Amount { calls: 100, tokens: 100_000 }, None, 0);
         let id = budget.open_import(MOST, 7, &[]);
         assert!(budget.take(id, 600) && !budget.take(id, 600));
         assert_eq!((budget.full_imports(), budget.spent_imports()), (vec![7], vec![]), "only for now");
         assert!(!budget.is_closed() && budget.take(None, 600));
         budget.settle(None, 600, 100);
-        assert_eq!(budget.full_imports(), [7], "that was somebody else's call");
+        assert_eq!(budget.full_imports(), [7], "that call was not the import's");
         budget.settle(id, 600, 100);
         assert!(budget.full_imports().is_empty() && budget.take(id, 600));
     }
@@ -329,9 +335,9 @@ mod tests {
         let id = budget.open_import(MOST, hour_ms, &[]);
         assert!(budget.take(id, 10));
         budget.settle(id, 10, 900);
-        let kept = budget.to_bytes(hour_ms);
+        let saved = budget.to_bytes(hour_ms);
         for (now_ms, tokens) in [(hour_ms, 900), (hour_ms + 1_800_000, 900), (0, 900), (2 * hour_ms, 0)] {
-            let mut again = Budget::new(MOST, Some(&kept), now_ms);
+            let mut again = Budget::new(MOST, Some(&saved), now_ms);
             assert_eq!(again.of_hour().0.tokens, tokens, "{now_ms}");
             assert!(!again.take(id, 200) && again.spent_imports() == [hour_ms], "an import's bound is for good");
         }
@@ -347,8 +353,8 @@ mod tests {
         ids.iter().for_each(|id| budget.close_import(*id));
         assert_eq!(budget.open_import(MOST, 5, &ids), None);
         assert!(budget.open_import(MOST, 5, &ids[1..]).is_some() && !budget.imports.contains_key(&ids[0]));
-        let most = u64::MAX;
-        budget.imports.values_mut().for_each(|one| one.most = Amount { calls: most, tokens: most });
+        let limit = u64::MAX;
+        budget.imports.values_mut().for_each(|one| one.limit = Amount { calls: limit, tokens: limit });
         assert!(Budget::new(MOST, Some(&budget.to_bytes(0)), 0).imports.len() == MAX_IMPORTS, "all of it reads");
     }
 }

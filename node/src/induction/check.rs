@@ -23,38 +23,35 @@ use super::{
     answer::{ToldEvidence, ToldLesson, ToldLessons, ToldVerdict},
     placeholder::{invented_option, is_placeholder},
     prompt::Ask,
-    trace,
+    quotation,
+    trace::{self, succeeded},
 };
 
-/// Letters that a quotation needs: fewer stand anywhere.
-const MIN_QUOTE_CHARS: usize = 4;
-/// Longest quotation, bytes; a longer one is a retelling.
-const MAX_QUOTE_BYTES: usize = 400;
-/// Quotations kept of one lesson.
+/// The quotations that a lesson keeps.
 const MAX_QUOTES: usize = 4;
-/// Bytes of what a judge said that stand under a lesson.
+/// The part of a judge's reason that is appended to a lesson.
 const MAX_JUDGED_BYTES: usize = 600;
-/// What stands before the model's name where a model gave a run its label: it is no benchmark's and no person's.
+/// Precedes a model's name in `judged_by`, to tell its label from a benchmark's or a person's. Runs store it.
 const JUDGED_BY: &str = "judged by ";
-/// Bytes of content that say anything.
+/// Shorter content cannot hold any advice.
 const MIN_CONTENT_BYTES: usize = 30;
-/// Longest content that a model may write: short enough to be read in the middle of a task, and far below a lesson's limit.
-const MAX_TOLD_BYTES: usize = 3_000;
+/// The most content that a model may write. It is far below a lesson's limit, because agents read it during a task.
+const MAX_WRITTEN_BYTES: usize = 3_000;
 
-/// What an answer came to.
+/// The result of validating an answer.
 #[derive(Debug, Default)]
 pub struct Checked {
-    /// Lessons that hold.
+    /// The valid lessons.
     pub drafts: Vec<Draft>,
-    /// What is wrong with the others, in words for the model; empty when all hold.
+    /// A message for the model about each invalid lesson.
     pub problems: Vec<String>,
-    /// Lessons that are no news: their run had been given them.
+    /// The number of lessons that repeat one that was recalled into the run.
     pub relearned: usize,
-    /// Why the model gave none, if it said so.
+    /// The model's reason for giving no lesson, if it stated one.
     pub none: Option<String>,
 }
 
-/// Checks the lessons of an answer against the runs that the prompt showed. `by` is what they will say drew them.
+/// Checks the lessons of an answer against the runs that the prompt showed. `by` names the model.
 #[must_use]
 pub fn lessons(told: ToldLessons, ask: Ask, runs: &[&Run], by: &str, given: Given<'_>) -> Checked {
     let mut out = Checked { none: told.none.filter(|why| !why.trim().is_empty()), ..Checked::default() };
@@ -76,17 +73,17 @@ pub fn lessons(told: ToldLessons, ask: Ask, runs: &[&Run], by: &str, given: Give
 
 fn draft(told: ToldLesson, ask: Ask, runs: &[&Run], by: &str) -> Result<Draft, String> {
     let first = runs.first().ok_or("there is no run")?;
-    // In this order: what shows nothing could hide a secret from the rules.
-    let settled = |text: &str, lines| redact(&normalise(text, lines), Classes::ALL).text.into_owned();
-    let one = |text: &str| settled(text, Lines::One);
-    let many = |text: &str| settled(text, Lines::Many);
-    let (title, content) = (one(&told.title), many(&told.content));
-    let (applies_when, not_when) = (many(&told.applies_when), many(&told.not_when));
+    // Normalising comes first, because invisible characters could hide a secret from redaction.
+    let clean = |text: &str, lines| redact(&normalise(text, lines), Classes::ALL).text.into_owned();
+    let title = clean(&told.title, Lines::One);
+    let content = clean(&told.content, Lines::Many);
+    let applies_when = clean(&told.applies_when, Lines::Many);
+    let not_when = clean(&told.not_when, Lines::Many);
     for (name, text, most) in [
         ("title", &title, MAX_TITLE_BYTES),
         ("applies_when", &applies_when, MAX_CONDITION_BYTES),
         ("not_when", &not_when, MAX_CONDITION_BYTES),
-        ("content", &content, MAX_TOLD_BYTES),
+        ("content", &content, MAX_WRITTEN_BYTES),
     ] {
         if text.len() > most {
             return Err(format!("its {name} has {} bytes, the limit is {most}", text.len()));
@@ -112,7 +109,7 @@ fn draft(told: ToldLesson, ask: Ask, runs: &[&Run], by: &str) -> Result<Draft, S
         if !is_about(&[&title, &applies_when, &content], runs, &told.evidence) {
             return Err("it would fit any task: it names nothing that the task or the quoted steps name".into());
         }
-        [vec![content, proof], judged(runs)].concat().join("\n")
+        [vec![content, proof], verdict_lines(runs)].concat().join("\n")
     };
     let kind = match (ask, first.outcome.status) {
         (Ask::Contrast, _) => LessonKind::Contrast,
@@ -139,38 +136,41 @@ fn draft(told: ToldLesson, ask: Ask, runs: &[&Run], by: &str) -> Result<Draft, S
     let mut evidence = learn::evidence(runs);
     evidence.induced_by = by.to_owned();
     if ask == Ask::Contrast {
-        // Of all that were compared it stands and falls with those that it quotes, as a contrast drawn by rules does.
+        // Like a contrast from the rules, it depends only on the first success and the first failure that it quotes.
         let quoted = || told.evidence.iter().filter_map(|one| runs.get(one.run.unwrap_or(1).checked_sub(1)?));
-        let solved = |run: &&&Run| run.outcome.status == RunStatus::Success;
-        let pair = quoted().find(solved).into_iter().chain(quoted().find(|run| !solved(run)));
-        evidence.run_digest = Some(learn::digest_together(&pair.map(|run| run.digest()).collect::<Vec<_>>()));
+        let pair = [quoted().find(|run| succeeded(run)), quoted().find(|run| !succeeded(run))];
+        let digests: Vec<_> = pair.into_iter().flatten().map(|run| run.digest()).collect();
+        evidence.run_digest = Some(learn::digest_together(&digests));
     }
     Ok(Draft { fields, evidence: evidence.normalised() })
 }
 
-/// What models that judged the runs said of them, a line each: the lesson rests on that too.
-fn judged(runs: &[&Run]) -> Vec<String> {
+/// A line with the reason for each label that a model gave, because the lesson depends on those labels.
+fn verdict_lines(runs: &[&Run]) -> Vec<String> {
     let line = |(at, run): (usize, &&Run)| {
         let outcome = &run.outcome;
-        let reason = outcome.reason.as_ref().filter(|_| is_verdict(outcome))?;
-        let reason = shorten(&normalise(reason, Lines::One), MAX_JUDGED_BYTES);
+        if !is_verdict(outcome) {
+            return None;
+        }
+        let reason = shorten(&normalise(outcome.reason.as_ref()?, Lines::One), MAX_JUDGED_BYTES);
         let pointer = if runs.len() > 1 { format!("[run {} judge]", at + 1) } else { "[judge]".to_owned() };
         Some(format!("{}{}: {reason} {pointer}.", learn::JUDGED_LINE, outcome.status))
     };
     runs.iter().enumerate().filter_map(line).collect()
 }
 
-/// The quotations, found where they are said to stand, as one line.
+/// Verifies the quotations, and lists them on one line.
 fn proof(told: &[ToldEvidence], ask: Ask, runs: &[&Run]) -> Result<String, String> {
     let mut shown = Vec::new();
-    let (mut ok, mut failed) = (false, false);
+    let mut quotes_success = false;
+    let mut quotes_failure = false;
     for one in told {
         let number = one.run.unwrap_or(1);
         let run =
             number.checked_sub(1).and_then(|at| runs.get(at)).ok_or_else(|| format!("there is no run {number}"))?;
-        let quote = found(one, run)?;
-        ok |= run.outcome.status == RunStatus::Success;
-        failed |= run.outcome.status != RunStatus::Success;
+        let quote = quotation::verify(&one.quote, one.step, run)?;
+        quotes_success |= succeeded(run);
+        quotes_failure |= !succeeded(run);
         let pointer = if runs.len() > 1 {
             format!("[run {number} ({}) step {}]", run.outcome.status, one.step)
         } else {
@@ -182,46 +182,22 @@ fn proof(told: &[ToldEvidence], ask: Ask, runs: &[&Run]) -> Result<String, Strin
     if shown.is_empty() {
         return Err("it quotes no step: evidence is missing".into());
     }
-    if ask == Ask::Contrast && !(ok && failed) {
+    if ask == Ask::Contrast && !(quotes_success && quotes_failure) {
         return Err("a contrast quotes a step of a succeeding and one of a failing run".into());
     }
     shown.truncate(MAX_QUOTES);
     Ok(format!("{}{}.", learn::PROOF_LINE, shown.join("; ")))
 }
 
-/// A quotation as it stands in its step.
-pub(super) fn found(told: &ToldEvidence, run: &Run) -> Result<String, String> {
-    let squeezed = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let quote = squeezed(told.quote.trim_start_matches(super::render::QUOTE));
-    let step = told.step.checked_sub(1).and_then(|at| run.steps.get(at));
-    let step = step.ok_or_else(|| format!("there is no step {}", told.step))?;
-    if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
-        return Err(format!("the quotation {quote:?} of step {} is too short to prove anything", told.step));
-    }
-    if quote.len() > MAX_QUOTE_BYTES {
-        return Err(format!(
-            "a quotation of step {} has {} bytes: a piece of one line is wanted",
-            told.step,
-            quote.len()
-        ));
-    }
-    let texts = [&step.think, &step.action, &step.observation];
-    // The model saw placeholders where the run has the markers of secrets.
-    let unnumbered = |text: &str| squeezed(&crate::service::chat::without_hashes(text));
-    if texts.iter().any(|text| unnumbered(text).contains(&unnumbered(&quote))) {
-        return Ok(quote);
-    }
-    Err(format!("{:?} does not stand in step {}", shorten(&quote, 80), told.step))
-}
-
-/// Whether a lesson shares words with what it is about. One that does not would fit any task.
+/// Whether a lesson shares words with its task or its quotations. One that does not would fit any task.
 fn is_about(texts: &[&str], runs: &[&Run], evidence: &[ToldEvidence]) -> bool {
-    const LONG: usize = 5;
+    const LONG_WORD_CHARS: usize = 5;
     let words = |text: &str| -> BTreeSet<String> {
         let words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
-        words.filter(|word| word.chars().count() >= LONG).map(str::to_lowercase).collect()
+        words.filter(|word| word.chars().count() >= LONG_WORD_CHARS).map(str::to_lowercase).collect()
     };
-    let said = words(&texts.join(" "));
+    let lesson = texts.join(" ");
+    let said = words(&lesson);
     // The name of a command line's program counts however short it is, as `git` or `cp`.
     let actions = runs.iter().flat_map(|run| &run.steps).filter(|step| step.action.contains(" -"));
     let mut commands = actions.filter_map(|step| step.action.split_whitespace().next()).filter(|name| name.len() > 1);
@@ -229,35 +205,35 @@ fn is_about(texts: &[&str], runs: &[&Run], evidence: &[ToldEvidence]) -> bool {
         return true;
     }
     // Several short words of a quotation are as specific as one long word.
-    let lesson = texts.join(" ");
     let short = evidence.iter().flat_map(|one| one.quote.split(|c: char| !c.is_alphanumeric()));
-    let shared: BTreeSet<&str> = short.filter(|word| word.len() == LONG - 1 && lesson.contains(word)).collect();
+    let shared: BTreeSet<&str> =
+        short.filter(|word| word.len() == LONG_WORD_CHARS - 1 && lesson.contains(word)).collect();
     if shared.len() >= 2 {
         return true;
     }
+    // Words cannot be compared in scripts without spaces, which begin with Hiragana at U+3040.
     let scripts_without_spaces = texts.iter().any(|text| text.chars().any(|c| u32::from(c) >= 0x3040));
     let task = runs.iter().flat_map(|run| words(&run.task));
     let quoted = evidence.iter().flat_map(|one| words(&one.quote));
     scripts_without_spaces || task.chain(quoted).any(|word| said.contains(&word))
 }
 
-/// Whether a model said how a run went.
+/// Whether a model gave this outcome.
 #[must_use]
 pub fn is_verdict(outcome: &RunOutcome) -> bool {
     outcome.judged_by.as_deref().is_some_and(is_by_model)
 }
 
-/// Whether whoever is named as a judge is a model that was asked here.
+/// Whether a run's `judged_by` names a model that Folklore asked.
 #[must_use]
 pub fn is_by_model(judge: &str) -> bool {
     judge.starts_with(JUDGED_BY)
 }
 
-/// Puts a model's verdict into a run that has none. `by` is the model.
+/// Labels a run with the verdict of the model `by`. Returns false, and leaves the run alone, if that is "unclear".
 ///
 /// # Errors
-/// What is wrong with the verdict, in words for the model. An unclear one is no error: the run stays without a label, and
-/// false is returned.
+/// A message for the model, if the verdict is invalid.
 pub fn verdict(told: &ToldVerdict, run: &mut Run, by: &str) -> Result<bool, String> {
     let status = match told.verdict.trim().to_ascii_lowercase().as_str() {
         "success" => RunStatus::Success,
@@ -274,14 +250,13 @@ pub fn verdict(told: &ToldVerdict, run: &mut Run, by: &str) -> Result<bool, Stri
     }
     let mut reason = told.reason.trim().to_owned();
     for one in &told.evidence {
-        let quote = found(one, run)?;
+        let quote = quotation::verify(&one.quote, one.step, run)?;
         reason.push_str(&format!(" `{}` [step {}]", quote.replace('`', "'"), one.step));
     }
     run.outcome.status = status;
     run.outcome.reason = Some(redact(&run::clean(&reason), Classes::ALL).text.into_owned());
     run.outcome.judged_by = Some(format!("{JUDGED_BY}{by}"));
-    // A run that was recorded here keeps its steps as they were acknowledged; cut, it would be another run by its
-    // digest.
+    // A lower limit would cut the steps of a run that was recorded here, and so change its digest.
     run.tidy_to(MAX_STEP_BYTES);
     Ok(true)
 }
@@ -461,7 +436,7 @@ mod tests {
         let outcome = &unjudged.outcome;
         assert_eq!((outcome.status, outcome.judged_by.as_deref()), (RunStatus::Success, Some("judged by openai:m")));
         assert!(outcome.reason.as_ref().unwrap().contains("`refund on its way` [step 2]"));
-        // What is drawn from it says so; a label of somebody else's needs no such line.
+        // What is drawn from it says so; a label from another source needs no such line.
         let checked = check(self::told(1, "delivered"), Ask::Lessons, &[&unjudged]);
         let content = &checked.drafts[0].fields.content;
         assert!(

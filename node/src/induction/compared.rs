@@ -7,58 +7,62 @@ use folklore_store::jobs::JobId;
 
 use super::{Ask, Work};
 
-/// The store's setting that keeps them.
+/// The store setting that holds a [`Compared`].
 pub const SETTING: &str = "induction-compared";
-/// Answers remembered. Beyond, the oldest go, and would be asked for again.
+/// Beyond this many keys the oldest are dropped, so a reimport would repeat their jobs.
 const MAX_REMEMBERED: usize = 4096;
 
-/// What models answered, the latest last: each by the first bytes of a hash.
+/// A bounded set of finished jobs, oldest first. Each is identified by an 8-byte hash.
 #[derive(Debug, Clone, Default)]
 pub struct Compared(VecDeque<[u8; 8]>);
 
-/// What an answer is remembered by, whichever import it was of. Runs that got other labels since are news.
-fn key(work: &Work, ended: &[Outcome]) -> [u8; 8] {
-    let JobId(asked) = JobId::of(&Work { import: None, ..work.clone() }.to_bytes());
-    let ended = ended.iter().flat_map(|outcome| outcome.as_str().bytes());
-    let hash = blake3::hash(&asked.into_iter().chain(ended).collect::<Vec<u8>>());
+/// Identifies a job in any import. The key includes the runs' outcomes, so relabelled runs are processed again.
+fn key(work: &Work, outcomes: &[Outcome]) -> [u8; 8] {
+    let JobId(job) = JobId::of(&Work { import: None, ..work.clone() }.to_bytes());
+    let labels = outcomes.iter().flat_map(|outcome| outcome.as_str().bytes());
+    let hash = blake3::hash(&job.into_iter().chain(labels).collect::<Vec<u8>>());
     hash.as_bytes().first_chunk().copied().unwrap_or_default()
 }
 
 impl Compared {
-    /// Those that were kept.
+    /// Decodes the value of [`SETTING`].
     #[must_use]
-    pub fn from_bytes(kept: Option<&[u8]>) -> Self {
-        Self(kept.unwrap_or_default().as_chunks().0.iter().copied().collect())
+    pub fn from_bytes(stored: Option<&[u8]>) -> Self {
+        Self(stored.unwrap_or_default().as_chunks().0.iter().copied().collect())
     }
 
-    /// What is to be kept.
+    /// Encodes the value of [`SETTING`].
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         self.0.iter().flatten().copied().collect()
     }
 
-    /// Whether the same was answered before, of runs that had ended so.
+    /// Whether `work` was done before, while its runs had these outcomes.
     #[must_use]
-    pub fn has(&self, work: &Work, ended: &[Outcome]) -> bool {
-        self.0.contains(&key(work, ended))
+    pub fn has(&self, work: &Work, outcomes: &[Outcome]) -> bool {
+        self.0.contains(&key(work, outcomes))
     }
 
-    /// These and a work that was done; `None` if nothing has to be remembered, since the run has a label by it.
+    /// A copy that includes `work`. `None` for lessons or a verdict about a labelled run, whose label already keeps a
+    /// reimport from repeating the job.
     #[must_use]
-    pub fn with(&self, work: &Work, ended: &[Outcome]) -> Option<Self> {
-        if matches!(work.ask, Ask::Lessons | Ask::Judge) && ended != [Outcome::Unknown] {
+    pub fn with(&self, work: &Work, outcomes: &[Outcome]) -> Option<Self> {
+        if matches!(work.ask, Ask::Lessons | Ask::Judge) && outcomes != [Outcome::Unknown] {
             return None;
         }
         let mut all = self.clone();
-        all.insert(key(work, ended));
+        all.insert(key(work, outcomes));
         Some(all)
     }
 
     /// Makes `key` the latest. Returns whether it is new.
     pub(crate) fn insert(&mut self, key: [u8; 8]) -> bool {
-        let known = self.0.iter().position(|known| *known == key).and_then(|at| self.0.remove(at));
+        let position = self.0.iter().position(|known| *known == key);
+        if let Some(at) = position {
+            self.0.remove(at);
+        }
         self.0.push_back(key);
         self.0.drain(..self.0.len().saturating_sub(MAX_REMEMBERED));
-        known.is_none()
+        position.is_none()
     }
 }

@@ -9,42 +9,42 @@ use std::{
 
 use folklore_store::{jobs::JobId, run::Run};
 
-/// Bytes of steps that are kept for all jobs together; the runs of a job that find no room are fetched again.
+/// The text of all cached steps together. Runs that do not fit are fetched again.
 const MAX_BYTES: usize = 64 * 1024 * 1024;
-/// How long a job's are kept; then they are fetched once more. A model that is away is tried every few minutes.
-const KEPT_FOR: Duration = Duration::from_secs(3600);
+/// Long enough for many retries, which come every few minutes while a model is unreachable.
+const LIFETIME: Duration = Duration::from_secs(3600);
 
-/// Runs by the jobs that wait with them.
+/// The cached runs of each job.
 #[derive(Debug, Default)]
-pub(super) struct Fetched(BTreeMap<JobId, Kept>);
+pub(super) struct Fetched(BTreeMap<JobId, Entry>);
 
 #[derive(Debug)]
-struct Kept {
+struct Entry {
     runs: Vec<Run>,
     bytes: usize,
     since: Instant,
 }
 
 impl Fetched {
-    /// Keeps the runs of a job that waits, fetched at `since`, if there is room.
+    /// Caches runs that were fetched at `since`, if there is room.
     pub fn keep(&mut self, job: JobId, runs: Vec<Run>, since: Instant) {
         let bytes =
             runs.iter().flat_map(|run| &run.steps).map(|s| s.think.len() + s.action.len() + s.observation.len());
         let bytes: usize = bytes.sum();
-        let held: usize = self.0.values().map(|kept| kept.bytes).sum();
+        let held: usize = self.0.values().map(|entry| entry.bytes).sum();
         if held + bytes <= MAX_BYTES {
-            self.0.insert(job, Kept { runs, bytes, since });
+            self.0.insert(job, Entry { runs, bytes, since });
         }
     }
 
-    /// The runs of a job that is tried again, and when they were fetched.
+    /// Removes a job's runs from the cache. Returns them with the time when they were fetched.
     pub fn take(&mut self, job: &JobId) -> Option<(Vec<Run>, Instant)> {
-        self.0.remove(job).map(|kept| (kept.runs, kept.since))
+        self.0.remove(job).map(|entry| (entry.runs, entry.since))
     }
 
-    /// Lets go of what was fetched too long ago, also of jobs that nobody wants any more.
+    /// Evicts expired entries, including those of jobs that were dropped.
     pub fn forget_old(&mut self, now: Instant) {
-        self.0.retain(|_, kept| now.duration_since(kept.since) < KEPT_FOR);
+        self.0.retain(|_, entry| now.duration_since(entry.since) < LIFETIME);
     }
 }
 
@@ -67,10 +67,10 @@ mod tests {
         fetched.keep(three, runs(10), now);
         assert!(fetched.take(&two).is_none(), "there is no room for it");
         assert_eq!(fetched.take(&three), Some((runs(10), now)));
-        assert!(fetched.take(&three).is_none(), "whoever takes them has them");
-        fetched.forget_old(now + KEPT_FOR / 2);
+        assert!(fetched.take(&three).is_none(), "taking them removes them");
+        fetched.forget_old(now + LIFETIME / 2);
         assert_eq!(fetched.0.len(), 1);
-        fetched.forget_old(now + KEPT_FOR);
+        fetched.forget_old(now + LIFETIME);
         assert!(fetched.take(&one).is_none());
     }
 }

@@ -22,6 +22,7 @@ pub mod compared;
 mod fetched;
 mod placeholder;
 pub mod prompt;
+mod quotation;
 pub(crate) mod reflection;
 pub mod render;
 mod schema;
@@ -29,6 +30,7 @@ pub(crate) mod trace;
 pub mod worker;
 
 use folklore_protocol::{BankId, canonical, claim::RunDigest};
+use folklore_store::jobs::MAX_WORK_BYTES;
 use serde::{Deserialize, Serialize};
 
 pub use crate::config::induction::{self as config, InductionOptions, Target};
@@ -39,8 +41,6 @@ pub use worker::{Induction, Meter, Used};
 pub const EXTRACTIVE: &str = "extractive";
 /// The backend whose model is the caller's own.
 pub const AGENT: &str = "agent";
-/// Room for a job's work.
-const MAX_WORK_BYTES: usize = folklore_store::jobs::MAX_WORK_BYTES;
 /// Tells a digest's id from an episode's in a job.
 const DIGEST_PREFIX: &str = "digest:";
 
@@ -48,7 +48,7 @@ const DIGEST_PREFIX: &str = "digest:";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Subject {
     Digest(String),
-    /// Only release 624cd1d queued these.
+    /// Only queues that an earlier release wrote contain these.
     Episode(String),
 }
 
@@ -60,16 +60,16 @@ impl Subject {
     }
 }
 
-/// What a job is to do. Its bytes are what the job is known by, so nothing stands in it that changes by itself.
+/// The description of a job. Its bytes determine the job's id, so it holds nothing that varies, such as a time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Work {
     /// The bank that gets the lessons.
     pub bank: BankId,
-    /// What is asked.
+    /// The kind of induction.
     pub ask: Ask,
-    /// The runs, as the bank knows them.
+    /// The digests of the runs.
     pub runs: Vec<RunDigest>,
-    /// Whom.
+    /// The model to ask.
     pub target: Target,
     /// Whether a run without a label is judged first.
     pub judge: bool,
@@ -77,13 +77,13 @@ pub struct Work {
     pub procedures: bool,
     /// Bytes of runs in the prompt.
     pub prompt_bytes: u32,
-    /// The import whose own bound it counts against, if it has one.
+    /// The import whose budget the job is charged to, if any.
     #[serde(skip)]
     pub import: Option<u64>,
 }
 
 impl Work {
-    /// Its bytes in a job. The import stands behind them where there is one, so that a job without is known by what it asks.
+    /// Encodes the job. An import is appended only if there is one, so that it does not affect the ids of other jobs.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         match self.import {
@@ -104,7 +104,10 @@ impl Work {
     /// What a job reflects on. `None` for a job about runs.
     pub(crate) fn subject(bytes: &[u8]) -> Option<Subject> {
         let (_, name) = Self::with_subject(bytes)?;
-        Some(name.strip_prefix(DIGEST_PREFIX).map_or(Subject::Episode(name.clone()), |id| Subject::Digest(id.into())))
+        Some(match name.strip_prefix(DIGEST_PREFIX) {
+            Some(id) => Subject::Digest(id.into()),
+            None => Subject::Episode(name),
+        })
     }
 
     fn with_subject(bytes: &[u8]) -> Option<(Self, String)> {
@@ -115,20 +118,23 @@ impl Work {
     /// Reads the bytes of a job.
     ///
     /// # Errors
-    /// When they are not those of a work.
+    /// A message, if the bytes are in none of a job's encodings.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
-        canonical::decode::<Self, MAX_WORK_BYTES>(bytes).or_else(|error| {
-            let bounded = canonical::decode::<(Self, u64), MAX_WORK_BYTES>(bytes);
-            let bounded = bounded.ok().map(|(work, import)| Self { import: Some(import), ..work });
-            bounded.or_else(|| Some(Self::with_subject(bytes)?.0)).ok_or_else(|| error.to_string())
-        })
+        let error = match canonical::decode::<Self, MAX_WORK_BYTES>(bytes) {
+            Ok(work) => return Ok(work),
+            Err(error) => error,
+        };
+        if let Ok((work, import)) = canonical::decode::<(Self, u64), MAX_WORK_BYTES>(bytes) {
+            return Ok(Self { import: Some(import), ..work });
+        }
+        Self::with_subject(bytes).map(|(work, _)| work).ok_or_else(|| error.to_string())
     }
 }
 
 /// How runs are to be given to a model.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
-    /// Whom to ask.
+    /// The model to ask.
     pub target: Target,
     /// Whether runs without a label are judged.
     pub judge: bool,
@@ -136,15 +142,15 @@ pub struct Plan {
     pub procedures: bool,
     /// Bytes of runs in one prompt.
     pub prompt_bytes: usize,
-    /// The import whose own bound that counts against, if it has one.
+    /// The import whose budget the jobs are charged to, if any.
     pub import: Option<u64>,
 }
 
 impl Plan {
-    /// The plan that options name.
+    /// The plan for these options, with defaults for those that are unset.
     ///
     /// # Errors
-    /// When they name no model that could be asked, in words for the user.
+    /// A message for the user, if the options name no usable model.
     pub fn of(options: &InductionOptions) -> Result<Self, String> {
         Ok(Self {
             target: options.target()?,
@@ -155,7 +161,7 @@ impl Plan {
         })
     }
 
-    /// The work of asking this of these runs.
+    /// A job about `runs` under this plan.
     #[must_use]
     pub fn work(&self, bank: BankId, ask: Ask, runs: Vec<RunDigest>) -> Work {
         Work {

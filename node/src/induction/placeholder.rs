@@ -2,10 +2,13 @@
 
 use std::sync::LazyLock;
 
-use folklore_store::run::{Run, RunStatus};
+use folklore_store::run::Run;
 use regex::Regex;
 
-use super::prompt::{EXAMPLE_WORDS, INSTRUCTIONS};
+use super::{
+    prompt::{EXAMPLE_WORDS, INSTRUCTIONS},
+    trace::succeeded,
+};
 
 /// This many consecutive words from the instructions are a copy.
 const COPIED_WORDS: usize = 7;
@@ -35,7 +38,9 @@ pub(super) fn is_placeholder(text: &str, runs: &[&Run]) -> bool {
 pub(super) fn invented_option<'a>(text: &'a str, runs: &[&Run]) -> Option<&'a str> {
     static OPTION: LazyLock<Regex> = LazyLock::new(|| pattern(r"\B--[a-z][a-z0-9-]+"));
     // After failures alone, any remedy is a suggestion that the runs cannot show.
-    runs.iter().find(|run| run.outcome.status == RunStatus::Success)?;
+    if !runs.iter().any(|run| succeeded(run)) {
+        return None;
+    }
     let is_shown = |option: &str| runs.iter().flat_map(|run| texts(run)).any(|text| text.contains(option));
     OPTION.find_iter(text).map(|found| found.as_str()).find(|option| !is_shown(option))
 }

@@ -7,43 +7,48 @@
 use folklore_store::run::{Run, Step};
 use std::fmt::Write as _;
 
-/// What stands in front of each line of a run.
+/// The prefix of each quoted line.
 pub const QUOTE: &str = "> ";
-/// Bytes of one text of a step, tried one after the other until the run fits.
+/// Limits on each text of a step, which are tried in turn until the run fits.
 const TEXT_BYTES: [usize; 6] = [8_192, 3_072, 1_536, 768, 384, 192];
-/// Bytes of the task's text.
+/// The limit on the task's text.
 const TASK_BYTES: usize = 4_096;
-/// Least steps that are shown at either end of a run that is too long.
-const LEAST_STEPS: usize = 1;
+/// The steps that are always shown at each end of a run.
+const MIN_STEPS: usize = 1;
+/// Room for the line that counts the omitted steps.
+const OMISSION_BYTES: usize = 64;
 /// No text is shortened below this.
 const MIN_TEXT_BYTES: usize = 96;
 /// The length of the marker that stands for a secret in a conversation.
 const MARKER_BYTES: usize = 21;
 
-/// A run within `max` bytes, or as near to it as its least steps allow. `number` is what the prompt calls it.
+/// Renders a run in `max` bytes, unless its first and last step alone need more. `number` names it in the prompt.
 #[must_use]
 pub fn run(run: &Run, number: usize, max: usize) -> String {
     let head = head(run, number, (max / 4).max(MIN_TEXT_BYTES));
     let room = max.saturating_sub(head.len());
+    let steps_within =
+        |limit| -> Vec<String> { run.steps.iter().zip(1..).map(|(one, number)| step(one, number, limit)).collect() };
     for limit in TEXT_BYTES {
-        let steps: Vec<String> = run.steps.iter().enumerate().map(|(at, one)| step(one, at + 1, limit)).collect();
-        if steps.iter().map(String::len).sum::<usize>() <= room {
-            return head + &steps.concat();
+        let steps = steps_within(limit).concat();
+        if steps.len() <= room {
+            return head + &steps;
         }
     }
     let limit = (room / 8).clamp(MIN_TEXT_BYTES, 2 * MIN_TEXT_BYTES);
-    let steps: Vec<String> = run.steps.iter().enumerate().map(|(at, one)| step(one, at + 1, limit)).collect();
-    head + &both_ends(&steps, room)
+    head + &both_ends(&steps_within(limit), room)
 }
 
 /// As many steps from either end as fit, and a line that says how many are missing between them.
 fn both_ends(steps: &[String], room: usize) -> String {
-    let (mut first, mut last, mut used) = (0, 0, 64);
+    let mut first = 0;
+    let mut last = 0;
+    let mut used = OMISSION_BYTES;
     while first + last < steps.len() {
         let from_end = last < first;
         let at = if from_end { steps.len() - 1 - last } else { first };
         let len = steps.get(at).map_or(0, String::len);
-        if used + len > room && first.min(last) >= LEAST_STEPS {
+        if used + len > room && first.min(last) >= MIN_STEPS {
             break;
         }
         used += len;
@@ -100,7 +105,10 @@ pub(super) fn step_lines(rendered: &str) -> impl Iterator<Item = ((usize, usize)
     let (mut run, mut step) = (0, None);
     rendered.lines().filter_map(move |line| {
         match line.split_once(' ')? {
-            ("RUN", number) => (run, step) = (number.parse().ok()?, None),
+            ("RUN", number) => {
+                run = number.parse().ok()?;
+                step = None;
+            }
             ("step", number) => step = number.parse().ok(),
             _ => {}
         }
@@ -108,7 +116,7 @@ pub(super) fn step_lines(rendered: &str) -> impl Iterator<Item = ((usize, usize)
     })
 }
 
-/// A text as data: each line behind [`QUOTE`], the middle of a long one left out and counted.
+/// Prefixes each line with [`QUOTE`]. If the text exceeds `max` bytes, a marker replaces its middle.
 #[must_use]
 pub fn quoted(text: &str, max: usize) -> String {
     let mut out = String::new();
@@ -123,21 +131,22 @@ pub fn quoted(text: &str, max: usize) -> String {
         put(text);
         return out;
     }
-    let (head, tail) = (floor(text, max * 2 / 3), ceil(text, text.len() - max / 3));
+    let head = end_of_head(text, max * 2 / 3);
+    let tail = start_of_tail(text, text.len() - max / 3);
     put(text.get(..head).unwrap_or_default());
     put(&format!("[... {} bytes left out here ...]", tail - head));
     put(text.get(tail..).unwrap_or_default());
     out
 }
 
-fn floor(text: &str, mut at: usize) -> usize {
+fn end_of_head(text: &str, mut at: usize) -> usize {
     while !text.is_char_boundary(at) {
         at -= 1;
     }
     at
 }
 
-fn ceil(text: &str, mut at: usize) -> usize {
+fn start_of_tail(text: &str, mut at: usize) -> usize {
     while !text.is_char_boundary(at) {
         at += 1;
     }

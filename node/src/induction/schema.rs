@@ -5,10 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use folklore_store::run::{Run, RunStatus};
+use folklore_store::run::Run;
 use serde_json::{Map, Value, json};
 
-use super::{Ask, answer::ToldEvidence, check, render, trace};
+use super::{
+    Ask,
+    quotation::{self, single_spaced},
+    render,
+    trace::{self, succeeded},
+};
 use crate::service::chat::{Prompt, Schemas};
 
 /// With more quotations than this the grammar is slow, so quoting is left free.
@@ -65,7 +70,7 @@ fn listed_evidence(ask: Ask, rendered: &str, runs: &[&Run]) -> Option<Value> {
     let mut quotes: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
     let numbered = |number: usize| runs.get(number.checked_sub(1)?);
     for ((run, step), piece) in pieces {
-        if let Ok(quote) = check::found(&ToldEvidence { run: None, step, quote: piece.into() }, numbered(run)?) {
+        if let Ok(quote) = quotation::verify(piece, step, numbered(run)?) {
             quotes.entry((run, step)).or_default().push(quote);
         }
     }
@@ -92,13 +97,9 @@ fn listed_evidence(ask: Ask, rendered: &str, runs: &[&Run]) -> Option<Value> {
     })
 }
 
-fn succeeded(run: &Run) -> bool {
-    run.outcome.status == RunStatus::Success
-}
-
 /// Whether a verified quotation of a step comes from its action.
 fn is_action(run: &Run, step: usize, quote: &str) -> bool {
-    run.steps[step - 1].action.split_whitespace().collect::<Vec<_>>().join(" ").contains(quote)
+    single_spaced(&run.steps[step - 1].action).contains(quote)
 }
 
 /// Splits a long line into quotable pieces, at spaces where possible.

@@ -26,9 +26,13 @@ pub(crate) fn is_trace(run: &Run) -> bool {
     run.tags.iter().any(|tag| tag == REASONING_TRACE)
 }
 
+pub(super) fn succeeded(run: &Run) -> bool {
+    run.outcome.status == RunStatus::Success
+}
+
 /// Whether procedures may be drawn from a run: a success, or a trace without a label.
 pub(crate) fn has_procedures(run: &Run) -> bool {
-    run.outcome.status == RunStatus::Success || (run.outcome.status == RunStatus::Unknown && is_trace(run))
+    succeeded(run) || (run.outcome.status == RunStatus::Unknown && is_trace(run))
 }
 
 /// Whether a run needs a verdict before `ask` can be answered.

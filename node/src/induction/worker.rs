@@ -7,11 +7,11 @@
 //! Output is committed atomically with the job's removal. If that commit fails, only the commit is retried, so no
 //! answer is paid for twice. [`budget`] limits usage per hour and per import.
 
-mod conversation;
+mod calls;
 mod host;
 mod model;
 mod scheduler;
-mod turns;
+mod slots;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,7 +29,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 pub(crate) use self::{
-    conversation::read_lessons,
+    calls::read_lessons,
     host::{Completion, JobHost, JobOutput, ReflectionOutput},
     scheduler::run,
 };
@@ -145,8 +145,15 @@ impl Induction {
             compared: Compared::from_bytes(store.setting(compared::SETTING).as_deref()),
             used: Used::default(),
         };
-        let (state, wake, retry_commits) = (Mutex::new(state), Notify::new(), Notify::new());
-        Self { configured, jobs, tuning: Tuning::default(), store, state, wake, retry_commits }
+        Self {
+            configured,
+            jobs,
+            tuning: Tuning::default(),
+            store,
+            state: Mutex::new(state),
+            wake: Notify::new(),
+            retry_commits: Notify::new(),
+        }
     }
 
     pub(crate) fn with_tuning(self, tuning: Tuning) -> Self {
@@ -178,34 +185,37 @@ impl Induction {
     /// The current status.
     pub fn progress(&self) -> Progress {
         let (waiting, failed) = self.jobs.counts();
+        // An error matters only while jobs are waiting.
+        if waiting == 0 {
+            return Progress { failed, ..Progress::default() };
+        }
         let held = self.held_imports();
         let state = self.state();
         let now = Instant::now();
         let backoff = state.backoffs.values().filter(|backoff| backoff.until > now).min_by_key(|backoff| backoff.until);
         let commit_error = state.commit_errors.values().next().cloned();
-        let of_import = || held.iter().find_map(|id| state.budget.import_shortage(*id));
-        let short = || state.budget.hour_shortage().or_else(of_import);
-        let error = commit_error.or_else(short).or_else(|| backoff.map(|backoff| backoff.error.clone()));
-        // An error matters only while jobs are waiting.
-        let error = error.filter(|_| waiting > 0);
-        let retry_s = backoff.filter(|_| waiting > 0).map(|backoff| backoff.until.duration_since(now).as_secs());
-        Progress { waiting, failed, error, rests_s: retry_s }
+        let error = commit_error
+            .or_else(|| state.budget.hour_shortage())
+            .or_else(|| held.iter().find_map(|id| state.budget.import_shortage(*id)))
+            .or_else(|| backoff.map(|backoff| backoff.error.clone()));
+        let rests_s = backoff.map(|backoff| backoff.until.duration_since(now).as_secs());
+        Progress { waiting, failed, error, rests_s }
     }
 
     /// The current gauges.
     pub fn meter(&self) -> Meter {
-        let count = |n: usize| n as u64;
-        let ((waiting, failed), running) = (self.jobs.counts(), self.jobs.running());
+        let (waiting, failed) = self.jobs.counts();
+        let running = self.jobs.running();
         let state = self.state();
         let now = Instant::now();
         let (used, limit) = state.budget.of_hour();
+        let resting =
+            state.backoffs.iter().filter(|(key, backoff)| matches!(key, BackoffKey::Service(_)) && backoff.until > now);
         Meter {
-            waiting: count(waiting.saturating_sub(running)),
-            running: count(running),
-            failed: count(failed),
-            resting: count(
-                state.backoffs.iter().filter(|(key, backoff)| is_service(key) && backoff.until > now).count(),
-            ),
+            waiting: waiting.saturating_sub(running) as u64,
+            running: running as u64,
+            failed: failed as u64,
+            resting: resting.count() as u64,
             calls: (used.calls, limit.calls),
             tokens: (used.tokens, limit.tokens),
             used: state.used,
@@ -267,21 +277,21 @@ impl Induction {
 
     /// Whether a model has already processed these runs with these outcomes.
     #[must_use]
-    pub fn was_compared(&self, work: &Work, ended: &[Outcome]) -> bool {
-        self.state().compared.has(work, ended)
+    pub fn was_compared(&self, work: &Work, outcomes: &[Outcome]) -> bool {
+        self.state().compared.has(work, outcomes)
     }
 
     /// The setting that marks a comparison as done. Commit it with the job's output.
     #[must_use]
-    pub fn with_compared(&self, work: &Work, ended: &[Outcome]) -> Option<(String, Vec<u8>)> {
-        let compared = self.state().compared.with(work, ended)?;
+    pub fn with_compared(&self, work: &Work, outcomes: &[Outcome]) -> Option<(String, Vec<u8>)> {
+        let compared = self.state().compared.with(work, outcomes)?;
         Some((compared::SETTING.to_owned(), compared.to_bytes()))
     }
 
     /// Marks a comparison as done in memory, after its commit.
-    pub fn note_compared(&self, work: &Work, ended: &[Outcome]) {
+    pub fn note_compared(&self, work: &Work, outcomes: &[Outcome]) {
         let mut state = self.state();
-        if let Some(compared) = state.compared.with(work, ended) {
+        if let Some(compared) = state.compared.with(work, outcomes) {
             state.compared = compared;
         }
     }
@@ -320,8 +330,4 @@ impl Induction {
         }
         Arc::clone(state.manners.entry(target.clone()).or_default())
     }
-}
-
-fn is_service(key: &BackoffKey) -> bool {
-    matches!(key, BackoffKey::Service(_))
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{KnownLesson, MAX_OPERATIONS, Note, NoteKind, Operation, Reflection, Replaceable, digest::Voice};
 use crate::{
-    induction::{answer, render::QUOTE},
+    induction::{answer, quotation::single_spaced, render::QUOTE},
     sanitize::brief,
     service::chat::Prompt,
 };
@@ -197,7 +197,7 @@ fn overlap(one: &Operation, other: &Operation) -> bool {
 
 /// A text on one line, with the same placeholder for every secret.
 fn comparable(text: &str) -> String {
-    REDACTED.replace_all(text, "<redacted>").split_whitespace().collect::<Vec<_>>().join(" ")
+    single_spaced(&REDACTED.replace_all(text, "<redacted>"))
 }
 
 fn numbers(text: &str) -> impl Iterator<Item = &str> {
@@ -218,8 +218,8 @@ fn occurs(quote: &str, mut line: &str) -> bool {
     let quote = PLACEHOLDER.replace_all(quote, "\0");
     let is_part = |c: char| c.is_ascii_alphanumeric();
     for word in quote.split_whitespace().map(|word| word.trim_matches(['"', '\''])) {
-        let (pieces, last) = (word.split('\0').enumerate(), word.matches('\0').count());
-        for (at, piece) in pieces.filter(|(_, piece)| !piece.is_empty()) {
+        let last = word.matches('\0').count();
+        for (at, piece) in word.split('\0').enumerate().filter(|(_, piece)| !piece.is_empty()) {
             // Only a placeholder lets a piece be part of a longer word.
             let is_whole = |start: &usize| {
                 let joins_before = piece.starts_with(is_part) && line[..*start].ends_with(is_part);

@@ -48,19 +48,21 @@ const UNATTENDED: &str = "The user here is a customer or a program, not a member
 impl Reflection {
     /// The most detailed prompt within `bytes` of material and `tokens` in all.
     pub fn prompt(&self, bytes: usize, tokens: u64) -> Option<Prompt> {
-        let mut prompts = DETAILS.iter().enumerate().map(|(level, detail)| {
-            // The context gives way only once the conversation has lost its outputs.
+        for (level, detail) in DETAILS.iter().enumerate() {
+            // The context is shortened only once the conversation has lost its outputs.
             let divisor = 1 << level.saturating_sub(2);
             let conversation = self.digest.transcript.render(detail);
             let user = format!("{}CONVERSATION\n{conversation}\n{}", self.context(divisor), self.question());
-            (Prompt { system: RULES.into(), user }, level + 1 == DETAILS.len())
-        });
-        let fitting =
-            prompts.find(|(prompt, is_last)| prompt.tokens() <= tokens && (*is_last || prompt.user.len() <= bytes));
-        fitting.map(|(prompt, _)| prompt)
+            let prompt = Prompt { system: RULES.into(), user };
+            let is_shortest = level + 1 == DETAILS.len();
+            if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() <= bytes) {
+                return Some(prompt);
+            }
+        }
+        None
     }
 
-    /// The instruction files and the existing lessons, in a `divisor`th of their room.
+    /// The instruction files and the existing lessons, with their limits divided by `divisor`.
     fn context(&self, divisor: usize) -> String {
         let mut text = String::new();
         let instructions = shortened(&self.digest.source.instructions, INSTRUCTIONS_BYTES / divisor);

@@ -22,7 +22,7 @@ use crate::{
 };
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ConversationError {
+pub(super) enum ModelError {
     #[error("the model budget is exhausted")]
     OverBudget,
     #[error(transparent)]
@@ -39,7 +39,7 @@ pub(super) enum ConversationError {
     TooLong,
 }
 
-impl ConversationError {
+impl ModelError {
     pub fn cause(&self) -> Option<Cause> {
         match self {
             Self::Call(error) => error.cause(),
@@ -49,7 +49,7 @@ impl ConversationError {
     }
 
     /// Whether no model worked on the request.
-    fn reached_nobody(&self) -> bool {
+    fn reached_no_model(&self) -> bool {
         match self {
             Self::Call(error) => error.reached_nobody(),
             Self::Client(error) => !matches!(error, ClientError::BadOutput(..)),
@@ -58,15 +58,15 @@ impl ConversationError {
     }
 }
 
-pub(super) struct Conversation<'a> {
+pub(super) struct ModelCalls<'a> {
     pub induction: &'a Induction,
     pub model: &'a Model,
     pub work: &'a Work,
 }
 
-impl Conversation<'_> {
+impl ModelCalls<'_> {
     /// Labels `run` with the model's verdict. Returns false if the model cannot judge it.
-    pub async fn verdict(&self, run: &mut Run) -> Result<bool, ConversationError> {
+    pub async fn verdict(&self, run: &mut Run) -> Result<bool, ModelError> {
         let by = self.work.target.name();
         let read =
             |text: &str, run: &mut Run| answer::verdict(text).and_then(|parsed| check::verdict(&parsed, run, &by));
@@ -77,11 +77,11 @@ impl Conversation<'_> {
         };
         let objection = prompt::objection(&[problem]);
         let second = self.ask(Ask::Judge, &[run], &[Reply { answered: &first, objection: &objection }]).await?;
-        read(&second, run).map_err(ConversationError::NoVerdict)
+        read(&second, run).map_err(ModelError::NoVerdict)
     }
 
     /// Asks for lessons, and keeps the better answer if an objection was needed.
-    pub async fn lessons(&self, runs: &[Run], host: &impl JobHost) -> Result<Checked, ConversationError> {
+    pub async fn lessons(&self, runs: &[Run], host: &impl JobHost) -> Result<Checked, ModelError> {
         let runs: Vec<&Run> = runs.iter().collect();
         let by = self.work.target.name();
         let read = |text: &str| read_lessons(text, self.work.ask, &runs, &by, &|id| host.injected_lesson(id));
@@ -100,13 +100,13 @@ impl Conversation<'_> {
         };
         let best = if after.drafts.len() >= before.drafts.len() { after } else { before };
         if best.drafts.is_empty() && !best.problems.is_empty() {
-            return Err(ConversationError::NoLesson(best.problems));
+            return Err(ModelError::NoLesson(best.problems));
         }
         Ok(best)
     }
 
     /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable.
-    pub async fn reflect(&self, reflection: &Reflection) -> Result<Vec<Operation>, ConversationError> {
+    pub async fn reflect(&self, reflection: &Reflection) -> Result<Vec<Operation>, ModelError> {
         let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection::schemas()));
         let is_usable = |checked: &reflection::Checked| checked.problems.is_empty() || !checked.operations.is_empty();
         let first = self.ask_fitted(fit, &[]).await?;
@@ -117,7 +117,7 @@ impl Conversation<'_> {
                 reflection.check(&self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await?);
         }
         if !is_usable(&checked) {
-            return Err(ConversationError::NoLesson(checked.problems));
+            return Err(ModelError::NoLesson(checked.problems));
         }
         if !checked.problems.is_empty() {
             tracing::warn!(
@@ -128,7 +128,7 @@ impl Conversation<'_> {
         Ok(checked.operations)
     }
 
-    async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ConversationError> {
+    async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ModelError> {
         let fit = |room| {
             let prompt = prompt::fitted(ask, runs, self.work.prompt_bytes as usize, room)?;
             let schemas = schema::of(ask, &prompt, runs);
@@ -142,12 +142,12 @@ impl Conversation<'_> {
         &self,
         fit: impl Fn(u64) -> Option<(Prompt, Schemas)>,
         replies: &[Reply<'_>],
-    ) -> Result<String, ConversationError> {
+    ) -> Result<String, ModelError> {
         let history: u64 =
             replies.iter().flat_map(|reply| [reply.answered, reply.objection]).map(estimate_tokens).sum();
         let mut room = self.prompt_room();
         loop {
-            let (prompt, schemas) = fit(room.saturating_sub(history)).ok_or(ConversationError::TooLong)?;
+            let (prompt, schemas) = fit(room.saturating_sub(history)).ok_or(ModelError::TooLong)?;
             let tokens = prompt.tokens() + history;
             match self.call(&prompt, &schemas, replies, tokens).await {
                 Err(error) if error.cause() == Some(Cause::Overflow) => {
@@ -173,10 +173,10 @@ impl Conversation<'_> {
         schemas: &Schemas,
         replies: &[Reply<'_>],
         tokens: u64,
-    ) -> Result<String, ConversationError> {
+    ) -> Result<String, ModelError> {
         let limit = reservation(tokens);
         if !self.induction.state().budget.take(self.work.import, limit) {
-            return Err(ConversationError::OverBudget);
+            return Err(ModelError::OverBudget);
         }
         self.induction.state().used.calls += 1;
         let (answer, used) = match self.model {
@@ -185,7 +185,7 @@ impl Conversation<'_> {
         };
         let mut state = self.induction.state();
         state.budget.settle(self.work.import, limit, used);
-        if answer.as_ref().is_err_and(ConversationError::reached_nobody) {
+        if answer.as_ref().is_err_and(ModelError::reached_no_model) {
             state.budget.reached_nobody(self.work.import);
         }
         state.used.tokens += used;
@@ -203,27 +203,28 @@ impl Conversation<'_> {
         schemas: &Schemas,
         replies: &[Reply<'_>],
         tokens: u64,
-    ) -> (Result<String, ConversationError>, u64) {
+    ) -> (Result<String, ModelError>, u64) {
         let patience = Patience { timeout: self.timeout(), ..Patience::BACKGROUND };
         let again = |error: &CallError| {
             // The scheduler limits how often a job may time out.
             if error.timed_out() {
                 return false;
             }
-            let (mut state, used) = (self.induction.state(), failed_call_cost(error, tokens));
+            let used = failed_call_cost(error, tokens);
             // A try that never reached the service is not charged to the import.
-            let import = self.work.import.filter(|_| !error.reached_nobody());
-            let free = state.budget.take_again(import, reservation(tokens), used);
-            if free {
+            let import = if error.reached_nobody() { None } else { self.work.import };
+            let mut state = self.induction.state();
+            let may_retry = state.budget.take_again(import, reservation(tokens), used);
+            if may_retry {
                 state.used.calls += 1;
                 state.used.tokens += used;
             }
-            free
+            may_retry
         };
         let asked = model.ask_for(Some(schemas), prompt, replies, patience, &again).await;
         let used = cost(&asked, tokens);
-        let timed_out = ConversationError::TimedOut(patience.timeout.as_secs());
-        (asked.answer.map_err(|error| if error.timed_out() { timed_out } else { ConversationError::Call(error) }), used)
+        let timed_out = ModelError::TimedOut(patience.timeout.as_secs());
+        (asked.answer.map_err(|error| if error.timed_out() { timed_out } else { ModelError::Call(error) }), used)
     }
 
     async fn call_client(
@@ -232,29 +233,29 @@ impl Conversation<'_> {
         prompt: &Prompt,
         replies: &[Reply<'_>],
         tokens: u64,
-    ) -> (Result<String, ConversationError>, u64) {
+    ) -> (Result<String, ModelError>, u64) {
         let timeout = self.timeout();
         match client.ask(prompt, replies, timeout).await {
             Ok(answer) => {
                 let used = answer.tokens.unwrap_or_else(|| tokens + estimate_tokens(&answer.text));
                 (Ok(answer.text), used)
             }
-            Err(ClientError::TimedOut(_)) => (Err(ConversationError::TimedOut(timeout.as_secs())), reservation(tokens)),
-            Err(error @ ClientError::BadOutput(..)) => (Err(ConversationError::Client(error)), reservation(tokens)),
-            Err(error) => (Err(ConversationError::Client(error)), 0),
+            Err(ClientError::TimedOut(_)) => (Err(ModelError::TimedOut(timeout.as_secs())), reservation(tokens)),
+            Err(error @ ClientError::BadOutput(..)) => (Err(ModelError::Client(error)), reservation(tokens)),
+            Err(error) => (Err(ModelError::Client(error)), 0),
         }
     }
 
     fn timeout(&self) -> Duration {
         let options = &self.induction.configured;
-        let named = options.timeout_s.filter(|_| options.provider == Some(self.work.target.provider));
-        let is_raised = self.model.api().is_some_and(|model| model.answer_limit() > MAX_ANSWER_TOKENS);
-        let hosted = if is_raised { 2 * DEFAULT_TIMEOUT_S } else { DEFAULT_TIMEOUT_S };
-        Duration::from_secs(named.unwrap_or(if self.work.target.is_self_hosted() {
-            SELF_HOSTED_TIMEOUT_S
-        } else {
-            hosted
-        }))
+        let target = &self.work.target;
+        let has_long_answers = self.model.api().is_some_and(|model| model.answer_limit() > MAX_ANSWER_TOKENS);
+        Duration::from_secs(match options.timeout_s {
+            Some(seconds) if options.provider == Some(target.provider) => seconds,
+            _ if target.is_self_hosted() => SELF_HOSTED_TIMEOUT_S,
+            _ if has_long_answers => 2 * DEFAULT_TIMEOUT_S,
+            _ => DEFAULT_TIMEOUT_S,
+        })
     }
 }
 

@@ -17,10 +17,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     Backoff, BackoffKey, Induction,
-    conversation::{Conversation, ConversationError},
+    calls::{ModelCalls, ModelError},
     host::{Completion, JobHost, JobOutput, ReflectionOutput},
     model::Model,
-    turns::Turns,
+    slots::Slots,
 };
 use crate::{
     api::{ErrorCode, TimeMs},
@@ -65,7 +65,7 @@ enum Deferred {
 
 /// Processes the queue until `stop` is cancelled. Interrupted jobs stay queued.
 pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: CancellationToken) {
-    let scheduler = Arc::new(Scheduler { induction, host, turns: Mutex::default() });
+    let scheduler = Arc::new(Scheduler { induction, host, slots: Mutex::default() });
     let mut running = JoinSet::new();
     loop {
         while running.len() < MAX_CONCURRENCY
@@ -89,7 +89,7 @@ pub(crate) async fn run(induction: Arc<Induction>, host: impl JobHost, stop: Can
 struct Scheduler<H> {
     induction: Arc<Induction>,
     host: H,
-    turns: Mutex<Turns>,
+    slots: Mutex<Slots>,
 }
 
 impl<H: JobHost> Scheduler<H> {
@@ -107,29 +107,36 @@ impl<H: JobHost> Scheduler<H> {
             let delayed: BTreeSet<BackoffKey> = backoffs.map(|(key, _)| key.clone()).collect();
             (delayed, state.budget.full_imports())
         };
-        let mut turns = self.turns.lock();
-        let saturated = turns.saturated(&self.induction.tuning);
+        let mut slots = self.slots.lock();
+        let saturated = slots.saturated(&self.induction.tuning);
         let is_held = |work: Work| {
             work.import.is_some_and(|id| full.contains(&id))
                 || saturated.contains(&work.target.url)
                 || delayed.contains(&BackoffKey::Service(work.target))
         };
-        let all = delayed.is_empty() && full.is_empty() && saturated.is_empty();
+        // Without any obstacle, the jobs need not be decoded.
+        let is_unhindered = delayed.is_empty() && full.is_empty() && saturated.is_empty();
         let is_delayed = |job: &Job| delayed.contains(&BackoffKey::Job(job.id()));
         let is_next_in_project = |job: &Job| {
-            turns.reflecting.is_empty()
-                || Work::subject(&job.work).is_none_or(|it| !turns.reflecting.contains(it.project()))
+            slots.reflecting.is_empty()
+                || Work::subject(&job.work).is_none_or(|it| !slots.reflecting.contains(it.project()))
         };
         let is_ready = |job: &Job| {
-            (all || !(Work::from_bytes(&job.work).is_ok_and(is_held) || is_delayed(job))) && is_next_in_project(job)
+            (is_unhindered || !(Work::from_bytes(&job.work).is_ok_and(is_held) || is_delayed(job)))
+                && is_next_in_project(job)
         };
-        let (jobs, yielding) = (&self.induction.jobs, &turns.yielding);
-        let preferred = (!yielding.is_empty()).then(|| jobs.take(|job| is_ready(job) && !yielding.contains(&job.id())));
-        let job = preferred.flatten().or_else(|| jobs.take(is_ready))?;
-        if let Ok(work) = Work::from_bytes(&job.work) {
-            turns.start(job.id(), work.target);
+        let jobs = &self.induction.jobs;
+        let mut preferred = None;
+        if !slots.yielding.is_empty() {
+            preferred = jobs.take(|job| is_ready(job) && !slots.yielding.contains(&job.id()));
         }
-        turns.reflecting.extend(Work::subject(&job.work).map(|subject| subject.project().to_owned()));
+        let job = preferred.or_else(|| jobs.take(is_ready))?;
+        if let Ok(work) = Work::from_bytes(&job.work) {
+            slots.start(job.id(), work.target);
+        }
+        if let Some(subject) = Work::subject(&job.work) {
+            slots.reflecting.insert(subject.project().to_owned());
+        }
         Some(job)
     }
 
@@ -148,7 +155,7 @@ impl<H: JobHost> Scheduler<H> {
         if let JobResult::Deferred(Deferred::Backoff(key, error, at_least)) = &result {
             self.back_off(key.clone(), error.clone(), *at_least);
         }
-        self.turns.lock().finish(&id);
+        self.slots.lock().finish(&id);
         match result {
             JobResult::Output(output) => self.commit(id, Some(output), None).await,
             JobResult::Failed(reason) => self.commit(id, None, Some(reason)).await,
@@ -159,7 +166,7 @@ impl<H: JobHost> Scheduler<H> {
             }
         }
         if let Some(subject) = Work::subject(&job.work) {
-            self.turns.lock().reflecting.remove(subject.project());
+            self.slots.lock().reflecting.remove(subject.project());
         }
     }
 
@@ -167,9 +174,9 @@ impl<H: JobHost> Scheduler<H> {
     /// not called again.
     async fn commit(&self, id: JobId, mut output: Option<Output>, mut reason: Option<String>) {
         let mut pause = INITIAL_COMMIT_BACKOFF;
-        let mut writes = 0_u32;
+        let mut attempts = 0_u32;
         loop {
-            let mut error = None;
+            let mut error: Option<String> = None;
             if let Some(pending) = &output {
                 let was_writable = self.induction.store.writable().is_ok();
                 let completion = match pending {
@@ -187,15 +194,18 @@ impl<H: JobHost> Scheduler<H> {
                         self.induction.jobs.put_back(&id);
                         break;
                     }
-                    Ok(Completion::Fail(refused)) => (output, reason) = (None, Some(refused)),
+                    Ok(Completion::Fail(refused)) => {
+                        output = None;
+                        reason = Some(refused);
+                    }
                     Err(failed) => error = Some(failed.message),
                 }
                 // A full disk says nothing about the job, which must not be given up just as writing resumes.
-                writes = writes.saturating_add((was_writable && self.induction.store.writable().is_ok()).into());
-                if writes >= MAX_COMMIT_ATTEMPTS {
-                    let commit_error =
-                        error.as_deref().map(|error| format!("the job's output cannot be written: {error}"));
-                    reason = reason.or(commit_error);
+                if was_writable && self.induction.store.writable().is_ok() {
+                    attempts = attempts.saturating_add(1);
+                }
+                if attempts >= MAX_COMMIT_ATTEMPTS && reason.is_none() {
+                    reason = error.as_ref().map(|error| format!("the job's output cannot be written: {error}"));
                 }
             }
             if let Some(reason) = &reason {
@@ -269,18 +279,18 @@ impl<H: JobHost> Scheduler<H> {
             },
         };
         self.induction.state().backoffs.remove(&BackoffKey::Job(job.id()));
-        let ended = self.ask(job, work.clone(), &mut runs).await;
-        if let JobResult::Failed(reason) = ended {
+        let result = self.ask(job, work.clone(), &mut runs).await;
+        if let JobResult::Failed(reason) = result {
             return JobResult::Failed(match self.host.fall_back(work, runs).await {
                 Ok(0) => reason,
                 Ok(_) => format!("the rules were used instead: {reason}"),
                 Err(error) => format!("{reason}; the rules failed too: {error}"),
             });
         }
-        if let (JobResult::Deferred(_), Some(since)) = (&ended, fetched) {
+        if let (JobResult::Deferred(_), Some(since)) = (&result, fetched) {
             self.induction.state().fetched.keep(job.id(), runs, since);
         }
-        ended
+        result
     }
 
     /// Defers a job whose remote runs are unavailable, or fails it after [`MAX_REMOTE_WAIT`].
@@ -303,7 +313,7 @@ impl<H: JobHost> Scheduler<H> {
                 Ok(model) => model,
                 Err(deferred) => return JobResult::Deferred(deferred),
             };
-            match (Conversation { induction: &self.induction, model: &model, work }).reflect(reflection).await {
+            match (ModelCalls { induction: &self.induction, model: &model, work }).reflect(reflection).await {
                 Ok(valid) => operations = valid,
                 Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
             }
@@ -326,7 +336,7 @@ impl<H: JobHost> Scheduler<H> {
 
     fn record_success(&self, job: &Job, work: &Work) {
         self.induction.state().backoffs.remove(&BackoffKey::Service(work.target.clone()));
-        self.turns.lock().record_success(&job.id(), &work.target);
+        self.slots.lock().record_success(&job.id(), &work.target);
     }
 
     /// Makes the model calls for a job about runs.
@@ -335,7 +345,8 @@ impl<H: JobHost> Scheduler<H> {
             Ok(model) => model,
             Err(deferred) => return JobResult::Deferred(deferred),
         };
-        let (mut drafts, mut judged) = (Vec::new(), None);
+        let mut drafts = Vec::new();
+        let mut judged = None;
         let outcomes = runs.iter().map(|run| Outcome::from(run.outcome.status)).collect();
         // Relabelling may have made the job pointless.
         let has = |status: RunStatus| runs.iter().any(|run| run.outcome.status == status);
@@ -348,7 +359,7 @@ impl<H: JobHost> Scheduler<H> {
             tracing::info!(job = %job.id(), ask = work.ask.as_str(), "job is obsolete after relabelling");
             return JobResult::Output(Output::Runs(Box::new(JobOutput { work, drafts, judged, outcomes })));
         }
-        let conversation = Conversation { induction: &self.induction, model: &model, work: &work };
+        let calls = ModelCalls { induction: &self.induction, model: &model, work: &work };
         let wants_verdict = work.ask == Ask::Judge || work.ask == Ask::Lessons;
         if let Some(run) = runs.first_mut()
             && wants_verdict
@@ -357,14 +368,14 @@ impl<H: JobHost> Scheduler<H> {
             if work.ask == Ask::Lessons && !work.judge {
                 return JobResult::Failed("the run has no outcome label and judging is off".into());
             }
-            match conversation.verdict(run).await {
+            match calls.verdict(run).await {
                 Ok(true) => judged = Some(run.clone()),
                 // The model cannot judge the run, so the job completes without lessons.
                 Ok(false) => {}
                 Err(failure) => return self.classify(job, &work, failure, model.retry_delay()),
             }
         } else if work.ask != Ask::Judge && !runs.iter().any(|run| trace::lacks_label(work.ask, run)) {
-            match conversation.lessons(runs, &self.host).await {
+            match calls.lessons(runs, &self.host).await {
                 Ok(Checked { drafts: extracted, none, relearned, .. }) => {
                     if extracted.is_empty() {
                         tracing::info!(job = %job.id(), none, relearned, "no lesson");
@@ -378,15 +389,15 @@ impl<H: JobHost> Scheduler<H> {
         JobResult::Output(Output::Runs(Box::new(JobOutput { work, drafts, judged, outcomes })))
     }
 
-    fn classify(&self, job: &Job, work: &Work, failure: ConversationError, delay: Duration) -> JobResult {
-        use ConversationError::{Call, Client, NoLesson, NoVerdict, OverBudget, TimedOut, TooLong};
+    fn classify(&self, job: &Job, work: &Work, failure: ModelError, delay: Duration) -> JobResult {
+        use ModelError::{Call, Client, NoLesson, NoVerdict, OverBudget, TimedOut, TooLong};
         let is_final = match (&failure, failure.cause()) {
             (OverBudget, _) => return JobResult::Deferred(Deferred::Budget),
             // These affect all jobs, so they wait until it is fixed.
             (_, Some(Cause::Account | Cause::Setting)) => false,
             (NoVerdict(_) | NoLesson(_) | TooLong | Call(CallError::Refused { .. }), _)
             | (_, Some(Cause::Looping | Cause::Filtered)) => true,
-            (Call(CallError::Busy { status: 500, .. }), _) => self.turns.lock().record_crash(job.id(), &work.target),
+            (Call(CallError::Busy { status: 500, .. }), _) => self.slots.lock().record_crash(job.id(), &work.target),
             (Call(CallError::BadAnswer { .. }) | Client(ClientError::BadOutput(..)) | TimedOut(_), _) => {
                 let mut state = self.induction.state();
                 let times = state.bad_answers.entry(job.id()).or_default();
@@ -398,7 +409,7 @@ impl<H: JobHost> Scheduler<H> {
         if is_final {
             return JobResult::Failed(failure.to_string());
         }
-        self.turns.lock().yielding.insert(job.id());
+        self.slots.lock().yielding.insert(job.id());
         JobResult::Deferred(Deferred::Backoff(BackoffKey::Service(work.target.clone()), failure.to_string(), delay))
     }
 }

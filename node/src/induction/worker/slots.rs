@@ -7,7 +7,7 @@ use folklore_store::jobs::{JobId, MAX_JOBS};
 use crate::{config::induction::Tuning, induction::Target};
 
 #[derive(Default)]
-pub(super) struct Turns {
+pub(super) struct Slots {
     running: BTreeMap<JobId, Target>,
     /// Jobs that met a service error in this round. They yield to all others.
     pub yielding: BTreeSet<JobId>,
@@ -17,7 +17,7 @@ pub(super) struct Turns {
     crashed: BTreeMap<JobId, (Target, bool)>,
 }
 
-impl Turns {
+impl Slots {
     /// The URLs of the services that have no free slot.
     pub fn saturated(&self, tuning: &Tuning) -> BTreeSet<String> {
         let load = |url: &str| self.running.values().filter(|target| target.url == url).count();
