@@ -102,7 +102,8 @@ fn step(step: &Step, number: usize, limit: usize) -> String {
 
 /// The quoted lines of the steps in `rendered` runs, each with the numbers of its run and step.
 pub(super) fn step_lines(rendered: &str) -> impl Iterator<Item = ((usize, usize), &str)> {
-    let (mut run, mut step) = (0, None);
+    let mut run = 0;
+    let mut step = None;
     rendered.lines().filter_map(move |line| {
         match line.split_once(' ')? {
             ("RUN", number) => {

@@ -4,8 +4,8 @@
 //! pushes those that the mailbox lacks. It keeps no cursor: what to push follows from comparing the store with the
 //! mailbox, so any member repairs any loss.
 //!
-//! From the top down: [`Mailboxes`] has a [`Link`] for each bank, which decides when to sync. One sync is an `exchange`,
-//! which compares the store with the mailbox's `contents`. Those are read from a local `repository` by running `git`.
+//! [`Mailboxes`] has a [`Link`] for each bank, which decides when to sync. One sync is an `exchange`, which compares
+//! the store with the mailbox's `contents`. Those are read from a local `repository` by running `git`.
 
 mod addresses;
 mod batch;

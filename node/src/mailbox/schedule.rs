@@ -95,8 +95,8 @@ pub(super) struct Schedule {
     /// Keeps the nodes that yielded to one push from returning together.
     jitter: Duration,
     refused: Option<TimeMs>,
-    /// The number of this node's records when the latest sync began to push. Those from peers wait for the next regular sync,
-    /// because their authors usually push them.
+    /// The number of this node's records when the latest sync began to push. Records from peers wait for the next
+    /// regular sync, because their authors usually push them.
     pub own_records: u64,
 }
 
