@@ -40,11 +40,9 @@ build_release() {
 
 # document REVISION DIRECTORY: writes the rustdoc JSON of every library.
 document() {
-    # JSON is unstable. A wrapper allows it for rustdoc alone, because build scripts watch RUSTC_BOOTSTRAP.
-    printf '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@"\n' > "$shared/rustdoc"
-    chmod +x "$shared/rustdoc"
     rm -rf "$shared/target/doc" "$2"
-    RUSTDOC=$shared/rustdoc RUSTDOCFLAGS="-Zunstable-options --output-format=json --document-hidden-items --cap-lints=allow" \
+    RUSTDOC=$PWD/tests/rust_api/rustdoc \
+        RUSTDOCFLAGS="-Zunstable-options --output-format=json --document-hidden-items --cap-lints=allow" \
         cargo_on "$1" doc --workspace --exclude folklore-tests --lib --no-deps --all-features --document-private-items
     mv "$shared/target/doc" "$2"
 }
