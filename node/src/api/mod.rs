@@ -88,6 +88,8 @@ pub(crate) const SHORT_ID_CHARS: usize = 16;
 pub const DEFAULT_K: usize = 1;
 /// Maximum number of recall hits. Use `list` to export lessons.
 pub const MAX_K: usize = 100;
+/// The time that holders get to answer, unless the caller sets one.
+pub(crate) const DEFAULT_DEADLINE_MS: u64 = 2_000;
 /// Default page size of `list`.
 pub const DEFAULT_LIST_LIMIT: usize = 50;
 /// Maximum page size of `list`.

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{BankLabel, ShowRequest, ShowResponse};
 
+/// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
+pub(crate) const CONTRIBUTION_TAG: &str = "contribution";
+
 /// Request body of `endorse`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

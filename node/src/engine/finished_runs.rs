@@ -325,7 +325,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::induction::prompt::MAX_GROUP;
+    use crate::runs::archive::MAX_GROUP;
 
     #[test]
     fn runs_that_are_compared_are_kept_from_piece_to_piece_and_no_more_than_fit() {

@@ -8,6 +8,7 @@ use folklore_store::run::{Run, RunOutcome, RunStatus};
 
 use super::{render, trace};
 pub use crate::api::Ask;
+pub use crate::runs::archive::MAX_GROUP;
 use crate::service::chat::Prompt;
 
 /// The most lessons from one run.
@@ -16,8 +17,6 @@ pub const MAX_LESSONS_A_RUN: usize = folklore_store::learn::MAX_LESSONS_A_RUN;
 pub const MAX_CONTRASTS: usize = folklore_store::learn::MAX_CONTRASTS;
 /// The most procedures from one run.
 pub const MAX_PROCEDURES: usize = 8;
-/// The most runs in one comparison.
-pub const MAX_GROUP: usize = 6;
 
 impl Ask {
     /// The most lessons in an answer.

@@ -18,7 +18,7 @@ use super::{
     banks::Banks,
     blocking::BlockingPool,
     peer_query::deadline_ms,
-    recall::{Recall, stored_forms},
+    recall::Recall,
     remote_runs::{RemoteAttempt, RemoteRuns, RemoteTask, RemoteTasks},
     run_finder::{RunFinder, TaskMatches, is_id},
     runs::{open_runs_of_task, to_run},
@@ -28,6 +28,7 @@ use crate::{
     episodes::Episodes,
     induction::{Induction, prompt},
     project,
+    runs::archive::stored_forms,
     sanitize::{redact_run, redacted},
     service::chat::Prompt,
 };

@@ -8,17 +8,14 @@ use folklore_store::bank::BankInfo;
 
 use super::{banks::Banks, joining::Joining, teams::describe, views::to_view};
 use crate::{
-    api::{self, Answer, ApiError, CommunityRequest, ErrorCode},
+    api::{self, Answer, ApiError, CONTRIBUTION_TAG, CommunityRequest, ErrorCode},
     ingest::{Ingest, IngestError},
     mailbox::{Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
     notes::NAME_PREFIX,
     project::remote,
     sanitize::Redactions,
     sharing::{Readers, Source, public},
-    transfer::{
-        bundle, cannot,
-        contribution::{CONTRIBUTION_TAG, SignedLesson},
-    },
+    transfer::{bundle, cannot, contribution::SignedLesson},
 };
 
 pub(crate) struct Community {

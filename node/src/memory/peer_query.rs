@@ -3,8 +3,7 @@
 use folklore_protocol::canonical::{Lines, normalise, shorten};
 use folklore_store::redact::{Classes, redact};
 
-use crate::api;
-pub(super) use crate::recall::network_recall::DEFAULT_DEADLINE_MS;
+use crate::api::{self, DEFAULT_DEADLINE_MS};
 
 const MAX_DEADLINE_MS: u64 = 60_000;
 /// Silent peers listed in an error message.

@@ -1,16 +1,11 @@
 //! The recall service: searches local banks and the holders of query-only banks, or of all banks.
 
-use std::{collections::BTreeSet, panic::resume_unwind, sync::Arc, thread, time::Instant};
+use std::{panic::resume_unwind, sync::Arc, thread, time::Instant};
 
-use folklore_protocol::{
-    LessonId, LessonKind,
-    canonical::{Lines, normalise},
-    message::MAX_NEAR_BYTES,
-};
+use folklore_protocol::{LessonId, LessonKind, message::MAX_NEAR_BYTES};
 use folklore_store::{
     catalogue::{Explained, Hit, Query, Recalled, Wish},
     recall::TASK_KINDS,
-    redact::{Classes, redact},
     runs::log::Lease,
 };
 
@@ -30,6 +25,7 @@ use crate::{
         Approvals,
         network_recall::{Gathered, Plan, Policy, Responses},
     },
+    runs::archive::stored_forms,
     sanitize::redacted,
 };
 
@@ -37,13 +33,6 @@ use crate::{
 const ATTEMPTS_DIVERSITY: f32 = 0.5;
 /// Hits from which judging their danger is worth a second thread.
 const CONCURRENT_HITS: usize = 6;
-
-/// The forms in which a task may be stored: verbatim, without credentials, and fully redacted.
-pub(super) fn stored_forms(task: &str) -> BTreeSet<String> {
-    let task = normalise(task, Lines::Many);
-    let clean = [Classes::CREDENTIAL, Classes::ALL].map(|classes| redact(&task, classes).text.into_owned());
-    clean.into_iter().chain([task]).collect()
-}
 
 /// A validated request.
 struct Lookup {

@@ -23,7 +23,6 @@ use futures::future::try_join_all;
 use super::{banks::Banks, blocking::BlockingPool, peer_query::outgoing};
 use crate::{
     api::{self, Answer},
-    induction::prompt,
     runs::archive::{self, run_in_bank, task_in_bank},
     sanitize::redact_run,
 };
@@ -63,7 +62,7 @@ enum Rejection {
 impl RemoteTask {
     /// Chooses the local and remote runs to contrast. `key` is the task's storage key.
     pub fn contrast_group(&self, store: &Store, key: &str) -> Vec<RunDigest> {
-        archive::contrast_group(store, key, prompt::MAX_GROUP, None, self.runs.values().map(|run| &run.attempt))
+        archive::contrast_group(store, key, archive::MAX_GROUP, None, self.runs.values().map(|run| &run.attempt))
     }
 }
 

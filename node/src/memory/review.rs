@@ -14,9 +14,8 @@ use super::{
     views::{to_claim, voice_name},
 };
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, Answer, ApiError, CONTRIBUTION_TAG},
     recall::{Approvals, shown_text},
-    transfer::contribution::CONTRIBUTION_TAG,
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);

@@ -16,16 +16,15 @@ use folklore_store::{
 use super::{
     banks::Banks,
     blocking::BlockingPool,
-    peer_query::{DEFAULT_DEADLINE_MS, silent_peers_note},
-    recall::stored_forms,
+    peer_query::silent_peers_note,
     remote_runs::{BankRun, RemoteRuns, TaskRuns},
 };
 use crate::{
-    api::{self, Answer, ApiError, MIN_ID_PREFIX},
+    api::{self, Answer, ApiError, DEFAULT_DEADLINE_MS, MIN_ID_PREFIX},
     engine::{MAX_READ_TASKS, MIN_KEY_PART_BYTES},
     induction::{Ask, prompt, trace},
     ingest::Ingest,
-    runs::archive::{self, MAX_COMPARED_BYTES, task_in_bank},
+    runs::archive::{self, MAX_COMPARED_BYTES, stored_forms, task_in_bank},
     sanitize::brief,
 };
 

@@ -13,13 +13,11 @@ use futures::future::join_all;
 use tracing::Instrument;
 
 use crate::{
-    api::{AskedPeers, Scope},
+    api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope},
     engine::EngineHandle,
     sanitize::redacted,
 };
 
-/// The time that holders get to answer, unless the caller sets one.
-pub(crate) const DEFAULT_DEADLINE_MS: u64 = 2_000;
 /// Half of the time that a hook waits for the daemon.
 const HOOK_DEADLINE_MS: u64 = 400;
 

@@ -5,19 +5,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{
     BankId, Outcome, RunDigest,
     attempts::{Attempt, MAX_GIVEN_RUN_BYTES},
-    canonical::{self, DecodeError},
+    canonical::{self, DecodeError, Lines, normalise},
 };
 use folklore_store::{
     bank::Store,
     error::ReadError,
+    redact::{Classes, redact},
     run::{Run, digest_hex},
     runs::{MAX_RUN_BYTES, RunRow},
 };
 
 use crate::api::ApiError;
 
+/// The most runs in one comparison.
+pub const MAX_GROUP: usize = 6;
 /// Total size of the runs loaded for one comparison: room for a maximal run of each outcome.
 pub(crate) const MAX_COMPARED_BYTES: u64 = 2 * MAX_RUN_BYTES as u64;
+
+/// The forms in which a task may be stored: verbatim, without credentials, and fully redacted.
+pub(crate) fn stored_forms(task: &str) -> BTreeSet<String> {
+    let task = normalise(task, Lines::Many);
+    let clean = [Classes::CREDENTIAL, Classes::ALL].map(|classes| redact(&task, classes).text.into_owned());
+    clean.into_iter().chain([task]).collect()
+}
 
 /// Why a finished run could not be loaded.
 #[derive(Debug, thiserror::Error)]

@@ -20,9 +20,8 @@ use folklore_protocol::{
 };
 
 use super::{bundle, container::invalid, markdown};
+use crate::api::CONTRIBUTION_TAG;
 
-/// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
-pub(crate) const CONTRIBUTION_TAG: &str = "contribution";
 /// Leaves room for the discussion around a contribution.
 pub(crate) const MAX_TEXT_BYTES: usize = 1024 * 1024;
 
