@@ -3,6 +3,7 @@
 use crate::action::Action;
 use crate::fix::{Episode, Instruction};
 use crate::input::TaskInput;
+use crate::lesson_text::{FixAdvice, FixCondition};
 use crate::shell::is_interpreter;
 use crate::tags::{FIX_PREFIX, hashed};
 use crate::text::{among, basename, clip, is_scratch, mentions, replace_word};
@@ -63,8 +64,8 @@ impl Recovery {
             |text: String| without_scratch_names(episode, input.map(|input| input.hide(&text)).unwrap_or(text));
         Self {
             title: general(format!("On `{}`, {summary}", clip(&error, 80))),
-            condition: format!("When {subject} fails with: {}", signature.line()),
-            advice: general(format!("If {subject} fails with `{}`, {steps}", clip(&error, MAX_QUOTED_CHARS))),
+            condition: FixCondition::render(&subject, signature.line()),
+            advice: general(FixAdvice::render(&subject, &clip(&error, MAX_QUOTED_CHARS), &steps)),
             error: input.map(|input| input.hide(&error)).unwrap_or(error),
             error_tag,
             fix_tag: hashed(FIX_PREFIX, &general(fix.iter().flat_map(|part| [&part.key, "\n"]).collect())),

@@ -2,15 +2,14 @@
 
 use crate::action::{Action, ToolKind};
 use crate::edit::{Change, edits};
+use crate::lesson_text::command_and_remedy;
 use crate::text::{among, identifiers, mentions};
 
 /// Whether `action` does what the `advice` of a [`crate::Recovery`] says. Of a fix in several parts, one part is enough.
 ///
 /// In other text, code in backticks is taken to be the fix.
 pub fn applies_fix(advice: &str, action: &str) -> bool {
-    let condition = regex!(r"^If (?:`([^`]+)`|.*?) fails with `[^`]*`, ").captures(advice);
-    let fix = &advice[condition.as_ref().map_or(0, |condition| condition[0].len())..];
-    let subject = condition.and_then(|condition| condition.get(1));
+    let (subject, fix) = command_and_remedy(advice);
     let parsed = Action::parse(action);
     let written = edits(&parsed).into_iter().filter_map(|edit| match edit.change {
         Change::Write(new) | Change::Replace { new, .. } => Some(new),
@@ -52,7 +51,7 @@ pub fn applies_fix(advice: &str, action: &str) -> bool {
     }
     // Advice that only takes something away is applied by repeating the rest.
     if wanted.is_empty() && !unwanted.is_empty() {
-        wanted.extend(subject.map(|subject| follows(&done, subject.as_str())));
+        wanted.extend(subject.map(|subject| follows(&done, subject)));
     }
     wanted.contains(&true) && !unwanted.contains(&true)
 }

@@ -44,6 +44,7 @@ mod error_tag;
 mod fix;
 mod goal;
 mod input;
+pub mod lesson_text;
 mod lint;
 mod outcome;
 mod platform;

@@ -14,6 +14,14 @@ pub const FIX_PREFIX: &str = "fix:";
 pub const PROJECT_PREFIX: &str = "project:";
 /// Marks a lesson that a model wrote about an episode.
 pub const EPISODE: &str = "episode";
+/// Marks a lesson about a project that may enter its briefing, such as a set-up step or a dead end.
+pub const FACT: &str = "project-fact";
+/// Marks a decision. It concerns few tasks, so only its phrases or a matching task bring it up.
+pub const DECISION: &str = "project-decision";
+/// Marks a rule that holds in every project.
+pub const ALL_PROJECTS: &str = "all-projects";
+/// Marks a lesson that has trigger phrases.
+pub const TRIGGERS: &str = "triggers";
 /// Marks a note that holds only for a while.
 pub const TEMPORARY: &str = "temporary";
 /// Followed by the last UTC day, as `YYYY-MM-DD`, on which a temporary note is injected.
@@ -24,6 +32,66 @@ pub const UNTIL_PREFIX: &str = "until:";
 pub const NEEDS_PREFIX: &str = "needs:";
 /// Followed by the start of the id of a lesson that this one replaces.
 pub const SUPERSEDES_PREFIX: &str = "supersedes:";
+
+/// Reads the tags of a lesson or a run.
+pub trait Tags: AsRef<[String]> {
+    /// Whether `tag` is among them.
+    fn has(&self, tag: &str) -> bool {
+        self.as_ref().iter().any(|own| own == tag)
+    }
+
+    /// The tags of the errors that the lesson answers.
+    fn errors(&self) -> impl Iterator<Item = &String> {
+        self.as_ref().iter().filter(|tag| tag.starts_with(ERROR_PREFIX))
+    }
+
+    /// The tag of the fix. Only lessons that the rules wrote have one.
+    fn fix(&self) -> Option<&String> {
+        self.as_ref().iter().find(|tag| tag.starts_with(FIX_PREFIX))
+    }
+
+    /// The tags of the projects.
+    fn projects(&self) -> impl Iterator<Item = &String> {
+        self.as_ref().iter().filter(|tag| tag.starts_with(PROJECT_PREFIX))
+    }
+
+    /// The projects without their prefix.
+    fn project_names(&self) -> impl Iterator<Item = &str> {
+        self.as_ref().iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX))
+    }
+
+    /// Whether there is a project. A lesson without one applies everywhere.
+    fn has_project(&self) -> bool {
+        self.projects().next().is_some()
+    }
+
+    /// The values of [`NEEDS_PREFIX`].
+    fn needs(&self) -> impl Iterator<Item = &str> {
+        self.as_ref().iter().filter_map(|tag| tag.strip_prefix(NEEDS_PREFIX))
+    }
+
+    /// The values of [`EXPIRES_PREFIX`].
+    fn last_days(&self) -> impl Iterator<Item = &str> {
+        self.as_ref().iter().filter_map(|tag| tag.strip_prefix(EXPIRES_PREFIX))
+    }
+
+    /// Whether the lesson was offered about a project, without a request.
+    fn is_fact_or_decision(&self) -> bool {
+        self.has(FACT) || self.has(DECISION)
+    }
+
+    /// Whether the lesson records what the user decided or ruled, rather than what an agent found out.
+    fn is_users_word(&self) -> bool {
+        self.has(DECISION) || self.has(CORRECTION)
+    }
+
+    /// Whether the lesson is of a kind that models write: an episode's lesson, a fact or a decision.
+    fn is_by_model(&self) -> bool {
+        self.has(EPISODE) || self.is_fact_or_decision()
+    }
+}
+
+impl Tags for [String] {}
 
 /// `prefix` and 64 bits of the hash of `key`.
 pub(crate) fn hashed(prefix: &str, key: &str) -> String {

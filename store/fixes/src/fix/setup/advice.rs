@@ -3,6 +3,7 @@
 use super::{basis, install, is_context, is_file_operation, is_hidden_path};
 use crate::fix::{Episode, Instruction, Kind};
 use crate::goal::installs;
+use crate::lesson_text::set_up;
 use crate::shell::{Command, is_assignment};
 use crate::text::{basename, is_id, mentions};
 
@@ -41,7 +42,7 @@ fn instruction(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction
         key: regex!(r#" (-[pqy]|--quiet|--yes)\b|python3? -m |['"]"#).replace_all(&script, "").into_owned(),
         kind: Kind::Setup,
         generalises: !chosen.iter().any(|command| installs(command)),
-        ..Instruction::new(format!("first run `{script}`{place}"))
+        ..Instruction::new(set_up(&script) + &place)
     })
 }
 
