@@ -2,16 +2,22 @@
 //!
 //! The first passage is the whole query. The others are its informative sentences.
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::OnceLock,
+};
 
 use super::{
     language::{Language, Votes, word_specificity},
     stop_words,
     surprisal::Prior,
 };
-use crate::search::index::{
-    lexical::{FUNCTION_SPECIFICITY, LexicalQuery, specificity},
-    tokens::is_unspaced_alphabet,
+use crate::search::{
+    embed::{EmbedError, Embedder, EmbedderIdentity},
+    index::{
+        lexical::{FUNCTION_SPECIFICITY, LexicalQuery, specificity},
+        tokens::is_unspaced_alphabet,
+    },
 };
 
 /// Bounds the work for a long query. Requests usually open or close a prompt, so sentences are taken from both ends.
@@ -44,11 +50,16 @@ pub(super) struct Word {
     pub prior: Prior,
 }
 
+/// A vector for each passage that the embedder knows a token of.
+type Vectors = Vec<Option<Vec<f32>>>;
+
 /// A query's terms and passages.
 #[derive(Clone, Debug)]
 pub(crate) struct Passages {
     pub(super) terms: LexicalQuery,
     pub(super) all: Vec<Passage>,
+    /// The vectors from the first embedder that was asked. One search ranks its query several times.
+    embedded: OnceLock<(EmbedderIdentity, Vectors)>,
 }
 
 impl Passages {
@@ -60,7 +71,7 @@ impl Passages {
     fn unsplit(text: &str, votes: Votes) -> Self {
         let terms = LexicalQuery::new(text);
         let all = vec![Passage::new(text, terms.words(), votes.language())];
-        Self { terms, all }
+        Self { terms, all, embedded: OnceLock::new() }
     }
 
     /// The query and its informative sentences.
@@ -72,7 +83,7 @@ impl Passages {
     /// would miss a secret that was cut off from its label.
     pub fn split_redacted(text: &str, redacted: &str) -> Self {
         let context = Votes::count(text);
-        let Self { terms, mut all } = Self::unsplit(text, context);
+        let Self { terms, mut all, embedded } = Self::unsplit(text, context);
         let sentences = sentences(redacted);
         if sentences.len() > 1 {
             let positions: HashMap<&str, usize> = terms.words().map(|(at, term)| (term, at)).collect();
@@ -85,7 +96,7 @@ impl Passages {
             });
             all.extend(passages.filter(|passage| passage.mass >= MIN_SENTENCE_MASS).take(MAX_SENTENCES));
         }
-        Self { terms, all }.with_stop_words()
+        Self { terms, all, embedded }.with_stop_words()
     }
 
     fn with_stop_words(mut self) -> Self {
@@ -109,6 +120,18 @@ impl Passages {
     /// The text of each passage.
     pub fn texts(&self) -> Vec<&str> {
         self.all.iter().map(|passage| passage.text.as_str()).collect()
+    }
+
+    /// Embeds the passages, unless this embedder has done so before.
+    pub fn embed(&self, embedder: &dyn Embedder) -> Result<Vectors, EmbedError> {
+        if let Some((identity, vectors)) = self.embedded.get()
+            && identity == embedder.identity()
+        {
+            return Ok(vectors.clone());
+        }
+        let vectors = embedder.embed(&self.texts())?;
+        self.embedded.get_or_init(|| (embedder.identity().clone(), vectors.clone()));
+        Ok(vectors)
     }
 
     /// The leading [texts](Self::texts) that are worth an external embedder's time.

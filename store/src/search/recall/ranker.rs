@@ -414,7 +414,7 @@ impl Ranker {
         let counts = term_counts(externals);
         let prepared = prepared.and_then(|p| Some((self.others.iter().find(|other| other.identity == p.embedder)?, p)));
         let (space, prepared) = prepared.map_or((&self.space, None), |(other, prepared)| (other, Some(prepared)));
-        let embedded = prepared.map_or_else(|| self.embedder.embed(&query.texts()), |p| Ok(p.passages.clone()));
+        let embedded = prepared.map_or_else(|| query.embed(&*self.embedder), |p| Ok(p.passages.clone()));
         let mut embedder_error = embedded.as_ref().err().cloned();
         let passages = embedded.unwrap_or_default();
         let competing: Vec<TermCounts> =
