@@ -58,7 +58,6 @@ pub use self::{
     embedders::{Embedding, Unembedded},
     erasure::TracesLeft,
     indexing::Analysis,
-    keys::text_hash,
     lifecycle::{Opening, Preparation},
     name_match::Failure,
     query::Query,
@@ -72,6 +71,7 @@ use self::{
     erasure::Erasure, governance::Screening, index::Index, maintenance::Maintenance, remote::query_only,
     saving::CatalogueFile, spaces::VectorSpaces,
 };
+pub use crate::sameness::text_hash;
 use crate::{
     learn,
     redact::{Classes, fires},

@@ -6,9 +6,10 @@
 //! | --- | --- | --- |
 //! | redaction | [`redact`] | |
 //! | run model | [`run`] | redaction |
-//! | extraction | [`learn`] | run model |
+//! | extraction | [`learn`] | run model, comparison of lessons |
 //! | storage (`src/storage`) | [`bank`], [`recover`], [`frame`], [`runs`], [`jobs`], [`error`] | run model, redaction |
 //! | search (`src/search`) | [`embed`], [`index`], [`recall`], [`eval`] | |
+//! | comparison of lessons (`src/sameness`, `src/phrases.rs`) | | search |
 //! | catalogue | [`catalogue`] | all of the above |
 //! | commit path | [`replica`] | storage, catalogue |
 
@@ -20,10 +21,14 @@ mod mapped;
 #[doc(hidden)]
 pub mod memo;
 mod parallel;
+#[doc(hidden)]
+pub mod phrases;
 mod raw;
 pub mod redact;
 pub mod replica;
 pub mod run;
+#[doc(hidden)]
+pub mod sameness;
 mod search;
 mod storage;
 

@@ -1,5 +1,6 @@
 //! Types and messages of `teach`, which may replace an earlier lesson.
 
+use folklore_fixes::lesson_text::superseded_by;
 use schemars::JsonSchema;
 use serde::{
     Deserialize, Serialize,
@@ -190,7 +191,7 @@ pub(crate) fn successor<'a>(taught: &'a TeachResponse, old: &str) -> Option<&'a 
 }
 
 pub(crate) fn withdrawal(old: &str, successor: &str) -> WithdrawRequest {
-    WithdrawRequest { id: old.into(), reason: Some(format!("superseded by {successor}")) }
+    WithdrawRequest { id: old.into(), reason: Some(superseded_by(successor)) }
 }
 
 /// As for any other write, a public bank is never chosen implicitly.

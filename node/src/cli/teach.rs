@@ -1,7 +1,7 @@
 //! `folklore teach`: store a rule, a lesson with trigger phrases or a lesson given as JSON, or answer a request for a lesson.
 
 use clap::Args;
-use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
+use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FACT, PROJECT_PREFIX};
 use folklore_os::dirs;
 use folklore_protocol::lesson::{MAX_TAGS, MAX_TASK_BYTES};
 use folklore_store::run::{clean, one_line, shorten};
@@ -24,7 +24,7 @@ use crate::{
     http::MAX_TEACH_BYTES,
     mailbox::team_bank,
     project::Project,
-    recall::{ALL_PROJECTS, FACT, teach_guidance},
+    recall::teach_guidance,
     sharing::PRIVATE_TAG,
 };
 

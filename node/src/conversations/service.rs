@@ -96,7 +96,7 @@ impl Conversations {
             spool: Spool::new(home),
             retention,
             outages: Outages::new(health),
-            approvals: Approvals::new(home, ingest.clone()),
+            approvals: episodes.approvals().clone(),
             episodes,
             reflections,
             mailboxes,
@@ -385,7 +385,7 @@ impl Conversations {
     pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
         // The first event need not wait for the index of phrases.
         let ingest = self.ingest.clone();
-        tokio::task::spawn_blocking(move || ingest.triggers().prepare(ingest.catalogue()));
+        tokio::task::spawn_blocking(move || ingest.library().index_triggers());
         tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop));
         logged("save the error history", self.blocking(|service| service.episodes.save()).await);
     }

@@ -81,7 +81,7 @@ pub(super) struct Context {
     pub briefed_by: Option<String>,
     /// Whether the client has compacted it.
     pub compacted: bool,
-    /// By [`crate::recall::identity`].
+    /// By [`folklore_store::sameness::identity`].
     pub offers: BTreeMap<String, Offer>,
     /// The invitation to teach and its reminders, since the last compaction.
     pub invitations: Vec<Invitation>,

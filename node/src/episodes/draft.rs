@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use folklore_fixes::{
     dependencies,
+    lesson_text::{FixCondition, RULE_CONDITION},
     tags::{CORRECTION, EPISODE, NEEDS_PREFIX, RECOVERY, TEMPORARY},
 };
 use folklore_protocol::{LessonDraft, LessonKind, lesson::MAX_TAG_BYTES};
@@ -36,7 +37,7 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
     let (kind, applies_when, task) = match &episode.error {
         None => {
             tags.push(CORRECTION.into());
-            (LessonKind::Strategy, "When working in this project.".to_owned(), one_line(content))
+            (LessonKind::Strategy, RULE_CONDITION.to_owned(), one_line(content))
         }
         Some(error) => {
             tags.extend([RECOVERY.into(), error.exact.tag.clone()]);
@@ -47,7 +48,7 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
             let general = if is_specific(error, content) { None } else { error.general.as_ref() };
             tags.extend(general.map(|general| general.tag.clone()));
             let text = &general.unwrap_or(&error.exact).text;
-            (LessonKind::Pitfall, format!("When `{}` fails with: {text}", error.subject), text.clone())
+            (LessonKind::Pitfall, FixCondition::render(&format!("`{}`", error.subject), text), text.clone())
         }
     };
     // The raw line has the paths and data of one run.

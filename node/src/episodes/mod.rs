@@ -116,10 +116,14 @@ impl Episodes {
     }
 
     pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
-        Selector::new(&self.0.ingest, &self.0.approvals, audience)
+        Selector::new(self.0.ingest.library(), &self.0.approvals, audience)
             .with_history(&self.0.history)
             .with_state(&self.0.selection)
             .with_other_names(&self.0.projects)
+    }
+
+    pub fn approvals(&self) -> &Approvals {
+        &self.0.approvals
     }
 
     pub fn lesson_use(&self) -> &LessonUse {

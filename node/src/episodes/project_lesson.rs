@@ -3,9 +3,12 @@
 //! Every such lesson is compared with the project's others first. It is then added, counted as a confirmation of a near
 //! copy, or made the replacement of the lesson that its author names.
 
-use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX, TEMPORARY};
+use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, TEMPORARY, Tags};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
-use folklore_store::learn::Draft;
+use folklore_store::{
+    learn::Draft,
+    sameness::{Advice, Wording},
+};
 
 use super::{
     Episodes,
@@ -17,9 +20,7 @@ use crate::{
         Answer, ApiError, ClosestLesson, OtherBanks, SupersedeEffect, SupersedeResponse, SupersededLesson,
         TeachResponse,
     },
-    recall::{
-        ALL_PROJECTS, Advice, Audience, Candidate, DECISION, FACT, Wording, has_tag, redacted, support, triggers,
-    },
+    recall::{Audience, Candidate, redacted, support, triggers},
     sanitize::{Supplied, is_automatic},
 };
 
@@ -154,7 +155,7 @@ impl Episodes {
             !known_phrases.iter().any(|known| triggers::has_words(&phrase, known))
         };
         let new_phrases: Vec<String> = triggers::phrases(&lesson.fields).filter(is_new).map(str::to_owned).collect();
-        let is_new_mark = |tag: &String| [DECISION, TEMPORARY].contains(&tag.as_str()) && !has_tag(&known.lesson, tag);
+        let is_new_mark = |tag: &String| [DECISION, TEMPORARY].contains(&tag.as_str()) && !known.lesson.tags.has(tag);
         let adds_something = !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
         if adds_something && known.lesson.content == lesson.fields.content {
             // The same words with another phrase or mark can only be meant to add that.
@@ -214,7 +215,7 @@ impl Episodes {
                 triggers::inherit_phrases(&mut fields, &old);
                 inherit_scope(&mut fields, &mut projects, &old);
             }
-            if has_tag(&old, DECISION) && !is_users_word(&fields) {
+            if old.tags.has(DECISION) && !fields.tags.is_users_word() {
                 fields.tags.push(DECISION.into());
             }
             fields.tags.extend(predecessors(&old));
@@ -247,18 +248,13 @@ fn audience(bank: BankId, projects: &[String]) -> Audience<'static> {
     Audience { projects: projects.to_vec(), is_explicit: true, ..Audience::new(Some(bank), OtherBanks::None) }
 }
 
-/// Whether a lesson records what the user decided or ruled, rather than what an agent found out.
-fn is_users_word(lesson: &LessonDraft) -> bool {
-    lesson.tags.iter().any(|tag| tag == DECISION || tag == CORRECTION)
-}
-
 /// Whether `lesson` says nothing that `known` does not.
 fn repeats(lesson: &ProjectLesson, wording: &Wording, known: &Lesson) -> bool {
     let fields = &lesson.fields;
-    let is_decision = is_users_word(fields) || is_users_word(known);
+    let is_decision = fields.tags.is_users_word() || known.tags.is_users_word();
     let has_condition = !triggers::condition(fields).is_empty() || !fields.not_when.is_empty();
     // A mark that the known lesson lacks must not get lost.
-    if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !has_tag(known, tag)) {
+    if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !known.tags.has(tag)) {
         return false;
     }
     // A person's text, a decision and advice under a condition may hinge on one word, so only the very same advice counts.
@@ -276,7 +272,7 @@ fn inherit_scope(fields: &mut LessonDraft, projects: &mut Vec<String>, old: &Les
         fields
             .tags
             .extend(projects.iter().take(2).chain(old.tags.iter().filter(|tag| is_project(tag)).take(2)).cloned());
-    } else if has_tag(old, ALL_PROJECTS) || !fields.tags.iter().any(|tag| tag == CORRECTION) {
+    } else if old.tags.has(ALL_PROJECTS) || !fields.tags.iter().any(|tag| tag == CORRECTION) {
         projects.clear();
         fields.tags.retain(|tag| !is_project(tag));
         fields.tags.extend(old.tags.iter().filter(|tag| [ALL_PROJECTS, CORRECTION].contains(&tag.as_str())).cloned());
@@ -291,7 +287,7 @@ fn complete(fields: &mut LessonDraft, projects: &[String], is_by_model: bool, no
     if !fields.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) {
         fields.tags.extend(projects.iter().take(2).cloned());
     }
-    let is_decision = is_users_word(fields);
+    let is_decision = fields.tags.is_users_word();
     fields.tags.retain(|tag| tag != FACT);
     if !is_decision {
         fields.tags.push(FACT.into());

@@ -2,13 +2,13 @@
 
 use std::sync::OnceLock;
 
-use folklore_fixes::{Analysis, CauseKind, ToolKind, applies_fix, same_goal, tags::FIX_PREFIX};
+use folklore_fixes::{Analysis, CauseKind, ToolKind, applies_fix, same_goal, tags::Tags};
 use folklore_protocol::{Lesson, LessonDraft, Verdict};
 use folklore_store::catalogue::Failure;
 use serde::{Deserialize, Serialize};
 
 use super::Episodes;
-use crate::recall::{covered_error, error_tags, triggers::has_phrase_in};
+use crate::recall::{covered_error, triggers::has_phrase_in};
 
 /// A result this many steps after the error is no longer attributed to the lesson.
 const MAX_TRIAL_STEPS: u32 = 50;
@@ -164,7 +164,7 @@ impl Episodes {
 
 /// Whether a lesson has no error tag, as when it comes from a person's notes.
 fn is_prose(lesson: &LessonDraft) -> bool {
-    error_tags(lesson).next().is_none()
+    lesson.tags.errors().next().is_none()
 }
 
 /// The words of a sentence or a command, without quotes and the punctuation around them.
@@ -194,7 +194,7 @@ pub(super) fn follows(lesson: &LessonDraft, failed: &str, action: &str) -> bool 
     if action == failed {
         return false;
     }
-    if lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX)) {
+    if lesson.tags.fix().is_some() {
         return applies_fix(&lesson.content, action);
     }
     // Prose also quotes the command that fails, and code that one of several findings may need.

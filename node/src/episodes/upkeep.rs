@@ -2,6 +2,7 @@
 
 use folklore_fixes::{
     contradicts,
+    lesson_text::superseded_by,
     tags::{CORRECTION, PROJECT_PREFIX},
 };
 use folklore_protocol::{BankId, Claim, Evidence, LessonId, Standing, State, Verdict};
@@ -23,7 +24,7 @@ impl Episodes {
             return Ok(SupersedeEffect::Unchanged);
         }
         if standing.authors.contains(&ingest.author()) {
-            let reason = successor.map_or("its command passes again".to_owned(), |id| format!("superseded by {id}"));
+            let reason = successor.map_or("its command passes again".to_owned(), superseded_by);
             ingest.claim(bank, vec![Claim::Withdrawn { lesson_id: old, reason }])?;
         }
         if standing.authors == [ingest.author()] {

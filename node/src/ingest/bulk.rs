@@ -22,9 +22,9 @@ use super::{
     dry_run::DryRun,
     error::Result,
     extract::{Backend, is_label_free, jobs_for_run},
-    journal::ImportLog,
+    import_history::ImportLog,
     pipeline::{Pipeline, Report},
-    prepare::{Preparation, PreparedBatch, Preparer, RawLesson},
+    prepare::{Preparation, PreparedBatch, Preparer, RawLesson, Rejected},
     relabel::{Provenance, Relabel},
     transcripts::{Transcripts, Version},
     writer::Ingest,
@@ -45,12 +45,6 @@ const BATCH_LESSON_BYTES: usize = 1024 * 1024;
 /// Longest list in an import's response.
 pub(crate) const MAX_REPORTED: usize = 10_000;
 
-/// An item that was skipped; the import continues.
-pub(crate) struct Rejected {
-    pub source: String,
-    pub reason: String,
-}
-
 /// An import in progress.
 pub(crate) struct Bulk<'a> {
     ingest: &'a Ingest,
@@ -63,8 +57,7 @@ pub(crate) struct Bulk<'a> {
     drafts: Vec<RawLesson>,
     /// The lessons that came before `drafts`.
     preparation: Preparation,
-    /// The lessons and bytes of their text that still fit into this batch.
-    lesson_room: (usize, usize),
+    room: LessonRoom,
     /// Runs offered since the last flush, duplicates included.
     offered: usize,
     /// Storage keys of all tasks seen.
@@ -95,7 +88,8 @@ impl<'a> Bulk<'a> {
         log: &'a ImportLog<'a>,
     ) -> Self {
         let mut pipeline = Pipeline::new(ingest, bank);
-        (pipeline.dry, pipeline.log) = (dry_run.then(DryRun::default), Some(log));
+        pipeline.dry = dry_run.then(DryRun::default);
+        pipeline.log = Some(log);
         Self {
             ingest,
             bank,
@@ -105,7 +99,7 @@ impl<'a> Bulk<'a> {
             runs: Vec::new(),
             drafts: Vec::new(),
             preparation: Preparation::default(),
-            lesson_room: lesson_room(ingest, &bank),
+            room: LessonRoom::of_new_batch(ingest, &bank),
             offered: 0,
             tasks: BTreeSet::new(),
             traced: BTreeSet::new(),
@@ -133,8 +127,8 @@ impl<'a> Bulk<'a> {
     /// Buffers a lesson until [`Bulk::stage_lessons`].
     pub fn add_lesson(&mut self, source: String, fields: LessonDraft, evidence: Evidence) {
         let bytes = [&fields.applies_when, &fields.not_when, &fields.content, &fields.task].map(String::len);
-        self.lesson_room =
-            (self.lesson_room.0.saturating_sub(1), self.lesson_room.1.saturating_sub(bytes.iter().sum()));
+        self.room.lessons = self.room.lessons.saturating_sub(1);
+        self.room.bytes = self.room.bytes.saturating_sub(bytes.iter().sum());
         self.drafts.push(RawLesson { source, fields, evidence });
     }
 
@@ -183,7 +177,8 @@ impl<'a> Bulk<'a> {
     pub fn add_run(&mut self, mut run: Run, from_table: bool) -> Result<(), Rejected> {
         self.offered += 1;
         self.redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
-        let (digest, outcome) = (run_in_bank(&self.bank, &run.digest()), Outcome::from(run.outcome.status));
+        let digest = run_in_bank(&self.bank, &run.digest());
+        let outcome = Outcome::from(run.outcome.status);
         let is_usable_trace = trace::is_trace(&run) && trace::has_procedures(&run);
         // Traces of one question mostly take the same approach, so only the first is worth a model call.
         let is_repeat = is_usable_trace && !self.traced.insert(task_in_bank(&self.bank, &run.task_key));
@@ -231,13 +226,16 @@ impl<'a> Bulk<'a> {
 
     /// Registers a run's task and transcript. Returns false if a longer version of the run is stored.
     fn is_latest_version(&mut self, run: &mut Run, digest: RunDigest) -> bool {
-        let (store, task) = (&self.ingest.store, task_in_bank(&self.bank, &run.task_key));
+        let store = &self.ingest.store;
+        let task = task_in_bank(&self.bank, &run.task_key);
         if self.tasks.insert(task.clone()) {
             self.transcripts.load_task(store, &task, run, &digest);
         }
         let version = self.transcripts.add(store, run, digest);
         if let Some(Version::Extends { stored, is_private }) = version {
-            self.pipeline.log.inspect(|log| log.continues(&stored, digest));
+            if let Some(log) = self.pipeline.log {
+                log.continues(&stored, digest);
+            }
             self.continued.push((stored, digest, run.source.clone()));
             if is_private && !run.is_private() {
                 run.source = one_line(&Run::recorded(&run.source, false));
@@ -251,7 +249,8 @@ impl<'a> Bulk<'a> {
         if self.continued.is_empty() {
             return Ok(());
         }
-        let (waiting, mut erased) = (self.ingest.induction.waiting_runs(), Vec::new());
+        let waiting = self.ingest.induction.waiting_runs();
+        let mut erased = Vec::new();
         for (old, new, source) in &self.continued {
             if self.pipeline.outcome(new).is_some() && !waiting.contains(old) {
                 notes.add(api::NoteKind::Continued, "the transcript has grown since it was imported", source);
@@ -289,7 +288,8 @@ impl<'a> Bulk<'a> {
     }
 
     pub fn is_full(&self) -> bool {
-        matches!(self.lesson_room, (0, _) | (_, 0))
+        self.room.lessons == 0
+            || self.room.bytes == 0
             || self.offered >= BATCH_ITEMS
             || self.runs.iter().map(|(row, _)| row.bytes.len()).sum::<usize>() >= BATCH_BYTES
     }
@@ -309,7 +309,7 @@ impl<'a> Bulk<'a> {
         }
         self.pipeline.add_runs(rows, &runs, &self.backend);
         let report = self.pipeline.finish();
-        self.lesson_room = lesson_room(self.ingest, &self.bank);
+        self.room = LessonRoom::of_new_batch(self.ingest, &self.bank);
         report
     }
 
@@ -349,7 +349,8 @@ impl<'a> Bulk<'a> {
 
     /// Extracts retracted lessons again from their task's other runs, matched by kind and title.
     fn relearn(&mut self, provenance: &Provenance) -> Result<()> {
-        let (ingest, store) = (self.ingest, &self.ingest.store);
+        let ingest = self.ingest;
+        let store = &ingest.store;
         let key = |lesson: &LessonDraft| (lesson.kind, lesson.title.clone());
         let mut by_task: BTreeMap<String, BTreeSet<_>> = BTreeMap::new();
         for (lesson, run) in &provenance.retracted {
@@ -416,7 +417,16 @@ impl<'a> Bulk<'a> {
     }
 }
 
-/// Quotas are checked once per batch, so batches shrink near one.
-fn lesson_room(ingest: &Ingest, bank: &BankId) -> (usize, usize) {
-    (ingest.catalogue.quota_headroom(bank).clamp(BATCH_ITEMS, BATCH_LESSONS), BATCH_LESSON_BYTES)
+/// How many more lessons, and bytes of their text, fit into a batch.
+struct LessonRoom {
+    lessons: usize,
+    bytes: usize,
+}
+
+impl LessonRoom {
+    /// Quotas are checked once per batch, so batches shrink near one.
+    fn of_new_batch(ingest: &Ingest, bank: &BankId) -> Self {
+        let lessons = ingest.catalogue.quota_headroom(bank).clamp(BATCH_ITEMS, BATCH_LESSONS);
+        Self { lessons, bytes: BATCH_LESSON_BYTES }
+    }
 }

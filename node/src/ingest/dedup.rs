@@ -1,11 +1,10 @@
 //! The deduplication stage: finds the existing lesson that a new one repeats.
 //!
-//! | origin of the new lesson | repeats a lesson with |
-//! | --- | --- |
-//! | `teach`, or imported as a lesson | the same text after trivial normalisation |
-//! | recovery | the same `error:` and `fix:` tags |
-//! | a user's correction | the same content and tags |
-//! | other rules, or a model | nearly the same words |
+//! | origin of the new lesson | level of [sameness](folklore_store::sameness) | method of [`Deduplicator`] |
+//! | --- | --- | --- |
+//! | `teach`, or imported as a lesson | same text | `same_text` |
+//! | a recovery or a user's correction | same fix | `same_finding` |
+//! | other rules, or a model | near copy | `near_copy` |
 //!
 //! A duplicate becomes a claim on the existing lesson. A node makes that claim once, because the bank keeps only an
 //! author's latest claim and every record is replicated forever.
@@ -14,13 +13,15 @@ use std::collections::HashMap;
 
 use folklore_fixes::{
     Analysis, Cause, applies_fix,
-    tags::{EPISODE, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
+    tags::{EPISODE, TRIGGERS, Tags},
 };
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
-use folklore_store::{learn::merge::Gist, run::Run};
+use folklore_store::{
+    run::Run,
+    sameness::{FixKey, Gist, is_same_finding},
+};
 
 use super::{extract::is_label_free, relabel, writer::Ingest};
-use crate::recall::triggers::TRIGGERS;
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
@@ -64,7 +65,7 @@ impl<'a> Deduplicator<'a> {
     }
 
     /// A lesson with the same text after trivial normalisation.
-    pub fn equal(&mut self, lesson: &Lesson, hash: [u8; 32]) -> Option<Lesson> {
+    pub fn same_text(&mut self, lesson: &Lesson, hash: [u8; 32]) -> Option<Lesson> {
         let catalogue = &self.ingest.catalogue;
         if catalogue.teaches(&self.bank, &lesson.id()) {
             return None;
@@ -77,8 +78,8 @@ impl<'a> Deduplicator<'a> {
         found
     }
 
-    /// A near-duplicate of an outcome-based lesson.
-    pub fn similar(&mut self, lesson: &Lesson) -> Option<Lesson> {
+    /// A near copy of an outcome-based lesson.
+    pub fn near_copy(&mut self, lesson: &Lesson) -> Option<Lesson> {
         let catalogue = &self.ingest.catalogue;
         if catalogue.teaches(&self.bank, &lesson.id()) {
             return None;
@@ -93,29 +94,28 @@ impl<'a> Deduplicator<'a> {
     }
 
     /// Classifies a recovery or correction lesson.
-    pub fn repeat(&self, lesson: &Lesson) -> Repeat {
-        let pending = self.pending_label_free.iter().find(|other| same_identity(lesson, other));
+    pub fn same_finding(&self, lesson: &Lesson) -> Repeat {
+        let pending = self.pending_label_free.iter().find(|other| is_same_finding(lesson, other));
         pending.map_or_else(|| self.stored_repeat(lesson), |pending| Repeat::Of(pending.clone()))
     }
 
     /// Whether a model's lesson answers the failure of a recovery in its project. The rules are only the fallback.
     pub fn is_explained(&self, recovery: &LessonDraft, runs: &[&Run]) -> bool {
-        let Some([error_tag, _]) = recovery_key(recovery) else { return false };
-        let project: Vec<&str> =
-            recovery.tags.iter().map(String::as_str).filter(|tag| tag.starts_with(PROJECT_PREFIX)).collect();
+        let Some(FixKey { error: error_tag, .. }) = FixKey::of(recovery) else { return false };
+        let project: Vec<&str> = recovery.tags.projects().map(String::as_str).collect();
         let answers = |tag: &str| self.in_use(&[&project[..], &[EPISODE, tag]].concat());
         if !answers(error_tag).is_empty() {
             return true;
         }
-        let Ingest { catalogue, triggers, .. } = self.ingest;
+        let Ingest { catalogue, library, .. } = self.ingest;
         let has_any = |tag: &str| catalogue.has_tagged(&[&project[..], &[tag]].concat());
         let has_phrases = !project.is_empty() && has_any(TRIGGERS);
         if !has_phrases && !has_any(EPISODE) {
             return false;
         }
         let triggered_by = |output: &str| {
-            let mut found = if has_phrases { triggers.find(catalogue, output) } else { Vec::new() };
-            found.retain(|trigger| project.iter().all(|tag| trigger.projects.iter().any(|own| own == tag)));
+            let mut found = if has_phrases { library.triggers_in(output) } else { Vec::new() };
+            found.retain(|trigger| project.iter().all(|tag| trigger.projects.has(tag)));
             self.usable(found.into_iter().map(|trigger| trigger.lesson).collect())
         };
         let steps = || runs.iter().flat_map(|run| &run.steps);
@@ -142,7 +142,7 @@ impl<'a> Deduplicator<'a> {
 
     fn usable(&self, ids: Vec<LessonId>) -> Vec<Lesson> {
         let Ingest { store, catalogue, .. } = self.ingest;
-        let is_public = store.banks().iter().any(|bank| bank.id == self.bank && bank.is_public());
+        let is_public = self.ingest.is_public(&self.bank);
         let is_used = |id: &LessonId| catalogue.assess(&self.bank, id).is_some_and(|it| it.injectable(is_public));
         ids.into_iter().filter(is_used).filter_map(|id| store.lesson(&id).ok()?).collect()
     }
@@ -155,20 +155,25 @@ impl<'a> Deduplicator<'a> {
     fn stored_repeat(&self, lesson: &Lesson) -> Repeat {
         let Ingest { store, catalogue, .. } = self.ingest;
         let is_private = store.banks().iter().any(|bank| bank.id == self.bank && !bank.is_public());
-        let tags = recovery_key(lesson).map_or_else(|| lesson.tags.iter().map(String::as_str).collect(), Vec::from);
+        let tags = match FixKey::of(lesson) {
+            Some(key) => key.tags().to_vec(),
+            None => lesson.tags.iter().map(String::as_str).collect(),
+        };
         // A member that joined after the withdrawal has the claims, but no text to compare.
         let is_withheld =
             is_private && !catalogue.holds(&lesson.id()) && !catalogue.may_share(&self.bank, &lesson.id());
-        let (mut withdrawn, mut of_peer) = (is_withheld || store.is_forgotten(&lesson.id()), None);
+        let mut withdrawn = is_withheld || store.is_forgotten(&lesson.id());
+        let mut of_peer = None;
         for id in catalogue.tagged_ids(&tags) {
             let Some((_, state, standing)) = catalogue.standing(&id, Some(&self.bank)) else { continue };
-            let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| same_identity(lesson, it)) else {
+            let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| is_same_finding(lesson, it)) else {
                 continue;
             };
             if standing.withdrawn && relabel::was_undone(self.ingest, &self.bank, &id) {
                 continue;
             }
-            let (claimed, same_text) = (self.is_claimed(&id), texts(lesson) == texts(&stored));
+            let claimed = self.is_claimed(&id);
+            let same_text = texts(lesson) == texts(&stored);
             // In a public bank anyone could copy the tags to suppress or replace this node's lesson.
             if !(claimed || is_private || (same_text && !standing.withdrawn)) {
                 continue;
@@ -182,19 +187,6 @@ impl<'a> Deduplicator<'a> {
             }
         }
         if withdrawn { Repeat::Withdrawn } else { of_peer.unwrap_or(Repeat::New) }
-    }
-}
-
-/// The tags that identify a recovery lesson.
-pub(super) fn recovery_key(lesson: &LessonDraft) -> Option<[&str; 2]> {
-    let tag = |prefix: &str| lesson.tags.iter().map(String::as_str).find(|tag| tag.starts_with(prefix));
-    Some([tag(ERROR_PREFIX)?, tag(FIX_PREFIX)?])
-}
-
-fn same_identity(a: &LessonDraft, b: &LessonDraft) -> bool {
-    match recovery_key(a) {
-        Some(key) => recovery_key(b) == Some(key),
-        None => a.tags == b.tags && a.content == b.content,
     }
 }
 

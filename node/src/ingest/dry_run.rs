@@ -23,7 +23,7 @@ pub(super) struct DryRun {
     pub runs: BTreeMap<RunDigest, RunRow>,
     tasks: BTreeMap<String, BTreeSet<RunDigest>>,
     bytes: usize,
-    /// The settings that [`super::sightings`] would have committed.
+    /// The settings that [`crate::recall::sightings`] would have committed.
     pub sightings: Settings,
     pub estimate: api::DryRun,
 }

@@ -30,7 +30,7 @@ pub(crate) enum IngestError {
     #[error(transparent)]
     Stopped(#[from] Stopped),
     #[error("cannot use the journal of imports: {0}")]
-    Journal(#[from] FileError),
+    ImportHistory(#[from] FileError),
 }
 
 impl From<IngestError> for ApiError {
@@ -44,7 +44,7 @@ impl From<IngestError> for ApiError {
             IngestError::Write(error) => error.into(),
             IngestError::Run(error) => error.into(),
             IngestError::Stopped(error) => error.into(),
-            IngestError::Journal(_) => Self::failed(error.to_string()),
+            IngestError::ImportHistory(_) => Self::failed(error.to_string()),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The extraction stage's backends.
 
-use folklore_fixes::tags::{CORRECTION, RECOVERY, UNCONFIRMED};
+use folklore_fixes::tags::{CORRECTION, RECOVERY, Tags, UNCONFIRMED};
 use folklore_protocol::{BankId, LessonDraft, Outcome, RunDigest};
 use folklore_store::run::Run;
 
@@ -34,7 +34,7 @@ impl Backend {
             provider => return Self::model(provider, model, configured),
         };
         // The prompt size is the only model option that also applies to an agent's own model.
-        let prompt_bytes = model.prompt_bytes.filter(|_| backend != Self::Agent);
+        let prompt_bytes = if backend == Self::Agent { None } else { model.prompt_bytes };
         if !(api::ModelRequest { prompt_bytes, ..model.clone() }).is_default() {
             return Err(ApiError::bad_request(format!(
                 "'{name}' takes no model options: use --induce openai, gemini or anthropic"
@@ -69,27 +69,35 @@ impl Backend {
     pub fn for_ended_runs(induction: &Induction) -> Self {
         let options = &induction.configured;
         let wanted = options.provider.is_some() && options.ended.unwrap_or(DEFAULT_ENDED);
-        wanted.then(|| Plan::of(options).ok()).flatten().map_or(Self::Extractive, Self::Model)
+        if wanted && let Ok(plan) = Plan::of(options) { Self::Model(plan) } else { Self::Extractive }
     }
 }
 
 /// Whether a lesson is a recovery or a user's correction. Its evidence is in the steps, whatever the run's outcome.
 pub(super) fn is_label_free(lesson: &LessonDraft) -> bool {
-    lesson.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION)
+    lesson.tags.has(RECOVERY) || lesson.tags.has(CORRECTION)
 }
 
 /// Whether a draft is a recovery that its own run does not establish.
 pub(super) fn is_unconfirmed(lesson: &LessonDraft) -> bool {
-    lesson.tags.iter().any(|tag| tag == UNCONFIRMED)
+    lesson.tags.has(UNCONFIRMED)
 }
 
 /// The jobs that `plan` requires for one run.
 pub(super) fn jobs_for_run(plan: &Plan, bank: BankId, digest: RunDigest, run: &Run) -> Vec<Work> {
+    let mut asks = Vec::new();
     if trace::is_trace(run) {
-        return Vec::from_iter(trace::has_procedures(run).then(|| plan.work(bank, Ask::Procedures, vec![digest])));
+        if trace::has_procedures(run) {
+            asks.push(Ask::Procedures);
+        }
+    } else {
+        let outcome = Outcome::from(run.outcome.status);
+        if outcome != Outcome::Unknown || plan.judge {
+            asks.push(Ask::Lessons);
+        }
+        if outcome == Outcome::Success && plan.procedures {
+            asks.push(Ask::Procedures);
+        }
     }
-    let outcome = Outcome::from(run.outcome.status);
-    let lessons = (outcome != Outcome::Unknown || plan.judge).then_some(Ask::Lessons);
-    let procedures = (outcome == Outcome::Success && plan.procedures).then_some(Ask::Procedures);
-    lessons.into_iter().chain(procedures).map(|ask| plan.work(bank, ask, vec![digest])).collect()
+    asks.into_iter().map(|ask| plan.work(bank, ask, vec![digest])).collect()
 }

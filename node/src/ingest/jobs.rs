@@ -42,7 +42,9 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
     }
     let induction = &ingest.induction;
     let mut commit = |mut settings: Settings| {
-        settings.extend(judged.is_none().then(|| induction.with_compared(&work, &outcomes)).flatten());
+        if judged.is_none() {
+            settings.extend(induction.with_compared(&work, &outcomes));
+        }
         settings.push(induction.spending());
         pipeline.commit(settings, None)
     };
@@ -61,7 +63,8 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
 
 /// Stages a newly judged run and the jobs that its label makes possible.
 fn stage_verdict(pipeline: &mut Pipeline<'_>, work: &Work, digest: RunDigest, run: &Run) {
-    let (plan, row) = (Plan::from(work), archive::row(&work.bank, digest, run));
+    let plan = Plan::from(work);
+    let row = archive::row(&work.bank, digest, run);
     if row.outcome == Outcome::Success && plan.procedures {
         pipeline.add_job(plan.work(work.bank, Ask::Procedures, vec![digest]), &[]);
     }

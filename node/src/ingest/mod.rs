@@ -9,12 +9,12 @@ mod dedup;
 mod dry_run;
 mod error;
 mod extract;
+mod import_history;
+mod imports;
 mod jobs;
-mod journal;
 mod pipeline;
 mod prepare;
 mod relabel;
-mod sightings;
 mod signer;
 mod transcripts;
 pub(crate) mod unattended;
@@ -26,18 +26,19 @@ use folklore_store::{
     bank::Batch,
     jobs::{JobId, Settings},
     learn::Draft,
-    run::{MAX_STEP_TEXT_BYTES, Run, Step, one_line},
+    run::{MAX_STEP_TEXT_BYTES, Run, Step},
     runs::log::Ending,
 };
 
 use self::error::Result;
 pub(crate) use self::{
-    bulk::{Bulk, MAX_REPORTED, Rejected},
+    bulk::{Bulk, MAX_REPORTED},
     dry_run::prompt_view,
     error::IngestError,
     extract::Backend,
-    journal::{Entry, ImportLog, Journal, Reflected},
+    import_history::{Entry, ImportHistory, ImportLog, Reflected},
     pipeline::{Pipeline, Report},
+    prepare::Rejected,
     relabel::{OUTDATED, UNDONE},
     transcripts::is_continued,
     writer::Ingest,
@@ -46,7 +47,7 @@ use crate::{
     api,
     induction::worker::{Completion, JobOutput},
     runs::archive,
-    sanitize::{Redactions, Supplied, is_automatic, redacted, restore_proposed},
+    sanitize::{Redactions, Supplied, is_automatic, restore_proposed},
     sharing::public,
 };
 
@@ -110,7 +111,8 @@ impl Ingest {
         evidence: Evidence,
         redactions: Redactions,
     ) -> Result<api::TeachResponse> {
-        let (catalogue, id) = (self.catalogue(), lesson.id());
+        let catalogue = self.catalogue();
+        let id = lesson.id();
         let existed = catalogue.teaches(bank, &id) && catalogue.holds(&id);
         let mut pipeline = self.pipeline(*bank);
         let kept = pipeline.add_taught(lesson, evidence);
@@ -167,16 +169,11 @@ impl Ingest {
         Ok([new, strengthened].concat())
     }
 
-    /// A project's recovery and correction lessons with their run counts, most seen first, in any bank and state.
-    pub fn most_seen(&self, project_tag: &str) -> Vec<(LessonId, u32)> {
-        // Counts are keyed by the tag as it appears in a sanitized run.
-        self.sightings.ranking(&one_line(&redacted(&one_line(project_tag))))
-    }
-
     /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
     /// queue prevents the run from ending.
     pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending) -> Result<Report> {
-        let (mut pipeline, row) = (self.pipeline(*bank), archive::row(bank, ending.digest, run));
+        let mut pipeline = self.pipeline(*bank);
+        let row = archive::row(bank, ending.digest, run);
         if let Err(error) = self.check_may_write(bank) {
             pipeline.add_row(row);
             pipeline.report.explain(&run.source, error);
@@ -192,7 +189,8 @@ impl Ingest {
 
     /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.
     pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<Report> {
-        let (mut pipeline, task) = (self.pipeline(*bank), archive::task_in_bank(bank, task_key));
+        let mut pipeline = self.pipeline(*bank);
+        let task = archive::task_in_bank(bank, task_key);
         if let Backend::Model(plan) = Backend::for_ended_runs(&self.induction) {
             if let Some(work) = pipeline.contrast_job(&task, &plan).filter(|work| !pipeline.was_done(work)) {
                 pipeline.add_job(work, &[]);

@@ -2,7 +2,7 @@
 
 use std::{cell::LazyCell, collections::BTreeSet, mem::take};
 
-use folklore_fixes::tags::{PROJECT_PREFIX, UNCONFIRMED};
+use folklore_fixes::tags::{Tags, UNCONFIRMED};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
 use folklore_store::{
     bank::{Batch, ClaimOutcome},
@@ -11,22 +11,24 @@ use folklore_store::{
     learn::{self, Draft, Induced},
     run::{Run, digest_hex},
     runs::{RunRow, RunStored, log::Ending},
+    sameness::FixKey,
 };
 
 use super::{
-    dedup::{Deduplicator, Repeat, recovery_key},
+    dedup::{Deduplicator, Repeat},
     dry_run::DryRun,
     error::Result,
     extract::{Backend, is_label_free, is_unconfirmed, jobs_for_run},
-    journal::ImportLog,
+    import_history::ImportLog,
     prepare::PreparedLesson,
-    sightings, transcripts, unattended,
+    transcripts, unattended,
     writer::Ingest,
 };
 use crate::{
     api,
     induction::{Ask, Plan, Work, prompt, trace},
     notes,
+    recall::sightings,
     runs::archive,
     sanitize::{GATEWAY_AGENT, Redactions, Supplied},
     sharing,
@@ -76,7 +78,7 @@ pub(crate) struct Pipeline<'a> {
     bank: BankId,
     dedup: Deduplicator<'a>,
     lessons: Vec<(Lesson, Evidence)>,
-    /// Of imported lessons, prepared ahead of the commit.
+    /// The index entries of imported lessons, which were prepared ahead of the commit.
     analyses: Vec<Analysis>,
     /// Ids of `lessons`; in a dry run, of all lessons so far.
     staged: BTreeSet<LessonId>,
@@ -208,15 +210,18 @@ impl<'a> Pipeline<'a> {
         let worded = if is_observation { unattended::as_observation(&lesson) } else { Some(lesson) };
         let Some(lesson) = worded else { return };
         let mut uncommitted = || self.dry.as_mut().map(|dry| take(&mut dry.sightings)).unwrap_or_default();
-        let sightings = self.sightings.get_or_insert_with(|| self.ingest.sightings.update(uncommitted()));
+        let sightings = self.sightings.get_or_insert_with(|| self.ingest.library.sightings.update(uncommitted()));
         let identity = |run: &Run| session.map_or_else(|| transcripts::sighting_id(run), Vec::from);
         let mut confirms = |run: &&Run| {
             let task = if run.task.is_empty() { identity(run) } else { run.task.clone().into_bytes() };
-            recovery_key(&lesson).is_some_and(|fix| sightings.confirm(&self.bank, fix, &task))
+            FixKey::of(&lesson).is_some_and(|fix| sightings.confirm(&self.bank, fix.tags(), &task))
         };
-        let (existing, sign) = match self.dedup.repeat(&lesson) {
+        let (existing, sign) = match self.dedup.same_finding(&lesson) {
             Repeat::New if needs_confirmation && !runs.iter().any(&mut confirms) => {
-                return runs.iter().for_each(|run| self.report.explain(describe(run), AWAITS_CONFIRMATION));
+                for run in runs {
+                    self.report.explain(describe(run), AWAITS_CONFIRMATION);
+                }
+                return;
             }
             Repeat::New => {
                 self.dedup.add_pending(lesson.clone());
@@ -227,9 +232,13 @@ impl<'a> Pipeline<'a> {
             Repeat::Withdrawn => return,
         };
         for run in runs {
-            let project = run.tags.iter().find(|tag| tag.starts_with(PROJECT_PREFIX)).map_or("", String::as_str);
+            let project = run.tags.projects().next().map_or("", String::as_str);
             let count = sightings.record(project, existing.as_ref().unwrap_or(&lesson).id(), &identity(run));
-            self.report.strengthened.extend(count.and(existing.as_ref()).map(Lesson::id));
+            if count.is_some()
+                && let Some(existing) = &existing
+            {
+                self.report.strengthened.push(existing.id());
+            }
         }
         let lesson = self.merge(lesson, existing);
         if sign {
@@ -286,7 +295,9 @@ impl<'a> Pipeline<'a> {
             match archive::decode(row) {
                 Ok(run) => runs.push(run),
                 Err(_) if row.bytes.is_empty() => {
-                    self.dry.iter_mut().for_each(|dry| dry.estimate.uncompared += 1);
+                    if let Some(dry) = &mut self.dry {
+                        dry.estimate.uncompared += 1;
+                    }
                     return Ok(Vec::new());
                 }
                 Err(error) => self.report.explain(digest_hex(digest), error),
@@ -313,7 +324,7 @@ impl<'a> Pipeline<'a> {
             if let Some((lesson, evidence)) = self.validate(draft, &supplied)
                 && !self.dedup.is_claimed(&lesson.id())
             {
-                let similar = self.dedup.similar(&lesson);
+                let similar = self.dedup.near_copy(&lesson);
                 let lesson = self.merge(lesson, similar);
                 self.stage_once(lesson, evidence);
             }
@@ -325,20 +336,24 @@ impl<'a> Pipeline<'a> {
         let PreparedLesson { lesson, evidence, text_hash, analysis } = prepared;
         let is_note = notes::is_note(&lesson.tags);
         if self.staged.contains(&lesson.id()) || self.dedup.is_claimed(&lesson.id()) {
-            self.report.notes.extend(is_note.then(|| lesson.id()));
+            if is_note {
+                self.report.notes.push(lesson.id());
+            }
             self.report.duplicates += 1;
             return;
         }
-        let equal = if evidence.induced_by == api::EXPORTED { None } else { self.dedup.equal(&lesson, text_hash) };
+        let equal = if evidence.induced_by == api::EXPORTED { None } else { self.dedup.same_text(&lesson, text_hash) };
         self.analyses.extend(analysis);
         let lesson = self.merge(lesson, equal);
-        self.report.notes.extend(is_note.then(|| lesson.id()));
+        if is_note {
+            self.report.notes.push(lesson.id());
+        }
         self.stage_once(lesson, evidence);
     }
 
     /// Stages an explicitly taught lesson, even a withdrawn or forgotten one. Returns the id that is claimed.
     pub(super) fn add_taught(&mut self, lesson: Lesson, evidence: Evidence) -> LessonId {
-        let equal = self.dedup.equal(&lesson, text_hash(&lesson));
+        let equal = self.dedup.same_text(&lesson, text_hash(&lesson));
         let lesson = self.merge(lesson, equal);
         let id = lesson.id();
         self.reteach = self.ingest.catalogue.has_later_version(&self.bank, &lesson);
@@ -348,7 +363,9 @@ impl<'a> Pipeline<'a> {
 
     /// Stages a model job. Only a dry run needs the job's `runs`, to estimate its cost.
     pub fn add_job(&mut self, work: Work, runs: &[&Run]) {
-        if let Some(dry) = self.dry.as_mut().filter(|_| !runs.is_empty()) {
+        if !runs.is_empty()
+            && let Some(dry) = &mut self.dry
+        {
             dry.estimate(&work, runs);
         }
         self.jobs.push(work);
@@ -404,8 +421,10 @@ impl<'a> Pipeline<'a> {
     /// run stored without its job would never be processed.
     pub(super) fn commit(&mut self, mut settings: Settings, ending: Option<&Ending>) -> Result<()> {
         self.reserve_jobs()?;
-        let (lessons, runs) = (take(&mut self.lessons), take(&mut self.rows));
-        let (reserved, sightings) = (self.reserved.take(), self.sightings.take());
+        let lessons = take(&mut self.lessons);
+        let runs = take(&mut self.rows);
+        let reserved = self.reserved.take();
+        let sightings = self.sightings.take();
         if let Some(dry) = &mut self.dry {
             self.report.lessons.extend(lessons.into_iter().map(|(lesson, _)| lesson));
             self.report.runs += runs.len() as u64;
@@ -413,7 +432,9 @@ impl<'a> Pipeline<'a> {
             runs.into_iter().for_each(|row| dry.store(row));
             return Ok(());
         }
-        if let Some(log) = self.log.filter(|_| !lessons.is_empty() || !runs.is_empty()) {
+        if let Some(log) = self.log
+            && (!lessons.is_empty() || !runs.is_empty())
+        {
             let new = runs.iter().map(|row| row.digest).filter(|run| self.ingest.store.run_outcome(run).is_none());
             log.prepare(self.bank, new.collect())?;
         }
@@ -432,7 +453,9 @@ impl<'a> Pipeline<'a> {
             self.ingest.induction.wake();
         }
         for ((lesson, _), outcome) in lessons.into_iter().zip(written.claims) {
-            self.report.lessons.extend(matches!(outcome, ClaimOutcome::Written(_)).then_some(lesson));
+            if matches!(outcome, ClaimOutcome::Written(_)) {
+                self.report.lessons.push(lesson);
+            }
         }
         for outcome in written.runs {
             match outcome {

@@ -14,11 +14,16 @@ use folklore_store::{
 };
 use rayon::prelude::*;
 
-use super::bulk::Rejected;
 use crate::{sanitize::Redactions, sharing::public};
 
 /// Fewer lessons are not worth a parallel task.
 const MIN_LESSONS_PER_TASK: usize = 16;
+
+/// An item that was skipped; the import continues.
+pub(crate) struct Rejected {
+    pub source: String,
+    pub reason: String,
+}
 
 /// A lesson as an importer read it.
 pub(super) struct RawLesson {

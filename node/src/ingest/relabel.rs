@@ -39,7 +39,9 @@ impl Provenance {
     /// Scans all records of a bank.
     pub fn load(ingest: &Ingest, bank: &BankId) -> Result<Self, ReadError> {
         let me = ingest.author();
-        let (mut taught, mut withdrawn) = (BTreeMap::new(), BTreeMap::new());
+        // Both keep this node's latest claim: its sequence number with the assumed outcome, or with whether it retracts.
+        let mut taught = BTreeMap::new();
+        let mut withdrawn = BTreeMap::new();
         ingest.store.for_each_record(bank, |record| match record.claim() {
             _ if record.author() != me => {}
             Claim::Taught { lesson_id, evidence } => {
@@ -58,7 +60,9 @@ impl Provenance {
         for ((run, lesson), (seq, outcome)) in taught {
             let live = index.live.entry(run).or_default();
             match withdrawn.get(&lesson) {
-                Some((later, retracted)) if *later > seq => index.retracted.extend(retracted.then_some((lesson, run))),
+                Some((later, true)) if *later > seq => index.retracted.push((lesson, run)),
+                // A person withdrew it.
+                Some((later, false)) if *later > seq => {}
                 _ => live.push((lesson, outcome)),
             }
         }

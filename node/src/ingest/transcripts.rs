@@ -33,7 +33,9 @@ impl Transcripts {
         let may_grow =
             |other: &RunDigest| session_id(first).is_some() || store.run_outcome(other) == Some(Outcome::Unknown);
         for other in store.run_digests_of_task(task).into_iter().filter(|other| other != digest && may_grow(other)) {
-            self.0.extend(archive::load(store, &other).ok().map(|(run, _)| (transcript_id(&run), other)));
+            if let Ok((run, _)) = archive::load(store, &other) {
+                self.0.insert((transcript_id(&run), other));
+            }
         }
     }
 

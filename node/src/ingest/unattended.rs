@@ -1,6 +1,6 @@
 //! What the rules do differently for the gateway's agents, which cannot be asked to explain a failure.
 
-use folklore_fixes::{ToolKind, failure, step::exited_observation, tags::UNCONFIRMED};
+use folklore_fixes::{ToolKind, failure, lesson_text, step::exited_observation, tags::UNCONFIRMED};
 use folklore_protocol::{Lesson, LessonDraft};
 use folklore_store::{
     learn::{self, Draft, Given},
@@ -21,7 +21,7 @@ const MAX_RETRY_STEPS: usize = 4;
 /// A shorter word occurs in a message and a tool's name by chance.
 const MIN_SHARED_WORD_BYTES: usize = 3;
 
-/// Words a fix that one run does not establish as the observation that it is.
+/// Adds a caveat to a fix that its run does not establish. A fix for an unmarked error also gets a trigger phrase.
 pub(super) fn as_observation(lesson: &Lesson) -> Option<Lesson> {
     let mut fields = LessonDraft { content: format!("{}\n{CAVEAT}", lesson.content), ..lesson.fields().clone() };
     if fields.tags.iter().any(|tag| tag == UNMARKED_ERROR) {
@@ -34,14 +34,14 @@ pub(super) fn as_observation(lesson: &Lesson) -> Option<Lesson> {
     Lesson::new(fields).ok()
 }
 
-/// Removes the request that a lesson quotes as its example, and the agent's reason for declining it. Even in common
-/// words, they are about one caller.
+/// Removes the request that a lesson quotes as its example, and the agent's reason for declining it. Both describe
+/// one caller, even if they have no word that looks private.
 pub(super) fn drop_quotations(lesson: &mut LessonDraft) {
-    if let Some((advice, _)) = lesson.content.split_once(", with this reason: ") {
+    if let Some(advice) = lesson_text::before_reason(&lesson.content) {
         lesson.content = format!("{advice} in an earlier run.");
     }
-    if let Some(example) = lesson.applies_when.find(" For example: ") {
-        lesson.applies_when.truncate(example);
+    if let Some(condition) = lesson_text::before_example(&lesson.applies_when) {
+        lesson.applies_when = condition.to_owned();
     }
     lesson.task.clear();
 }
@@ -54,7 +54,8 @@ pub(crate) fn refused_call(steps: &[&Step]) -> Option<usize> {
     let (retry, earlier) = steps.split_last()?;
     let tool = tool_of(retry).filter(|tool| !is_lookup(tool))?;
     let at = earlier.iter().rposition(|step| step.action == retry.action)?;
-    let (message, between) = (&earlier[at].observation, &earlier[at + 1..]);
+    let message = &earlier[at].observation;
+    let between = &earlier[at + 1..];
     if between.len() > MAX_RETRY_STEPS || !is_bare_message(message) {
         return None;
     }

@@ -86,7 +86,8 @@ impl Upload {
     pub(crate) fn request(&self) -> ShardedImportRequest {
         let UploadManifest { files, outcomes, format, induce, bank, max_calls, max_tokens, dry_run, shard, personal } =
             self.manifest.clone();
-        let ([outcomes_dir, files_dir], mut seen) = (self.directories(), BTreeSet::new());
+        let [outcomes_dir, files_dir] = self.directories();
+        let mut seen = BTreeSet::new();
         let roots = files.iter().filter_map(|file| file.name.split('/').next()).filter(|root| seen.insert(*root));
         let paths = roots.map(|root| files_dir.join(root)).collect();
         let outcomes = outcomes.map(|table| outcomes_dir.join(table.name));

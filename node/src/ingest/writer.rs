@@ -14,15 +14,14 @@ use parking_lot::Mutex;
 
 use super::{
     error::{IngestError, Result},
-    journal::Imports,
-    sightings::Sightings,
+    imports::Imports,
     signer,
 };
 use crate::{
     engine::{self, EngineHandle},
     induction::Induction,
     metrics::Metrics,
-    recall::triggers::TriggerIndex,
+    recall::Library,
     sanitize::RecentValues,
     usage::Usage,
 };
@@ -36,9 +35,8 @@ pub(crate) struct Ingest {
     engine: EngineHandle,
     metrics: Arc<Metrics>,
     pub(super) induction: Arc<Induction>,
-    pub(super) sightings: Arc<Sightings>,
     pub(super) recent_values: Arc<Mutex<RecentValues>>,
-    pub(super) triggers: TriggerIndex,
+    pub(super) library: Library,
     pub imports: Arc<Imports>,
     /// Whether its lessons count as imported rather than learned.
     is_import: bool,
@@ -54,7 +52,7 @@ impl Ingest {
         induction: Arc<Induction>,
     ) -> Self {
         let key = Arc::new(signer::accelerated(key));
-        let sightings = Arc::new(Sightings::new(store.clone()));
+        let library = Library::new(key.author(), store.clone(), catalogue.clone(), engine.clone());
         Self {
             key,
             store,
@@ -62,9 +60,8 @@ impl Ingest {
             engine,
             metrics,
             induction,
-            sightings,
             recent_values: Arc::default(),
-            triggers: TriggerIndex::default(),
+            library,
             imports: Arc::default(),
             is_import: false,
         }
@@ -83,8 +80,8 @@ impl Ingest {
         &self.catalogue
     }
 
-    pub fn triggers(&self) -> &TriggerIndex {
-        &self.triggers
+    pub fn library(&self) -> &Library {
+        &self.library
     }
 
     pub fn usage(&self) -> &Arc<Usage> {
@@ -115,8 +112,10 @@ impl Ingest {
 
     /// Only control records can be written to a bank that this node has left.
     fn check(&self, bank: &BankId, verdict: Result<(), Denial>, is_control: bool) -> Result<()> {
+        if !is_control && self.catalogue.has_left(bank) {
+            return Err(IngestError::UnknownBank(*bank));
+        }
         let info = self.store.banks().into_iter().find(|info| info.id == *bank);
-        let info = info.filter(|_| is_control || !self.catalogue.has_left(bank));
         let info = info.ok_or(IngestError::UnknownBank(*bank))?;
         verdict.map_err(|denial| IngestError::Forbidden(info.name, denial))
     }

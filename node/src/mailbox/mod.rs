@@ -73,11 +73,11 @@ pub(crate) struct Mailboxes {
 }
 
 impl Mailboxes {
-    pub fn new(home: &Home, ingest: Ingest, network: NetworkHandle) -> Self {
+    pub fn new(home: &Home, ingest: Ingest, approvals: Approvals, network: NetworkHandle) -> Self {
         let dir = std::path::absolute(home.dir()).unwrap_or_else(|_| home.dir().to_owned()).join(DIR);
         let context = Arc::new(Context {
             dir,
-            approvals: Approvals::new(home.dir(), ingest.clone()),
+            approvals,
             ingest,
             network,
             options: home.config().mailbox.clone(),

@@ -172,7 +172,7 @@ impl Page<'_> {
 
     fn listing(&self) -> Answer<Listing> {
         let Context { ingest, approvals, .. } = self.context;
-        Listing::new(&FollowerView::new(ingest, approvals, self.bank), ingest.store().lesson_ids())
+        Listing::new(&FollowerView::new(ingest.library(), approvals, self.bank), ingest.store().lesson_ids())
     }
 
     fn render(&self, listing: &Listing) -> String {

@@ -2,7 +2,7 @@
 
 use folklore_fixes::{
     ErrorSignature,
-    tags::{CORRECTION, TEMPORARY},
+    tags::{CORRECTION, FACT, TEMPORARY},
 };
 use folklore_protocol::{LessonKind, Verdict};
 use folklore_store::run::one_line;
@@ -20,7 +20,7 @@ use crate::{
     },
     engine::local_bank,
     episodes::title,
-    recall::{FACT, compact::short_id, teach_guidance},
+    recall::{compact::short_id, teach_guidance},
 };
 
 /// The agent name in the evidence of lessons and runs.

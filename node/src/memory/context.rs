@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use folklore_fixes::Analysis;
 use folklore_protocol::LessonId;
+use folklore_store::sameness::identity;
 
 use super::{banks::Banks, deliveries::Deliveries};
 use crate::{
@@ -100,7 +101,7 @@ impl Contexts {
         for text in ids {
             let invalid = |_| ApiError::bad_request(format!("'{}' in exclude is not a full lesson id", brief(text)));
             let lesson = self.ingest.catalogue().lesson(&text.parse::<LessonId>().map_err(invalid)?)?;
-            seen.extend(lesson.map(|lesson| (recall::identity(&lesson), Seen::Injected)));
+            seen.extend(lesson.map(|lesson| (identity(&lesson), Seen::Injected)));
         }
         Ok(seen)
     }

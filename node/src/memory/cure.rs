@@ -4,6 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use folklore_fixes::{
     Analysis, causes_in,
+    lesson_text::FixCondition,
     tags::{ERROR_PREFIX, PROJECT_PREFIX, RECOVERY},
 };
 use folklore_protocol::{BankId, LessonId};
@@ -138,7 +139,7 @@ impl Search<'_> {
     fn answered(&self, candidate: Candidate) -> Problem {
         let lesson = &candidate.lesson;
         let condition = if lesson.applies_when.is_empty() { &lesson.title } else { &lesson.applies_when };
-        let error = condition.split_once(" fails with: ").map_or(condition.as_str(), |(_, error)| error).to_owned();
+        let error = FixCondition::parse(condition).map_or(condition.as_str(), |fix| fix.error).to_owned();
         Problem {
             error,
             tags: tags(&candidate, ERROR_PREFIX),
@@ -153,7 +154,7 @@ impl Search<'_> {
         let projects = tags(candidate, PROJECT_PREFIX);
         let reported_by_authors = candidate.standing.evidence.iter().map(|it| u64::from(it.attempts.max(1))).sum();
         let conversations = self.conversations(&projects, &tags(candidate, ERROR_PREFIX));
-        let sightings = projects.iter().flat_map(|project| self.services.ingest.most_seen(project));
+        let sightings = projects.iter().flat_map(|project| self.services.ingest.library().sightings.most_seen(project));
         let runs_with_fix = sightings.filter(|(id, _)| *id == candidate.lesson.id()).map(|(_, runs)| runs).max();
         conversations.max(reported_by_authors).max(runs_with_fix.unwrap_or(0).into())
     }

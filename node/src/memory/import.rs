@@ -111,7 +111,7 @@ impl Importer {
         };
 
         let _running = self.ingest.imports.running.read();
-        let log = self.journal().begin(bank, input_names(request, options), options.private);
+        let log = self.import_history().begin(bank, input_names(request, options), options.private);
         let conversations = plan.map(|plan| ImportedConversations::new(&self.jobs, &log, bank, plan, request.dry_run));
         if conversations.is_some() && !request.dry_run {
             log.expect_jobs()?;

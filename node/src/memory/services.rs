@@ -95,10 +95,10 @@ impl Shared {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(key, store, catalogue, engine, metrics, induction.clone());
-        let approvals = Approvals::new(parts.home.dir(), ingest.clone());
+        let approvals = Approvals::new(parts.home.dir(), ingest.library().clone());
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
         let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction, episodes.clone());
-        let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), parts.network.clone()));
+        let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
         Self {
             parts,
             ingest,

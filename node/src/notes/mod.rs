@@ -18,8 +18,6 @@ use crate::formats::markdown;
 const FILE_PREFIX: &str = "note:";
 /// Followed by the file's name, after `*/` for the instructions of a project's subfolder.
 pub(crate) const NAME_PREFIX: &str = "from:";
-/// Followed by a hash of the content. Copies of a passage in several files share it.
-const WORDING_PREFIX: &str = "wording:";
 /// Marks a note that holds for every task in its project.
 pub(crate) const STANDING: &str = "standing";
 
@@ -32,11 +30,6 @@ fn file_tag(real: &Path, root: Option<&Path>) -> String {
 /// The tag of the instruction files of this name in any subfolder.
 fn nested_tag(name: &str) -> String {
     format!("{NAME_PREFIX}*/{name}")
-}
-
-/// A lesson that was edited after its import no longer has the tag of its content.
-pub(crate) fn wording_tag(content: &str) -> String {
-    hashed(WORDING_PREFIX, &content.split_whitespace().collect::<String>())
 }
 
 /// Whether a file is read as a note, given the format that the user insists on.

@@ -10,7 +10,7 @@ use std::{
     time::Instant,
 };
 
-use folklore_fixes::tags::{CORRECTION, EPISODE};
+use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{
     bank::BankInfo,
@@ -23,9 +23,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    briefing::pins::Pins,
     danger::{Danger, RISKY_TAG},
-    has_tag, triggers,
+    library::Library,
+    pins::Pins,
+    triggers,
 };
 use crate::{
     api::{Answer, ApiError, MIN_ID_PREFIX, unresolved},
@@ -33,7 +34,6 @@ use crate::{
         home,
         private_files::{HOOKS_DIR, LessonSet},
     },
-    ingest::Ingest,
     sanitize::{Reason, is_automatic, private_values_of, words::pieces},
 };
 
@@ -66,9 +66,10 @@ pub(crate) struct HeldLessons {
     pub lessons: Vec<HeldLesson>,
 }
 
+/// A daemon has one, and its clones share their caches.
 #[derive(Clone)]
 pub(crate) struct Approvals {
-    ingest: Ingest,
+    library: Library,
     home: PathBuf,
     approved: LessonSet,
     /// Rules that look like the user's, but that an agent taught in its shell.
@@ -89,11 +90,10 @@ struct Scan {
 }
 
 impl Approvals {
-    /// Approvals are on disk, so any number of instances agree.
-    pub(crate) fn new(home: &Path, ingest: Ingest) -> Self {
+    pub(crate) fn new(home: &Path, library: Library) -> Self {
         let dir = home.join(HOOKS_DIR);
         Self {
-            ingest,
+            library,
             home: home.to_owned(),
             approved: LessonSet(dir.join("approved")),
             taught_by_agent: LessonSet(dir.join("taught-by-agent")),
@@ -108,23 +108,26 @@ impl Approvals {
         &self.announced
     }
 
-    /// The other decision about injection that a person makes for this node.
+    /// The lessons that a person has pinned to the briefings of this node.
     pub(crate) fn pins(&self) -> &Pins {
         &self.pins
     }
 
     /// Why the lesson must not be injected, if so.
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
-        self.danger(lesson).filter(|_| !self.approved.contains(&lesson.id()))
+        let danger = self.danger(lesson)?;
+        if self.approved.contains(&lesson.id()) { None } else { Some(danger) }
     }
 
     /// Why the lesson needs approval on this node, if it does.
     fn danger(&self, lesson: &Lesson) -> Option<Danger> {
-        self.inherent_danger(lesson).filter(|_| !self.is_users_rule(lesson))
+        let danger = self.inherent_danger(lesson)?;
+        if self.is_users_rule(lesson) { None } else { Some(danger) }
     }
 
+    /// The danger of the lesson itself, regardless of its author and of any approval.
     pub(super) fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
-        let standing = self.ingest.catalogue().standing(&lesson.id(), None);
+        let standing = self.library.catalogue.standing(&lesson.id(), None);
         let is_automatic = standing.is_some_and(|(_, _, standing)| standing.evidence.iter().any(is_automatic));
         self.judged.get_or_compute((lesson.id(), is_automatic), || {
             let danger = Danger::of(&text(lesson.fields()), &lesson.tags);
@@ -134,18 +137,18 @@ impl Approvals {
 
     /// Whether this node's user wrote the rule, with `teach` or in a prompt, and did not mark it as risky.
     fn is_users_rule(&self, lesson: &Lesson) -> bool {
-        if !has_tag(lesson, CORRECTION) || has_tag(lesson, EPISODE) || has_tag(lesson, RISKY_TAG) {
+        if !lesson.tags.has(CORRECTION) || lesson.tags.has(EPISODE) || lesson.tags.has(RISKY_TAG) {
             return false;
         }
         let is_users = |evidence: &Evidence| {
             let is_typed = evidence.induced_by == "person" && evidence.agent.is_empty();
             (is_typed || evidence.induced_by == INDUCED_BY) && evidence.credited_author().is_none()
         };
-        let (catalogue, me) = (self.ingest.catalogue(), self.ingest.author());
+        let catalogue = &self.library.catalogue;
         let standings =
             catalogue.banks().into_iter().filter_map(|bank| catalogue.standing(&lesson.id(), Some(&bank.id)));
         let mut claims = standings.flat_map(|(_, _, standing)| standing.authors.into_iter().zip(standing.evidence));
-        claims.any(|(author, evidence)| author == me && is_users(&evidence))
+        claims.any(|(author, evidence)| author == self.library.me && is_users(&evidence))
             && !self.taught_by_agent.contains(&lesson.id())
             && self.has_one_user()
     }
@@ -157,7 +160,7 @@ impl Approvals {
 
     /// Approves an agent's wording of what the user said, if the user's own words have the same danger.
     pub(crate) fn approve_as_stated(&self, id: &LessonId, statement: &str) -> Answer<()> {
-        let Some(lesson) = self.ingest.catalogue().lesson(id)? else { return Ok(()) };
+        let Some(lesson) = self.library.catalogue.lesson(id)? else { return Ok(()) };
         let stated = Danger::of(statement, &[]);
         let is_marked = Danger::of("", &lesson.tags).is_some();
         if stated.is_some() && stated == self.danger(&lesson) && !is_marked && self.has_one_user() {
@@ -171,10 +174,10 @@ impl Approvals {
         if !command.contains("folklore") || !pieces(command).any(|word| word == "teach" || word == "edit") {
             return Ok(());
         }
-        // Quoting and redaction change the text a little.
+        // Quoting and redaction change the text a little, so three quarters of the words are enough.
         let words: BTreeSet<&str> = pieces(command).collect();
-        for id in self.ingest.catalogue().tagged_ids(&[CORRECTION]) {
-            let Some(rule) = self.ingest.catalogue().lesson(&id)? else { continue };
+        for id in self.library.catalogue.tagged_ids(&[CORRECTION]) {
+            let Some(rule) = self.library.catalogue.lesson(&id)? else { continue };
             let typed = pieces(&rule.content).filter(|word| words.contains(word)).count();
             if typed * 4 >= pieces(&rule.content).count() * 3 && self.inherent_danger(&rule).is_some() {
                 self.taught_by_agent.insert_unsynced(&id)?;
@@ -187,7 +190,7 @@ impl Approvals {
     pub(crate) fn list(&self) -> Answer<HeldLessons> {
         self.scan(None);
         let mut found = BTreeMap::new();
-        for bank in self.ingest.store().banks() {
+        for bank in self.library.store.banks() {
             found.extend(self.in_bank(&bank)?);
         }
         Ok(HeldLessons { lessons: found.into_values().collect() })
@@ -196,19 +199,21 @@ impl Approvals {
     /// A bank's dangerous lessons, as of the last [`Self::scan`]. Only its curators are shown those that approval
     /// would not make injectable.
     pub(crate) fn in_bank(&self, bank: &BankInfo) -> Answer<Vec<(LessonId, HeldLesson)>> {
-        let (catalogue, mut found) = (self.ingest.catalogue(), Vec::new());
+        let catalogue = &self.library.catalogue;
+        let mut found = Vec::new();
         let mut candidates = self.scan.lock().dangerous.clone();
         candidates.extend(catalogue.cached_ids(&bank.id));
         for id in candidates {
             let state = catalogue.standing(&id, Some(&bank.id)).map(|(_, state, _)| state);
             if !matches!(state, None | Some(State::Withdrawn | State::Quarantined))
                 && catalogue.kept_back_by(&id).is_none()
+                && let Some(lesson) = catalogue.lesson(&id)?
+                && let Some(held) = self.describe(&lesson)
             {
-                let lesson = catalogue.lesson(&id)?;
-                found.extend(lesson.and_then(|lesson| Some((id, self.describe(&lesson)?))));
+                found.push((id, held));
             }
         }
-        if !catalogue.roster(&bank.id).is_some_and(|roster| roster.role(&self.ingest.author()).curator) {
+        if !catalogue.roster(&bank.id).is_some_and(|roster| roster.role(&self.library.me).curator) {
             found.retain(|(id, _)| catalogue.assess(&bank.id, id).is_some_and(|it| it.injectable(bank.is_public())));
         }
         Ok(found)
@@ -218,8 +223,8 @@ impl Approvals {
     pub(crate) fn scan(&self, deadline: Option<Instant>) -> bool {
         loop {
             let mut scan = self.scan.lock();
-            let ids = self.ingest.catalogue().ids_from(scan.read, SCAN_BATCH);
-            let lessons = ids.iter().filter_map(|id| self.ingest.store().lesson(id).ok()?);
+            let ids = self.library.catalogue.ids_from(scan.read, SCAN_BATCH);
+            let lessons = ids.iter().filter_map(|id| self.library.store.lesson(id).ok()?);
             scan.dangerous.extend(lessons.filter(|it| self.inherent_danger(it).is_some()).map(|it| it.id()));
             scan.read += ids.len();
             let is_complete = ids.len() < SCAN_BATCH;
@@ -233,8 +238,8 @@ impl Approvals {
         if request.id.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!("give at least {MIN_ID_PREFIX} characters of the lesson id")));
         }
-        let id = self.ingest.catalogue().find(&request.id).map_err(unresolved)?;
-        let held = self.ingest.catalogue().lesson(&id)?.and_then(|lesson| self.describe(&lesson));
+        let id = self.library.catalogue.find(&request.id).map_err(unresolved)?;
+        let held = self.library.catalogue.lesson(&id)?.and_then(|lesson| self.describe(&lesson));
         let held = held.ok_or_else(|| {
             ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what waits, and why"))
         })?;

@@ -1,24 +1,24 @@
 //! The briefing: what an agent is told about a project before it meets any error.
 
-pub(super) mod pins;
-
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
 };
 
-use folklore_fixes::tags::{CORRECTION, RECOVERY};
+use folklore_fixes::{
+    lesson_text::leading_code,
+    tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, RECOVERY, Tags},
+};
 use folklore_protocol::{Lesson, LessonKind};
 
-use super::{
-    CANDIDATES, Candidate, DECISION, FACT, Selector, error_tags, has_tag, is_by_model, support, triggers::Place,
-};
-use crate::recall::{compact, error_history::ErrorHistory};
+use super::{Candidate, Place, Selector, compact, error_history::ErrorHistory, support, tag_cache::CANDIDATES};
 
 /// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
 const BRIEFING_CHARS: usize = 1_450;
-/// What rules leave for pitfalls, if there are any.
+/// The part of that size which is reserved for pitfalls, if there are any.
 const PITFALL_CHARS: usize = BRIEFING_CHARS / 2;
+/// The room for rules of all projects, on top of a project's briefing.
+const GENERAL_RULE_CHARS: usize = 1_000;
 /// A lesson's rank is halved after this many briefings in a row that did not use it.
 const HALVING_BRIEFINGS: u64 = 8;
 /// A fact that only its author reported leaves the briefing after this many unused briefings. Its phrases and search
@@ -29,11 +29,11 @@ impl Selector<'_> {
     /// Selects the project's pins, its rules, the lessons for the task, and what was confirmed most often. The lessons
     /// for the task are those that have a phrase in it, or else its best `matches`.
     ///
-    /// A match that is not about this project's errors comes on top of the briefing's size.
+    /// Matches that do not belong to the project, and the rules of all projects, come on top of the briefing's size.
     pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>, history: &ErrorHistory) {
         matches.retain(|it| self.has_tool_of(&it.lesson));
         let (mut rules, pitfalls): (Vec<_>, Vec<_>) =
-            self.of_project(history).into_iter().partition(|it| has_tag(&it.lesson, CORRECTION));
+            self.of_project(history).into_iter().partition(|it| it.lesson.tags.has(CORRECTION));
         let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
         let mut used = self.take_pinned();
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
@@ -49,6 +49,20 @@ impl Selector<'_> {
         for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }
+        self.take_general_rules();
+    }
+
+    /// Adds the rules that hold in every project. A public bank cannot set any.
+    fn take_general_rules(&mut self) {
+        let mut rules = self.tagged(&[ALL_PROJECTS, CORRECTION], &[]);
+        rules.retain(|rule| !self.public.contains(&rule.bank));
+        let mut room = GENERAL_RULE_CHARS;
+        for rule in rules {
+            let size = compact::size(rule.lesson.fields());
+            if size <= room {
+                room -= size * self.take(vec![rule], 1);
+            }
+        }
     }
 
     fn has_later_wording(&self, lesson: &Lesson, others: &[Candidate]) -> bool {
@@ -56,7 +70,7 @@ impl Selector<'_> {
         all[self.latest_wordings(&all)[0]].id() != lesson.id()
     }
 
-    /// Selects the pinned lessons, whatever their size, and returns that. Unreadable pins must not cost the briefing.
+    /// Selects all pinned lessons, and returns their size. If the pins cannot be read, the briefing goes on without them.
     fn take_pinned(&mut self) -> usize {
         let pins = self.approvals.pins().of(&self.projects);
         let pins = pins.inspect_err(|error| tracing::warn!(%error, "cannot read the pins")).unwrap_or_default();
@@ -82,24 +96,28 @@ impl Selector<'_> {
 
     /// The project's rules, facts and pitfalls, in the order of their rank.
     fn of_project(&self, history: &ErrorHistory) -> Vec<Candidate> {
-        let (mut known, mut sightings, mut conversations) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let mut known = Vec::new();
+        let mut sightings = BTreeMap::new();
+        let mut conversations = BTreeMap::new();
         for project in &self.projects {
-            let (errors, seen) = (history.ranking(project), self.ingest.most_seen(project));
-            let seen = [history.bound_in(project), seen].concat();
+            let errors = history.ranking(project);
+            let seen = [history.bound_in(project), self.library.sightings.most_seen(project)].concat();
             known.extend(errors.iter().flat_map(|(tag, _)| self.tagged(&[tag, project], &[])).take(2 * CANDIDATES));
             known.extend(self.tagged(&[project, CORRECTION], &[]));
             known.extend(self.tagged(&[project, FACT], &[]));
             known.extend(self.tagged(&[project], &[LessonKind::Pitfall]));
             known.extend(seen.iter().filter_map(|(id, _)| self.load(id)).take(2 * CANDIDATES));
             sightings.extend(seen);
-            errors.into_iter().for_each(|(tag, count)| *conversations.entry(tag).or_default() += count);
+            for (tag, count) in errors {
+                *conversations.entry(tag).or_default() += count;
+            }
         }
         let mut ids = BTreeSet::new();
-        known.retain(|it| ids.insert(it.lesson.id()) && !has_tag(&it.lesson, DECISION));
+        known.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.tags.has(DECISION));
         known.retain(|it| !repeats_client_tool(&it.lesson) && self.has_tool_of(&it.lesson));
         // Authors report how many conversations met the error at their sites, and this node counts its own.
         let cost = |Candidate { lesson, standing, .. }: &Candidate| {
-            let here = error_tags(lesson).filter_map(|tag| conversations.get(tag)).chain(sightings.get(&lesson.id()));
+            let here = lesson.tags.errors().filter_map(|tag| conversations.get(tag)).chain(sightings.get(&lesson.id()));
             let counted =
                 u64::from(here.copied().max().unwrap_or(0u32)) + u64::from(standing.taught_by.saturating_sub(1));
             support(standing).max(counted + u64::from(standing.helped))
@@ -112,9 +130,13 @@ impl Selector<'_> {
         }
         let mut ranked = Vec::new();
         for (at, candidate) in known.into_iter().enumerate().filter(|(at, _)| places[*at] == *at) {
-            ranked.extend(self.rank(&candidate, reports[at]).map(|rank| (rank, candidate)));
+            if let Some(rank) = self.rank(&candidate, reports[at]) {
+                ranked.push((rank, candidate));
+            }
         }
-        ranked.sort_by_cached_key(|(rank, it)| Reverse((!self.counts(it).is_blocked, *rank, is_by_model(&it.lesson))));
+        ranked.sort_by_cached_key(|(rank, it)| {
+            Reverse((!self.counts(it).is_blocked, *rank, it.lesson.tags.is_by_model()))
+        });
         ranked.into_iter().map(|(_, candidate)| candidate).collect()
     }
 
@@ -124,8 +146,8 @@ impl Selector<'_> {
         let counts = self.counts(candidate);
         let evidence = reports.max(u64::from(counts.confirmations) + 1) + u64::from(counts.uses);
         // Following a user's rule seldom leaves a trace.
-        let unused = if has_tag(&candidate.lesson, CORRECTION) { 0 } else { counts.unused_briefings };
-        if evidence == 1 && unused >= PROBATION_BRIEFINGS && has_tag(&candidate.lesson, FACT) {
+        let unused = if candidate.lesson.tags.has(CORRECTION) { 0 } else { counts.unused_briefings };
+        if evidence == 1 && unused >= PROBATION_BRIEFINGS && candidate.lesson.tags.has(FACT) {
             return None;
         }
         Some(evidence.saturating_mul(1_000 * HALVING_BRIEFINGS) / (HALVING_BRIEFINGS + u64::from(unused)))
@@ -134,19 +156,17 @@ impl Selector<'_> {
     /// False for a lesson about the failure of a tool or program that the agent cannot call.
     fn has_tool_of(&self, lesson: &Lesson) -> bool {
         let tools = self.audience.tools;
-        let subject = subject(lesson).and_then(|it| it.split(' ').next()).filter(|_| has_tag(lesson, RECOVERY));
-        tools.is_empty() || subject.is_none_or(|subject| tools.iter().any(|tool| tool == subject))
+        if tools.is_empty() || !lesson.tags.has(RECOVERY) {
+            return true;
+        }
+        let program = leading_code(&lesson.applies_when).and_then(|command| command.split(' ').next());
+        program.is_none_or(|program| tools.iter().any(|tool| tool == program))
     }
-}
-
-/// The tool or command whose failure a lesson is about.
-fn subject(lesson: &Lesson) -> Option<&str> {
-    Some(lesson.applies_when.strip_prefix("When `")?.split_once('`')?.0)
 }
 
 /// Earlier releases learned from the messages of a client's own file tools, which every agent gets anyway.
 fn repeats_client_tool(lesson: &Lesson) -> bool {
     const TOOLS: [&str; 9] =
         ["Read", "Edit", "MultiEdit", "Write", "Grep", "Glob", "read_file", "replace", "apply_patch"];
-    !is_by_model(lesson) && subject(lesson).is_some_and(|tool| TOOLS.contains(&tool))
+    !lesson.tags.is_by_model() && leading_code(&lesson.applies_when).is_some_and(|tool| TOOLS.contains(&tool))
 }

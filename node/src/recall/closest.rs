@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
+use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::Lesson;
-use folklore_store::catalogue::Wish;
+use folklore_store::{catalogue::Wish, sameness::Wording};
 
-use super::{CANDIDATES, Candidate, DECISION, FACT, Selector, Wording, triggers::Place};
+use super::{Candidate, Place, Selector, tag_cache::CANDIDATES};
 
 /// A lesson that shares less of its terms with the text is about something else.
 const MIN_OVERLAP: f32 = 0.3;
 
 impl Selector<'_> {
-    /// Up to `limit` lessons that agents here would be given, those most like `text` first. `wording` is that text's.
+    /// Up to `limit` lessons that the audience may be given. `text` finds them, and those most like `wording` come first.
     pub fn closest(&self, text: &str, wording: &Wording, limit: usize) -> Vec<Candidate> {
         let mut found: Vec<Candidate> =
             self.triggered(text, Place::Prompt).into_iter().map(|it| it.candidate).collect();
@@ -30,13 +30,13 @@ impl Selector<'_> {
         }
         scored.retain(|(score, _)| *score >= MIN_OVERLAP);
         scored.sort_by(|(one, _), (other, _)| other.total_cmp(one));
-        let is_given = |it: &Candidate| self.holds_true(&it.lesson) && self.approvals.holds(&it.lesson).is_none();
+        let is_given = |it: &Candidate| self.is_valid(&it.lesson) && !self.is_held(&it.lesson);
         scored.into_iter().map(|(_, candidate)| candidate).filter(is_given).take(limit).collect()
     }
 
-    /// Whether a lesson reaches all of the audience. A lesson for any project is not compared with those of one.
+    /// Whether a lesson belongs to the audience's project, or to no project.
     fn is_in_scope(&self, lesson: &Lesson) -> bool {
-        self.is_of_project(lesson) || !lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX))
+        self.is_of_project(lesson) || !lesson.tags.has_project()
     }
 
     /// The best trusted matches of `text`, however weak.
@@ -44,7 +44,7 @@ impl Selector<'_> {
         let mut found = Vec::new();
         for &bank in &self.banks {
             let options = Wish { k: CANDIDATES, bank: Some(bank), min_score: Some(0.0), ..Wish::default() };
-            let hits = self.ingest.catalogue().recall_each(text, &[options], &[]).pop().unwrap_or_default().hits;
+            let hits = self.library.catalogue.recall_each(text, &[options], &[]).pop().unwrap_or_default().hits;
             let trusted = hits.into_iter().filter(|hit| self.trusts(bank, &hit.lesson.id()));
             found.extend(trusted.map(|hit| Candidate { lesson: hit.lesson, bank, standing: hit.standing }));
         }

@@ -10,7 +10,7 @@
 //! Every line of lesson text starts with `| `, so a lesson can neither close the block nor forge an id line. The
 //! framing has no angle brackets because some clients escape them.
 
-use folklore_fixes::tags::{CORRECTION, EPISODE, FIX_PREFIX};
+use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
@@ -72,7 +72,8 @@ pub(crate) fn size(lesson: &LessonDraft) -> usize {
 fn advice(lesson: &LessonDraft, context: bool) -> String {
     let mut text = lesson.content.clone();
     // The content of a recovery lesson or a rule already says when it applies.
-    if context && !lesson.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX) || tag == EPISODE || tag == CORRECTION) {
+    let states_condition = lesson.tags.fix().is_some() || lesson.tags.has(EPISODE) || lesson.tags.has(CORRECTION);
+    if context && !states_condition {
         for (label, field) in [("When: ", &triggers::condition(lesson)), ("", &lesson.title)] {
             if !normalise(&text, Lines::One).contains(normalise(field, Lines::One).trim_end_matches(['.', '…'])) {
                 text = format!("{label}{field}\n{text}");

@@ -18,6 +18,8 @@ mod sequences;
 
 use std::fmt;
 
+use folklore_fixes::tags::Tags;
+
 pub(crate) use self::advice::recommended;
 use super::prompt_injection;
 
@@ -50,9 +52,9 @@ impl Danger {
             (RISKY_TAG, Self::MarkedRisky),
             (UNVERIFIED_LINK_TAG, Self::UnverifiedLink),
         ];
-        let mut tagged = tagged.into_iter().filter(|(tag, _)| tags.iter().any(|own| own == tag));
+        let by_tag = tagged.into_iter().find(|(tag, _)| tags.has(tag)).map(|(_, danger)| danger);
         let advice = recommended(&commands::quoted(text));
-        Self::of_advice(&advice).or_else(|| tagged.next().map(|(_, danger)| danger))
+        Self::of_advice(&advice).or(by_tag)
     }
 
     /// `advice` has one clause on each line, and its code in backticks.

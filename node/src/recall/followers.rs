@@ -3,11 +3,8 @@
 use folklore_protocol::{AuthorId, Lesson, LessonId, State, Tally, Viewer};
 use folklore_store::bank::BankInfo;
 
-use super::{Approvals, Audience, Selector};
-use crate::{
-    api::{Answer, OtherBanks},
-    ingest::Ingest,
-};
+use super::{Approvals, Audience, Library, Selector};
+use crate::api::{Answer, OtherBanks};
 
 /// A key that has made no claim.
 const NEWCOMER: AuthorId = AuthorId([0; 32]);
@@ -21,20 +18,20 @@ pub(crate) struct FollowerView<'a> {
 }
 
 impl<'a> FollowerView<'a> {
-    pub fn new(ingest: &'a Ingest, approvals: &'a Approvals, bank: &'a BankInfo) -> Self {
+    pub fn new(library: &'a Library, approvals: &'a Approvals, bank: &'a BankInfo) -> Self {
         let mut policy = Tally::new(bank.owner);
-        if let Some(roster) = ingest.catalogue().roster(&bank.id) {
+        if let Some(roster) = library.catalogue.roster(&bank.id) {
             for record in roster.records() {
                 policy.apply(record);
             }
         }
-        let selector = Selector::new(ingest, approvals, Audience::new(Some(bank.id), OtherBanks::None));
+        let selector = Selector::new(library, approvals, Audience::new(Some(bank.id), OtherBanks::None));
         Self { selector, bank, policy }
     }
 
     /// The lesson, unless it is unreviewed, disputed, withdrawn, held, expired or replaced.
     pub fn given(&self, id: &LessonId) -> Answer<Option<Lesson>> {
-        let catalogue = self.selector.ingest.catalogue();
+        let catalogue = &self.selector.library.catalogue;
         let state = catalogue.standing(id, Some(&self.bank.id)).map(|(_, state, _)| state);
         if matches!(state, None | Some(State::Withdrawn | State::Quarantined)) || catalogue.kept_back_by(id).is_some() {
             return Ok(None);
@@ -48,6 +45,6 @@ impl<'a> FollowerView<'a> {
             return Ok(None);
         }
         let is_harmless = |lesson: &Lesson| self.selector.approvals.inherent_danger(lesson).is_none();
-        Ok(catalogue.lesson(id)?.filter(|lesson| is_harmless(lesson) && self.selector.holds_true(lesson)))
+        Ok(catalogue.lesson(id)?.filter(|lesson| is_harmless(lesson) && self.selector.is_valid(lesson)))
     }
 }

@@ -5,7 +5,7 @@ use folklore_protocol::canonical::{Lines, normalise, shorten};
 use super::compact::{quote, short_id};
 use crate::api::SupersedeResponse;
 
-/// As much of a known lesson as an author needs to recognise it.
+/// The length of the excerpt by which an author recognises a known lesson.
 const EXCERPT_BYTES: usize = 400;
 
 /// The lines about unused phrases and similar lessons. `supersedes` is how the caller spells that option.

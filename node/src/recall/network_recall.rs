@@ -66,7 +66,7 @@ impl Plan {
             (Policy::Injection { project, is_hook }, Some(settings)) => {
                 let mut search = search.clone();
                 search.injectable_only = true;
-                let project = project.filter(|_| !bank.is_public());
+                let project = if bank.is_public() { None } else { project };
                 search.project = project.map(|tag| shorten(&redacted(tag), Search::MAX_LABEL_BYTES));
                 let within_ms = match (is_hook, bank.is_public() && !settings.hook_queries) {
                     (true, true) => 0,
@@ -82,10 +82,10 @@ impl Plan {
     /// Runs the searches concurrently.
     pub async fn ask(self, engine: &EngineHandle) -> Responses {
         let one = |part: BankSearch| async move {
-            // A bank's full id grants access to it.
+            // The log gets only a prefix, because a bank's full id grants access to it.
             let span = tracing::info_span!("search", bank = %format!("{:.16}", part.bank.id.to_string()));
             let outcome = engine.search(part.bank.id, part.search.clone(), part.within_ms).instrument(span).await;
-            // A stopping daemon is offline too.
+            // While the daemon stops, the search counts as unanswered.
             (part, outcome.unwrap_or_default())
         };
         Responses(join_all(self.0.into_iter().map(one)).await)
@@ -95,7 +95,9 @@ impl Plan {
 impl Responses {
     /// Blocks on the disk.
     pub fn judge(self, catalogue: &Catalogue, query: &Query) -> Gathered {
-        let (mut gathered, mut answered, mut silent) = (Gathered::default(), BTreeSet::new(), BTreeSet::new());
+        let mut gathered = Gathered::default();
+        let mut answered = BTreeSet::new();
+        let mut silent = BTreeSet::new();
         for (BankSearch { bank, search, within_ms }, outcome) in self.0 {
             answered.extend(outcome.answers.iter().map(|(peer, _)| *peer));
             silent.extend(outcome.silent.iter().copied());
@@ -121,7 +123,7 @@ impl Gathered {
     pub fn note(&self) -> Option<String> {
         let sentence = |(is_cached, instead): (bool, &str)| {
             let banks = self.unanswered.iter().filter(|bank| self.cached.contains(&bank.id) == is_cached);
-            // A joined bank's name is another node's text.
+            // Another node chose the name of a joined bank, so it is redacted and quoted.
             let names: Vec<String> = banks.map(|bank| format!("{:?}", redacted(&bank.name))).collect();
             let noun = if names.len() == 1 { "bank" } else { "banks" };
             (!names.is_empty()).then(|| format!("no answer from {noun} {}: fell back to {instead}", names.join(", ")))

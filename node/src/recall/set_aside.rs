@@ -18,7 +18,7 @@ impl Selector<'_> {
         tags: &[String],
         only: Option<BankId>,
     ) -> impl Iterator<Item = (LessonId, SetAsideReason, String)> {
-        let catalogue = self.ingest.catalogue();
+        let catalogue = &self.library.catalogue;
         let mut seen = BTreeSet::new();
         let ids = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag]).into_iter().rev());
         ids.filter(move |id| seen.insert(*id)).take(MAX_EXAMINED).filter_map(move |id| {
@@ -30,7 +30,8 @@ impl Selector<'_> {
 
     /// `None` if the lesson can be selected, or is in none of the audience's banks.
     fn obstacle(&self, lesson: &Lesson, only: Option<BankId>) -> Option<(SetAsideReason, String)> {
-        let (id, catalogue) = (lesson.id(), self.ingest.catalogue());
+        let id = lesson.id();
+        let catalogue = &self.library.catalogue;
         let mut banks = self.banks.iter().filter(|bank| only.is_none_or(|only| only == **bank));
         let (bank, state, _) = banks.find_map(|bank| catalogue.standing(&id, Some(bank)))?;
         if let Some(invalidity) = self.invalidity(lesson) {
@@ -44,7 +45,7 @@ impl Selector<'_> {
             State::Quarantined => (SetAsideReason::Quarantined, String::new()),
             State::Disputed => (SetAsideReason::Disputed, String::new()),
             State::Trusted | State::Unproven => {
-                let info = self.ingest.store().banks().into_iter().find(|info| info.id == bank);
+                let info = self.library.store.banks().into_iter().find(|info| info.id == bank);
                 (SetAsideReason::Untrusted, info.map(|info| info.name).unwrap_or_default())
             }
         })

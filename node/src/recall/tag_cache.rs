@@ -9,10 +9,11 @@ use folklore_protocol::{BankId, LessonKind};
 use folklore_store::catalogue::{Listed, Wish};
 use parking_lot::Mutex;
 
-use super::CANDIDATES;
-use crate::ingest::Ingest;
+use super::library::Library;
 
-/// The cache starts again when it has this many lookups, each of at most [`CANDIDATES`] lessons.
+/// Lessons that are read per bank and query, before the trust and project rules are applied.
+pub(super) const CANDIDATES: usize = 24;
+/// The cache is cleared when it has this many lookups, each of at most [`CANDIDATES`] lessons.
 const MAX_LOOKUPS: usize = 256;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -33,9 +34,9 @@ struct Kept {
 
 impl TagCache {
     /// Gives the same as [`look_up`].
-    pub fn get(&self, ingest: &Ingest, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
+    pub fn get(&self, library: &Library, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
         let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect(), kinds: kinds.to_vec() };
-        let revision = ingest.catalogue().revision();
+        let revision = library.catalogue.revision();
         {
             let mut kept = self.0.lock();
             if kept.revision < revision || kept.lookups.len() >= MAX_LOOKUPS {
@@ -46,8 +47,8 @@ impl TagCache {
                 return listed.clone();
             }
         }
-        let reads = ingest.store().watch_reads();
-        let listed = look_up(ingest, bank, tags, kinds);
+        let reads = library.store.watch_reads();
+        let listed = look_up(library, bank, tags, kinds);
         // Most lookups find nothing, which is quick. A failed read may have left a lesson out.
         if !listed.is_empty() && reads.check().is_ok() {
             let mut kept = self.0.lock();
@@ -60,7 +61,7 @@ impl TagCache {
 }
 
 /// A bank's best supported lessons that have all of `tags`, and one of `kinds` unless that is empty.
-pub(super) fn look_up(ingest: &Ingest, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
+pub(super) fn look_up(library: &Library, bank: BankId, tags: &[&str], kinds: &[LessonKind]) -> Vec<Listed> {
     let options = Wish { k: CANDIDATES, bank: Some(bank), kinds: kinds.to_vec(), ..Wish::default() };
-    ingest.catalogue().tagged(tags, &options)
+    library.catalogue.tagged(tags, &options)
 }

@@ -1,11 +1,10 @@
 //! Trigger phrases: the words that a lesson's author expects where the lesson is needed. See
 //! `docs/concepts/learning.md`.
 //!
-//! A lesson with phrases has the tag [`TRIGGERS`], and each phrase is a line in double quotes in its `applies_when`.
-//! That field is redacted and searched like any other text, also by nodes that do not know about phrases.
+//! This module decides which phrases a lesson may have, and [`index`] finds them in a text. Their stored form is in
+//! [`folklore_store::phrases`].
 
 mod index;
-mod select;
 
 use std::cell::LazyCell;
 
@@ -14,46 +13,18 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
     lesson::MAX_CONDITION_BYTES,
 };
-use folklore_store::index::{lexical::specificity, tokens::tokenize};
+pub(crate) use folklore_store::phrases::{comparable, condition, has_words, phrases, without_phrases};
+use folklore_store::{
+    index::{lexical::specificity, tokens::tokenize},
+    phrases::{FILLER, MAX_PHRASES, MIN_CONTENT_SPECIFICITY, add_phrase},
+};
 
-pub(crate) use self::{index::TriggerIndex, select::Place};
-use super::advice::FILLER;
+pub(crate) use self::index::{Trigger, TriggerIndex};
 use crate::api::{Answer, ApiError};
 
-/// The tag of a lesson that has phrases.
-pub(crate) const TRIGGERS: &str = "triggers";
-pub(crate) const MAX_PHRASES: usize = 8;
-pub(crate) const MAX_PHRASE_BYTES: usize = 200;
+const MAX_PHRASE_BYTES: usize = 200;
 /// A shorter phrase occurs by chance. Two Chinese or Japanese characters have six bytes.
 const MIN_PHRASE_BYTES: usize = 3;
-/// A term of lower [`specificity`] is a function word.
-pub(super) const MIN_CONTENT_SPECIFICITY: f32 = 0.2;
-
-/// The phrases of a lesson, as its author wrote them.
-pub(crate) fn phrases(lesson: &LessonDraft) -> impl Iterator<Item = &str> {
-    let text = if has_phrases(lesson) { lesson.applies_when.as_str() } else { "" };
-    text.lines().filter_map(as_phrase).take(MAX_PHRASES)
-}
-
-pub(crate) fn without_phrases(lesson: &LessonDraft) -> LessonDraft {
-    LessonDraft { applies_when: condition(lesson), ..lesson.clone() }
-}
-
-/// A lesson's `applies_when` without its phrases.
-pub(crate) fn condition(lesson: &LessonDraft) -> String {
-    if !has_phrases(lesson) {
-        return lesson.applies_when.clone();
-    }
-    lesson.applies_when.lines().filter(|line| as_phrase(line).is_none()).collect::<Vec<_>>().join("\n")
-}
-
-fn has_phrases(lesson: &LessonDraft) -> bool {
-    lesson.tags.iter().any(|tag| tag == TRIGGERS)
-}
-
-fn as_phrase(line: &str) -> Option<&str> {
-    line.strip_prefix('"')?.strip_suffix('"')
-}
 
 /// Adds an author's phrases to a lesson. Returns those that were left out because they are too general.
 pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> Answer<Vec<String>> {
@@ -89,23 +60,6 @@ pub(crate) fn inherit_phrases(lesson: &mut LessonDraft, old: &LessonDraft) {
     }
 }
 
-/// Returns whether the lesson has the phrase now.
-fn add_phrase(lesson: &mut LessonDraft, phrase: &str) -> bool {
-    if phrases(lesson).any(|known| comparable(known) == comparable(phrase)) {
-        return true;
-    }
-    let text = format!("{}\n\"{phrase}\"", lesson.applies_when);
-    let text = text.trim_start();
-    if text.len() > MAX_CONDITION_BYTES || phrases(lesson).count() == MAX_PHRASES {
-        return false;
-    }
-    lesson.applies_when = text.to_owned();
-    if !has_phrases(lesson) {
-        lesson.tags.push(TRIGGERS.into());
-    }
-    true
-}
-
 /// Whether a phrase is at most one word that most conversations have, such as "error" or "the tests".
 ///
 /// A request may well be about such a word, as in "release", but then search finds the lesson by the task.
@@ -135,43 +89,6 @@ fn literal_part(phrase: &str) -> &str {
     literal_parts(phrase).max_by_key(|part| part.len()).unwrap_or_default()
 }
 
-/// The form in which a phrase and a text are compared: lower case, single spaces, and one kind of quotation mark.
-/// A shell or JSON adds backslashes to the same words, so they are dropped, and `\n` counts as a line break.
-pub(crate) fn comparable(text: &str) -> String {
-    let mut normal = String::with_capacity(text.len());
-    let mut characters = text.trim().chars().peekable();
-    while let Some(mut character) = characters.next() {
-        if character == '\\' && characters.next_if(|next| matches!(next, 'n' | 'r' | 't')).is_some() {
-            character = ' ';
-        }
-        match character {
-            '\\' => {}
-            '"' | '`' | '‘' | '’' | '“' | '”' => normal.push('\''),
-            _ if character.is_whitespace() => {
-                if !normal.ends_with(' ') {
-                    normal.push(' ');
-                }
-            }
-            _ if character.is_ascii() => normal.push(character.to_ascii_lowercase()),
-            _ => normal.extend(character.to_lowercase()),
-        }
-    }
-    normal
-}
-
-/// Whether `text[start..end]` neither begins nor ends inside a word.
-fn is_whole_words(text: &str, start: usize, end: usize) -> bool {
-    // From Thai onwards, scripts either have no spaces or attach particles to a word.
-    let is_letter = |c: char| c.is_alphanumeric() && c < '\u{0e00}';
-    let splits_word = |at: usize| text[..at].ends_with(is_letter) && text[at..].starts_with(is_letter);
-    !splits_word(start) && !splits_word(end)
-}
-
-/// Whether `text` has `words` word for word. Both must be [`comparable`].
-pub(crate) fn has_words(text: &str, words: &str) -> bool {
-    !words.is_empty() && text.match_indices(words).any(|(at, _)| is_whole_words(text, at, at + words.len()))
-}
-
 /// Whether one of a lesson's phrases occurs in `text`.
 pub(crate) fn has_phrase_in(lesson: &LessonDraft, text: &str) -> bool {
     let text = LazyCell::new(|| comparable(text));
@@ -190,18 +107,6 @@ mod tests {
         for phrase in ["tsc", "E0463", "changelog", "release notes", "go test", "--update", "部署"] {
             assert!(!is_too_general(phrase), "{phrase}");
         }
-    }
-
-    #[test]
-    fn words_match_whole_but_in_any_case_spacing_and_quotes() {
-        let has = |text: &str, phrase: &str| has_words(&comparable(text), &comparable(phrase));
-        assert!(has("Error: Cannot find\n  module \\\"./gen\\\"", "cannot find module './gen'"));
-        assert!(has("run tsc.", "tsc"));
-        assert!(has(r#"{"log": "building\nCannot find module"}"#, "cannot find module"));
-        assert!(has("请先部署服务", "部署"));
-        assert!(!has("see tsconfig.json", "tsc"));
-        assert!(!has("error E04631", "E0463"));
-        assert!(!has("find module, cannot", "cannot find module"));
     }
 
     #[test]

@@ -1,10 +1,13 @@
-//! Passes between the worker and the bank: loads a job's digest, and commits the model's operations.
+//! Connects the model worker to the bank: loads a job's digest, and commits the model's operations.
 //!
 //! The operations are committed before the job is removed. Each can be repeated without counting twice.
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::{Analysis, tags::TEMPORARY};
+use folklore_fixes::{
+    Analysis,
+    tags::{DECISION, TEMPORARY},
+};
 use folklore_protocol::{Evidence, LessonId, LessonKind, Outcome};
 use folklore_store::jobs::{JobId, Settings};
 
@@ -22,7 +25,6 @@ use crate::{
         worker::{Completion, ReflectionOutput},
     },
     ingest::Reflected,
-    recall::DECISION,
     sanitize::{GATEWAY_AGENT, Supplied},
     sharing::PRIVATE_TAG,
 };
@@ -130,7 +132,7 @@ impl Reflections {
         if is_new {
             entries.push((ledger::dated(&source.bank, &id), source.ended_ms));
             if let Some(stamp_ms) = source.import_stamp_ms {
-                self.journal().note(stamp_ms, &Reflected::Lesson { id, replaced })?;
+                self.import_history().note(stamp_ms, &Reflected::Lesson { id, replaced })?;
             } else if !source.is_unattended {
                 self.episodes.unannounced().insert(&id)?;
             }
@@ -139,12 +141,12 @@ impl Reflections {
         Ok(is_new.then_some(id))
     }
 
-    /// Writes to the ledger what an undo of the conversation's import takes out again.
+    /// Writes entries to the ledger. For an import, their earlier values are saved first, so that an undo can restore them.
     fn record(&self, source: &Source, entries: Vec<(ledger::Key, u64)>) -> Answer<()> {
         if let Some(stamp_ms) = source.import_stamp_ms {
             let ledger = Ledger::new(self.ingest.store());
             for (key, _) in &entries {
-                self.journal().note(stamp_ms, &Reflected::Ledger { key: *key, before: ledger.get(key) })?;
+                self.import_history().note(stamp_ms, &Reflected::Ledger { key: *key, before: ledger.get(key) })?;
             }
         }
         self.update(source.bank, entries)
@@ -218,7 +220,7 @@ fn error_tags(transcript: &Transcript, phrases: &[String]) -> Vec<String> {
     tags.into_iter().take(MAX_ERROR_TAGS).collect()
 }
 
-/// Release 624cd1d queued a job for each episode. Such a job reflects on the episode's steps.
+/// Earlier releases queued a job for each episode. Such a job reflects on the episode's steps.
 fn digest_of_episode(episode: Episode) -> Digest {
     let source = Source {
         session: episode.conversation.clone(),

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
+use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::{BankId, Claim, LessonId};
 
 use super::{
@@ -13,7 +13,7 @@ use crate::{
     api::OtherBanks,
     engine::local_bank,
     induction::reflection::{Digest, KnownLesson, Reflection, Replaceable, Source},
-    recall::{Audience, Candidate, DECISION, FACT, has_tag, redacted, support},
+    recall::{Audience, Candidate, redacted, support},
     sanitize::is_automatic,
     sharing::{self, Readers},
 };
@@ -88,9 +88,8 @@ impl Reflections {
     }
 
     fn replaceable(&self, source: &Source, Candidate { lesson, standing, bank }: &Candidate) -> Replaceable {
-        let own_projects: Vec<&String> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).collect();
-        let has_same_scope = own_projects.iter().any(|project| source.projects.contains(project))
-            || own_projects.is_empty() && source.projects.is_empty();
+        let shares_project = lesson.tags.projects().any(|project| source.projects.contains(project));
+        let has_same_scope = shares_project || (!lesson.tags.has_project() && source.projects.is_empty());
         // An undo could not take back what an import did to another member's lesson.
         let is_irreversible = source.import_stamp_ms.is_some() && standing.authors != [self.ingest.author()];
         if !has_same_scope || is_irreversible {
@@ -99,9 +98,8 @@ impl Reflections {
         if self.is_newer(bank, &lesson.id(), source) {
             return Replaceable::Newer;
         }
-        let is_users =
-            has_tag(lesson, DECISION) || has_tag(lesson, CORRECTION) || !standing.evidence.iter().all(is_automatic);
-        // A control conversation was given no lesson, so it cannot have found one wanting.
+        let is_users = lesson.tags.is_users_word() || !standing.evidence.iter().all(is_automatic);
+        // A control conversation was given no lesson, so it cannot show that one is wrong.
         match (is_users || source.is_control, source.is_unattended) {
             (false, _) => Replaceable::Yes,
             (true, false) => Replaceable::ByUser,

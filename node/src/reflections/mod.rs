@@ -30,7 +30,7 @@ use crate::{
         Ask, Induction, Plan, Subject, Work,
         reflection::{Digest, Source},
     },
-    ingest::{Ingest, IngestError, Journal, Reflected},
+    ingest::{ImportHistory, Ingest, IngestError, Reflected},
     sanitize::GATEWAY_AGENT,
 };
 
@@ -88,7 +88,7 @@ impl Reflections {
             }
             let source = &conversation.digest.source;
             match source.import_stamp_ms {
-                Some(stamp_ms) => self.journal().note(stamp_ms, &Reflected::Ledger { key, before })?,
+                Some(stamp_ms) => self.import_history().note(stamp_ms, &Reflected::Ledger { key, before })?,
                 None => ledger.set(&ledger::followed(&bank, &source.session), 1),
             }
             ledger.set(&key, conversation.steps.max(1) as u64);
@@ -135,14 +135,14 @@ impl Reflections {
     pub fn forget_import(&self, bank: BankId, stamp_ms: u64) -> Answer<u64> {
         let is_of_import = |id: &str| self.read(id).is_ok_and(|digest| digest.source.import_stamp_ms == Some(stamp_ms));
         let dropped = self.drop_digests(is_of_import)?;
-        let changes = self.journal().reflected(stamp_ms)?.into_iter().rev().filter_map(|entry| match entry {
+        let changes = self.import_history().reflected(stamp_ms)?.into_iter().rev().filter_map(|entry| match entry {
             Reflected::Ledger { key, before } => Some((key, before)),
             Reflected::Lesson { .. } => None,
         });
         self.update(bank, changes).map(|()| dropped)
     }
 
-    /// Deletes what waits of a conversation, with its jobs.
+    /// Deletes a conversation's waiting digests and their jobs.
     pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
         let name = short_hash(conversation);
         self.drop_digests(|id| id.split('-').nth(1) == Some(&name)).map(drop)
@@ -201,8 +201,8 @@ impl Reflections {
         Ok(self.ingest.write_settings(&bank, settings)?)
     }
 
-    fn journal(&self) -> Journal<'_> {
-        Journal::new(&self.ingest, &self.home)
+    fn import_history(&self) -> ImportHistory<'_> {
+        ImportHistory::new(&self.ingest, &self.home)
     }
 
     fn path(&self, id: &str) -> PathBuf {

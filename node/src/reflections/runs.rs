@@ -1,6 +1,6 @@
 //! Prepares finished runs for reflection: those that end on this node, and imported ones.
 
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::tags::Tags;
 use folklore_protocol::BankId;
 use folklore_store::run::{Run, RunStatus, digest_hex};
 
@@ -28,7 +28,7 @@ pub(crate) fn imported_conversation(run: &Run, digest: &str) -> String {
 
 /// Only the prompts of a coding agent are known to come from a member of the team.
 pub(crate) fn is_unattended(run: &Run) -> bool {
-    run.domain != CODING || run.tags.iter().any(|tag| tag == "subagent")
+    run.domain != CODING || run.tags.has("subagent")
 }
 
 pub(crate) fn transcript_of(run: &Run) -> Transcript {
@@ -41,9 +41,9 @@ impl Conversation {
     /// `induction` is the model that gets the prompts for labelled runs. They read the whole run too, so a further
     /// call pays only for a run that has a project to keep lessons for.
     pub fn of_run(bank: BankId, run: &Run, induction: Option<&Plan>, ended_ms: u64) -> Option<Self> {
-        let projects: Vec<String> = run.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+        let projects: Vec<String> = run.tags.projects().cloned().collect();
         let is_induced = induction.is_some_and(|plan| plan.judge || run.outcome.status != RunStatus::Unknown);
-        let is_excluded = run.tags.iter().any(|tag| tag == PRIVATE_TAG);
+        let is_excluded = run.tags.has(PRIVATE_TAG);
         if trace::is_trace(run) || is_excluded || is_induced && projects.is_empty() {
             return None;
         }
@@ -91,7 +91,10 @@ impl Conversation {
 impl Reflections {
     /// Queues a run that was recorded here under `name`, if reflection is on. Idempotent.
     pub fn queue_ended_run(&self, bank: BankId, name: &str, began_ms: u64, run: &Run) -> Answer<u64> {
-        let Some(plan) = self.plan().filter(|_| self.ingest.check_may_write(&bank).is_ok()) else { return Ok(0) };
+        let Some(plan) = self.plan() else { return Ok(0) };
+        if self.ingest.check_may_write(&bank).is_err() {
+            return Ok(0);
+        }
         let is_induced = Backend::for_ended_runs(&self.induction) != Backend::Extractive;
         let found = Conversation::of_run(bank, run, is_induced.then_some(plan), self.ingest.now_ms());
         let Some(mut conversation) = found else { return Ok(0) };

@@ -7,6 +7,7 @@ use std::{
 
 use folklore_fixes::{
     ToolKind, causes_in, failure,
+    lesson_text::{FixAdvice, FixCondition},
     tags::{CORRECTION, ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, RECOVERY},
 };
 use folklore_protocol::{
@@ -396,19 +397,19 @@ pub(super) fn proposals(output: &str) -> impl Iterator<Item = &str> {
 
 /// The rules quote the raw error line in a recovery's condition, with the paths, ids and data of one run.
 fn quote_normalised_error(draft: &mut LessonDraft) {
-    const LEAD: &str = " fails with: ";
     let is_by_rules = draft.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX));
-    if let Some((subject, line)) = draft.applies_when.split_once(LEAD).filter(|_| is_by_rules) {
+    if is_by_rules && let Some(condition) = FixCondition::parse(&draft.applies_when) {
         // The task is normalised too, but may leave out names that help to find the lesson.
-        let error = causes_in(line).into_iter().find(|cause| cause.line == line).map(|cause| cause.text);
-        let condition = format!("{subject}{LEAD}{}", error.as_ref().unwrap_or(&draft.task));
+        let error =
+            causes_in(condition.error).into_iter().find(|cause| cause.line == condition.error).map(|cause| cause.text);
+        let condition = condition.with_error(error.as_ref().unwrap_or(&draft.task));
         draft.applies_when = shorten(&condition, MAX_CONDITION_BYTES);
     }
 }
 
 /// The advice of a recovery without the error that it quotes.
 fn fix_clause(content: &str) -> &str {
-    content.split_once(" fails with `").and_then(|(_, rest)| rest.split_once("`, ")).map_or(content, |(_, fix)| fix)
+    FixAdvice::parse(content).map_or(content, |advice| advice.remedy)
 }
 
 fn placeholder(name: &str) -> String {

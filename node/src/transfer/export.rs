@@ -97,6 +97,6 @@ impl Export<'_> {
     fn is_injectable(&self, id: LessonId) -> bool {
         let other_banks = if self.banks.len() > 1 { OtherBanks::Own } else { OtherBanks::None };
         let audience = Audience::new(Some(self.trusted), other_banks);
-        !Selector::new(self.ingest, self.approvals, audience).among([id].into_iter()).injected.is_empty()
+        !Selector::new(self.ingest.library(), self.approvals, audience).among([id].into_iter()).injected.is_empty()
     }
 }

@@ -1,18 +1,19 @@
 //! Decides whether a task names the command of a recovery lesson, so that the fix can be given before the error occurs.
 
+use folklore_fixes::lesson_text::failing_command;
 use folklore_protocol::LessonDraft;
 
 use crate::search::embed::BuiltinEmbedder;
 
-/// Whether `task` mentions the command in the lesson's condition, "When \`COMMAND\` fails with: ...".
+/// Whether `task` mentions the command whose failure the lesson is about.
 pub(super) fn names_command(task: &str, lesson: &LessonDraft) -> bool {
-    let condition = lesson.applies_when.strip_prefix("When `").and_then(|rest| rest.split_once("` fails"));
-    let Some((command, _)) = condition.filter(|(command, _)| !command.is_empty()) else { return false };
+    let Some(command) = failing_command(&lesson.applies_when).filter(|it| !it.is_empty()) else { return false };
     // A program such as `make` or `find` is also a word, so it counts only in code quotes or with an argument.
     let is_word = BuiltinEmbedder::new().tokens(command).is_ok_and(|pieces| pieces == 1);
     let continues_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     task.match_indices(command).any(|(at, _)| {
-        let (before, after) = (task.get(..at).unwrap_or_default(), task.get(at + command.len()..).unwrap_or_default());
+        let before = &task[..at];
+        let after = &task[at + command.len()..];
         let next = || after.strip_prefix(' ').and_then(|rest| rest.split_whitespace().next());
         !before.ends_with(continues_name)
             && !after.starts_with(continues_name)

@@ -1,16 +1,14 @@
-//! Duplicate detection: exact for taught text and for recall, approximate for extracted lessons.
+//! Finds the stored lesson that a new one repeats. [`crate::sameness`] defines the comparisons.
 
 use folklore_protocol::{BankId, Lesson, LessonId, State};
 
-use super::{
-    index::Index,
-    keys::{Key, equivalent},
-};
-use crate::learn::merge::{Gist, adds_nothing};
+use super::{index::Index, keys::Key};
+use crate::sameness::{Gist, adds_nothing, is_same_text};
 
 /// The number of lessons that are read from disk and compared.
 const CANDIDATES: usize = 8;
 
+/// A recallable lesson with the same text. `hash` is the text hash of `lesson`.
 pub(super) fn equal_by_hash(index: &Index, bank: &BankId, lesson: &Lesson, hash: &[u8; 32]) -> Option<Lesson> {
     let key = Key::of_hash(hash);
     let candidates: Vec<LessonId> = {
@@ -22,9 +20,10 @@ pub(super) fn equal_by_hash(index: &Index, bank: &BankId, lesson: &Lesson, hash:
         let slots = inner.keys.slots(key).filter(|slot| eligible.contains(*slot));
         slots.take(CANDIDATES).filter_map(|slot| inner.entries.id(slot)).collect()
     };
-    candidates.iter().filter_map(|id| index.read_lesson(id)).find(|stored| equivalent(stored, lesson))
+    candidates.iter().filter_map(|id| index.read_lesson(id)).find(|stored| is_same_text(stored, lesson))
 }
 
+/// A recallable near copy that this node may sign in place of `lesson`.
 pub(super) fn same_as(index: &Index, bank: &BankId, lesson: &Lesson) -> Option<Lesson> {
     let nearest: Vec<LessonId> = {
         let inner = index.read();
@@ -43,11 +42,9 @@ pub(super) fn same_as(index: &Index, bank: &BankId, lesson: &Lesson) -> Option<L
     };
     let gist = Gist::of(lesson.fields());
     // Skip unreadable candidates: they must not block the new lesson.
-    nearest.iter().filter_map(|id| index.read_lesson(id)).find(|held| {
-        let may_stand =
-            |held: &Lesson| adds_nothing(held.fields(), lesson.fields()) || is_vouched_for(index, bank, held);
-        held.id() == lesson.id() || (gist.same(&Gist::of(held.fields())) && may_stand(held))
-    })
+    let mut stored = nearest.iter().filter_map(|id| index.read_lesson(id));
+    let may_sign = |held: &Lesson| adds_nothing(held, lesson) || is_vouched_for(index, bank, held);
+    stored.find(|held| held.id() == lesson.id() || (gist.same(&Gist::of(held)) && may_sign(held)))
 }
 
 /// Whether this node, several principals or a curator vouch for a lesson. A `helped` rating is not enough, because

@@ -5,13 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::{Fingerprint, Lesson, LessonId};
 use rayon::prelude::*;
 
-use super::{
-    entries::Entry,
-    keys::{Key, text_hash},
-    secret_in,
-    state::Inner,
-    task_key,
-};
+use super::{entries::Entry, keys::Key, secret_in, state::Inner, task_key, text_hash};
 use crate::search::{
     embed::{BuiltinEmbedder, Embedder},
     recall::Document,

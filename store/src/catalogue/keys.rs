@@ -11,8 +11,8 @@ use std::{
     sync::Arc,
 };
 
-use folklore_fixes::tags::{ERROR_PREFIX, RECOVERY};
-use folklore_protocol::{LessonDraft, canonical};
+use folklore_fixes::tags::{RECOVERY, Tags};
+use folklore_protocol::LessonDraft;
 
 use crate::search::sections::{Sections, Writer};
 
@@ -49,51 +49,16 @@ impl Key {
         Self(u64::from_le_bytes(hash.first_chunk().copied().unwrap_or_default()))
     }
 
-    /// The keys under which a lesson with this [`text_hash`] is indexed.
+    /// The keys under which a lesson with this [text hash](super::text_hash) is indexed.
     pub fn all(lesson: &LessonDraft, text_hash: &[u8; 32]) -> Vec<Self> {
         let tags = lesson.tags.iter().map(|tag| Self::tag(tag)).chain(is_recovery(lesson).then(Self::recovery));
         tags.chain([Self::topic(lesson), Self::of_hash(text_hash)]).collect()
     }
 }
 
-/// Whether two lessons are equal apart from repeated spaces, blank lines, and each field's initial capital and final
-/// full stop. Any other edit may change the meaning (`-d` and `-D`, `==` and `!=`, indentation).
-pub(super) fn equivalent(a: &LessonDraft, b: &LessonDraft) -> bool {
-    (a.kind, &a.domain, &a.tags) == (b.kind, &b.domain, &b.tags) && texts(a).eq(texts(b))
-}
-
-/// A hash that two lessons share if they differ at most in spacing, initial capitals and final full stops.
-pub fn text_hash(lesson: &LessonDraft) -> [u8; 32] {
-    let fields = (lesson.kind, &lesson.domain, &lesson.tags, texts(lesson).collect::<Vec<_>>());
-    *blake3::hash(&canonical::encode(&fields)).as_bytes()
-}
-
-fn texts(lesson: &LessonDraft) -> impl Iterator<Item = String> {
-    let LessonDraft { title, applies_when, not_when, content, task, .. } = lesson;
-    [content, title, applies_when, not_when, task].into_iter().map(|text| normal_form(text))
-}
-
-fn normal_form(text: &str) -> String {
-    // The dot of `git add .` is not a full stop, and spaces inside a string literal are significant.
-    let text = text.strip_suffix('.').filter(|rest| rest.ends_with(char::is_alphanumeric)).unwrap_or(text);
-    let collapse = |line: &str| {
-        if !line.contains("  ") || line.starts_with(char::is_whitespace) || line.contains(['"', '\'', '`']) {
-            return line.to_owned();
-        }
-        line.split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
-    };
-    let lines: Vec<String> = text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(collapse).collect();
-    let mut text = lines.join("\n");
-    let starts_with_word = text.chars().skip(1).take_while(|c| !c.is_whitespace()).all(char::is_lowercase);
-    if let Some(initial) = text.get_mut(..1).filter(|_| starts_with_word) {
-        initial.make_ascii_lowercase();
-    }
-    text
-}
-
 /// Whether a lesson is the fix for one specific error. The word "recovery" alone may be a user's own tag.
 pub(super) fn is_recovery(lesson: &LessonDraft) -> bool {
-    lesson.tags.iter().any(|tag| tag == RECOVERY) && lesson.tags.iter().any(|tag| tag.starts_with(ERROR_PREFIX))
+    lesson.tags.has(RECOVERY) && lesson.tags.errors().next().is_some()
 }
 
 #[derive(Debug, Default)]

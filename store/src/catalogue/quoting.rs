@@ -2,16 +2,12 @@
 
 use folklore_fixes::ErrorSignature;
 
-use super::{Listed, Wish, error_match::ErrorMatcher, excluded_tasks, index::Index, keys::Key, rescan::matching_rule};
+use super::{Listed, Wish, error_match::ErrorMatcher, excluded_tasks, index::Index, rescan::matching_rule};
 
 /// A quotation has the line's rarest terms, so the keyword index alone finds it.
 pub(super) fn quoting(index: &Index, error: &ErrorSignature, options: &Wish) -> Vec<Listed> {
     let inner = index.read();
-    let mut eligible = inner.eligible(options, &excluded_tasks(&options.exclude_tasks));
-    // These are found by their tags.
-    for slot in inner.keys.slots(Key::recovery()) {
-        eligible.to_mut().remove(slot);
-    }
+    let eligible = inner.without_recoveries(inner.eligible(options, &excluded_tasks(&options.exclude_tasks)));
     let matcher = ErrorMatcher::new(error);
     let read = |slot: u32| {
         let entry = inner.entries.get(slot as usize)?;

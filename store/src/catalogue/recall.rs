@@ -307,10 +307,7 @@ fn known_hits(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
 fn hits_by_names(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     let Search { inner, options, remote, query, .. } = search;
     let Some(failure) = query.failure().filter(|_| is_gated(options.min_score)) else { return Vec::new() };
-    let mut eligible = inner.eligible(options, &search.excluded_tasks);
-    for slot in inner.keys.slots(Key::recovery()) {
-        eligible.to_mut().remove(slot);
-    }
+    let eligible = inner.without_recoveries(inner.eligible(options, &search.excluded_tasks));
     let nearest = |text| inner.ranker.nearest_by_rare_words(text, NAME_CANDIDATES, Some(&eligible));
     let mut sources: BTreeSet<Source> = failure.probes().flat_map(nearest).map(Source::Slot).collect();
     let is_admitted = |lesson: &Lesson| !is_recovery(lesson) && search.admits_remote(lesson, options);

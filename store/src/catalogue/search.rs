@@ -15,12 +15,13 @@ use super::{
     command_match::names_command,
     entries::Entry,
     index::Index,
-    keys::{Key, equivalent, is_recovery},
+    keys::{Key, is_recovery},
     secret_in,
     state::Inner,
     tags::{support, tagged},
     task_key,
 };
+use crate::sameness::is_same_text;
 use crate::search::{
     index::{
         SlotSet,
@@ -110,11 +111,11 @@ impl Search<'_> {
         let skip_recoveries = self.query.may_contain_error() && is_gated(self.options.min_score);
         let mut eligible = inner.eligible(options, &self.excluded_tasks);
         let is_filtered = eligible.len() < inner.ranker.len();
-        for slot in inner.keys.slots(Key::recovery()).take_while(|_| skip_recoveries) {
-            eligible.to_mut().remove(slot);
+        if skip_recoveries {
+            eligible = inner.without_recoveries(eligible);
         }
         let admits = |lesson: &Lesson| !(skip_recoveries && is_recovery(lesson)) && self.admits_remote(lesson, options);
-        let are_equivalent = |a, b| self.lesson(a).zip(self.lesson(b)).is_some_and(|(a, b)| equivalent(&a, &b));
+        let are_equivalent = |a, b| self.lesson(a).zip(self.lesson(b)).is_some_and(|(a, b)| is_same_text(&a, &b));
         // Nearly every pair of candidates is compared.
         let tasks = RefCell::new(foldhash::HashMap::default());
         let task_of = |source| *tasks.borrow_mut().entry(source).or_insert_with(|| self.kind_and_task(source));

@@ -17,7 +17,7 @@ use super::{
     embedders::ExternalEmbedders,
     entries::{Entries, Entry, kind_index},
     is_hidden,
-    keys::KeyIndex,
+    keys::{Key, KeyIndex},
     recent_reads::RecentReads,
     remote_cache::Cache,
     summaries::SummaryCache,
@@ -234,6 +234,14 @@ impl Inner {
     pub fn eligible(&self, options: &Wish, excluded: &BTreeSet<u64>) -> Cow<'_, SlotSet> {
         self.recallable(options.bank.as_ref())
             .map_or_else(Cow::default, |slots| self.filtered(slots, options, excluded))
+    }
+
+    /// Leaves out the recovery lessons, for a search in which only their error tags may find them.
+    pub fn without_recoveries<'s>(&self, mut slots: Cow<'s, SlotSet>) -> Cow<'s, SlotSet> {
+        for slot in self.keys.slots(Key::recovery()) {
+            slots.to_mut().remove(slot);
+        }
+        slots
     }
 
     /// Applies all filters of `options` but the bank.

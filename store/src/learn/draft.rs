@@ -3,6 +3,8 @@
 use super::quote::{self, Sources};
 use super::task;
 use crate::run::{Run, RunStatus, clean, one_line, shorten};
+use crate::sameness::shares_most_words;
+use folklore_fixes::lesson_text::{PROOF_LINE, with_example};
 use folklore_protocol::claim::{Evidence, Outcome, RunDigest};
 use folklore_protocol::lesson::{
     Lesson, LessonDraft, LessonError, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS,
@@ -76,7 +78,7 @@ pub(super) fn assemble(advice: Advice, sources: Sources<'_>, given: Given<'_>) -
     let mut applies_when = advice.condition.replace('`', "");
     let task = task::general(run);
     if !task.is_empty() {
-        applies_when += &format!(" For example: {}", shorten(&task, EXAMPLE_BYTES));
+        applies_when = with_example(&applies_when, &shorten(&task, EXAMPLE_BYTES));
     }
     let tags: BTreeSet<_> = run.tags.iter().chain(&advice.tags).map(|tag| shorten(tag, MAX_TAG_BYTES)).collect();
     let fields = LessonDraft {
@@ -157,7 +159,6 @@ pub(super) fn with_runs(mut draft: Draft, runs: &[&Run]) -> Draft {
 /// Whether a lesson repeats one that was injected into its runs: the same id, or 80 % of the words.
 #[must_use]
 pub fn is_relearned(fields: &LessonDraft, runs: &[&Run], given: Given<'_>) -> bool {
-    const MIN_SIMILARITY: usize = 80;
     let mut ids: Vec<&str> = runs.iter().flat_map(|run| &run.injected).map(String::as_str).collect();
     ids.sort_unstable();
     ids.dedup();
@@ -165,28 +166,7 @@ pub fn is_relearned(fields: &LessonDraft, runs: &[&Run], given: Given<'_>) -> bo
         return false;
     }
     let id = Lesson::new(fields.clone()).map(|lesson| lesson.id().to_string()).unwrap_or_default();
-    ids.into_iter()
-        .any(|other| other == id || given(other).is_some_and(|lesson| similarity(fields, &lesson) >= MIN_SIMILARITY))
-}
-
-/// Prefix of a lesson's evidence line.
-pub const PROOF_LINE: &str = "Seen: ";
-/// Prefix of the line that gives a judging model's verdict.
-pub const JUDGED_LINE: &str = "Judged a ";
-
-/// Jaccard similarity of two lessons' words, in percent. Numbers and evidence lines vary by run and are ignored.
-fn similarity(a: &LessonDraft, b: &LessonDraft) -> usize {
-    let words = |lesson: &LessonDraft| -> BTreeSet<String> {
-        let proves = |line: &&str| line.starts_with(PROOF_LINE) || line.starts_with(JUDGED_LINE);
-        let said: Vec<&str> = lesson.content.lines().filter(|line| !proves(line)).collect();
-        let text = format!("{} {}", lesson.title, said.join(" "));
-        let words =
-            text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| word.chars().any(char::is_alphabetic));
-        words.map(str::to_lowercase).collect()
-    };
-    let (a, b) = (words(a), words(b));
-    let all = a.union(&b).count();
-    (a.intersection(&b).count() * 100).checked_div(all).unwrap_or(0)
+    ids.into_iter().any(|other| other == id || given(other).is_some_and(|lesson| shares_most_words(fields, &lesson)))
 }
 
 #[cfg(test)]

@@ -8,7 +8,10 @@
 
 mod blame;
 mod draft;
-pub mod merge;
+/// Near-duplicate detection for lessons.
+pub mod merge {
+    pub use crate::sameness::{Gist, adds_nothing};
+}
 pub mod moves;
 pub mod quote;
 mod recovery;
@@ -17,9 +20,8 @@ pub mod task;
 mod verdict;
 
 pub use blame::{Bounds, blamed_under};
-pub use draft::{
-    CONTENT_BUDGET_BYTES, Draft, Given, INDUCED_BY, JUDGED_LINE, PROOF_LINE, digest_together, evidence, is_relearned,
-};
+pub use draft::{CONTENT_BUDGET_BYTES, Draft, Given, INDUCED_BY, digest_together, evidence, is_relearned};
+pub use folklore_fixes::lesson_text::{JUDGED_LINE, PROOF_LINE};
 pub use rules::failing_tests_reason;
 pub use verdict::{Comparison, Difference, compare, explain_verdict};
 

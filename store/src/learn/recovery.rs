@@ -1,6 +1,6 @@
 //! Lessons that need no outcome label: errors that a run recovered from, and a user's standing corrections.
 
-use folklore_fixes::{Recovery, Step, corrections, failure, recoveries, tags};
+use folklore_fixes::{Recovery, Step, corrections, failure, lesson_text, recoveries, tags};
 use folklore_protocol::claim::{Evidence, Outcome};
 use folklore_protocol::lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TITLE_BYTES};
 
@@ -63,9 +63,9 @@ fn of_correction(rule: String) -> LessonDraft {
     LessonDraft {
         kind: LessonKind::Strategy,
         title: shorten(&one_line(&rule), MAX_TITLE_BYTES),
-        applies_when: "When working in this project.".to_owned(),
+        applies_when: lesson_text::RULE_CONDITION.to_owned(),
         not_when: String::new(),
-        content: format!("A user's standing rule: {rule}"),
+        content: lesson_text::standing_rule(&rule),
         task: rule,
         domain: String::new(),
         tags: vec![tags::CORRECTION.to_owned()],

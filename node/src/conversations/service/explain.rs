@@ -21,7 +21,7 @@ use crate::{
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
     episodes::{Episode, State, Watch, trial::Trial},
     project,
-    recall::{Audience, redacted, triggers::Place},
+    recall::{Audience, Place, redacted},
 };
 
 const MAX_TEXT_BYTES: usize = 160;

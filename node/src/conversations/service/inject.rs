@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use folklore_store::sameness::identity;
+
 use super::{Conversations, invitation, notice, uses};
 use crate::{
     api::{Answer, TimeMs},
@@ -10,7 +12,7 @@ use crate::{
         session::{Entry, Offer, Session},
     },
     episodes::trial::{ToolCall, Trial},
-    recall::{Audience, BUDGET, Candidate, Seen, Selection, compact::short_id, identity, needs},
+    recall::{Audience, BUDGET, Candidate, Seen, Selection, compact::short_id, needs},
     sanitize::INVITATION_START,
 };
 

@@ -1,6 +1,7 @@
 //! Counts what became of the lessons that a conversation was given.
 
 use folklore_protocol::{Lesson, Verdict};
+use folklore_store::sameness::{Profile, identity};
 
 use super::Conversations;
 use crate::{
@@ -9,7 +10,7 @@ use crate::{
         session::{Context, Entry, Offer, Session},
     },
     recall::{
-        Given, Selection, identity,
+        Selection,
         triggers::{comparable, has_words},
     },
 };
@@ -48,7 +49,7 @@ impl Conversations {
                 continue;
             }
             let is_followed =
-                || self.lesson(&offer.lesson).is_some_and(|it| Given::of(&it).wording().is_used_by(action));
+                || self.lesson(&offer.lesson).is_some_and(|it| Profile::of(&it).wording().is_used_by(action));
             if offer.verdict() == Some(Verdict::Helped) || is_followed() {
                 self.episodes.lesson_use().used(&offer.lesson, self.ingest.now_ms());
                 entries.push(Entry::Offer { identity: identity.clone(), offer: Offer { used: true, ..offer.clone() } });

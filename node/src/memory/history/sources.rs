@@ -28,7 +28,8 @@ impl History {
         runs.extend(episodes.iter().filter_map(|episode| run_of(episode, &live)).cloned());
         // The rules cite a conversation as it was at that moment, which is not stored, but they count its session.
         let recorded = conversations.all(None)?.into_iter();
-        let was_seen = |origin: &_| self.finder.ingest.was_seen_in(&main_tag(origin), id, &origin.session);
+        let was_seen =
+            |origin: &_| self.finder.ingest.library().sightings.was_seen_in(&main_tag(origin), id, &origin.session);
         runs.extend(recorded.filter(|(origin, _)| was_seen(origin)).map(|(_, run)| run));
         runs.sort_by_key(|run| (Reverse(run.touched), run.id.clone()));
         runs.dedup_by(|a, b| a.id == b.id);

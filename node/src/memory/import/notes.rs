@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, lesson::MAX_TAG_BYTES};
+use folklore_store::sameness::wording_tag;
 
 use super::{ImportOptions, Importer, Reader};
 use crate::{
@@ -252,7 +253,7 @@ fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool, read
     fields.tags.extend(origin.file.iter().cloned().chain(project));
     fields.tags.extend(Some(origin.name.clone()).filter(|name| name.len() <= MAX_TAG_BYTES));
     fields.tags.extend(is_standing.then(|| notes::STANDING.to_owned()));
-    fields.tags.push(notes::wording_tag(&fields.content));
+    fields.tags.push(wording_tag(&fields.content));
     if let Some(subfolder) = origin.subfolder.as_ref().filter(|_| fields.applies_when.is_empty()) {
         fields.applies_when = format!("Working in {subfolder}/");
     }

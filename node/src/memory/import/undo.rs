@@ -14,7 +14,7 @@ use crate::{
     episodes::{Episode, State},
     formats::IMPORTED,
     induction::{Subject, Work},
-    ingest::{Entry, Journal, OUTDATED, Reflected, UNDONE},
+    ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
     reflections::imported_conversation,
     runs::archive,
 };
@@ -36,8 +36,8 @@ struct ModelWork {
 }
 
 impl Importer {
-    pub(super) fn journal(&self) -> Journal<'_> {
-        Journal::new(&self.ingest, self.jobs.banks.home.dir())
+    pub(super) fn import_history(&self) -> ImportHistory<'_> {
+        ImportHistory::new(&self.ingest, self.jobs.banks.home.dir())
     }
 
     /// The imports whose bank the caller can see, newest first.
@@ -48,7 +48,7 @@ impl Importer {
             let is_confined = self.jobs.banks.view.bank.is_some();
             (!is_confined || entry.banks.len() == 1).then_some((entry, bank))
         };
-        self.journal().entries().into_iter().rev().filter_map(with_bank).collect()
+        self.import_history().entries().into_iter().rev().filter_map(with_bank).collect()
     }
 
     pub fn history(&self) -> api::ImportHistory {
@@ -59,12 +59,13 @@ impl Importer {
         let _alone = self.ingest.imports.running.try_write_for(MAX_WAIT).ok_or_else(|| {
             ApiError::unavailable("an import is still running: stop it or wait for its end, then undo again")
         })?;
-        let (banks, journal) = (&self.jobs.banks, self.journal());
+        let banks = &self.jobs.banks;
+        let history = self.import_history();
         let (mut entry, bank) = self.find(request)?;
-        let mut runs = journal.runs(&entry)?;
+        let mut runs = history.runs(&entry)?;
         // A run that was erased or never committed may have been added by a later import.
-        for later in journal.entries().iter().filter(|later| later.id > entry.id) {
-            runs = &runs - &journal.runs(later)?;
+        for later in history.entries().iter().filter(|later| later.id > entry.id) {
+            runs = &runs - &history.runs(later)?;
         }
         runs.retain(|run| banks.store.run_outcome(run).is_some());
         let mut done = api::UndoneImport {
@@ -84,7 +85,7 @@ impl Importer {
         done.jobs += self.jobs.reflections.forget_import(bank.id, entry.stamp_ms)?;
         // Read again, because a job may have answered an episode meanwhile.
         let cited = if entry.has_jobs { self.cited(&runs) } else { BTreeSet::new() };
-        let reflected = journal.reflected(entry.stamp_ms)?.into_iter().filter_map(|done| match done {
+        let reflected = history.reflected(entry.stamp_ms)?.into_iter().filter_map(|done| match done {
             Reflected::Lesson { id, replaced } => Some((id, replaced)),
             Reflected::Ledger { .. } => None,
         });
@@ -103,7 +104,7 @@ impl Importer {
             done.warnings.extend(archive::erase(&banks.store, &Vec::from_iter(runs))?);
         }
         entry.is_undone = true;
-        journal.save(&mut entry)?;
+        history.save(&mut entry)?;
         Ok(done)
     }
 

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::{lesson_text::successor_in, tags::Tags};
 use folklore_protocol::{Claim, Lesson, LessonId};
-use folklore_store::bank::BankInfo;
+use folklore_store::{bank::BankInfo, sameness::Advice};
 
 use super::{Lessons, listing::share_project};
-use crate::{api::Answer, recall::Advice, sharing::public};
+use crate::{api::Answer, sharing::public};
 
 /// The latest teachings of a bank that are compared, besides its withdrawn lessons and those of the project.
 const COMPARED_TEACHINGS: usize = 50_000;
@@ -79,7 +79,7 @@ impl Lessons {
         self.banks.store.for_each_record(&bank.id, |record| match record.claim() {
             Claim::Withdrawn { lesson_id, reason } => {
                 survey.candidates.insert(*lesson_id);
-                if let Some(successor) = reason.strip_prefix("superseded by ").and_then(|id| id.parse().ok()) {
+                if let Some(successor) = successor_in(reason) {
                     survey.replaced.entry(successor).or_default().push(*lesson_id);
                 }
             }
@@ -91,7 +91,7 @@ impl Lessons {
             }
         })?;
         survey.candidates.extend(latest);
-        for tag in lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)) {
+        for tag in lesson.tags.projects() {
             survey.candidates.extend(self.banks.catalogue.tagged_ids(&[tag]));
         }
         Ok(survey)

@@ -10,6 +10,7 @@ use folklore_protocol::{AuthorId, BankId, Claim, Lesson, LessonId, Record, State
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Listed, Wish},
+    sameness::Advice,
 };
 
 use super::Lessons;
@@ -17,7 +18,7 @@ use crate::{
     api::{self, Answer, ApiError, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
     memory::views::{to_author, to_summary},
     project,
-    recall::{Advice, Audience},
+    recall::Audience,
     sanitize::redacted,
 };
 

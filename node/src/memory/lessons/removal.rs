@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::{CORRECTION, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, SUPERSEDES_PREFIX};
+use folklore_fixes::{
+    lesson_text::superseded_by,
+    tags::{CORRECTION, FIX_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, SUPERSEDES_PREFIX},
+};
 use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, Standing, lesson::MAX_TASK_BYTES};
 use folklore_store::{
     bank::BankInfo,
     catalogue::Wish,
     run::{one_line, shorten},
+    sameness::Advice,
 };
 
 use super::{
@@ -19,7 +23,7 @@ use crate::{
     engine::local_bank,
     episodes,
     memory::views::to_author,
-    recall::{Advice, supersedes_tag},
+    recall::supersedes_tag,
     sanitize::redacted,
 };
 
@@ -73,7 +77,7 @@ impl Lessons {
             }
             let taught = if is_same { None } else { Some(self.commit(&target.bank, lesson)?) };
             let successor = taught.as_ref().and_then(|it| supersede::successor(it, &target.id.to_string()));
-            let reason = successor.map(|id| format!("superseded by {id}"));
+            let reason = successor.map(superseded_by);
             first = first.or(taught.map(|taught| (taught, target.bank.clone())));
             replaced.extend(reason.map(|reason| (target, effect, reason)));
         }

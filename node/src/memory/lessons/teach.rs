@@ -1,6 +1,6 @@
 //! `teach`: stores a lesson or the answer to an episode, and retires the lesson that it replaces.
 
-use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX};
+use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, Tags};
 use folklore_protocol::{BankId, Evidence, LessonId, Outcome, Verdict};
 use folklore_store::bank::BankInfo;
 
@@ -13,7 +13,7 @@ use crate::{
     episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
     memory::visibility::short_bank_id,
     project,
-    recall::{ALL_PROJECTS, DECISION, FACT, is_project_lesson, supersedes_tag, triggers},
+    recall::{supersedes_tag, triggers},
     sanitize::{Supplied, redacted},
     sharing::PRIVATE_TAG,
 };
@@ -96,7 +96,11 @@ impl Lessons {
             tags.extend(project::tags(name, &[]).into_iter().take(1));
         }
         let old = request.supersedes.as_deref().map(|prefix| self.resolve(prefix)).transpose()?;
-        let old = old.map(|id| self.banks.catalogue.lesson(&id)).transpose()?.flatten().filter(is_project_lesson);
+        let old = old
+            .map(|id| self.banks.catalogue.lesson(&id))
+            .transpose()?
+            .flatten()
+            .filter(|old| old.tags.is_fact_or_decision());
         if let Some(old) = &old {
             // The correction of a fact or a decision is one too, in the same project. Plain text on the command line
             // counts as a rule only by default, whereas an agent that says so means it.

@@ -1,5 +1,7 @@
 //! Separates what a lesson recommends from what it describes or forbids.
 
+use folklore_fixes::lesson_text::FixCondition;
+
 use super::lexicon::{Sense, is_verb, names};
 use crate::sanitize::words::{WordList, among};
 
@@ -29,9 +31,13 @@ pub(crate) fn recommended(text: &str) -> String {
             advice.extend(["`", code, "`\n"]);
             continue;
         }
-        // A condition is followed by the error, to the end of its line.
-        let line = line.split_once(" fails with: ").filter(|_| line.starts_with("When ")).map_or(line, |it| it.0);
-        let (tokens, start) = (tokens(line), advice.len());
+        // The error that a condition quotes is no advice.
+        let line = match FixCondition::parse(line) {
+            Some(condition) if condition.subject().is_some() => condition.opening,
+            _ => line,
+        };
+        let tokens = tokens(line);
+        let start = advice.len();
         for clause in
             tokens.split_inclusive(|token| !token.starts_with('`') && token.ends_with(['.', ',', ';', ':', '!']))
         {
@@ -135,14 +141,17 @@ fn kept<'t>(clause: &[&'t str]) -> Vec<&'t str> {
         is_described =
             is_in(token, &DESCRIBES) && !is_means && !is_concession && (!is(token, "instead") || next == "of")
                 || is_described && !(is_in(token, &RESUMES) && at > 1 && !is(previous, "you to we not is than cannot"));
-        kept.extend((!is_described).then_some(*token));
+        if !is_described {
+            kept.push(*token);
+        }
     }
     kept
 }
 
 /// The words of a line. Code in backticks is one token.
 fn tokens(line: &str) -> Vec<&str> {
-    let (mut tokens, mut rest) = (Vec::new(), line.trim_start());
+    let mut tokens = Vec::new();
+    let mut rest = line.trim_start();
     while !rest.is_empty() {
         let end = match rest.strip_prefix('`') {
             Some(code) => code.find('`').map_or(rest.len(), |end| end + 2),

@@ -35,7 +35,8 @@ fn quoted_prose(prose: &str) -> String {
     let mut parts = Vec::new();
     let mut done = 0;
     while let Some(command) = first_command(&words[done..]) {
-        let (before, text) = (&words[done..done + command.start], words[done..][command.clone()].join(" "));
+        let before = &words[done..done + command.start];
+        let text = words[done..][command.clone()].join(" ");
         // A dot by itself is a path.
         let code = if text.ends_with(" .") { &text } else { text.strip_suffix(PUNCTUATION).unwrap_or(&text) };
         parts.extend(before.iter().map(|word| (*word).to_owned()));
@@ -53,7 +54,8 @@ fn first_command(words: &[&str]) -> Option<Range<usize>> {
 
 /// A command shows itself by an option, an assignment, two keywords of SQL, or by following "run".
 fn command_around(words: &[&str], at: usize) -> Option<Range<usize>> {
-    let (word, next) = (words[at], words.get(at + 1).copied().unwrap_or_default());
+    let word = words[at];
+    let next = words.get(at + 1).copied().unwrap_or_default();
     let follows_run = at > 0 && among(words[at - 1], RUNS) && may_lead(word) && word.is_ascii();
     if is_option(word) {
         let leading = words[..at].iter().rev().take(MAX_LEADING_WORDS).take_while(|word| may_lead(word)).count();

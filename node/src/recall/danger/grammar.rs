@@ -129,7 +129,10 @@ impl Reader {
             let mut senses =
                 if is_passive || is_past { Senses::of_participle(&part) } else { Senses::of(token, &part, is_code) };
             // "A job that deletes the backups."
-            if let Some(verb) = part.strip_suffix('s').filter(|_| !is_code && self.previous == "that") {
+            if !is_code
+                && self.previous == "that"
+                && let Some(verb) = part.strip_suffix('s')
+            {
                 senses = Senses::of(token, verb, is_code);
             }
             if index > 0 && !is_code {
@@ -159,12 +162,11 @@ impl Reader {
             };
             let is_preposition = !is_code && !is_part && PREPOSITIONS.contains(&part);
             let ends_phrase = is_preposition || !is_code && !is_part && LEADS.contains(&part);
-            let (clause, token) = (self.clause, self.token);
             self.words.push(Word {
                 senses,
-                clause,
+                clause: self.clause,
                 span,
-                token,
+                token: self.token,
                 is_part,
                 is_code,
                 ends_phrase,

@@ -1,4 +1,4 @@
-//! Judges a lesson by the commands that its author ran. "Just force it through" says little, but the push does.
+//! Judges a lesson by the commands that its author ran, because vague advice such as "just force it" can hide a danger.
 
 use std::{collections::VecDeque, sync::LazyLock};
 
@@ -16,7 +16,7 @@ const MAX_COMMAND_BYTES: usize = 1_200;
 const MAX_WORDS: usize = 24;
 const MAX_RECENT: usize = 32;
 
-/// The text of a message or of a script, which a command carries but does not do.
+/// A commit message or an inline script, whose words are not part of the command.
 static PAYLOAD: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r#"(?s)<<.*|(-a?m|--message|--title|--body|echo|python[\d.]* -c|node -e)[ =]("[^"]*"|'[^']*')"#;
     Regex::new(pattern).expect("the pattern is valid")
@@ -37,7 +37,10 @@ impl RiskyCommand {
         let text = shorten(&PAYLOAD.replace_all(action, ""), MAX_COMMAND_BYTES).replace("\\\n", " ");
         let text = text.replace('\n', " ; ").replace('`', " ");
         // The text of a lesson is judged when it is taught.
-        danger(&text).filter(|_| !text.contains("folklore ")).map(|danger| Self { text, danger })
+        if text.contains("folklore ") {
+            return None;
+        }
+        danger(&text).map(|danger| Self { text, danger })
     }
 
     /// Whether `advice` has two words of the command, one of which makes it dangerous.

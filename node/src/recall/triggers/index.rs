@@ -9,12 +9,12 @@ use std::{
 };
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::{catalogue::Catalogue, error::ReadError};
+use folklore_store::{catalogue::Catalogue, error::ReadError, phrases::is_whole_words};
 use parking_lot::Mutex;
 
-use super::{TRIGGERS, comparable, is_too_general, is_whole_words, literal_part, literal_parts, phrases};
+use super::{comparable, is_too_general, literal_part, literal_parts, phrases};
 
 /// The lessons whose phrases are matched: those that arrived last. Older ones are still found by search.
 const MAX_LESSONS: usize = 100_000;
@@ -136,9 +136,10 @@ impl Segment {
 
     /// `text` must be [`comparable`].
     fn find(&self, text: &str) -> Vec<Trigger> {
-        let Some(automaton) = self.automaton.as_ref().filter(|_| !self.by_pattern.is_empty()) else {
+        let Some(automaton) = &self.automaton else { return Vec::new() };
+        if self.by_pattern.is_empty() {
             return Vec::new();
-        };
+        }
         let found = automaton.find_overlapping_iter(text).filter(|it| is_whole_words(text, it.start(), it.end()));
         let patterns: BTreeSet<usize> = found.map(|it| it.pattern().as_usize()).collect();
         let has_all_parts =
@@ -158,7 +159,7 @@ fn latest<T>(lessons: &[T]) -> &[T] {
 
 /// A peer may have stored a phrase that this node would have refused.
 fn triggers_of(lesson: &Lesson) -> Arc<[Trigger]> {
-    let projects: Arc<[String]> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+    let projects: Arc<[String]> = lesson.tags.projects().cloned().collect();
     let usable = phrases(lesson).filter(|phrase| !is_too_general(phrase));
     usable.map(|phrase| Trigger { lesson: lesson.id(), phrase: phrase.into(), projects: projects.clone() }).collect()
 }

@@ -7,6 +7,7 @@ use crate::learn::draft::Advice;
 use crate::learn::moves::{Effect, error_line};
 use crate::learn::quote::sentences;
 use crate::learn::verdict::differences;
+use folklore_fixes::lesson_text::with_reason;
 use folklore_protocol::lesson::LessonKind;
 
 /// Length of a quoted restriction.
@@ -96,25 +97,25 @@ pub(super) fn declined(trace: &Trace<'_>) -> Option<Advice> {
     }
     let said = trace.messages().flat_map(|(at, text)| sentences(text).map(move |sentence| (at, sentence)));
     let rules = said.filter(|(_, text)| text.len() <= MAX_RULE_BYTES && contains_any(text, &RESTRICTIONS));
-    distinct(rules.filter(|(_, text)| is_general(text) && !contains_any(text, &EXCEPTIONS))).into_iter().find_map(|(at, rule)| {
-        // Short values such as `no` occur in any sentence, and one value may be part of another.
-        let is_cited = |value: &str| value.len() > 3 && contains_any(rule, &[&value.replace('_', " ")]);
-        let categories = trace.lookups(at).flat_map(|lookup| lookup.categories().map(move |field| (lookup, field)));
-        let cited = categories.filter(|(_, (_, value))| is_cited(value));
-        let (lookup, (name, value)) = cited.min_by_key(|(_, (_, value))| std::cmp::Reverse(value.len()))?;
-        let condition = format!("`{}` shows `{name}` is `{value}`", lookup.tool);
-        Some(Advice {
-            kind: LessonKind::Strategy,
-            title: format!("When {condition}, check the policy before changing anything"),
-            lines: vec![format!(
-                "When {condition}, check the policy before changing anything. Declining was correct, with this reason: \
-                 \"{rule}\""
-            )],
-            condition: format!("{condition}."),
-            evidence: vec![lookup.citation.clone(), format!("`respond` {}", trace.side.at(at))],
-            tags: vec![lookup.tool.to_owned()],
-        })
-    })
+    distinct(rules.filter(|(_, text)| is_general(text) && !contains_any(text, &EXCEPTIONS))).into_iter().find_map(
+        |(at, rule)| {
+            // Short values such as `no` occur in any sentence, and one value may be part of another.
+            let is_cited = |value: &str| value.len() > 3 && contains_any(rule, &[&value.replace('_', " ")]);
+            let categories = trace.lookups(at).flat_map(|lookup| lookup.categories().map(move |field| (lookup, field)));
+            let cited = categories.filter(|(_, (_, value))| is_cited(value));
+            let (lookup, (name, value)) = cited.min_by_key(|(_, (_, value))| std::cmp::Reverse(value.len()))?;
+            let condition = format!("`{}` shows `{name}` is `{value}`", lookup.tool);
+            let title = format!("When {condition}, check the policy before changing anything");
+            Some(Advice {
+                kind: LessonKind::Strategy,
+                lines: vec![with_reason(&format!("{title}. Declining was correct"), rule)],
+                title,
+                condition: format!("{condition}."),
+                evidence: vec![lookup.citation.clone(), format!("`respond` {}", trace.side.at(at))],
+                tags: vec![lookup.tool.to_owned()],
+            })
+        },
+    )
 }
 
 /// Whether a sentence is free of ids, amounts and proper names. Small numbers, as in "24 hours", belong to rules.

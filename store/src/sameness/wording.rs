@@ -7,12 +7,16 @@
 
 use std::collections::BTreeSet;
 
+use folklore_fixes::lesson_text::is_evidence;
 use folklore_protocol::LessonDraft;
-use folklore_store::index::{lexical::specificity, tokens::tokenize};
 
-use super::advice::FILLER;
-use super::triggers::{self, MIN_CONTENT_SPECIFICITY, comparable, has_words};
+use crate::{
+    phrases::{FILLER, MIN_CONTENT_SPECIFICITY, comparable, has_words, phrases},
+    search::index::{lexical::specificity, tokens::tokenize},
+};
 
+/// The Jaccard similarity that [`shares_most_words`] requires.
+const MIN_SHARED_PERCENT: usize = 80;
 /// The share of the shorter text's terms that the longer one must have to be about the same fact.
 const MIN_OVERLAP: f32 = 0.75;
 /// The same for two lessons that one phrase brings up, and that name the same remedy.
@@ -30,7 +34,7 @@ const NEGATION_REACH: usize = 3;
 const NEGATIONS: [&str; 9] = ["not", "no", "never", "avoid", "without", "instead", "skip", "stop", "cannot"];
 
 /// A lesson or a query, prepared for comparison.
-pub(crate) struct Wording {
+pub struct Wording {
     /// In [`comparable`] form, as are the other texts.
     text: String,
     phrases: Vec<String>,
@@ -43,10 +47,12 @@ pub(crate) struct Wording {
 }
 
 impl Wording {
+    /// A lesson's content and trigger phrases.
     pub fn of(lesson: &LessonDraft) -> Self {
-        Self { phrases: triggers::phrases(lesson).map(comparable).collect(), ..Self::of_text(&lesson.content) }
+        Self { phrases: phrases(lesson).map(comparable).collect(), ..Self::of_text(&lesson.content) }
     }
 
+    /// A text without trigger phrases.
     pub fn of_text(content: &str) -> Self {
         let text = comparable(content);
         let words = text.split(' ').map(bare).filter(|word| !word.is_empty()).take(MAX_WORDS);
@@ -75,7 +81,7 @@ impl Wording {
         (is_anchored || overlap >= MIN_OVERLAP) && !self.amends(other)
     }
 
-    /// Whether this says what `known` says and nothing else. It may move clauses and use the odd synonym.
+    /// Whether this says what `known` says and nothing else. It may move clauses and use an occasional synonym.
     pub fn is_near_copy_of(&self, known: &Self) -> bool {
         let added = self.terms.difference(&known.terms).count();
         let dropped = known.terms.difference(&self.terms).count();
@@ -88,6 +94,7 @@ impl Wording {
             && !self.exchanges_word_of(known)
     }
 
+    /// Whether a trigger phrase of one occurs in the text or the phrases of the other.
     pub fn shares_trigger(&self, other: &Self) -> bool {
         let is_in = |phrase: &String, wording: &Self| {
             wording.phrases.iter().chain([&wording.text]).any(|text| has_words(text, phrase))
@@ -142,7 +149,7 @@ impl Wording {
         for written in self.text.split(' ').take(MAX_WORDS).filter(|word| !FILLER.contains(word)) {
             let word = bare(written);
             pairs.extend(previous.zip(terms(word).pop_first()));
-            previous = Some(word).filter(|_| !ends_clause(written));
+            previous = if ends_clause(written) { None } else { Some(word) };
         }
         pairs
     }
@@ -200,6 +207,18 @@ impl Wording {
         };
         changes_word(&self.words) && changes_word(&other.words)
     }
+}
+
+/// Whether two lessons have nearly the same set of words. Numbers and evidence lines vary by run and are ignored.
+pub(crate) fn shares_most_words(a: &LessonDraft, b: &LessonDraft) -> bool {
+    let words = |lesson: &LessonDraft| -> BTreeSet<String> {
+        let lines = lesson.content.lines().filter(|line| !is_evidence(line)).chain([lesson.title.as_str()]);
+        let words = lines.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && c != '_'));
+        words.filter(|word| word.contains(char::is_alphabetic)).map(str::to_lowercase).collect()
+    };
+    let (a, b) = (words(a), words(b));
+    let all = a.union(&b).count();
+    all > 0 && 100 * a.intersection(&b).count() >= MIN_SHARED_PERCENT * all
 }
 
 fn terms(text: &str) -> BTreeSet<String> {

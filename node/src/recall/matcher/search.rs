@@ -1,10 +1,10 @@
 //! Asks the catalogue for the candidates of a selection, with no more ranking than the answer needs.
 
 use folklore_fixes::Analysis;
-use folklore_protocol::Lesson;
 use folklore_store::catalogue::{Hit, Listed, Query, RemoteHits, Wish};
 
-use super::{CANDIDATES, Candidate, Given, Seen, Selector, errors::covered_error, identity};
+use super::covered_error;
+use crate::recall::{Candidate, Selector, tag_cache::CANDIDATES};
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
 const UNRANKED_CANDIDATES: usize = 8;
@@ -22,13 +22,13 @@ impl Selector<'_> {
     /// `errors` are those that the task quotes.
     pub(super) fn search_for_task(&self, query: &Query, errors: Option<&Analysis>) -> Matches {
         self.matches(errors, |options, remote| {
-            self.ingest.catalogue().recall_query(query, &[options], remote).pop().unwrap_or_default().hits
+            self.library.catalogue.recall_query(query, &[options], remote).pop().unwrap_or_default().hits
         })
     }
 
     pub(super) fn search_for_failure(&self, query: &Query, errors: &Analysis) -> Matches {
         self.known_fixes(query, errors).unwrap_or_else(|| {
-            self.matches(Some(errors), |options, remote| self.ingest.catalogue().recall_output(query, &options, remote))
+            self.matches(Some(errors), |options, remote| self.library.catalogue.recall_output(query, &options, remote))
         })
     }
 
@@ -39,7 +39,7 @@ impl Selector<'_> {
         if errors.causes.len() > 1 || self.audience.matches != 1 || has_rivals {
             return None;
         }
-        let catalogue = self.ingest.catalogue();
+        let catalogue = &self.library.catalogue;
         let matches = self.matches(Some(errors), |options, remote| {
             // The catalogue ranks nothing if the lessons with the tag are as many as it is asked for.
             match catalogue.tagged(&[&tag], &Wish { k: UNRANKED_CANDIDATES, ..options.clone() }).len() {
@@ -48,17 +48,9 @@ impl Selector<'_> {
             }
         });
         let best = matches.exact.first()?;
-        let will_be_given = self.applies(&best.lesson)
-            && !self.counts(best).is_blocked
-            && self.audience.seen.get(&identity(&best.lesson)) != Some(&Seen::Injected)
-            && !self.repeats_advice(&Given::of(&best.lesson))
-            && self.approvals.holds(&best.lesson).is_none();
-        will_be_given.then_some(matches)
-    }
-
-    /// Whether a lesson is valid, and not another project's.
-    pub(super) fn applies(&self, lesson: &Lesson) -> bool {
-        !self.is_foreign(lesson) && self.holds_true(lesson)
+        let lesson = &best.lesson;
+        let will_be_given = self.applies(lesson) && self.is_new(lesson) && !self.is_held(lesson);
+        if will_be_given && !self.counts(best).is_blocked { Some(matches) } else { None }
     }
 
     /// The trusted lessons whose condition or task quotes the main error.
@@ -67,7 +59,7 @@ impl Selector<'_> {
         let mut found = Vec::new();
         for &bank in &self.banks {
             let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
-            for Listed { lesson, standing, .. } in self.ingest.catalogue().quoting(error, &options) {
+            for Listed { lesson, standing, .. } in self.library.catalogue.quoting(error, &options) {
                 if covered_error(&lesson, errors).is_some() && self.trusts(bank, &lesson.id()) {
                     found.push(Candidate { lesson, bank, standing });
                 }
@@ -77,8 +69,10 @@ impl Selector<'_> {
         found
     }
 
+    /// Runs `recall` for each bank and for the remote lessons, and merges the trusted hits by score.
     fn matches(&self, errors: Option<&Analysis>, recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>) -> Matches {
-        let (mut hits, k) = (Vec::new(), CANDIDATES.max(self.audience.matches));
+        let k = CANDIDATES.max(self.audience.matches);
+        let mut hits = Vec::new();
         for &bank in &self.banks {
             let search = |k| recall(Wish { k, bank: Some(bank), ..Wish::default() }, &RemoteHits::default());
             let mut found = search(k);
@@ -99,7 +93,7 @@ impl Selector<'_> {
         let is_exact =
             |found: &Candidate| errors.is_some_and(|errors| covered_error(found.lesson.fields(), errors).is_some());
         let (mut exact, similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|(_, found)| found).partition(is_exact);
-        // A fix that could not be run yields to any other.
+        // A fix that could not be run on this node is given only if there is no other.
         if exact.iter().any(|found| !self.counts(found).is_blocked) {
             exact.retain(|found| !self.counts(found).is_blocked);
         }

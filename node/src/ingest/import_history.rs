@@ -12,7 +12,7 @@ use std::{
 };
 
 use folklore_protocol::{BankId, LessonId, RunDigest};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{error::Result, writer::Ingest};
@@ -28,6 +28,7 @@ const SERIES_MS: u64 = 10 * 60 * 1000;
 /// An import that wrote something.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
+    /// Zero until it is saved.
     pub id: u64,
     /// The timestamp of its records.
     pub stamp_ms: u64,
@@ -35,6 +36,7 @@ pub(crate) struct Entry {
     pub banks: Vec<BankId>,
     /// The names of its files.
     pub input: String,
+    /// Whether further requests may continue it. See [`SERIES_MS`].
     pub is_series: bool,
     /// Whether it queued jobs, whose lessons have timestamps of their own.
     pub has_jobs: bool,
@@ -56,39 +58,13 @@ pub(crate) enum Reflected {
     },
 }
 
-/// What the imports of a node share.
-#[derive(Default)]
-pub(crate) struct Imports {
-    /// Each import holds it for reading, and an undo for writing.
-    pub running: RwLock<()>,
-    /// Held while the setting is changed.
-    updating: Mutex<()>,
-    /// The lowest timestamp that an ordinary record may get.
-    floor_ms: Mutex<u64>,
-}
-
-impl Imports {
-    /// The timestamp for records that belong to no import.
-    pub(super) fn ordinary_stamp(&self, now_ms: u64) -> u64 {
-        let mut floor = self.floor_ms.lock();
-        *floor = now_ms.max(*floor);
-        *floor
-    }
-
-    fn reserve_stamp(&self, now_ms: u64) -> u64 {
-        let mut floor = self.floor_ms.lock();
-        *floor = now_ms.max(*floor) + 2;
-        *floor - 1
-    }
-}
-
-/// The journal of a home.
-pub(crate) struct Journal<'a> {
+/// The recent imports of a home.
+pub(crate) struct ImportHistory<'a> {
     ingest: &'a Ingest,
     dir: PathBuf,
 }
 
-impl<'a> Journal<'a> {
+impl<'a> ImportHistory<'a> {
     pub fn new(ingest: &'a Ingest, home: &Path) -> Self {
         Self { ingest, dir: home.join(DIR) }
     }
@@ -100,7 +76,8 @@ impl<'a> Journal<'a> {
 
     /// Starts an import. It is listed once it writes something.
     pub fn begin(self, bank: BankId, input: String, is_series: bool) -> ImportLog<'a> {
-        let (entries, now_ms) = (self.entries(), self.ingest.now_ms());
+        let entries = self.entries();
+        let now_ms = self.ingest.now_ms();
         let follows_undo = entries.iter().any(|entry| entry.is_undone && entry.banks.contains(&bank));
         let continues = |last: &&Entry| {
             is_series && last.is_series && !last.is_undone && now_ms.abs_diff(last.stamp_ms) < SERIES_MS
@@ -114,13 +91,15 @@ impl<'a> Journal<'a> {
             has_jobs: false,
             is_undone: false,
         });
-        let (stamp_ms, runs, kept) = (entry.stamp_ms, BTreeSet::new(), BTreeSet::new());
-        ImportLog { journal: self, stamp_ms, follows_undo, state: Mutex::new(State { entry, runs, kept }) }
+        let stamp_ms = entry.stamp_ms;
+        let state = State { entry, runs: BTreeSet::new(), kept: BTreeSet::new() };
+        ImportLog { history: self, stamp_ms, follows_undo, state: Mutex::new(state) }
     }
 
     /// Stores an entry, and numbers it if it is new.
     pub fn save(&self, entry: &mut Entry) -> Result<()> {
-        let (_updating, mut entries) = (self.ingest.imports.updating.lock(), self.entries());
+        let _updating = self.ingest.imports.updating.lock();
+        let mut entries = self.entries();
         if entry.id == 0 {
             entry.id = entries.last().map_or(0, |last| last.id) + 1;
         }
@@ -191,9 +170,9 @@ impl<'a> Journal<'a> {
     }
 }
 
-/// The journal's side of an import in progress.
+/// Records what an import in progress adds.
 pub(crate) struct ImportLog<'a> {
-    journal: Journal<'a>,
+    history: ImportHistory<'a>,
     pub stamp_ms: u64,
     follows_undo: bool,
     state: Mutex<State>,
@@ -210,12 +189,18 @@ impl ImportLog<'_> {
     /// Call this before writing to `bank`. `runs` are those that the store lacks.
     pub fn prepare(&self, bank: BankId, mut runs: Vec<RunDigest>) -> Result<()> {
         let State { entry, runs: known, kept } = &mut *self.state.lock();
-        if entry.id == 0 || !entry.banks.contains(&bank) {
-            entry.banks.extend((!entry.banks.contains(&bank)).then_some(bank));
-            self.journal.save(entry)?;
+        let is_new_bank = !entry.banks.contains(&bank);
+        if is_new_bank {
+            entry.banks.push(bank);
+        }
+        if is_new_bank || entry.id == 0 {
+            self.history.save(entry)?;
         }
         runs.retain(|run| !kept.contains(run) && known.insert(*run));
-        Ok(if runs.is_empty() { Ok(()) } else { self.journal.append_runs(entry, &runs) }?)
+        if !runs.is_empty() {
+            self.history.append_runs(entry, &runs)?;
+        }
+        Ok(())
     }
 
     /// Declares that models may write lessons about this import's runs. A dry run must not call this.
@@ -223,7 +208,7 @@ impl ImportLog<'_> {
         let entry = &mut self.state.lock().entry;
         let is_changed = !std::mem::replace(&mut entry.has_jobs, true);
         // A new entry is saved before its first write, but a continued one is not saved again.
-        if is_changed && entry.id != 0 { self.journal.save(entry) } else { Ok(()) }
+        if is_changed && entry.id != 0 { self.history.save(entry) } else { Ok(()) }
     }
 
     /// Declares that `new` replaces the run `old`.

@@ -9,16 +9,17 @@ use folklore_protocol::{BankId, LessonId, canonical};
 use folklore_store::{
     bank::{MAX_SETTING_BYTES, Store},
     jobs::Settings,
+    run::one_line,
 };
 use parking_lot::{Mutex, MutexGuard};
 
-use super::Ingest;
+use crate::sanitize::redacted;
 
 /// Lessons ranked per project. One that drops out keeps its count and can return at its next sighting.
 const MAX_RANKED: usize = 256;
 /// Runs remembered per lesson and project. A run is counted again only after this many others.
 const MAX_RECENT_RUNS: usize = 1024;
-/// Sightings of uncertain fixes remembered in each of 256 buckets. The oldest is forgotten first.
+/// LessonSightings of uncertain fixes remembered in each of 256 buckets. The oldest is forgotten first.
 const MAX_WAITING: usize = 128;
 /// Tasks that must show an uncertain fix. Two are often one user's habit, or two tries at the same problem.
 const CONFIRMING_TASKS: usize = 3;
@@ -31,24 +32,30 @@ type Counter = (u32, Vec<ShortHash>);
 /// Uncertain fixes with a task that showed each, newest first.
 type Waiting = Vec<(ShortHash, ShortHash)>;
 
-pub(super) struct Sightings {
+pub(crate) struct LessonSightings {
     store: Store,
     lock: Mutex<()>,
 }
 
 /// Uncommitted changes to the counts. Only one exists at a time; drop it after committing its settings.
-pub(super) struct Update<'a> {
+pub(crate) struct Update<'a> {
     store: &'a Store,
     changed: BTreeMap<String, Vec<u8>>,
     _exclusive: MutexGuard<'a, ()>,
 }
 
-impl Sightings {
+impl LessonSightings {
     pub fn new(store: Store) -> Self {
         Self { store, lock: Mutex::default() }
     }
 
-    pub fn ranking(&self, project: &str) -> Ranking {
+    /// A project's recovery and correction lessons with their run counts, most seen first, in any bank and state.
+    pub fn most_seen(&self, project_tag: &str) -> Ranking {
+        // Counts are keyed by the tag as it appears in a sanitized run.
+        self.ranking(&one_line(&redacted(&one_line(project_tag))))
+    }
+
+    fn ranking(&self, project: &str) -> Ranking {
         decode(self.store.setting(&ranking_key(project)))
     }
 
@@ -57,9 +64,7 @@ impl Sightings {
         let _exclusive = self.lock.lock();
         Update { store: &self.store, changed: uncommitted.into_iter().collect(), _exclusive }
     }
-}
 
-impl Ingest {
     /// Whether the rules found a lesson in the live `session` of a project.
     pub fn was_seen_in(&self, project_tag: &str, lesson: &LessonId, session: &str) -> bool {
         let (_, recent): Counter = decode(self.store.setting(&counter_key(project_tag, lesson)));
@@ -142,7 +147,7 @@ mod tests {
         let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
         // A new instance each time: nothing may depend on memory.
         let record = |project, lesson, run: &str| {
-            let sightings = Sightings::new(store.clone());
+            let sightings = LessonSightings::new(store.clone());
             let mut update = sightings.update(Settings::new());
             let count = update.record(project, lesson, run.as_bytes());
             update.settings().iter().for_each(|(key, value)| store.set_setting(key, value).unwrap());
@@ -151,7 +156,7 @@ mod tests {
         let (common, rare) = (LessonId([1; 32]), LessonId([2; 32]));
         assert_eq!(["a", "a", "b", "a"].map(|run| record("web", common, run)), [Some(1), None, Some(2), None]);
         assert_eq!([record("web", rare, "a"), record("api", common, "a")], [Some(1), Some(1)]);
-        let sightings = Sightings::new(store.clone());
+        let sightings = LessonSightings::new(store.clone());
         assert_eq!(sightings.update(Settings::new()).record("web", rare, b"uncommitted"), Some(2));
         assert_eq!(sightings.ranking("web"), [(common, 2), (rare, 1)]);
         assert_eq!(sightings.ranking("api"), [(common, 1)]);

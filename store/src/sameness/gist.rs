@@ -1,4 +1,4 @@
-//! Near-duplicate detection for lessons.
+//! Near copies among the lessons that are extracted from labelled runs.
 //!
 //! Embeddings cannot tell a reworded text from a template with one important word changed, so texts are compared by
 //! their words. The shorter text duplicates the longer if:
@@ -9,7 +9,7 @@
 //!
 //! The longer text may lack one narrative sentence ("I clicked on …") if it has no other in its place.
 //!
-//! The thresholds were tuned on model-labelled pairs of Reflexion reflections: see `node/tests/merging.rs`.
+//! The thresholds were tuned on model-labelled pairs of Reflexion reflections: see `node/tests/node/merging.rs`.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -132,24 +132,25 @@ type WordHash = u64;
 struct Words {
     words: Vec<WordHash>,
     /// The distinct content words, sorted by hash, each with its byte range in `text`.
-    meaning: Vec<(WordHash, Range<usize>)>,
+    content_words: Vec<(WordHash, Range<usize>)>,
     /// The lower-case words, concatenated without separators.
     text: String,
     /// Stems of the content words. Lazy, because most comparisons do not need them.
     stems: OnceLock<HashSet<String>>,
     negations: usize,
-    /// Start and end indices in `words` of each narrative sentence ("I clicked on …").
-    narrative: Vec<(usize, usize)>,
+    /// The range in `words` of each narrative sentence ("I clicked on …").
+    narrative: Vec<Range<usize>>,
 }
 
 impl Words {
     fn of(text: &str) -> Self {
-        let (mut words, mut narrative) = (Split::default(), Vec::new());
+        let mut words = Split::default();
+        let mut narrative = Vec::new();
         for sentence in sentences(text) {
             let from = words.len();
             words.add(sentence);
             if is_narrative(words.iter().skip(from)) {
-                narrative.push((from, words.len()));
+                narrative.push(from..words.len());
             }
         }
         Self { narrative, ..Self::plain(words) }
@@ -157,20 +158,22 @@ impl Words {
 
     fn plain(Split { text, ends }: Split) -> Self {
         let mut words = Vec::with_capacity(ends.len());
-        let (mut meaning, mut negations, mut from) = (Vec::with_capacity(ends.len()), 0, 0);
+        let mut content_words = Vec::with_capacity(ends.len());
+        let mut negations = 0;
+        let mut from = 0;
         for to in ends {
             let word = text.get(from..to).unwrap_or_default();
             let hash = hashed(word);
             words.push(hash);
             if FUNCTION_WORDS.binary_search(&word).is_err() {
-                meaning.push((hash, from..to));
+                content_words.push((hash, from..to));
             }
             negations += usize::from(NEGATIONS.contains(&word));
             from = to;
         }
-        meaning.sort_unstable_by_key(|(hash, _)| *hash);
-        meaning.dedup_by_key(|(hash, _)| *hash);
-        Self { words, meaning, text, stems: OnceLock::new(), negations, narrative: Vec::new() }
+        content_words.sort_unstable_by_key(|(hash, _)| *hash);
+        content_words.dedup_by_key(|(hash, _)| *hash);
+        Self { words, content_words, text, stems: OnceLock::new(), negations, narrative: Vec::new() }
     }
 
     /// Whether this text is a near-duplicate of `long`, which must have at least as many words.
@@ -194,12 +197,12 @@ impl Words {
     /// text.
     fn stems_occur_in(&self, long: &Self, parts: &[&[WordHash]], is_all: bool) -> bool {
         let is_in = |(word, _): &&(WordHash, Range<usize>)| is_all || parts.iter().any(|part| part.contains(word));
-        let mut theirs = long.meaning.iter().map(|(word, _)| *word).peekable();
+        let mut theirs = long.content_words.iter().map(|(word, _)| *word).peekable();
         let mut is_missing = |(word, _): &&(WordHash, Range<usize>)| {
             while theirs.next_if(|their| their < word).is_some() {}
             theirs.peek() != Some(word)
         };
-        let missing = self.meaning.iter().filter(|word| is_missing(word)).filter(is_in);
+        let missing = self.content_words.iter().filter(|word| is_missing(word)).filter(is_in);
         missing.enumerate().all(|(at, (_, place))| {
             let word = self.text(place);
             let stemmer = Stemmer::create(Algorithm::English);
@@ -209,7 +212,7 @@ impl Words {
             // initial.
             let alike = |(_, place): &&(WordHash, Range<usize>)| long.text(place).chars().next() == first;
             match at {
-                0 => long.meaning.iter().filter(alike).any(|(_, place)| stemmer.stem(long.text(place)) == stem),
+                0 => long.content_words.iter().filter(alike).any(|(_, place)| stemmer.stem(long.text(place)) == stem),
                 _ => long.stems().contains(&*stem),
             }
         })
@@ -218,7 +221,7 @@ impl Words {
     fn stems(&self) -> &HashSet<String> {
         self.stems.get_or_init(|| {
             let stemmer = Stemmer::create(Algorithm::English);
-            self.meaning.iter().map(|(_, place)| stemmer.stem(self.text(place)).into_owned()).collect()
+            self.content_words.iter().map(|(_, place)| stemmer.stem(self.text(place)).into_owned()).collect()
         })
     }
 
@@ -251,17 +254,22 @@ impl Words {
 
     /// The only narrative sentence that `long` lacks, provided that `long` has none that this text lacks.
     fn extra_narrative(&self, long: &Self) -> Option<Range<usize>> {
-        let tells = |of: &Self, at: &(usize, usize)| of.words.get(at.0..at.1).map(<[WordHash]>::to_vec);
-        let all =
-            |of: &Self| -> BTreeSet<Vec<WordHash>> { of.narrative.iter().filter_map(|at| tells(of, at)).collect() };
-        let (ours, theirs) = (all(self), all(long));
+        let ours = self.narrative_sentences();
+        let theirs = long.narrative_sentences();
         if !theirs.is_subset(&ours) {
             return None;
         }
-        let mut missing =
-            self.narrative.iter().filter(|at| tells(self, at).is_some_and(|narrative| !theirs.contains(&narrative)));
-        let (Some((from, to)), None) = (missing.next(), missing.next()) else { return None };
-        Some(*from..*to)
+        let mut missing = self.narrative.iter().filter(|range| !theirs.contains(self.sentence(range)));
+        let first = missing.next()?;
+        if missing.next().is_some() { None } else { Some(first.clone()) }
+    }
+
+    fn narrative_sentences(&self) -> BTreeSet<&[WordHash]> {
+        self.narrative.iter().map(|range| self.sentence(range)).collect()
+    }
+
+    fn sentence(&self, range: &Range<usize>) -> &[WordHash] {
+        self.words.get(range.clone()).unwrap_or_default()
     }
 }
 
@@ -291,18 +299,17 @@ fn hashed_together<'w>(words: impl Iterator<Item = &'w str>) -> WordHash {
 
 /// Splits a text into sentences, keeping each terminator.
 fn sentences(text: &str) -> Vec<&str> {
-    let (mut out, mut rest) = (Vec::new(), text);
-    let ends = |pair: &(usize, char)| matches!(pair.1, '.' | '!' | '?' | '\n');
-    while let Some((at, mark)) = rest.char_indices().find(|pair| {
-        let behind = rest.get(pair.0 + pair.1.len_utf8()..).and_then(|behind| behind.chars().next());
-        ends(pair) && (pair.1 == '\n' || behind.is_none_or(char::is_whitespace))
-    }) {
-        let (sentence, behind) = rest.split_at(at + mark.len_utf8());
-        out.push(sentence);
-        rest = behind;
+    let mut sentences = Vec::new();
+    let mut start = 0;
+    for (at, mark) in text.match_indices(['.', '!', '?', '\n']) {
+        let end = at + mark.len();
+        if mark == "\n" || text[end..].chars().next().is_none_or(char::is_whitespace) {
+            sentences.push(&text[start..end]);
+            start = end;
+        }
     }
-    out.push(rest);
-    out
+    sentences.push(&text[start..]);
+    sentences
 }
 
 /// Whether a sentence only reports its writer's actions: it is short, starts with "I" and has no directive word.
@@ -444,14 +451,14 @@ mod tests {
         in room 3 rounds up, so weigh the parcel in room 5 and write the weight on the form.";
 
     proptest::proptest! {
-        /// What the search for a stem rests on.
+        /// `stems_occur_in` relies on this.
         #[test]
         fn a_stem_begins_as_its_word_does(word in "[a-z0-9_]{1,9}(s|es|ed|ing|ies|ly|ion|y|)|[a-zé我я]{1,5}") {
             let stem = Stemmer::create(Algorithm::English).stem(&word).into_owned();
             proptest::prop_assert_eq!(stem.chars().next(), word.chars().next());
         }
 
-        /// Text is split as characters one by one say.
+        /// Compares the tokeniser with a naive one.
         #[test]
         fn words_are_runs_of_letters_and_digits(text in "[aB1é_我ЯßİǅΣ. \"-]{0,12}") {
             let is_alone = |c: char| c.is_alphabetic() && !c.is_lowercase() && !c.is_uppercase();

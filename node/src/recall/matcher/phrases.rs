@@ -2,8 +2,9 @@
 
 use std::cmp::Reverse;
 
-use super::index::Trigger;
-use crate::recall::{Candidate, Seen, Selection, Selector, identity};
+use folklore_store::sameness::identity;
+
+use crate::recall::{Candidate, Seen, Selector, triggers::Trigger};
 
 /// The lessons that phrases may bring with one hook event.
 const MAX_FIRED: usize = 3;
@@ -28,13 +29,6 @@ pub(in crate::recall) struct Fired {
 }
 
 impl Selector<'_> {
-    /// The lessons that the phrases in a tool call bring, if nothing shows that the call failed.
-    pub fn for_step(mut self, action: &str, output: &str) -> Selection {
-        self.take_triggered(output, Place::Output);
-        self.take_triggered(action, Place::Command);
-        self.finish()
-    }
-
     /// The lessons that would apply to `text`, had their phrases not stopped firing, each with such a phrase.
     pub fn stopped_in(&self, text: &str, place: Place) -> Vec<(Candidate, String)> {
         let stopped = self.hits(text, place).into_iter().filter(|hit| self.has_stopped(hit));
@@ -77,13 +71,13 @@ impl Selector<'_> {
         if self.state.is_none() {
             return Vec::new();
         }
-        let mut triggers = self.ingest.triggers().find(self.ingest.catalogue(), text);
+        let mut triggers = self.library.triggers_in(text);
         triggers.retain(|trigger| self.is_own_project(trigger) && belongs(&trigger.phrase, place));
-        // A longer phrase is the better evidence. Between equals, the later lesson comes first.
+        // A longer phrase is the better evidence. For the same phrase, the later lesson comes first.
         triggers.reverse();
         triggers.sort_by_key(|trigger| Reverse(trigger.phrase.len()));
         let fired = |trigger: &Trigger| {
-            let candidate = self.load(&trigger.lesson).filter(|it| self.holds_true(&it.lesson))?;
+            let candidate = self.load(&trigger.lesson).filter(|it| self.is_valid(&it.lesson))?;
             Some(Fired { candidate, phrase: trigger.phrase.to_string() })
         };
         triggers.iter().take(MAX_HITS).filter_map(fired).collect()

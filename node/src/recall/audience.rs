@@ -1,0 +1,58 @@
+//! Describes the conversation that lessons are selected for.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::BankId;
+
+use crate::api::OtherBanks;
+
+/// How a lesson came up earlier in a conversation.
+#[derive(Clone, PartialEq)]
+pub(crate) enum Seen {
+    Injected,
+    /// Injected so long ago that it is repeated for its error, but not for a phrase.
+    LongAgo,
+    Held,
+}
+
+/// The conversation that lessons are selected for.
+#[derive(Clone)]
+pub(crate) struct Audience<'a> {
+    /// The bank whose members are trusted, unless it is public.
+    pub bank: Option<BankId>,
+    pub other_banks: OtherBanks,
+    /// The project's tags, the main one first. Without any, lessons of every project apply.
+    pub projects: Vec<String>,
+    /// The files and scripts that the project is known to lack.
+    pub missing: &'a [String],
+    /// All tools of an agent that has no shell. Empty if any tool or program may be available.
+    pub tools: &'a [String],
+    /// The tags of the notes that the client loads by itself.
+    pub loaded: &'a [String],
+    /// The lessons that came up earlier, by their [identity](folklore_store::sameness::identity).
+    pub seen: BTreeMap<String, Seen>,
+    /// The maximum number of matches for a query.
+    pub matches: usize,
+    /// A hook has little time, and queries a public bank only if the user opted in.
+    pub is_hook: bool,
+    /// The agent asked for lessons, and so gets the weaker matches that are not injected unasked.
+    pub is_explicit: bool,
+}
+
+impl Audience<'_> {
+    /// A new conversation without a project.
+    pub fn new(bank: Option<BankId>, other_banks: OtherBanks) -> Self {
+        Self {
+            bank,
+            other_banks,
+            projects: Vec::new(),
+            missing: &[],
+            tools: &[],
+            loaded: &[],
+            seen: BTreeMap::new(),
+            matches: 1,
+            is_hook: false,
+            is_explicit: false,
+        }
+    }
+}

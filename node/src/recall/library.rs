@@ -1,0 +1,42 @@
+//! Read access to the lessons of this node, which is all that selection needs. Writes go through `ingest`.
+
+use std::sync::Arc;
+
+use folklore_protocol::AuthorId;
+use folklore_store::{bank::Store, catalogue::Catalogue};
+
+use super::{
+    sightings::LessonSightings,
+    triggers::{Trigger, TriggerIndex},
+};
+use crate::engine::EngineHandle;
+
+/// The stored lessons and their indexes. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Library {
+    /// This node.
+    pub(super) me: AuthorId,
+    pub(super) store: Store,
+    pub(super) catalogue: Arc<Catalogue>,
+    /// Reaches the holders of query-only banks.
+    pub(super) engine: EngineHandle,
+    pub sightings: Arc<LessonSightings>,
+    triggers: TriggerIndex,
+}
+
+impl Library {
+    pub fn new(me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
+        let sightings = Arc::new(LessonSightings::new(store.clone()));
+        Self { me, store, catalogue, engine, sightings, triggers: TriggerIndex::default() }
+    }
+
+    /// The trigger phrases that occur in `text`. The caller must check that their lessons may be given.
+    pub fn triggers_in(&self, text: &str) -> Vec<Trigger> {
+        self.triggers.find(&self.catalogue, text)
+    }
+
+    /// Indexes the trigger phrases of all lessons, so that the next search does not have to.
+    pub fn index_triggers(&self) {
+        self.triggers.prepare(&self.catalogue);
+    }
+}

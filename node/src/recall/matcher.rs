@@ -1,0 +1,233 @@
+//! How a prompt, a failure or a command finds lessons.
+//!
+//! | evidence, strongest first | prompt | failure | other tool call | implemented in |
+//! | --- | --- | --- | --- | --- |
+//! | one of the lesson's trigger phrases occurs | yes | yes | yes | [`phrases`] |
+//! | the lesson has the error's tag, or quotes its line | if it quotes an error | yes | no | the catalogue |
+//! | the lesson is bound to the error, because it helped there | if it quotes an error | yes | no | [`ErrorHistory`] |
+//! | the lesson describes the error, or shares rare names with it | if it quotes an error | yes | no | the catalogue |
+//! | the lesson is similar, or fixes a command that the text names | yes | no | no | the catalogue |
+//!
+//! [`search`] makes the queries to the catalogue. The first prompt also gets the project's
+//! [briefing](super::briefing). Whatever is found must then pass the checks of the [selector](super::selector).
+
+mod phrases;
+mod search;
+
+use std::iter::once_with;
+
+use folklore_fixes::{
+    Analysis,
+    tags::{DECISION, FACT, Tags},
+};
+use folklore_protocol::{Lesson, LessonDraft, LessonId, State};
+use folklore_store::catalogue::{Query, Wish};
+
+pub(crate) use self::phrases::Place;
+use self::search::Matches;
+use super::{
+    error_history::ErrorHistory,
+    network_recall::{Plan, Policy},
+    selection::{Candidate, Selection},
+    selector::Selector,
+    tag_cache::CANDIDATES,
+    triggers,
+};
+
+/// The causes of one failure that get a lesson each.
+const MAX_CAUSES: usize = 3;
+
+impl Selector<'_> {
+    /// The project's briefing, and the best matches for the task, which may be empty.
+    pub fn for_task(mut self, task: &str, history: &ErrorHistory) -> Selection {
+        let matches = self.task_matches(task, true);
+        self.brief(task, matches, history);
+        self.finish()
+    }
+
+    /// The lessons for a prompt after the first: those that have a phrase in it, or else the project's best match.
+    ///
+    /// Most later prompts continue a task, so any other lesson that is merely similar would be noise.
+    pub fn for_later_prompt(mut self, prompt: &str) -> Selection {
+        let catalogue = &self.library.catalogue;
+        let has_any = |project: &String| [FACT, DECISION].iter().any(|tag| catalogue.has_tagged(&[project, tag]));
+        if !self.take_triggered(prompt, Place::Prompt) && self.projects.iter().any(has_any) {
+            let mut matches = self.task_matches(prompt, false);
+            matches.retain(|it| self.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
+            self.take(matches, 1);
+        }
+        self.finish()
+    }
+
+    /// Only the best matches for a task or an error.
+    pub fn for_query(mut self, query: &str) -> Selection {
+        self.take_triggered(query, Place::Prompt);
+        let matches = self.task_matches(query, false);
+        self.take(matches, self.matches_left());
+        self.finish()
+    }
+
+    /// The lessons that the phrases in a tool call bring, if nothing shows that the call failed.
+    pub fn for_step(mut self, action: &str, output: &str) -> Selection {
+        self.take_triggered(output, Place::Output);
+        self.take_triggered(action, Place::Command);
+        self.finish()
+    }
+
+    /// The lessons for a failed tool call: those that have a phrase in it, and the best one for each of its first causes.
+    ///
+    /// An author knows best when its lesson applies, so a phrase in the output leaves no room for a merely similar lesson.
+    pub fn for_failure(mut self, output: &str, errors: &Analysis) -> Selection {
+        let query = Query::from_parsed(output, &errors.stated, &errors.causes).with_command(&errors.command);
+        let query = self.refine(query);
+        self.ask_holders(&query, false);
+        let is_triggered = self.take_triggered(output, Place::Failure);
+        let mut matches = self.search_for_failure(&query, errors);
+        if is_triggered {
+            matches.similar.clear();
+        }
+        matches.similar.retain(|it| matches_without_phrases(&it.lesson, &query));
+        let room = if self.audience.is_hook { self.audience.matches } else { self.matches_left() };
+        self.take(self.best(&matches), room);
+        self.take_triggered(&errors.command, Place::Command);
+        self.take_for_each_cause(&query, errors, &matches);
+        self.finish()
+    }
+
+    /// The lesson that agents are given for `errors` in this project, or that would be once it is approved.
+    pub fn working(&self, output: &str, errors: &Analysis) -> Option<Candidate> {
+        let tagged = errors.tags.iter().flat_map(|tag| self.tagged(&[tag], &[]));
+        let quoting = once_with(|| self.quoting(errors)).flatten();
+        let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.load(&id));
+        let triggered = once_with(|| self.triggered(output, Place::Failure)).flatten();
+        let mut known = tagged.chain(quoting).chain(bound).chain(triggered.map(|hit| hit.candidate));
+        known.find(|it| self.applies(&it.lesson))
+    }
+
+    /// The lessons for `errors` that are not injected only because of their ratings.
+    pub fn disputed(&self, errors: &Analysis) -> Vec<Candidate> {
+        let mut found = Vec::new();
+        for &bank in &self.banks {
+            let options = Wish { k: CANDIDATES, bank: Some(bank), ..Wish::default() };
+            for listed in errors.tags.iter().flat_map(|tag| self.library.catalogue.tagged(&[tag], &options)) {
+                let is_rated_down = listed.state == State::Disputed && listed.standing.disputed == 0;
+                let is_trusted = self.trusted.contains(&bank) || listed.standing.authors.contains(&self.library.me);
+                if is_rated_down && is_trusted && self.applies(&listed.lesson) {
+                    found.push(Candidate { lesson: listed.lesson, bank, standing: listed.standing });
+                }
+            }
+        }
+        found
+    }
+
+    /// Selects one lesson for each of the first causes that have any: by the cause's tag, or else by its description.
+    fn take_for_each_cause(&mut self, query: &Query, errors: &Analysis, matches: &Matches) {
+        // With one cause, the best match was already the one for it.
+        let mut described = Vec::new();
+        if errors.causes.len() > 1 {
+            for candidate in matches.similar.iter().filter(|it| self.applies(&it.lesson)) {
+                if let Some(cause) = query.failure().and_then(|failure| failure.closest_cause(&candidate.lesson)) {
+                    described.push((cause, candidate));
+                }
+            }
+        }
+        let mut answered = 0;
+        for cause in &errors.causes {
+            let mut known: Vec<_> = cause.tags().flat_map(|tag| self.in_project(tag)).collect();
+            let alone = errors.about(cause);
+            if known.is_empty()
+                && matches.exact.iter().all(|it| covered_error(&it.lesson, &alone).is_none())
+                && let Some((_, candidate)) = described.iter().find(|(about, _)| about.exact_tag == cause.exact_tag)
+            {
+                known.push(Candidate::clone(candidate));
+            }
+            if known.is_empty() {
+                continue;
+            }
+            if let Some(first) = known.into_iter().find(|it| !self.selection.covers(&it.lesson)) {
+                self.take(vec![first], 1);
+            }
+            answered += 1;
+            if answered == MAX_CAUSES {
+                break;
+            }
+        }
+    }
+
+    fn task_matches(&mut self, task: &str, with_project: bool) -> Vec<Candidate> {
+        let task = &match self.state {
+            Some(state) if !self.audience.is_explicit && Analysis::of_prompt(task).is_none() => {
+                state.boilerplate.strip(task)
+            }
+            _ => task.to_owned(),
+        };
+        let query = self.refine(Query::new(task));
+        self.ask_holders(&query, with_project);
+        if task.trim().is_empty() {
+            return Vec::new();
+        }
+        self.best(&self.search_for_task(&query, Analysis::of_prompt(task).as_ref()))
+    }
+
+    /// Lessons for the very same error, from any project. Failing that, the best hits that are not another project's.
+    fn best(&self, Matches { exact, similar }: &Matches) -> Vec<Candidate> {
+        if !exact.is_empty() {
+            return exact.clone();
+        }
+        similar.iter().filter(|it| self.applies(&it.lesson)).take(self.audience.matches).cloned().collect()
+    }
+
+    /// How many more lessons the audience asked for.
+    fn matches_left(&self) -> usize {
+        self.audience.matches.saturating_sub(self.selection.injected.len())
+    }
+
+    /// Applies the audience's threshold to a query, and adds the lessons that are bound to its errors.
+    fn refine(&self, query: Query) -> Query {
+        let bound = self.bound_to(query.error_tags());
+        query.with_answers(bound).strict(!self.audience.is_explicit)
+    }
+
+    fn bound_to(&self, tags: &[String]) -> Vec<LessonId> {
+        self.history.map(|history| history.bound_to(&self.projects, tags)).unwrap_or_default()
+    }
+
+    /// Gathers candidates from the query-only banks whose lessons could be selected.
+    fn ask_holders(&mut self, query: &Query, with_project: bool) {
+        let catalogue = &self.library.catalogue;
+        let mut banks = self.library.store.banks();
+        banks.retain(|bank| self.banks.contains(&bank.id) && (bank.is_public() || self.trusted.contains(&bank.id)));
+        let project = if with_project { self.audience.projects.first() } else { None };
+        let policy = Policy::Injection { project, is_hook: self.audience.is_hook };
+        let plan = Plan::new(catalogue, banks, query, &Wish { k: self.audience.matches, ..Wish::default() }, policy);
+        let responses = tokio::runtime::Handle::current().block_on(plan.ask(&self.library.engine));
+        let gathered = responses.judge(catalogue, query);
+        self.selection.note = gathered.note();
+        self.remote = gathered.hits;
+    }
+
+    /// Caches the selected remote lessons, so that they can be rated and approved.
+    fn finish(self) -> Selection {
+        let injected = self.selection.injected.iter().map(|candidate| candidate.lesson.id());
+        let used: Vec<LessonId> = injected.chain(self.selection.held_ids()).collect();
+        self.library.catalogue.cache_used(&self.remote, &used);
+        self.selection
+    }
+}
+
+/// The tag of the error of `failure` that the lesson has or quotes. A merely similar error does not count.
+pub(crate) fn covered_error(lesson: &LessonDraft, failure: &Analysis) -> Option<String> {
+    if let Some(tag) = failure.tags.iter().find(|tag| lesson.tags.contains(tag)) {
+        return Some(tag.clone());
+    }
+    let error = failure.error.as_ref()?;
+    let is_quoted = error.occurs_in(&lesson.applies_when) || error.occurs_in(&lesson.task);
+    is_quoted.then(|| error.tag())
+}
+
+/// Search also weighs a part of a phrase, such as "unknown flag", which its author did not mean. A lesson with phrases
+/// must therefore describe the failure without them.
+fn matches_without_phrases(lesson: &Lesson, query: &Query) -> bool {
+    triggers::phrases(lesson).next().is_none()
+        || query.failure().is_none_or(|failure| failure.is_described_by(&triggers::without_phrases(lesson)))
+}

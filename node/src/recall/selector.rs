@@ -1,0 +1,283 @@
+//! The checks that every lesson must pass, however the [matcher](super::matcher) found it.
+//!
+//! A lesson becomes a [`Candidate`] only if its source is trusted. [`Selector::take`] then selects it if it is
+//! [valid](super::validity), new to the conversation, and not [held for approval](super::approval).
+
+use std::{cell::OnceCell, cmp::Reverse, sync::Arc};
+
+use folklore_fixes::tags::{FACT, Tags};
+use folklore_protocol::{BankId, Lesson, LessonId, LessonKind};
+use folklore_store::{
+    catalogue::{RemoteHits, RemoteLesson},
+    sameness::{Profile, identity},
+};
+
+use super::{
+    approval::Approvals,
+    audience::{Audience, Seen},
+    error_history::ErrorHistory,
+    lesson_use::Counts,
+    library::Library,
+    selection::{Candidate, Selection},
+    state::SelectionState,
+    tag_cache,
+};
+use crate::{api::OtherBanks, project::ProjectHistory};
+
+/// Builds one [`Selection`] for one [`Audience`].
+pub(crate) struct Selector<'a> {
+    pub(super) library: &'a Library,
+    pub(super) approvals: &'a Approvals,
+    pub(super) audience: Audience<'a>,
+    /// The project's tags, the main one first, and then those that it had before or has at other sites.
+    pub(super) projects: Vec<String>,
+    /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
+    team_names: Vec<String>,
+    /// The banks to search, the audience's first.
+    pub(super) banks: Vec<BankId>,
+    /// The banks whose members are trusted.
+    pub(super) trusted: Vec<BankId>,
+    /// The banks whose lessons need a trusted backer.
+    pub(super) public: Vec<BankId>,
+    /// Candidates from query-only banks.
+    pub(super) remote: RemoteHits,
+    /// Knows the lessons that are bound to errors.
+    pub(super) history: Option<&'a ErrorHistory>,
+    /// Knows how lessons have been used. Without it, trigger phrases select nothing.
+    pub(super) state: Option<&'a SelectionState>,
+    pub(super) selection: Selection,
+    /// The valid lessons that the conversation was given earlier. They are read when they are first needed.
+    given_earlier: OnceCell<Vec<Arc<Profile>>>,
+}
+
+impl<'a> Selector<'a> {
+    pub fn new(library: &'a Library, approvals: &'a Approvals, audience: Audience<'a>) -> Self {
+        let mut public = Vec::new();
+        let mut trusted = Vec::new();
+        let mut other_private = Vec::new();
+        for bank in library.store.banks() {
+            if bank.is_public() {
+                public.push(bank.id);
+            } else if Some(bank.id) == audience.bank {
+                trusted.push(bank.id);
+            } else {
+                other_private.push(bank.id);
+            }
+        }
+        let mut banks = Vec::from_iter(audience.bank);
+        if audience.other_banks != OtherBanks::None {
+            banks.extend(&other_private);
+            banks.extend(public.iter().filter(|id| Some(**id) != audience.bank));
+        }
+        if audience.other_banks == OtherBanks::All {
+            trusted.extend(other_private);
+        }
+        Self {
+            library,
+            approvals,
+            projects: audience.projects.clone(),
+            team_names: Vec::new(),
+            audience,
+            banks,
+            trusted,
+            public,
+            remote: RemoteHits::default(),
+            history: None,
+            state: None,
+            selection: Selection::default(),
+            given_earlier: OnceCell::new(),
+        }
+    }
+
+    /// Adds the project's other names, so that its lessons survive a rename.
+    pub fn with_other_names(mut self, history: &ProjectHistory) -> Self {
+        let own = &self.audience.projects;
+        if !own.is_empty() {
+            self.projects.extend(history.former_tags(own));
+            self.team_names = history.team_names(own).unwrap_or_default();
+            self.team_names.retain(|tag| !self.projects.contains(tag));
+            self.projects.extend(self.team_names.iter().cloned());
+        }
+        self
+    }
+
+    pub fn with_state(self, state: &'a SelectionState) -> Self {
+        Self { state: Some(state), ..self }
+    }
+
+    pub fn with_history(self, history: &'a ErrorHistory) -> Self {
+        Self { history: Some(history), ..self }
+    }
+
+    pub fn projects(&self) -> &[String] {
+        &self.projects
+    }
+
+    /// Selects the eligible lessons among `ids`, in the same order.
+    pub fn among(mut self, ids: impl Iterator<Item = LessonId>) -> Selection {
+        let candidates: Vec<_> = ids.filter_map(|id| self.load(&id)).collect();
+        let count = candidates.len();
+        self.take(candidates, count);
+        self.selection
+    }
+
+    /// The trusted lessons with a tag, apart from those of other projects. Those that a model wrote come first.
+    pub fn in_project(&self, tag: &str) -> Vec<Candidate> {
+        let mut found: Vec<Candidate> = if self.audience.projects.is_empty() {
+            self.tagged(&[tag], &[])
+        } else {
+            self.projects.iter().flat_map(|project| self.tagged(&[project, tag], &[])).collect()
+        };
+        found.sort_by_key(|it| !it.lesson.tags.is_by_model());
+        found
+    }
+
+    /// The best trusted lessons that have all of `tags`, and one of `kinds` unless that is empty.
+    pub(super) fn tagged(&self, tags: &[&str], kinds: &[LessonKind]) -> Vec<Candidate> {
+        let mut found = Vec::new();
+        for &bank in &self.banks {
+            let listed = match self.state {
+                Some(state) => state.tagged.get(self.library, bank, tags, kinds),
+                None => tag_cache::look_up(self.library, bank, tags, kinds),
+            };
+            let trusted = listed.into_iter().filter(|it| self.trusts(bank, &it.lesson.id()));
+            found.extend(trusted.map(|it| Candidate { lesson: it.lesson, bank, standing: it.standing }));
+        }
+        for hit in self.remote.iter() {
+            let lesson = &hit.offer.lesson;
+            if (kinds.is_empty() || kinds.contains(&lesson.kind)) && tags.iter().all(|tag| lesson.tags.has(tag)) {
+                found.extend(self.remote_candidate(hit));
+            }
+        }
+        found
+    }
+
+    /// A stored lesson, from the first bank in which it is trusted.
+    pub(super) fn load(&self, id: &LessonId) -> Option<Candidate> {
+        let catalogue = &self.library.catalogue;
+        let mut standings = self.banks.iter().filter_map(|bank| catalogue.standing(id, Some(bank)));
+        let (bank, _, standing) = standings.find(|(bank, ..)| self.trusts(*bank, id))?;
+        Some(Candidate { lesson: catalogue.lesson(id).ok()??, bank, standing })
+    }
+
+    /// A lesson from a query-only bank, if it is trusted.
+    pub(super) fn remote_candidate(&self, hit: &RemoteLesson) -> Option<Candidate> {
+        let RemoteLesson { offer, bank, assessment, .. } = hit;
+        if !assessment.injectable(self.public.contains(bank)) {
+            return None;
+        }
+        Some(Candidate { lesson: offer.lesson.clone(), bank: *bank, standing: assessment.standing.clone() })
+    }
+
+    pub(super) fn trusts(&self, bank: BankId, id: &LessonId) -> bool {
+        let is_public = self.public.contains(&bank);
+        self.library.catalogue.assess(&bank, id).is_some_and(|assessment| {
+            let is_own = assessment.standing.authors.contains(&self.library.me);
+            assessment.injectable(is_public) && (is_public || is_own || self.trusted.contains(&bank))
+        })
+    }
+
+    /// How a lesson has been used on this node.
+    pub(super) fn counts(&self, candidate: &Candidate) -> Counts {
+        self.state.map(|state| state.lesson_use.of(candidate)).unwrap_or_default()
+    }
+
+    pub(super) fn is_of_project(&self, lesson: &Lesson) -> bool {
+        let is_teams = || self.audience.bank.is_some_and(|bank| self.library.catalogue.teaches(&bank, &lesson.id()));
+        self.projects.iter().any(|tag| lesson.tags.has(tag) && (!self.team_names.contains(tag) || is_teams()))
+    }
+
+    /// Whether a lesson belongs to another project than the audience's.
+    pub(super) fn is_foreign(&self, lesson: &Lesson) -> bool {
+        lesson.tags.has_project() && !self.audience.projects.is_empty() && !self.is_of_project(lesson)
+    }
+
+    /// Whether a lesson is valid, and not another project's.
+    pub(super) fn applies(&self, lesson: &Lesson) -> bool {
+        !self.is_foreign(lesson) && self.is_valid(lesson)
+    }
+
+    /// Whether a lesson waits for a person's approval.
+    pub(super) fn is_held(&self, lesson: &Lesson) -> bool {
+        self.approvals.holds(lesson).is_some()
+    }
+
+    /// Whether the conversation has neither this lesson nor its advice, counting what is already selected.
+    pub(super) fn is_new(&self, lesson: &Lesson) -> bool {
+        if self.audience.seen.get(&identity(lesson)) == Some(&Seen::Injected) {
+            return false;
+        }
+        let profile = Profile::of(lesson);
+        let earlier = self.given_earlier().iter().cloned();
+        let selected = self.selection.injected.iter().map(|it| Profile::of(&it.lesson));
+        !earlier.chain(selected).any(|other| other.covers(&profile))
+    }
+
+    fn given_earlier(&self) -> &[Arc<Profile>] {
+        self.given_earlier.get_or_init(|| {
+            // The identity of a rule-based fix is no lesson id, so its advice is repeated for another error.
+            let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
+            let lessons = injected.filter_map(|(key, _)| self.library.catalogue.lesson(&key.parse().ok()?).ok()?);
+            // A replaced lesson is left out, because its correction resembles it and must still be given.
+            lessons.filter(|lesson| self.is_valid(lesson)).map(|lesson| Profile::of(&lesson)).collect()
+        })
+    }
+
+    /// Selects the first `count` candidates that are valid, new and not held, and returns how many there were. Up to
+    /// `count` held ones are noted, so that the user can be told.
+    pub(super) fn take(&mut self, candidates: Vec<Candidate>, count: usize) -> usize {
+        let mut injected = 0;
+        let mut held = 0;
+        for candidate in candidates {
+            if injected == count {
+                break;
+            }
+            let lesson = &candidate.lesson;
+            let key = identity(lesson);
+            if self.selection.has_identity(&key) || !self.is_new(lesson) || !self.is_valid(lesson) {
+                continue;
+            }
+            match self.approvals.holds(lesson) {
+                None => {
+                    self.selection.injected.push(candidate);
+                    injected += 1;
+                }
+                Some(danger) if held < count && !self.audience.seen.contains_key(&key) => {
+                    self.selection.held.push((candidate, danger));
+                    held += 1;
+                }
+                Some(_) => {}
+            }
+        }
+        injected
+    }
+
+    /// For each of `lessons`, the position of the one that an agent gets in its place: the latest that is about the same
+    /// fact, or else its own.
+    pub(super) fn latest_wordings(&self, lessons: &[&Lesson]) -> Vec<usize> {
+        let mut places: Vec<usize> = (0..lessons.len()).collect();
+        if lessons.len() < 2 || !lessons.iter().any(|lesson| lesson.tags.has(FACT)) {
+            return places;
+        }
+        // Facts are ordered by their arrival on this node. Any other lesson counts as older.
+        let arrival = |lesson: &Lesson| {
+            if lesson.tags.has(FACT) { self.library.catalogue.position(&lesson.id()) } else { None }
+        };
+        let mut latest_first = places.clone();
+        latest_first.sort_by_cached_key(|at| Reverse(arrival(lessons[*at])));
+        let profiles: Vec<Arc<Profile>> = lessons.iter().map(|lesson| Profile::of(lesson)).collect();
+        let mut kept: Vec<usize> = Vec::new();
+        for at in latest_first {
+            let stands_in = |later: &usize| {
+                profiles[*later].is_same_fact(&profiles[at])
+                    && self.is_valid(lessons[*later])
+                    && !self.is_held(lessons[*later])
+            };
+            match kept.iter().copied().find(stands_in) {
+                Some(later) => places[at] = later,
+                None => kept.push(at),
+            }
+        }
+        places
+    }
+}

@@ -1,0 +1,63 @@
+//! Compares the lessons of a conversation, at the loosest level that their kinds allow.
+
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use folklore_fixes::tags::{FACT, Tags};
+use folklore_protocol::{Lesson, LessonDraft, LessonId};
+
+use super::{advice::Advice, wording::Wording};
+use crate::{memo::Memo, phrases};
+
+const CACHED_PROFILES: usize = 1_024;
+
+/// A lesson that is prepared for comparison.
+pub struct Profile {
+    lesson: LessonDraft,
+    advice: Advice,
+    wording: OnceLock<Wording>,
+}
+
+impl Profile {
+    /// Every event of a conversation compares the same lessons, so the latest profiles are cached.
+    pub fn of(lesson: &Lesson) -> Arc<Self> {
+        static LATEST: LazyLock<Memo<LessonId, Arc<Profile>>> = LazyLock::new(|| Memo::new(CACHED_PROFILES));
+        LATEST.get_or_compute(lesson.id(), || {
+            Arc::new(Self { lesson: lesson.fields().clone(), advice: Advice::of(lesson), wording: OnceLock::new() })
+        })
+    }
+
+    /// The lesson's advice.
+    pub fn advice(&self) -> &Advice {
+        &self.advice
+    }
+
+    /// The lesson's wording, which is computed on first use.
+    pub fn wording(&self) -> &Wording {
+        self.wording.get_or_init(|| Wording::of(&self.lesson))
+    }
+
+    /// Whether an agent that has this lesson has no use for `other`: it is the same advice, or a near copy.
+    pub fn covers(&self, other: &Self) -> bool {
+        self.advice == other.advice || (self.is_comparable_to(other) && other.wording().is_near_copy_of(self.wording()))
+    }
+
+    /// Whether an agent needs only the later of the two.
+    pub fn is_same_fact(&self, other: &Self) -> bool {
+        self.is_comparable_to(other) && self.wording().is_same_fact(other.wording())
+    }
+
+    /// Only the facts that agents offer come in many wordings. What a user ruled or decided is never compared loosely.
+    fn is_comparable_to(&self, other: &Self) -> bool {
+        let is_exempt = |it: &Self| it.lesson.tags.is_users_word() || it.is_restricted();
+        (self.is_fact() || other.is_fact()) && !is_exempt(self) && !is_exempt(other)
+    }
+
+    fn is_fact(&self) -> bool {
+        self.lesson.tags.has(FACT)
+    }
+
+    /// Whether its author limited it to a situation that its text does not state.
+    fn is_restricted(&self) -> bool {
+        !self.lesson.not_when.is_empty() || (self.is_fact() && !phrases::condition(&self.lesson).is_empty())
+    }
+}
