@@ -33,3 +33,52 @@ pub use self::{
     wording::Wording,
 };
 pub(crate) use self::{text::is_same_text, wording::shares_most_words};
+
+#[cfg(test)]
+mod tests {
+    use folklore_protocol::{Lesson, LessonDraft, LessonKind};
+
+    use super::*;
+
+    fn lesson(content: &str, tags: &[&str]) -> Lesson {
+        Lesson::new(LessonDraft {
+            kind: LessonKind::Pitfall,
+            title: "A title".into(),
+            applies_when: String::new(),
+            not_when: String::new(),
+            content: content.into(),
+            task: "build the project".into(),
+            domain: String::new(),
+            tags: tags.iter().map(|tag| (*tag).to_owned()).collect(),
+        })
+        .unwrap()
+    }
+
+    #[test]
+    fn the_same_advice_is_looser_than_the_same_text() {
+        let known = lesson("Run the linter before a commit.", &[]);
+        for (content, same_text, same_advice) in [
+            ("run the linter before a commit", true, true),
+            ("Please run the linter before a commit.", false, true),
+            ("Run the linter after a commit.", false, false),
+        ] {
+            let other = lesson(content, &[]);
+            assert_eq!(is_same_text(&known, &other), same_text, "{content}");
+            assert_eq!(text_hash(&known) == text_hash(&other), same_text, "{content}");
+            assert_eq!(Advice::of(&known) == Advice::of(&other), same_advice, "{content}");
+        }
+    }
+
+    #[test]
+    fn a_fix_is_known_by_its_tags_and_any_other_lesson_by_its_id() {
+        let fix = lesson("Add `-lm`.", &["error:1", "fix:2"]);
+        assert_eq!(identity(&fix), "error:1 fix:2");
+        assert!(is_same_finding(&fix, &lesson("Link the maths library.", &["error:1", "fix:2", "project:a"])));
+        assert!(!is_same_finding(&fix, &lesson("Add `-lm`.", &["error:1", "fix:3"])));
+
+        let rule = lesson("Use pnpm.", &["correction"]);
+        assert_eq!(identity(&rule), rule.id().to_string());
+        assert!(is_same_finding(&rule, &rule));
+        assert!(!is_same_finding(&rule, &lesson("Use pnpm.", &["correction", "project:a"])));
+    }
+}
