@@ -7,7 +7,7 @@ pub(crate) mod public;
 
 use std::fmt;
 
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::tags::Tags;
 
 use crate::{notes, project::Project};
 
@@ -80,7 +80,7 @@ impl Source {
         if tags.iter().any(|tag| tag == PRIVATE_TAG || tag == PERSONAL_FILE_TAG) {
             return Self::Private;
         }
-        let projects: Vec<_> = tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+        let projects: Vec<_> = tags.projects().cloned().collect();
         if projects.is_empty() { Self::Unknown } else { Self::Project(projects) }
     }
 
@@ -101,7 +101,7 @@ impl Source {
 
 /// The tags among a run's that its lessons need to record their source.
 pub(crate) fn inherited_tags(run_tags: &[String]) -> impl Iterator<Item = &String> {
-    let projects = run_tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).take(2);
+    let projects = run_tags.projects().take(2);
     projects.chain(run_tags.iter().find(|tag| *tag == PRIVATE_TAG))
 }
 

@@ -1,6 +1,6 @@
 //! What a lesson loses on its way into a public bank: the names of its project.
 
-use folklore_fixes::tags::{NEEDS_PREFIX, PROJECT_PREFIX};
+use folklore_fixes::tags::{NEEDS_PREFIX, PROJECT_PREFIX, Tags};
 use folklore_protocol::LessonDraft;
 use regex::{Captures, Match, Regex, RegexBuilder};
 
@@ -14,7 +14,7 @@ const MIN_INFIX_CHARS: usize = 5;
 
 /// A lesson without the names of its tagged projects and of `project`, and without the tags of a project's files.
 pub(crate) fn without_project(mut draft: LessonDraft, project: Option<&str>) -> LessonDraft {
-    let tagged = draft.tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX));
+    let tagged = draft.tags.project_names();
     let projects: Vec<_> = tagged.chain(project).collect();
     if projects.is_empty() {
         return draft;

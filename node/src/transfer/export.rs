@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, State};
 use folklore_store::bank::BankInfo;
 
@@ -88,7 +88,7 @@ impl Export<'_> {
     }
 
     fn is_wanted(&self, lesson: &Lesson) -> bool {
-        let is_general = !lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX));
+        let is_general = !lesson.tags.has_project();
         self.request.kind.is_none_or(|kind| kind == lesson.kind)
             && self.project.as_ref().is_none_or(|tags| is_general || tags.iter().any(|tag| lesson.tags.contains(tag)))
     }

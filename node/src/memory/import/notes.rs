@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, lesson::MAX_TAG_BYTES};
 use folklore_store::sameness::wording_tag;
 
@@ -51,7 +51,7 @@ impl ReadFile {
         if let Readers::Team(_) = readers {
             return readers.admit(&Source::Project(self.project.clone())).is_ok();
         }
-        let mut projects = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX));
+        let mut projects = lesson.tags.projects();
         let path = |tag: &str| tag.split_once('/').map(|(_, path)| path.to_owned());
         // An alias with the same path is only another spelling of the host.
         match aliases.first().filter(|alias| path(alias) != path(main) && *readers != Readers::Public) {

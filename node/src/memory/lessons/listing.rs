@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{AuthorId, BankId, Claim, Lesson, LessonId, Record, State};
 use folklore_store::{
     bank::BankInfo,
@@ -300,7 +300,7 @@ fn ratings(group: &[Row<'_>]) -> (u64, u64) {
 
 /// The names of a lesson's project.
 pub(super) fn projects(lesson: &Lesson) -> impl Iterator<Item = &str> {
-    lesson.tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX))
+    lesson.tags.project_names()
 }
 
 /// Whether two lessons belong to the same project, or both to none.

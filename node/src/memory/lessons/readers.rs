@@ -1,6 +1,6 @@
 //! Applies the decision about who may read a lesson to one that is taught.
 
-use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
 use folklore_store::bank::BankInfo;
 
 use super::Lessons;
@@ -43,7 +43,7 @@ impl Lessons {
         let is_chosen = lesson.bank.as_ref() == Some(&bank.name) && !is_by_tool;
         // A caller that is confined to one bank has no other, and must not learn of conversations.
         let is_confined = self.banks.view.bank.is_some();
-        let projects: Vec<_> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+        let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let mut source = None;
         if let Some(conversations) =
             conversations.filter(|_| !is_confined && (!is_chosen || readers == Readers::ThisNode))

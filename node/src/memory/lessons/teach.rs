@@ -36,7 +36,7 @@ impl Lessons {
         }
         self.add_scope(&mut request)?;
         let has_tag = |tag: &str| request.lesson.tags.iter().any(|own| own == tag);
-        let is_in_project = request.lesson.tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX));
+        let is_in_project = request.lesson.tags.has_project();
         let is_agents_rule = has_tag(CORRECTION) && is_in_project && is_by_agent(&request.lesson);
         if has_tag(FACT) || has_tag(DECISION) || is_agents_rule {
             return self.teach_project(conversations, request);
@@ -107,8 +107,8 @@ impl Lessons {
             if !is_agent {
                 tags.retain(|tag| tag != CORRECTION && tag != ALL_PROJECTS);
             }
-            if request.lesson.bank.is_none() && !tags.iter().any(|tag| tag.starts_with(PROJECT_PREFIX)) {
-                tags.extend(old.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned());
+            if request.lesson.bank.is_none() && !tags.has_project() {
+                tags.extend(old.tags.projects().cloned());
             }
         }
         let is_rule = tags.iter().any(|tag| tag == CORRECTION);
@@ -126,7 +126,7 @@ impl Lessons {
         request: SupersedeRequest,
     ) -> Answer<SupersedeResponse> {
         let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
-        let projects: Vec<_> = lesson.tags.iter().filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect();
+        let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let only = self.banks.view.bank;
         let conversation = match conversations {
             Some(conversations) => conversations.latest_in_project(&projects, only)?,
