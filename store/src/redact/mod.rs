@@ -34,6 +34,7 @@ mod entropy;
 mod generic;
 mod haystack;
 mod identity;
+mod placeholder;
 mod private_key;
 mod rule;
 mod scanner;
@@ -47,11 +48,13 @@ mod samples;
 mod tests;
 
 pub use allow::{Allow, AllowError, MAX_ALLOWED, MAX_ALLOWED_BYTES, MIN_ALLOWED_BYTES};
-use scanner::{Claimed, PLACEHOLDER_OPEN, Scanner, gaps};
+pub(crate) use haystack::floor;
+pub use placeholder::is_all_redacted;
+use scanner::Scanner;
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::ControlFlow;
-pub(crate) use truncate::{begin_after, end_before, floor};
+pub(crate) use truncate::{begin_after, end_before};
 
 /// Version of the rule set. Goes up whenever a text could be redacted differently than before, so that a bank can tell
 /// which of its bodies were made under older rules.
@@ -60,9 +63,9 @@ pub const RULES_VERSION: u32 = 6;
 /// What a rule protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Class {
-    /// Lets its holder in: keys, tokens, passwords. Never stored.
+    /// Keys, tokens and passwords. They are never stored.
     Credential,
-    /// Tells who and where: e-mail addresses, home directories, private addresses, internal hosts. Never leaves a node.
+    /// E-mail addresses, home directories, private addresses and internal hosts. They never leave a node.
     Identity,
 }
 
@@ -71,11 +74,11 @@ pub enum Class {
 pub struct Classes(u8);
 
 impl Classes {
-    /// Credentials only: what is due before anything is stored.
+    /// Credentials only, for text that is stored but not shared.
     pub const CREDENTIAL: Self = Self(1);
     /// Identity data only.
     pub const IDENTITY: Self = Self(2);
-    /// Both: what is due before anything leaves the node, and for every lesson.
+    /// Both classes, for every lesson and for all text that leaves the node.
     pub const ALL: Self = Self(3);
 
     /// Whether `class` is in the set.
@@ -87,7 +90,7 @@ impl Classes {
     }
 }
 
-/// One rule that found something, and how often; never what.
+/// How often one rule matched. It never holds the matched value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fired {
     /// The kind, as in `[REDACTED:kind]`.
@@ -114,10 +117,8 @@ impl fmt::Debug for Redacted<'_> {
     }
 }
 
-/// Rounds of [`redact`] at most. The rules are written such that a replacement reveals nothing that the round before
-/// could not see, so a second round only confirms the first; the rare exceptions (a password that ran into another
-/// secret) end with the third. The bound keeps text made to peel open layer by layer from costing more than this many
-/// scans.
+/// The most scans of one text. A replacement rarely reveals another match, as when a password runs into a second secret,
+/// so the second scan usually finds nothing. The bound limits the cost of text that is crafted to need many.
 const ROUNDS: usize = 8;
 
 /// Replaces every secret of `classes` in `text` by a placeholder that names its kind.
@@ -134,10 +135,16 @@ fn redact_but<'t>(text: &'t str, classes: Classes, allow: &Allow) -> Redacted<'t
     let mut counts: Vec<usize> = Vec::new();
     let mut text = Cow::Borrowed(text);
     for _ in 0..ROUNDS {
-        match replaced(scanner, &text, classes, allow, &mut counts) {
-            Some(next) => text = Cow::Owned(next),
-            None => break,
+        let matches = scanner.matches(&text, classes, allow);
+        if matches.is_empty() {
+            break;
         }
+        counts.resize(scanner.rules.len(), 0);
+        for found in &matches {
+            counts[found.rule] += 1;
+        }
+        let spans = matches.into_iter().map(|found| (found.range, scanner.rules[found.rule].id));
+        text = Cow::Owned(placeholder::render(&text, spans));
     }
     let mut fired: Vec<Fired> = Vec::new();
     for (rule, count) in scanner.rules.iter().zip(counts) {
@@ -151,63 +158,17 @@ fn redact_but<'t>(text: &'t str, classes: Classes, allow: &Allow) -> Redacted<'t
     Redacted { text, fired }
 }
 
-/// What is to be replaced in a text: sorted, disjoint, on character boundaries.
-fn claims(scanner: &Scanner, text: &str, classes: Classes, allow: &Allow) -> Vec<Claimed> {
-    let mut claims = Vec::new();
-    scanner.scan(text, classes, |claimed| {
-        if !is_allowed(text, &claimed, allow) {
-            claims.push(claimed);
-        }
-        ControlFlow::Continue(())
-    });
-    merged(scanner, text, claims)
-}
-
-/// One round: the text with its claims replaced, or `None` where there are none. Adds to the count of each rule.
-fn replaced(scanner: &Scanner, text: &str, classes: Classes, allow: &Allow, counts: &mut Vec<usize>) -> Option<String> {
-    let claims = claims(scanner, text, classes, allow);
-    if claims.is_empty() {
-        return None;
-    }
-    counts.resize(scanner.rules.len(), 0);
-    let mut out = String::with_capacity(text.len());
-    let mut from = 0;
-    for Claimed { range, rule } in claims {
-        out.push_str(&text[from..range.start]);
-        out.push_str(PLACEHOLDER_OPEN);
-        out.push_str(scanner.rules[rule].id);
-        out.push(']');
-        counts[rule] += 1;
-        from = range.end;
-    }
-    out.push_str(&text[from..]);
-    Some(out)
-}
-
 /// The kind of a secret of `classes` that `text` holds, or `None` when [`redact`] would leave the text as it is. Stops
 /// at the first; used to quarantine what other nodes send.
 pub fn fires(text: &str, classes: Classes) -> Option<&'static str> {
     fires_but(text, classes, Allow::in_force())
 }
 
-/// Whether nothing but placeholders stands in a text: it could have been anybody's.
-pub fn is_all_redacted(text: &str) -> bool {
-    text.contains(PLACEHOLDER_OPEN) && gaps(text).all(|gap| !text[gap].contains(char::is_alphanumeric))
-}
-
-fn is_allowed(text: &str, claimed: &Claimed, allow: &Allow) -> bool {
-    // A claim that begins within a character is none of a whole value.
-    text.get(claimed.range.clone()).is_some_and(|value| allow.has(value))
-}
-
 fn fires_but(text: &str, classes: Classes, allow: &Allow) -> Option<&'static str> {
     let scanner = Scanner::get();
     let mut first = None;
-    scanner.scan(text, classes, |claimed| {
-        if is_allowed(text, &claimed, allow) {
-            return ControlFlow::Continue(());
-        }
-        first = scanner.rules.get(claimed.rule).map(|rule| rule.id);
+    scanner.for_each_match(text, classes, allow, |found| {
+        first = Some(scanner.rules[found.rule].id);
         ControlFlow::Break(())
     });
     first
@@ -216,37 +177,4 @@ fn fires_but(text: &str, classes: Classes, allow: &Allow) -> Option<&'static str
 /// The rule of this name.
 pub(crate) fn rule_named(name: &str) -> Option<&'static str> {
     Scanner::get().rules.iter().map(|rule| rule.id).find(|id| *id == name)
-}
-
-/// Joins claims that overlap; each joined range is named by its most telling claim. Sorted, disjoint, on character
-/// boundaries.
-fn merged(scanner: &Scanner, text: &str, mut claims: Vec<Claimed>) -> Vec<Claimed> {
-    for claimed in &mut claims {
-        while !text.is_char_boundary(claimed.range.start) {
-            claimed.range.start -= 1;
-        }
-        while !text.is_char_boundary(claimed.range.end) {
-            claimed.range.end += 1;
-        }
-    }
-    claims.sort_by_key(|claimed| (claimed.range.start, std::cmp::Reverse(claimed.range.end), claimed.rule));
-    // Smaller is more telling.
-    let telling = |claimed: &Claimed| {
-        let rule = scanner.rules[claimed.rule];
-        let catch_all = rule.provider == generic::PROVIDER;
-        (rule.class, catch_all, std::cmp::Reverse(claimed.range.len()), claimed.range.start, claimed.rule)
-    };
-    let mut joined: Vec<(Claimed, Claimed)> = Vec::new();
-    for claimed in claims {
-        match joined.last_mut() {
-            Some((whole, best)) if claimed.range.start < whole.range.end => {
-                whole.range.end = whole.range.end.max(claimed.range.end);
-                if telling(&claimed) < telling(best) {
-                    *best = claimed;
-                }
-            }
-            _ => joined.push((claimed.clone(), claimed)),
-        }
-    }
-    joined.into_iter().map(|(whole, best)| Claimed { range: whole.range, rule: best.rule }).collect()
 }

@@ -1,11 +1,14 @@
 //! Finds the ranges to redact: one automaton matches all keywords, then each rule runs at its keywords.
 
+use super::allow::Allow;
 use super::entropy::{contains, shannon};
-use super::haystack::Haystack;
+use super::haystack::{Haystack, ceil, floor};
+use super::placeholder::gaps;
 use super::rule::{Rule, Shape};
 use super::{Classes, assignment, authority, contextual, generic, identity, private_key, tokens};
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use regex::bytes::{Regex, RegexBuilder};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::sync::OnceLock;
@@ -21,15 +24,9 @@ const LOOK_BACK_BYTES: usize = 96;
 /// a token cut short by a placeholder cannot measure better than the whole one did.
 pub(crate) const FLOOR_BYTES: usize = 16;
 
-/// What opens every placeholder; see [`gaps`].
-pub(crate) const PLACEHOLDER_OPEN: &str = "[REDACTED:";
-
-/// The longest kind that a placeholder may name, in bytes.
-const PLACEHOLDER_KIND_BYTES: usize = 64;
-
-/// A range claimed by a rule.
+/// A range of a text that a rule matched.
 #[derive(Clone)]
-pub(crate) struct Claimed {
+pub(crate) struct Match {
     pub(crate) range: Range<usize>,
     /// Index into [`Scanner::rules`].
     pub(crate) rule: usize,
@@ -49,11 +46,11 @@ pub(crate) struct Scanner {
     compiled: Vec<OnceLock<Compiled>>,
 }
 
-/// All rules, most telling first: where two rules of one class claim the same text, the one earlier in the table names
-/// it. The catch-all comes after every credential with a name, identity last.
+/// All rules, the most specific first. If two rules of one class match the same text, the earlier one names it. The
+/// fallback rules follow the providers' formats, and identity data comes last.
 fn all_rules() -> impl Iterator<Item = &'static Rule> {
-    let telling = [contextual::RULES, authority::RULES, generic::RULES, identity::RULES];
-    [private_key::RULES].into_iter().chain(tokens::TABLES).chain(telling).flatten()
+    let others = [contextual::RULES, authority::RULES, generic::RULES, identity::RULES];
+    [private_key::RULES].into_iter().chain(tokens::TABLES).chain(others).flatten()
 }
 
 impl Scanner {
@@ -82,12 +79,53 @@ impl Scanner {
         Self { rules, automaton, wakes: by_keyword.into_values().collect(), compiled }
     }
 
-    /// Calls `claim` for every range that a rule of `classes` claims, in order of where its keyword ends, until it
-    /// breaks. Ranges may overlap.
-    pub(crate) fn scan(&self, text: &str, classes: Classes, mut claim: impl FnMut(Claimed) -> ControlFlow<()>) {
+    /// The ranges of `text` to replace: sorted, disjoint and on character boundaries.
+    pub(crate) fn matches(&self, text: &str, classes: Classes, allow: &Allow) -> Vec<Match> {
+        let mut matches = Vec::new();
+        self.for_each_match(text, classes, allow, |mut found| {
+            found.range = floor(text, found.range.start)..ceil(text, found.range.end);
+            matches.push(found);
+            ControlFlow::Continue(())
+        });
+        self.merged(matches)
+    }
+
+    /// Joins matches that overlap. A joined range takes the rule of its most specific match.
+    fn merged(&self, mut matches: Vec<Match>) -> Vec<Match> {
+        matches.sort_by_key(|found| (found.range.start, Reverse(found.range.end), found.rule));
+        // A smaller rank is more specific.
+        let rank = |found: &Match| {
+            let rule = self.rules[found.rule];
+            let is_fallback = rule.provider == generic::PROVIDER;
+            (rule.class, is_fallback, Reverse(found.range.len()), found.range.start, found.rule)
+        };
+        let mut joined: Vec<(Range<usize>, Match)> = Vec::new();
+        for found in matches {
+            match joined.last_mut() {
+                Some((whole, best)) if found.range.start < whole.end => {
+                    whole.end = whole.end.max(found.range.end);
+                    if rank(&found) < rank(best) {
+                        *best = found;
+                    }
+                }
+                _ => joined.push((found.range.clone(), found)),
+            }
+        }
+        joined.into_iter().map(|(range, best)| Match { range, rule: best.rule }).collect()
+    }
+
+    /// Calls `visit` for each match that `allow` does not list, in the order in which their keywords end, until it
+    /// breaks. Matches may overlap.
+    pub(crate) fn for_each_match(
+        &self,
+        text: &str,
+        classes: Classes,
+        allow: &Allow,
+        mut visit: impl FnMut(Match) -> ControlFlow<()>,
+    ) {
         let mut gaps = gaps(text);
         let mut gap = gaps.next().unwrap_or(0..text.len());
-        // A rule that claimed up to here is not tried on keywords inside its own claim.
+        // For each rule, the end of its latest match. The rule is not tried on keywords inside that match.
         let mut busy_until: Vec<usize> = Vec::new();
         for hit in self.automaton.find_overlapping_iter(text) {
             while hit.end() > gap.end {
@@ -109,10 +147,12 @@ impl Scanner {
                     continue;
                 }
                 if let Some(range) = self.try_rule(index, which, &hay, hit.range()) {
-                    // Allocated late, because most texts have no claim.
+                    // Allocated late, because most texts have no match.
                     busy_until.resize(self.rules.len(), 0);
                     busy_until[index] = range.end;
-                    if claim(Claimed { range, rule: index }).is_break() {
+                    // A match that begins inside a character is not a whole value, so the list cannot have it.
+                    let is_allowed = text.get(range.clone()).is_some_and(|value| allow.has(value));
+                    if !is_allowed && visit(Match { range, rule: index }).is_break() {
                         return;
                     }
                 }
@@ -178,8 +218,8 @@ fn compile(expression: &str) -> Regex {
 }
 
 /// Whether the first bytes of the random part reach the floor.
-fn measured(body: &[u8], floor: f64) -> bool {
-    shannon(&body[..body.len().min(FLOOR_BYTES)]) >= floor
+fn measured(body: &[u8], min_entropy: f64) -> bool {
+    shannon(&body[..body.len().min(FLOOR_BYTES)]) >= min_entropy
 }
 
 /// Whether a token is one that documentation shows: providers put `EXAMPLE` into theirs, people write `xxxxxx`.
@@ -187,36 +227,9 @@ fn is_documentation(token: &[u8]) -> bool {
     contains(&token.to_ascii_lowercase(), b"example") || contains(&token.to_ascii_lowercase(), b"xxxxxx")
 }
 
-/// The stretches of `text` between placeholders, in order. A placeholder is `[REDACTED:kind]` with any well-formed
-/// kind, also one that this version of the rules does not know.
-pub(crate) fn gaps(text: &str) -> impl Iterator<Item = Range<usize>> {
-    let mut from = 0;
-    let mut openings = text.match_indices(PLACEHOLDER_OPEN);
-    let mut done = false;
-    std::iter::from_fn(move || {
-        if done {
-            return None;
-        }
-        for (at, open) in openings.by_ref() {
-            let kind_at = at + open.len();
-            let kind = text.as_bytes()[kind_at..]
-                .iter()
-                .take(PLACEHOLDER_KIND_BYTES + 1)
-                .take_while(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || **b == b'-')
-                .count();
-            if (1..=PLACEHOLDER_KIND_BYTES).contains(&kind) && text.as_bytes().get(kind_at + kind) == Some(&b']') {
-                let gap = from..at;
-                from = kind_at + kind + 1;
-                return Some(gap);
-            }
-        }
-        done = true;
-        Some(from..text.len())
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::placeholder::{MAX_KIND_BYTES, is_kind_byte};
     use super::*;
 
     #[test]
@@ -225,19 +238,7 @@ mod tests {
         for (index, rule) in scanner.rules.iter().enumerate() {
             scanner.expressions(index);
             assert!(!rule.keywords.is_empty(), "{}", rule.id);
-            assert!(
-                rule.id.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-                    && rule.id.len() <= PLACEHOLDER_KIND_BYTES,
-                "{}",
-                rule.id
-            );
+            assert!(rule.id.bytes().all(is_kind_byte) && rule.id.len() <= MAX_KIND_BYTES, "{}", rule.id);
         }
-    }
-
-    #[test]
-    fn gaps_skip_well_formed_placeholders_only() {
-        let text = "a[REDACTED:x-1]b[REDACTED:]c[REDACTED:Y]d[REDACTED:z";
-        let found: Vec<&str> = gaps(text).map(|gap| &text[gap]).collect();
-        assert_eq!(found, ["a", "b[REDACTED:]c[REDACTED:Y]d[REDACTED:z"]);
     }
 }

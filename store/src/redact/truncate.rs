@@ -1,7 +1,9 @@
 //! Finds safe points for truncating unredacted text. Separating a secret from its name or prefix would hide it from the
 //! rules.
 
-use super::{Allow, Claimed, Classes, Scanner, claims};
+use super::haystack::{ceil, floor};
+use super::scanner::Scanner;
+use super::{Allow, Classes};
 use std::ops::Range;
 
 /// What is looked at on either side of a cut, bytes. The longest secrets are private keys; one of 4,096 bits has 3,300.
@@ -47,31 +49,15 @@ fn is_within(secret: &Range<usize>, others: &[Range<usize>]) -> bool {
 fn found(text: &str, part: Range<usize>) -> Vec<Range<usize>> {
     let from = part.start;
     let text = text.get(part).unwrap_or_default();
-    let claims = claims(Scanner::get(), text, Classes::ALL, Allow::in_force());
-    claims.into_iter().map(|Claimed { range, .. }| range.start + from..range.end + from).collect()
-}
-
-/// The largest character boundary at or below `at`.
-pub(crate) fn floor(text: &str, at: usize) -> usize {
-    let mut at = at.min(text.len());
-    while !text.is_char_boundary(at) {
-        at -= 1;
-    }
-    at
-}
-
-fn ceil(text: &str, at: usize) -> usize {
-    let mut at = at.min(text.len());
-    while !text.is_char_boundary(at) {
-        at += 1;
-    }
-    at
+    let matches = Scanner::get().matches(text, Classes::ALL, Allow::in_force());
+    matches.into_iter().map(|found| found.range.start + from..found.range.end + from).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::{
-        gaps, redact,
+        placeholder::gaps,
+        redact,
         samples::{SAMPLES, secret},
     };
     use super::*;
