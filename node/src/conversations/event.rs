@@ -1,17 +1,13 @@
 //! The request and response of `POST /v1/hook`, which are the same for every agent.
 
-use folklore_fixes::ErrorSignature;
 use folklore_protocol::Outcome;
-use folklore_store::{
-    redact::{Classes, redact},
-    run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide},
-};
+use folklore_store::run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     project,
-    sanitize::{mark_credentials, mask_prompt, mask_step, strip_injected},
+    sanitize::{redact_name, redact_prompt, redact_step, strip_injected},
 };
 
 /// The longest text that a client sends.
@@ -40,7 +36,7 @@ pub(crate) struct Event {
     /// What the project lacks of a reply's `needs`. Repeating the event with it replaces that reply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<String>,
-    /// The event was queued by the client, and nobody will see a reply. It is only recorded.
+    /// The event was queued by the client, which does not wait for a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) replayed: bool,
     /// The client never meant to show a reply to this replayed event, so none was lost.
@@ -213,7 +209,7 @@ impl Event {
     /// Cuts the texts to a size that the daemon accepts.
     pub(crate) fn bound(&mut self) {
         self.bound_context();
-        for (text, _) in self.texts().filter(|(text, _)| text.len() > MAX_SENT_BYTES) {
+        for text in self.texts().filter(|text| text.len() > MAX_SENT_BYTES) {
             *text = elide(&clean(text), MAX_SENT_BYTES);
         }
     }
@@ -237,39 +233,41 @@ impl Event {
         self.bound_context();
         for text in self.said.iter_mut().chain([&mut self.instructions]).filter(|text| !text.is_empty()) {
             strip_injected(text);
-            mark_credentials(text, None);
-            *text = redact(text, Classes::ALL).text.into_owned();
-            mask_prompt(text);
+            redact_prompt(text, None);
         }
         self.origin.aliases.truncate(MAX_NAMES);
-        self.origin.visit.iter_mut().for_each(|visit| visit.from.truncate(MAX_NAMES));
+        if let Some(visit) = &mut self.origin.visit {
+            visit.from.truncate(MAX_NAMES);
+        }
         self.loaded.truncate(crate::notes::MAX_LOADED);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
-        for (text, _) in self.texts() {
+        for text in self.texts() {
             strip_injected(text);
             *text = clean(text);
         }
-        match &mut self.kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => mark_credentials(text, None),
-            Kind::Tool { action, observation, .. } => mark_credentials(action, Some(observation)),
-            _ => {}
-        }
-        for (text, limit) in self.texts() {
-            *text = shorten(&redact(text, Classes::CREDENTIAL).text, limit);
-            // The names identify the conversation, and are not part of it.
-            if limit != MAX_LINE_BYTES {
-                *text = redact(text, Classes::ALL).text.into_owned();
-            }
-        }
-        match &mut self.kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => drop(mask_prompt(text)),
-            Kind::Tool { action, observation, .. } => drop(mask_step(action, observation)),
-            _ => {}
+        let (names, kind) = self.names_and_kind();
+        names.for_each(redact_name);
+        match kind {
+            Kind::Prompt { text } | Kind::SubagentStart { text } => redact_prompt(text, Some(MAX_STEP_TEXT_BYTES)),
+            Kind::Tool { action, observation } => redact_step(action, observation, Some(MAX_STEP_TEXT_BYTES)),
+            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd | Kind::Compacted => {}
         }
     }
 
-    fn texts(&mut self) -> impl Iterator<Item = (&mut String, usize)> {
+    /// The names, and the prompt or the tool call with its output.
+    fn texts(&mut self) -> impl Iterator<Item = &mut String> {
+        let (names, kind) = self.names_and_kind();
+        let bodies = match kind {
+            Kind::Prompt { text } | Kind::SubagentStart { text } => vec![text],
+            Kind::Tool { action, observation } => vec![action, observation],
+            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd | Kind::Compacted => Vec::new(),
+        };
+        names.chain(bodies)
+    }
+
+    /// Borrows the names that identify the event and its conversation, together with the event's content.
+    fn names_and_kind(&mut self) -> (impl Iterator<Item = &mut String>, &mut Kind) {
         let Origin { agent, session, branch, project, aliases, bank, visit, confined: _, unattended: _ } =
             &mut self.origin;
         let aliases = aliases.iter_mut().chain(visit.iter_mut().flat_map(|visit| &mut visit.from));
@@ -279,12 +277,7 @@ impl Event {
             .chain(bank)
             .chain(branch)
             .chain(&mut self.subagent);
-        let bodies = match &mut self.kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => vec![text],
-            Kind::Tool { action, observation } => vec![action, observation],
-            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd | Kind::Compacted => Vec::new(),
-        };
-        names.map(|name| (name, MAX_LINE_BYTES)).chain(bodies.into_iter().map(|body| (body, MAX_STEP_TEXT_BYTES)))
+        (names, &mut self.kind)
     }
 }
 
@@ -317,7 +310,9 @@ impl Origin {
     /// The project's tags, the main one first. Mixed steps have the tags of both their projects.
     pub fn projects(&self) -> Vec<String> {
         let mut tags = project::tags(&self.project, &self.aliases);
-        if let Some(visit) = self.visit.as_ref().filter(|_| self.is_mixed()) {
+        if self.is_mixed()
+            && let Some(visit) = &self.visit
+        {
             let first: Vec<_> = visit.first_project().into_iter().filter(|tag| !tags.contains(tag)).collect();
             tags.splice(1..1, first);
         }
@@ -328,16 +323,6 @@ impl Origin {
 /// The first part of the ids of the visits from a project with these tags.
 pub(super) fn project_key(tags: &[String]) -> String {
     digest(&[tags.first().map_or("", String::as_str)])[..KEY_CHARS].to_owned()
-}
-
-/// Cuts the middle out of a long text, but keeps its main error: a build log may have it anywhere.
-fn shorten(text: &str, limit: usize) -> String {
-    let short = elide(text, limit);
-    let error = (text.len() > limit).then(|| ErrorSignature::of(text)).flatten();
-    match error.filter(|error| !short.contains(error.line())).and_then(|error| text.find(error.line())) {
-        Some(at) => elide(&text[..at], limit / 2) + &elide(&text[at..], limit / 2),
-        None => short,
-    }
 }
 
 /// 128 bits of the hash of `parts`, in hex.

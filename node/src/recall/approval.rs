@@ -265,7 +265,8 @@ impl Approvals {
 /// Whether `doctor --secrets` reports a credential in the lesson.
 fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
     let shown = triggers::without_phrases(lesson.fields());
-    private_values_of(&shown, is_automatic).iter().any(|reason| *reason <= Reason::Opaque)
+    let reasons = private_values_of(&shown, is_automatic || crate::notes::is_note(&shown.tags));
+    reasons.iter().any(|reason| *reason <= Reason::Opaque)
         || fires(&text(lesson.fields()), Classes::CREDENTIAL).is_some()
 }
 

@@ -13,17 +13,16 @@ use serde_json::Value as Json;
 
 use super::{
     names::Role,
-    scan::{self, Reason, Value},
-    shape::{is_digits, segments},
-    supplied::is_prompt,
-    words::{is_function_word, is_listed, pieces},
+    span::{Reason, Span},
+    text::unescape,
+    words::{is_digits, is_function_word, is_listed, pieces, segments},
 };
 
 /// The agent of the gateway's conversations and runs.
 pub(crate) const GATEWAY_AGENT: &str = "gateway";
-/// A shorter number occurs in advice by chance.
+/// The fewest digits of a private number. A shorter one may occur in advice by chance.
 const MIN_DIGITS: usize = 3;
-/// A limit, a size or a port is no longer.
+/// The most digits of a limit, a size or a port.
 const MAX_SETTING_DIGITS: usize = 5;
 /// What precedes the choices that an error lists for an argument.
 const CHOICES: [&str; 4] = ["one of", "valid values", "allowed values", "supported values"];
@@ -40,7 +39,7 @@ pub(super) struct CallerData {
     values: BTreeSet<String>,
     /// The application's own words, in lower case.
     schema: BTreeSet<String>,
-    /// Whether a conversation had no shell. Any proper name in its lesson is then somebody's.
+    /// Whether a conversation had no shell. Any proper name in its lesson then counts as private.
     is_service: bool,
 }
 
@@ -49,12 +48,14 @@ impl CallerData {
         let mut prompts = vec![task];
         let mut has_shell = false;
         for step in steps {
-            if is_prompt(step) {
+            if !step.is_call() {
                 prompts.extend([step.words().unwrap_or_default(), &step.observation]);
             } else if let Some((tool, arguments)) = service_call(&step.action) {
                 self.read_call(tool, &arguments, step);
             } else if let Some(calls) = step.action.lines().map(service_call).collect::<Option<Vec<_>>>() {
-                calls.iter().for_each(|(tool, arguments)| self.read_call(tool, arguments, step));
+                for (tool, arguments) in calls {
+                    self.read_call(tool, &arguments, step);
+                }
             } else if is_code(&step.action) {
                 self.read_code(step);
             } else {
@@ -77,7 +78,7 @@ impl CallerData {
         self.add_unlisted_names(&step.observation);
     }
 
-    /// Code that calls the application's tools handles a caller's data as any call does.
+    /// Reads code that calls the application's tools. Its names are the application's, and its strings the caller's.
     fn read_code(&mut self, step: &Step) {
         static NAME: LazyLock<Regex> = LazyLock::new(|| {
             Regex::new(r#""[^"]*"|'[^']*'|#.*|([A-Za-z_]\w*)\(|[(,]\s*([A-Za-z_]\w*)="#).expect("the pattern is valid")
@@ -107,16 +108,28 @@ impl CallerData {
                 self.read_text(&output[..at]);
                 self.read_json("", &body, is_failure);
             }
-            None => self.read_text(&scan::unescape(output).0),
+            None => self.read_text(&unescape(output)),
         }
         if is_failure {
-            let lower = output.to_lowercase();
-            let lists = CHOICES.iter().filter_map(|lead| lower.split_once(lead)?.1.split(['\n', '.', ';']).next());
-            lists.for_each(|choices| self.add_schema(choices));
-            // The status of a response says nothing about its caller.
-            let is_status = |word: &&str| word.len() == 3 && word.starts_with(['4', '5']);
-            let statuses = ["http ", "status ", "error "].map(|lead| segments(lower.split_once(lead)?.1).next());
-            self.schema.extend(statuses.into_iter().flatten().filter(is_status).map(str::to_owned));
+            self.read_error(&output.to_lowercase());
+        }
+    }
+
+    /// Adds to the schema the choices that a lower-case error lists, and its HTTP status.
+    fn read_error(&mut self, error: &str) {
+        for lead in CHOICES {
+            if let Some((_, rest)) = error.split_once(lead) {
+                self.add_schema(rest.split(['\n', '.', ';']).next().unwrap_or_default());
+            }
+        }
+        for lead in ["http ", "status ", "error "] {
+            if let Some((_, rest)) = error.split_once(lead)
+                && let Some(status) = segments(rest).next()
+                && status.len() == 3
+                && status.starts_with(['4', '5'])
+            {
+                self.schema.insert(status.to_owned());
+            }
         }
     }
 
@@ -163,7 +176,7 @@ impl CallerData {
     }
 
     /// The caller's data in the text of a lesson.
-    pub fn find(&self, text: &str) -> Vec<Value> {
+    pub fn find(&self, text: &str) -> Vec<Span> {
         let mut ranges = self.ranges_in(text);
         if self.is_service {
             // The author may know more of the conversation than the steps that were kept.
@@ -174,7 +187,7 @@ impl CallerData {
     }
 
     /// Like [`Self::find`], for a tag or another label.
-    pub fn repeated_in(&self, text: &str) -> Vec<Value> {
+    pub fn repeated_in(&self, text: &str) -> Vec<Span> {
         joined(text, self.ranges_in(text))
     }
 
@@ -220,7 +233,7 @@ fn is_error_message(key: &str, text: &str) -> bool {
     is_message && text.split_whitespace().count() > 2
 }
 
-/// Whether a word tells nothing: it is made of words of the vocabulary, or is a small number.
+/// Whether a word reveals nothing about a caller: it is made of words of the vocabulary, or is a small number.
 fn is_ordinary(word: &str) -> bool {
     let is_ordinary_piece = |piece: &str| match is_digits(piece) {
         true => piece.len() < MIN_DIGITS,
@@ -275,8 +288,8 @@ fn word_ranges(text: &str) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// One value for each run of ranges that only a space or a hyphen parts.
-fn joined(text: &str, mut ranges: Vec<Range<usize>>) -> Vec<Value> {
+/// One span for each run of ranges that are separated only by a space, a hyphen or an underscore.
+fn joined(text: &str, mut ranges: Vec<Range<usize>>) -> Vec<Span> {
     ranges.sort_by_key(|range| range.start);
     ranges.dedup_by(|next, kept| {
         let is_adjacent = next.start <= kept.end || [" ", "-", "_"].contains(&&text[kept.end..next.start]);
@@ -285,5 +298,5 @@ fn joined(text: &str, mut ranges: Vec<Range<usize>>) -> Vec<Value> {
         }
         is_adjacent
     });
-    ranges.into_iter().map(|range| Value { range, name: String::new(), reason: Reason::Unfamiliar }).collect()
+    ranges.into_iter().map(|range| Span::new(range, "", Reason::Unfamiliar)).collect()
 }

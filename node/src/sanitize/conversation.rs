@@ -1,122 +1,200 @@
-//! Replaces the private values of a conversation by [markers](super::marker) before it is written to disk.
+//! Removes the private values of a conversation before it is written to disk.
 //!
-//! Each event is masked by itself, because a hook that finds no daemon knows no other. A merely
+//! [`redact_prompt`] and [`redact_step`] do so in three stages:
+//!
+//! 1. Credentials that a pattern recognises only by their context become [markers](marker).
+//! 2. All other matches of the patterns become placeholders, and a long text is shortened.
+//! 3. The private values that [`scan()`] finds become markers. This is called masking, and it is idempotent.
+//!
+//! Each event is treated by itself, because a hook that finds no daemon has no other event. A merely
 //! [unfamiliar](Reason::Unfamiliar) value stays: an earlier error may have proposed it, which only the lesson's
-//! [`Supplied`](super::Supplied) can tell. Masking is idempotent.
+//! [`Supplied`](super::Supplied) can tell.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use folklore_fixes::{failure, lookup_tags};
+use folklore_fixes::{ErrorSignature, failure, lookup_tags};
 use folklore_store::{
-    redact::{Classes, fires, redact},
-    run::Step,
+    redact::{Class, Classes, fires, redact},
+    run::{MAX_LINE_BYTES, Step, elide},
 };
 
 use super::{
     marker::{self, Fingerprint},
-    scan::{self, Reason, Syntax, Value},
+    render,
+    scan::{Syntax, scan},
     shape::Shape,
-    supplied::proposals,
+    span::{Reason, Span, disjoint},
+    steps::proposals,
+    text::unescape,
 };
 
 /// Bounds the time that one output takes. It suffices to single out two words among fifty.
 const MAX_SIGNATURE_CHECKS: usize = 24;
+const PLACEHOLDER_OPEN: &str = "[REDACTED:";
+
+/// Redacts and masks a normalised prompt or message, and shortens it to about `limit` bytes.
+pub(crate) fn redact_prompt(text: &mut String, limit: Option<usize>) {
+    mark_credentials(text, &mut String::new());
+    *text = redact_patterns(text, limit);
+    mask_prompt(text);
+}
+
+/// Redacts and masks a normalised tool call and its output, and shortens each to about `limit` bytes.
+pub(crate) fn redact_step(action: &mut String, output: &mut String, limit: Option<usize>) {
+    mark_credentials(action, output);
+    *action = redact_patterns(action, limit);
+    *output = redact_patterns(output, limit);
+    mask_step(action, output);
+}
+
+/// Redacts and shortens a name, such as that of a session. It identifies the conversation, so it loses only credentials.
+pub(crate) fn redact_name(name: &mut String) {
+    *name = shorten(&redact(name, Classes::CREDENTIAL).text, MAX_LINE_BYTES);
+}
+
+/// Replaces the matches of all patterns. With a `limit`, credentials go before the text is cut, and the rest after.
+fn redact_patterns(text: &str, limit: Option<usize>) -> String {
+    let Some(limit) = limit else { return redact(text, Classes::ALL).text.into_owned() };
+    if text.len() <= limit {
+        // Most texts are short and have no credential, and then one scan gives the same result as two.
+        let redacted = redact(text, Classes::ALL);
+        if redacted.fired.iter().all(|fired| fired.class == Class::Identity) {
+            return redacted.text.into_owned();
+        }
+    }
+    let short = shorten(&redact(text, Classes::CREDENTIAL).text, limit);
+    redact(&short, Classes::ALL).text.into_owned()
+}
+
+/// Cuts the middle out of a long text, but keeps its main error: a build log may have it anywhere.
+fn shorten(text: &str, limit: usize) -> String {
+    let short = elide(text, limit);
+    if text.len() > limit
+        && let Some(error) = ErrorSignature::of(text)
+        && !short.contains(error.line())
+        && let Some(at) = text.find(error.line())
+    {
+        return elide(&text[..at], limit / 2) + &elide(&text[at..], limit / 2);
+    }
+    short
+}
 
 /// Redacts the credentials that patterns find in what an agent or a user wrote, and their echoes in `output`.
-///
-/// A credential that only its context gives away gets a marker and not a placeholder. Otherwise a lesson could repeat
-/// it without that context, and nothing would recognise it.
-pub(crate) fn mark_credentials(text: &mut String, mut output: Option<&mut String>) {
-    const OPEN: &str = "[REDACTED:";
+fn mark_credentials(text: &mut String, output: &mut String) {
     let Cow::Owned(redacted) = redact(text, Classes::CREDENTIAL).text else { return };
-    let mut parts = redacted.split(OPEN).peekable();
+    let mut parts = redacted.split(PLACEHOLDER_OPEN).peekable();
     let mut marked = parts.next().unwrap_or_default().to_owned();
-    // The text between two placeholders shows where the first one's value ends.
     let mut rest = text.strip_prefix(&marked);
     while let Some(part) = parts.next() {
+        // The text between two placeholders shows where the first one's value ends.
         let gap = part.split_once(']').map_or(part, |(_, gap)| gap);
-        let is_last = parts.peek().is_none();
-        let split = |rest: &str| if is_last { rest.strip_suffix(gap).map(str::len) } else { rest.find(gap) };
-        let value = rest.and_then(|rest| Some(&rest[..split(rest)?]));
-        rest = rest.zip(value).map(|(rest, value)| &rest[value.len() + gap.len()..]);
-        let needs_marker = |value: &&str| {
-            !value.is_empty()
-                && !value.contains(OPEN)
-                && !value.contains('\n')
-                && fires(value, Classes::CREDENTIAL).is_none()
+        let split = match parts.peek() {
+            Some(_) => rest.and_then(|rest| rest.split_once(gap)),
+            None => rest.and_then(|rest| rest.strip_suffix(gap)).map(|value| (value, "")),
         };
-        let Some(value) = value.filter(needs_marker) else {
-            marked.extend([OPEN, part]);
-            continue;
-        };
-        let value = scan::unescape(value).0;
-        let marker = Fingerprint::of(&value).marker(false);
-        if let Some(output) = output.as_mut().filter(|_| matches!(Shape::of(&value), Shape::Uncommon | Shape::Opaque)) {
-            **output = output.replace(&*value, &marker);
+        rest = split.map(|(_, after)| after);
+        match split.and_then(|(value, _)| mark_credential(value, output)) {
+            Some(marker) => marked.extend([marker.as_str(), gap]),
+            None => marked.extend([PLACEHOLDER_OPEN, part]),
         }
-        marked.extend([&marker, gap]);
     }
     *text = marked;
 }
 
+/// Returns the marker of a credential that only its context gives away, and marks its echoes in `output`.
+///
+/// With a placeholder instead, a lesson could repeat the value without that context, and no rule would recognise it.
+fn mark_credential(value: &str, output: &mut String) -> Option<String> {
+    let is_single_value = !value.is_empty() && !value.contains(PLACEHOLDER_OPEN) && !value.contains('\n');
+    if !is_single_value || fires(value, Classes::CREDENTIAL).is_some() {
+        return None;
+    }
+    let value = unescape(value);
+    let marker = Fingerprint::of(&value).credential_marker();
+    if matches!(Shape::of(&value), Shape::Uncommon | Shape::Opaque) {
+        *output = output.replace(&*value, &marker);
+    }
+    Some(marker)
+}
+
 /// Masks a user's prompt, and returns why each value was masked.
 pub(crate) fn mask_prompt(text: &mut String) -> Vec<Reason> {
-    let values = private(text, Syntax::Prose);
-    mask(text, &values)
+    let spans = private_spans(text, Syntax::Prose);
+    mask(text, &spans)
 }
 
 /// Masks a tool call and its output, and returns why each value was masked.
+pub(crate) fn mask_step(action: &mut String, output: &mut String) -> Vec<Reason> {
+    let given = private_spans(action, Syntax::Command);
+    let shown = output_spans(output, action, &given);
+    [mask(action, &given), mask(output, &shown)].concat()
+}
+
+/// The private values of an output, including its echoes of the values that were `given` in the action.
 ///
 /// The output keeps its error tags, so a word that is part of an error's identity stays. The exception is a word that
 /// is certainly a secret: a tag that depends on one matches no other user's error, and is a hash of the secret.
-pub(crate) fn mask_step(action: &mut String, observation: &mut String) -> Vec<Reason> {
-    let given = private(action, Syntax::Command);
-    let is_secret = |value: &Value| {
-        let is_assigned = observation[..value.range.start].trim_end_matches(['"', '\'']).ends_with('=');
-        (value.reason == Reason::Credential || is_assigned)
-            && Shape::of(&observation[value.range.clone()]) == Shape::Opaque
+fn output_spans(output: &str, action: &str, given: &[Span]) -> Vec<Span> {
+    let is_secret = |span: &Span| {
+        let is_assigned = output[..span.range.start].trim_end_matches(['"', '\'']).ends_with('=');
+        (span.reason == Reason::Credential || is_assigned) && Shape::of(span.value(output)) == Shape::Opaque
     };
     let (mut certain, mut doubtful): (Vec<_>, Vec<_>) =
-        private(observation, Syntax::Prose).into_iter().partition(is_secret);
-    let named = given.iter().filter(|value| !value.name.is_empty());
-    for (literal, value) in named.map(|value| (&action[value.range.clone()], value)).collect::<BTreeMap<_, _>>() {
+        private_spans(output, Syntax::Prose).into_iter().partition(is_secret);
+    let named: BTreeMap<&str, &Span> =
+        given.iter().filter(|span| !span.name.is_empty()).map(|span| (span.value(action), span)).collect();
+    for (value, span) in named {
         let echoes =
-            observation.match_indices(literal).map(|(at, _)| Value { range: at..at + literal.len(), ..value.clone() });
-        match Shape::of(literal) {
+            output.match_indices(value).map(|(at, _)| Span::new(at..at + value.len(), &span.name, span.reason));
+        match Shape::of(value) {
             Shape::Common => {}
             Shape::Opaque => certain.extend(echoes),
-            _ if value.reason == Reason::Credential => certain.extend(echoes),
+            _ if span.reason == Reason::Credential => certain.extend(echoes),
             _ => doubtful.extend(echoes),
         }
     }
-    if !certain.is_empty() || !doubtful.is_empty() {
-        let proposed: Vec<&str> = proposals(observation).filter(|word| !action.contains(word)).collect();
-        let is_kept =
-            |value: &Value| value.reason != Reason::Credential && proposed.contains(&&observation[value.range.clone()]);
-        certain.retain(|value| !is_kept(value));
-        doubtful.retain(|value| !is_kept(value));
+    if certain.is_empty() && doubtful.is_empty() {
+        return Vec::new();
     }
-    let echoed = with_same_tags(observation, scan::disjoint(certain), &doubtful);
-    [mask(action, &given), mask(observation, &echoed)].concat()
+    let proposed: Vec<&str> = proposals(output).filter(|word| !action.contains(word)).collect();
+    let is_private = |span: &Span| span.reason == Reason::Credential || !proposed.contains(&span.value(output));
+    certain.retain(is_private);
+    doubtful.retain(is_private);
+    with_same_tags(output, disjoint(certain), &doubtful)
 }
 
-/// `accepted`, and those of `doubtful` whose masking leaves the error tags as they are.
-fn with_same_tags(output: &str, mut accepted: Vec<Value>, doubtful: &[Value]) -> Vec<Value> {
+/// `accepted`, and those of `doubtful` whose masking leaves the error tags as they are. They are found by bisection.
+fn with_same_tags(output: &str, mut accepted: Vec<Span>, doubtful: &[Span]) -> Vec<Span> {
     if doubtful.is_empty() {
         return accepted;
     }
-    let tags = |values: &[Value]| lookup_tags(&masked(output, values));
-    let (expected, mut pending) = (tags(&accepted), vec![doubtful]);
+    let tags = |spans: &[Span]| lookup_tags(&render::markers(output, spans));
+    let expected = tags(&accepted);
+    let mut pending = vec![doubtful];
     for _ in 0..MAX_SIGNATURE_CHECKS {
         let Some(group) = pending.pop() else { break };
-        let tried = scan::disjoint([&accepted[..], group].concat());
+        let tried = disjoint([&accepted[..], group].concat());
         if tags(&tried) == expected {
             accepted = tried;
         } else if group.len() > 1 {
-            pending.extend(<[_; 2]>::from(group.split_at(group.len() / 2)));
+            let (first, second) = group.split_at(group.len() / 2);
+            pending.extend([first, second]);
         }
     }
     accepted
+}
+
+fn private_spans(text: &str, syntax: Syntax) -> Vec<Span> {
+    let mut spans = scan(text, syntax, false);
+    spans.retain(|span| span.reason != Reason::Unfamiliar && !marker::is_marker(span.value(text)));
+    spans
+}
+
+fn mask(text: &mut String, spans: &[Span]) -> Vec<Reason> {
+    if !spans.is_empty() {
+        *text = render::markers(text, spans);
+    }
+    spans.iter().map(|span| span.reason).collect()
 }
 
 /// Puts back the values that an earlier error proposed, which masking a later step could not know to be harmless.
@@ -128,28 +206,8 @@ pub(crate) fn restore_proposed(steps: &mut [Step]) {
         }
         if marker::find(&step.action).next().is_none() && failure(&step.action, &step.observation).is_some() {
             let values =
-                proposals(&step.observation).map(|value| (Fingerprint::of(value).marker(true), value.to_owned()));
+                proposals(&step.observation).map(|value| (Fingerprint::of(value).id_marker(), value.to_owned()));
             proposed = values.collect();
         }
     }
-}
-
-fn private(text: &str, syntax: Syntax) -> Vec<Value> {
-    let mut values = scan::values(text, syntax, false);
-    values.retain(|value| value.reason != Reason::Unfamiliar && !marker::is_marker(&text[value.range.clone()]));
-    values
-}
-
-fn masked(text: &str, values: &[Value]) -> String {
-    scan::replace(text, values, |value| {
-        let literal = scan::unescape(&text[value.range.clone()]).0;
-        Fingerprint::of(&literal).marker(value.reason != Reason::Credential)
-    })
-}
-
-fn mask(text: &mut String, values: &[Value]) -> Vec<Reason> {
-    if !values.is_empty() {
-        *text = masked(text, values);
-    }
-    values.iter().map(|value| value.reason).collect()
 }

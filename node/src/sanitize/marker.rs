@@ -6,6 +6,8 @@
 
 use std::ops::Range;
 
+use super::span::{Reason, Span};
+
 const WORD: &str = "redacted";
 const DIGITS: usize = 12;
 
@@ -16,16 +18,23 @@ pub(super) struct Fingerprint(u64);
 impl Fingerprint {
     /// Equal for a value and its marker.
     pub fn of(value: &str) -> Self {
-        if let Some(number) = is_marker(value).then(|| value[WORD.len() + 1..].parse().ok()).flatten() {
+        if is_marker(value)
+            && let Ok(number) = value[WORD.len() + 1..].parse()
+        {
             return Self(number);
         }
         let [a, b, c, d, e, ..] = *blake3::hash(value.as_bytes()).as_bytes();
         Self(u64::from_le_bytes([a, b, c, d, e, 0, 0, 0]) >> 1)
     }
 
-    /// The rules take the form with a hyphen for one task's id, which no lesson should repeat.
-    pub fn marker(self, is_id: bool) -> String {
-        format!("{WORD}{}{:0DIGITS$}", if is_id { '-' } else { '_' }, self.0)
+    /// The marker of a value that was given as a credential.
+    pub fn credential_marker(self) -> String {
+        format!("{WORD}_{:0DIGITS$}", self.0)
+    }
+
+    /// The marker of any other value. The learning rules read it as an id of one task, which no lesson should repeat.
+    pub fn id_marker(self) -> String {
+        format!("{WORD}-{:0DIGITS$}", self.0)
     }
 }
 
@@ -38,21 +47,17 @@ pub(super) fn is_credential(text: &str) -> bool {
     is_marker(text) && text[WORD.len()..].starts_with('_')
 }
 
-/// Replaces markers by placeholders, for text that a model or a person will read.
-pub(crate) fn without_markers(text: &str) -> String {
-    let mut text = text.to_owned();
-    for range in find(&text).collect::<Vec<_>>().into_iter().rev() {
-        text.replace_range(range, "[REDACTED:value]");
-    }
-    text
+/// A span for each marker that [`find`] finds.
+pub(super) fn spans(text: &str) -> impl Iterator<Item = Span> {
+    find(text).map(|range| Span::new(range, "", Reason::Opaque))
 }
 
-/// The markers in `text`, also those whose end was cut off.
+/// The markers in `text`, including those that truncation has cut short.
 pub(super) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(WORD).filter_map(|(at, _)| {
         let rest = text[at + WORD.len()..].strip_prefix(['-', '_'])?;
         let digits = rest.bytes().take(DIGITS).take_while(u8::is_ascii_digit).count();
-        (digits == DIGITS || digits > 0 && rest[digits..].trim_start().starts_with('…'))
-            .then(|| at..at + WORD.len() + 1 + digits)
+        let is_truncated = digits > 0 && rest[digits..].trim_start().starts_with('…');
+        (digits == DIGITS || is_truncated).then(|| at..at + WORD.len() + 1 + digits)
     })
 }

@@ -1,8 +1,10 @@
-//! What the name of a variable, an option or a field says about its value.
+//! The words that name credentials, in variables, options, fields, commands and sentences.
 //!
-//! No list of names is complete, so a name that is in none of these gets the benefit of no doubt.
+//! No list of names is complete, so a name that is in none of these lists does not make its value harmless.
 
-use super::words::{among, pieces};
+use std::sync::LazyLock;
+
+use super::words::{among, pieces, segments};
 
 /// Parts of names of credentials.
 const CREDENTIAL_STEMS: &str = "pass pwd secret token cred apikey accesskey privkey licensekey mnemonic";
@@ -11,7 +13,7 @@ const CREDENTIALS: &str = "pw pword psw pswd psk pin pat otp totp mfa auth autho
 /// Words that contain one of the stems by chance.
 const LOOK_ALIKES: &str = "bypass compass passed passes passing passive passthrough passenger passport tokens \
     tokenize tokenizer credit credits";
-/// Names that are a credential's as often as not.
+/// Names that mean a credential about half of the time.
 const AMBIGUOUS: &str = "key code seed sig signature license licence session sid login serial word answer";
 /// Words after which `key` is no secret, but the key of a table or cache, or a public one.
 pub(super) const TABLE_KEYS: &str =
@@ -36,7 +38,16 @@ pub(super) const SETTINGS: &str = "all app arch bin branch browser cache cask cc
     upgrade upstream variant verbose when workdir workspace yes zone";
 /// Endings of names that are written as one word, such as `PYTHONPATH`.
 const SETTING_ENDINGS: [&str; 8] = ["path", "flags", "home", "dir", "file", "opts", "arch", "root"];
+/// Words for what a person chooses and types, in lower case. They also match at the end of a compound.
+const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort contraseña contrasena senha wachtwoord \
+    lösenord adgangskode passord salasana hasło hasła hasłem heslo jelszó şifre parola парол κωδικ 密码 密碼 口令 \
+    パスワード 暗証番号 비밀번호 암호 รหัสผ่าน पासवर्ड סיסמ المرور khẩu sandi";
+const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic";
+/// Words that may announce a credential in a sentence but often mean something else, and words for logging in.
+const OTHER_CUES: &str = "pass key token secret credential credentials creds code otp login log sign auth authenticate \
+    sudo bearer license licence combination unlock unlocks unlocked locked logs signs opens decrypt decrypts encrypted schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
 
+/// What the name of a variable, an option or a field says about its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     Credential,
@@ -73,4 +84,44 @@ pub(super) fn is_credential_word(word: &str) -> bool {
     among(word, CREDENTIALS)
         || word.ends_with("pw")
         || CREDENTIAL_STEMS.split(' ').any(|stem| word.contains(stem)) && !among(word, LOOK_ALIKES)
+}
+
+/// Whether a word of a sentence means "password" in one of the listed languages.
+pub(super) fn is_password_word(word: &str) -> bool {
+    static CUES: LazyLock<Vec<&str>> = LazyLock::new(|| PASSWORDS.split(' ').collect());
+    let has_cue = || {
+        let lower = word.to_lowercase();
+        CUES.iter().any(|cue| {
+            if cue.is_ascii() {
+                lower.trim_end_matches('s').ends_with(cue)
+            } else {
+                !word.is_ascii() && lower.contains(cue)
+            }
+        })
+    };
+    let is_word = !word.contains(|c: char| c.is_ascii_punctuation() && c != '-') && !word.starts_with('-');
+    is_word && (among(word, SHORT_PASSWORDS) || word.len() >= 5 && has_cue())
+}
+
+/// Whether a word of a sentence is one of the weaker cues for a credential.
+pub(super) fn is_other_cue(word: &str) -> bool {
+    let is_inside = |cue: &str| !cue.is_ascii() && word.to_lowercase().contains(cue);
+    among(word, OTHER_CUES) || !word.is_ascii() && OTHER_CUES.split(' ').any(is_inside)
+}
+
+/// Whether a sentence is about a credential.
+pub(super) fn mentions_credential(text: &str) -> bool {
+    const WORDS: &str = "token secret credential credentials login auth authenticate authentication unauthorized \
+        unauthenticated license licence unlock locked decrypt encrypted authorization 401 407";
+    // In lower case, "pin" is mostly about a version.
+    segments(text).any(|word| among(word, WORDS) || is_password_word(word) && !["pin", "Pin"].contains(&word))
+}
+
+/// Whether a program, a subcommand or an option is named after logging in or after a credential.
+pub(super) fn is_about_login(word: &str) -> bool {
+    let is_cue = |piece: &str| {
+        among(piece, "login signin authenticate unseal decrypt activate secure cryptsetup")
+            || is_credential_word(&piece.to_lowercase())
+    };
+    word.len() <= 40 && !word.contains(['.', '/', '(', '=', ' ', ':']) && pieces(word).any(is_cue)
 }

@@ -1,8 +1,8 @@
-//! What a value looks like, whatever it is for.
+//! Classifies a value by its appearance alone, without its name or context.
 
 use super::{
     marker,
-    words::{among, is_common, is_listed, odd_pairs, pieces},
+    words::{among, is_common, is_digits, is_listed, odd_pairs, pieces, segments},
 };
 
 /// Numbers that are part of technical names, as in `Uint8Array`, `aes256` and `Http404`.
@@ -79,17 +79,8 @@ fn is_location(value: &str) -> bool {
     value.contains("://") || is_dotfile || is_path && (has_extension || segments(value).next().is_none_or(is_plain))
 }
 
-pub(super) fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
-}
-
 fn is_letters(text: &str) -> bool {
     !text.is_empty() && text.chars().all(char::is_alphabetic)
-}
-
-/// The runs of letters and digits.
-pub(super) fn segments(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric()).filter(|segment| !segment.is_empty())
 }
 
 /// Whether a segment is made of common words and of the numbers that versions and technical names have.
@@ -97,7 +88,7 @@ pub(super) fn is_plain(segment: &str) -> bool {
     let is_small = |number: &str| number.len() <= 2 || among(number, SIZES);
     let has_word = pieces(segment).any(|piece| piece.len() > 3 && !is_digits(piece));
     let is_date = segment.len() == 8 && segment.starts_with("20");
-    // Random text falls apart into what look like abbreviations.
+    // Random text splits into many short pieces, each of which would pass as an abbreviation.
     let unlisted = pieces(segment)
         .filter(|it| it.len() <= 4 && !is_digits(it) && (it.len() < 3 || !is_listed(&it.to_lowercase())));
     (segment.len() < 8 || unlisted.map(str::len).sum::<usize>() <= 4)
@@ -143,23 +134,19 @@ pub(super) fn is_opaque(segment: &str) -> bool {
             segment.len() >= 8 && (words.len() > 2 || words.iter().any(|word| word.len() > 2) || numbers.len() > 1)
         }
         // The major version of a library, as in `Jinja2Templates`.
-        (_, ["2" | "3"])
-            if segment
-                .split(['2', '3'])
-                .skip(1)
-                .flat_map(pieces)
-                .all(|it| it.len() > 2 && is_listed(&it.to_lowercase())) =>
-        {
-            false
-        }
+        (_, ["2" | "3"]) if has_only_words_after_version(segment) => false,
         _ if longest > 0 && is_mixed_case && (!is_familiar || has_inner_number(segment)) => true,
         _ if longest > 0 && hides_letter(segment) && in_words * 4 < segment.len() * 3 => true,
         _ => {
-            segment.len() >= 8 - usize::from(is_mixed_case)
-                && words.len() + numbers.len() >= 4
-                && in_words * 2 < segment.len()
+            let min_len = if is_mixed_case { 7 } else { 8 };
+            segment.len() >= min_len && words.len() + numbers.len() >= 4 && in_words * 2 < segment.len()
         }
     }
+}
+
+fn has_only_words_after_version(segment: &str) -> bool {
+    let mut after = segment.split(['2', '3']).skip(1).flat_map(pieces);
+    after.all(|word| word.len() > 2 && is_listed(&word.to_lowercase()))
 }
 
 /// Whether a digit stands between two words, as in `blocks4Days`, and not after an abbreviation, as in `EC2Instance`.
@@ -195,11 +182,11 @@ pub(super) fn is_decorated(word: &str) -> bool {
 
 fn has_password_symbols(word: &str) -> bool {
     let has = |class: fn(&u8) -> bool| word.as_bytes().iter().any(class);
+    // A leading symbol introduces a variable, a mention or a comment.
+    let has_inner_symbol = || word.chars().skip(1).any(|c| "#$%&*@^".contains(c));
     word.len() >= 8
         && has(u8::is_ascii_lowercase)
         && has(u8::is_ascii_digit)
-        && (has(u8::is_ascii_uppercase)
-            && word[word.chars().next().map_or(0, char::len_utf8)..].contains(['#', '$', '%', '&', '*', '@', '^'])
-            || word.contains('!'))
+        && (has(u8::is_ascii_uppercase) && has_inner_symbol() || word.contains('!'))
         && !word.contains(['/', '.', '(', '[', '{', '=', ':', ' ', '\\', '<'])
 }

@@ -57,12 +57,12 @@ fn letter_pairs(word: &str) -> impl Iterator<Item = (usize, usize)> {
     pairs.map(move |pair| (index(pair[0]), index(pair[1])))
 }
 
-/// Whether `word` is in a list that is separated by spaces, in any case.
+/// Whether `word` is in a space-separated list, ignoring ASCII case.
 pub(crate) fn among(word: &str, list: &str) -> bool {
     list.as_bytes().split(|byte| *byte == b' ').any(|entry| entry.eq_ignore_ascii_case(word.as_bytes()))
 }
 
-/// A list for [`among`] that every word of a text is looked up in. A Bloom filter rejects most words without a search.
+/// A list like those of [`among`], for frequent look-ups. A Bloom filter rejects most words without a search.
 pub(crate) struct WordList {
     words: &'static str,
     filter: [u64; 4],
@@ -123,6 +123,15 @@ pub(crate) fn is_listed(word: &str) -> bool {
 /// The number of adjacent letters that no common word has. About two in five pairs of random letters are such.
 pub(super) fn odd_pairs(word: &str) -> usize {
     letter_pairs(word).filter(|(first, second)| PAIRS[*first] & (1 << second) == 0).count()
+}
+
+pub(super) fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
+}
+
+/// The runs of letters and digits.
+pub(super) fn segments(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric()).filter(|segment| !segment.is_empty())
 }
 
 /// The runs of letters and of digits in `text`, with camelCase split.

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::{
     api::ErrorExample,
     project::touches_excluded_folder,
-    sanitize::{mark_credentials, mask_step, redacted, without_markers},
+    sanitize::{redact_step, without_markers},
     usage::tool_name,
 };
 
@@ -71,9 +71,6 @@ impl Examples<'_> {
 pub(super) fn masked(action: &str, output: &str) -> (String, String) {
     let mut action = clean(action);
     let mut output = clean(output);
-    mark_credentials(&mut action, Some(&mut output));
-    action = redacted(&action);
-    output = redacted(&output);
-    mask_step(&mut action, &mut output);
+    redact_step(&mut action, &mut output, None);
     (action, output)
 }

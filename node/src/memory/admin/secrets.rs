@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use crate::{
     api::{Answer, Check},
+    notes,
     runs::archive,
     sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
 };
@@ -36,13 +37,13 @@ struct Findings {
 }
 
 #[derive(Default)]
-struct Scanner {
+struct Audit {
     texts: u64,
     credentials: Findings,
     personal: Findings,
 }
 
-impl Scanner {
+impl Audit {
     fn scan<'t>(&mut self, location: &dyn Fn() -> String, texts: impl IntoIterator<Item = &'t str>) {
         self.scan_for(Classes::ALL, location, texts, []);
     }
@@ -54,39 +55,32 @@ impl Scanner {
         texts: impl IntoIterator<Item = &'t str>,
         supplied: impl IntoIterator<Item = Reason>,
     ) {
-        let mut kinds: [BTreeMap<&'static str, usize>; 2] = Default::default();
+        let mut credentials = BTreeMap::new();
+        let mut personal = BTreeMap::new();
         for reason in supplied {
-            match reason {
-                Reason::Credential | Reason::Opaque => *kinds[0].entry(SUPPLIED_VALUE).or_default() += 1,
-                Reason::LongNumber => *kinds[1].entry("long-number").or_default() += 1,
-                // Only the conversation could tell, and it may be gone.
-                Reason::Unfamiliar => {}
+            match reason.class() {
+                Some(Class::Credential) => *credentials.entry(SUPPLIED_VALUE).or_default() += 1,
+                Some(Class::Identity) => *personal.entry("long-number").or_default() += 1,
+                // Only the conversation could show whether the value is private, and it may be gone.
+                None => {}
             }
         }
         for text in texts {
             self.texts += 1;
             for fired in redact(text, classes).fired {
-                *kinds[usize::from(fired.class == Class::Identity)].entry(fired.rule).or_default() += fired.count;
+                let kinds = if fired.class == Class::Identity { &mut personal } else { &mut credentials };
+                *kinds.entry(fired.rule).or_default() += fired.count;
             }
         }
-        for (found, kinds) in [&mut self.credentials, &mut self.personal].into_iter().zip(kinds) {
-            if kinds.is_empty() {
-                continue;
-            }
-            found.places += 1;
-            if found.named.len() < MAX_NAMED {
-                let names: Vec<&str> = kinds.keys().copied().collect();
-                found.named.push(format!("{}: {}", location(), names.join(", ")));
-            }
-            kinds.into_iter().for_each(|(kind, count)| *found.kinds.entry(kind).or_default() += count);
-        }
+        self.credentials.add(location, credentials);
+        self.personal.add(location, personal);
     }
 
     fn lesson(&mut self, lesson: &Lesson, is_automatic: bool) {
         let fields = lesson.fields();
         let texts =
             [&fields.title, &fields.applies_when, &fields.not_when, &fields.content, &fields.task, &fields.domain];
-        let supplied = private_values_of(fields, is_automatic);
+        let supplied = private_values_of(fields, is_automatic || notes::is_note(&fields.tags));
         let texts = texts.into_iter().chain(&fields.tags).map(String::as_str);
         self.scan_for(Classes::ALL, &|| format!("lesson {}", lesson.id()), texts, supplied);
     }
@@ -97,9 +91,11 @@ impl Scanner {
             CONVERSATION_DIRS.iter().flat_map(|dir| walkdir::WalkDir::new(home.join(dir)).sort_by_file_name());
         for entry in entries.flatten().filter(|entry| entry.file_type().is_file()) {
             let Ok(bytes) = fs::read(entry.path()) else { continue };
-            let (mut texts, mut supplied) = (Vec::new(), Vec::new());
-            let lines = bytes.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice::<Value>);
-            lines.for_each(|line| read_turns(&line, &mut texts, &mut supplied));
+            let mut texts = Vec::new();
+            let mut supplied = Vec::new();
+            for line in bytes.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice::<Value>) {
+                read_turns(&line, &mut texts, &mut supplied);
+            }
             let file = entry.path().strip_prefix(home).unwrap_or(entry.path());
             let location = || format!("conversation {}", file.display());
             self.scan_for(Classes::ALL, &location, texts.iter().map(String::as_str), supplied);
@@ -120,7 +116,7 @@ impl Scanner {
     }
 }
 
-/// Collects the prompts and steps at any depth of a record, and the values that would be masked in them today.
+/// Collects the prompts and steps at any depth of a record, and the values that the current rules would mask in them.
 fn read_turns(record: &Value, texts: &mut Vec<String>, supplied: &mut Vec<Reason>) {
     let field = |name: &str| record.get(name).and_then(Value::as_str).map(str::to_owned);
     let mut prompts = Vec::from_iter(["text", "task"].into_iter().filter_map(field));
@@ -140,6 +136,21 @@ fn read_turns(record: &Value, texts: &mut Vec<String>, supplied: &mut Vec<Reason
 }
 
 impl Findings {
+    /// Adds the number of matches of each kind in one place.
+    fn add(&mut self, location: &dyn Fn() -> String, kinds: BTreeMap<&'static str, usize>) {
+        if kinds.is_empty() {
+            return;
+        }
+        self.places += 1;
+        if self.named.len() < MAX_NAMED {
+            let names: Vec<&str> = kinds.keys().copied().collect();
+            self.named.push(format!("{}: {}", location(), names.join(", ")));
+        }
+        for (kind, count) in kinds {
+            *self.kinds.entry(kind).or_default() += count;
+        }
+    }
+
     fn line(&self, texts: u64, advice: &str) -> String {
         if self.places == 0 {
             return format!("none in {texts} texts by rules version {RULES_VERSION}");
@@ -153,12 +164,15 @@ impl Findings {
 
 /// Reads all stored text, which takes seconds per hundred megabytes.
 pub(super) fn scan(store: &Store, home: &Path) -> Answer<Vec<Check>> {
-    let (mut scanner, mut automatic) = (Scanner::default(), BTreeSet::new());
+    let mut audit = Audit::default();
+    let mut automatic = BTreeSet::new();
     for bank in store.banks() {
         let scan = |record: &folklore_protocol::Record| {
             let texts: Vec<&str> = match record.claim() {
                 Claim::Taught { lesson_id, evidence } => {
-                    automatic.extend(is_automatic(evidence).then_some(*lesson_id));
+                    if is_automatic(evidence) {
+                        automatic.insert(*lesson_id);
+                    }
                     vec![&evidence.judged_by, &evidence.induced_by, &evidence.agent]
                 }
                 claim if folklore_protocol::Extension::of(claim).is_some() => Vec::new(),
@@ -167,22 +181,22 @@ pub(super) fn scan(store: &Store, home: &Path) -> Answer<Vec<Check>> {
                 }
                 _ => Vec::new(),
             };
-            scanner.scan(&|| format!("record {}", record.id()), texts);
+            audit.scan(&|| format!("record {}", record.id()), texts);
         };
         store.for_each_record(&bank.id, scan)?;
     }
-    store.for_each_lesson(|lesson| scanner.lesson(lesson, automatic.contains(&lesson.id())))?;
-    scanner.conversations(home);
+    store.for_each_lesson(|lesson| audit.lesson(lesson, automatic.contains(&lesson.id())))?;
+    audit.conversations(home);
     for digest in store.run_digests() {
         let Some(row) = store.run(&digest)? else { continue };
         // `doctor --verify` reports undecodable runs.
         if let Ok(run) = archive::decode(&row) {
-            scanner.run(&|| format!("run {}", digest_hex(&digest)), &run);
+            audit.run(&|| format!("run {}", digest_hex(&digest)), &run);
         }
     }
     for info in store.runs_here() {
         // Ended runs keep their names. Report the id, because the name itself may be the secret.
-        scanner.scan(&|| format!("the name of run {}", info.id), [info.name.as_str()]);
+        audit.scan(&|| format!("the name of run {}", info.id), [info.name.as_str()]);
         if info.ended.is_some() {
             continue;
         }
@@ -195,13 +209,13 @@ pub(super) fn scan(store: &Store, home: &Path) -> Answer<Vec<Check>> {
         };
         let location = || format!("run {} under way", info.id);
         let texts = [&info.task_key, &info.domain, &info.agent];
-        scanner.scan(&location, texts.into_iter().chain(&info.tags).map(String::as_str));
+        audit.scan(&location, texts.into_iter().chain(&info.tags).map(String::as_str));
         // An unshared open run may keep personal data.
         let classes = if info.shared { Classes::ALL } else { Classes::CREDENTIAL };
         let marks = checkpoint.uncertain.iter().map(|mark| &mark.what);
         let steps = checkpoint.steps.iter().map(|recorded| &recorded.step).chain(marks);
         let texts = steps.flat_map(|step| [&*step.think, &*step.action, &*step.observation]);
-        scanner.scan_for(classes, &location, texts.chain([info.task.as_str()]), []);
+        audit.scan_for(classes, &location, texts.chain([info.task.as_str()]), []);
     }
     let allowed = match Allow::in_force().len() {
         0 => String::new(),
@@ -209,7 +223,7 @@ pub(super) fn scan(store: &Store, home: &Path) -> Answer<Vec<Check>> {
     };
     let advice =
         "Rotate any real secret, then withdraw the lesson and teach it again without the secret, or delete the file";
-    let (texts, credentials, personal) = (scanner.texts, &scanner.credentials, &scanner.personal);
+    let Audit { texts, credentials, personal } = audit;
     Ok(vec![
         Check::new("secrets", credentials.places == 0, format!("{}{allowed}", credentials.line(texts, advice))),
         // Informational: only a person can judge whether this data may be shared.

@@ -1,24 +1,29 @@
 //! `name=value` and `name: value` in commands, settings files, JSON, headers and connection strings.
 
-use super::{MAX_VALUE_BYTES, Reason, Scan, head, is_variable_name, quotation, tail, trim_punctuation};
+use super::judge::Scan;
 use crate::sanitize::{
     names::Role,
-    shape::{Shape, is_digits},
-    words::{among, is_listed},
+    shape::Shape,
+    span::Reason,
+    text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, tail, trim_punctuation},
+    words::{among, is_digits, is_listed},
 };
 
 const MAX_NAME_BYTES: usize = 80;
+/// The most signs of further assignments in a value.
 const MAX_NESTED: usize = 8;
 
 impl<'t> Scan<'t> {
     pub(super) fn assignments(&mut self) {
         let text = self.text;
         for (at, sign) in text.match_indices(['=', ':', '@', '>']) {
-            let (before, after) = (&text[..at], head(&text[at + 1..], MAX_VALUE_BYTES));
+            let before = &text[..at];
+            let after = head(&text[at + 1..], MAX_VALUE_BYTES);
             match sign {
                 "@" => self.user_info(tail(before, MAX_VALUE_BYTES), after),
                 ">" => self.element(tail(before, MAX_NAME_BYTES), after),
-                _ if after.starts_with([':', '=']) && after.starts_with(sign) || after.starts_with("//") => {}
+                // `==`, `::` and `://` assign nothing.
+                _ if after.starts_with(sign) || after.starts_with("//") => {}
                 _ => self.assignment(tail(before, MAX_NAME_BYTES), sign, after.trim_start_matches(['=', '>'])),
             }
         }
@@ -33,7 +38,8 @@ impl<'t> Scan<'t> {
         if !name.contains(char::is_alphabetic) || lead.ends_with('[') && name == "REDACTED" {
             return;
         }
-        let (role, after) = (Role::of(name), if is_tight { after } else { after.trim_start_matches(' ') });
+        let role = Role::of(name);
+        let after = if is_tight { after } else { after.trim_start_matches(' ') };
         if after.starts_with('`') && is_tight {
             return;
         }
@@ -55,12 +61,13 @@ impl<'t> Scan<'t> {
                 _ => {}
             }
         }
-        let is_code =
-            quoted.is_none() && is_expression(value, is_tight && !lead.ends_with('(') && !lead.ends_with(", "));
+        let is_shell_word = is_tight && !lead.ends_with('(') && !lead.ends_with(", ");
+        if quoted.is_none() && !is_shell_word && is_expression(value) {
+            return;
+        }
         let is_argument = lead.ends_with('(') || lead.ends_with(", ") && !is_variable_name(name);
         let is_literal = is_tight && !is_argument || is_variable_name(name) && (quoted.is_some() || sign == "=");
         match (role, Shape::of(value)) {
-            _ if is_code => {}
             // A line of a file, or a port.
             (_, Shape::Number(_)) if sign == ":" && name.contains('.') => {}
             (_, Shape::Opaque) if sign == "=" || quoted.is_some() => self.judge(value, name, role),
@@ -77,7 +84,8 @@ impl<'t> Scan<'t> {
 
     /// `<name>value</name>`.
     fn element(&mut self, before: &str, after: &'t str) {
-        if let (Some((_, name)), Some((value, _))) = (before.rsplit_once('<'), after.split_once("</"))
+        if let Some((_, name)) = before.rsplit_once('<')
+            && let Some((value, _)) = after.split_once("</")
             && !value.contains(['<', '\n'])
             && !name.contains(' ')
             && Role::of(name) == Role::Credential
@@ -89,26 +97,27 @@ impl<'t> Scan<'t> {
     /// The password in `scheme://user:password@host`, also without the scheme, and in `user/password@service`.
     fn user_info(&mut self, before: &'t str, host: &str) {
         let word = before.rsplit(|c: char| c.is_whitespace() || "\"'`".contains(c)).next().unwrap_or_default();
-        let (has_scheme, info) = match word.split_once("://") {
-            Some((_, info)) => (true, info),
-            None => (false, word.split_once('=').filter(|(name, _)| !name.contains(':')).map_or(word, |it| it.1)),
+        let has_scheme = word.contains("://");
+        let info = match word.split_once("://") {
+            Some((_, info)) => info,
+            None => word.split_once('=').filter(|(name, _)| !name.contains(':')).map_or(word, |(_, value)| value),
         };
         let info = ["jdbc:oracle:thin:", "jdbc:"].iter().find_map(|it| info.strip_prefix(it)).unwrap_or(info);
         let is_release = host.starts_with(['^', '~', '*'])
             || ["sha256", "latest", "next", "main", "master"].iter().any(|it| host.starts_with(it))
             || host.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()) && !has_scheme;
-        let split = info.split_once(':').or_else(|| info.split_once('/').filter(|_| !has_scheme));
-        let Some((user, password)) = split else {
+        let separator = if has_scheme || info.contains(':') { ':' } else { '/' };
+        let Some((user, password)) = info.split_once(separator) else {
             // A token may stand in the place of the user.
             if has_scheme {
                 self.judge(info, "user", Role::Unknown);
             }
             return;
         };
-        let is_path =
-            user.contains(['/', '[']) || password.split_once('/').is_some_and(|it| is_digits(it.0) || !has_scheme);
+        let is_path = user.contains(['/', '['])
+            || password.split_once('/').is_some_and(|(port, _)| is_digits(port) || !has_scheme);
         let is_package = !has_scheme && (user.contains(['.', '@']) || among(user, "npm mailto workspace jsr actions"));
-        let is_pair = has_scheme || info.contains(':') || Shape::of(password) != Shape::Common;
+        let is_pair = separator == ':' || Shape::of(password) != Shape::Common;
         if is_pair && !is_release && !is_path && !is_package && Shape::of(password) != Shape::Inert {
             self.add(password, "password", Reason::Credential);
             self.judge(user, "user", Role::Unknown);
@@ -117,9 +126,11 @@ impl<'t> Scan<'t> {
 }
 
 /// The unquoted value that `text` starts with. A credential may contain the signs that end other values.
-pub(super) fn bare_value(text: &str, role: Role) -> &str {
-    if let Some(close) = [("<", ">"), ("{{", "}}"), ("${", "}"), ("$(", ")")].iter().find(|it| text.starts_with(it.0)) {
-        return text.find(close.1).map_or(text, |at| &text[..at + close.1.len()]);
+fn bare_value(text: &str, role: Role) -> &str {
+    for (open, close) in [("<", ">"), ("{{", "}}"), ("${", "}"), ("$(", ")")] {
+        if text.starts_with(open) {
+            return text.find(close).map_or(text, |at| &text[..at + close.len()]);
+        }
     }
     let ends_here = |&(at, c): &(usize, char)| {
         let rest = &text[at + c.len_utf8()..];
@@ -134,12 +145,11 @@ pub(super) fn bare_value(text: &str, role: Role) -> &str {
 }
 
 /// Whether an unquoted value is source code that refers to a value, such as `form.password` or `read(path)`.
-fn is_expression(value: &str, is_literal: bool) -> bool {
+fn is_expression(value: &str) -> bool {
     let callee = value.split(['(', '[']).next().unwrap_or_default();
     let is_identifier = callee.bytes().all(|b| b.is_ascii_alphabetic() || b"_.:".contains(&b));
     let is_known = |part: &str| is_listed(&part.to_lowercase());
-    !is_literal
-        && is_identifier
+    is_identifier
         && !callee.is_empty()
         && (callee.len() < value.len() || value.contains(['.', '_']) && value.split(['.', '_']).any(is_known))
 }

@@ -1,13 +1,17 @@
 //! The arguments of options, and the operands of commands that log in or set something.
+//!
+//! Commands are also read inside sentences and quotations, and each word must be a slice of the text. The shell parser of
+//! `folklore_fixes` does neither, and skips the later stages of a pipeline.
 
 use std::cell::LazyCell;
 
-use super::{MAX_DEPTH, Reason, Scan, is_variable_name, quotation, trim_punctuation};
+use super::judge::{MAX_DEPTH, Scan};
 use crate::sanitize::{
-    names::{Role, is_credential_word},
-    scan::Syntax,
-    shape::{Shape, is_digits},
-    words::{among, is_function_word, pieces},
+    names::{Role, is_about_login},
+    shape::Shape,
+    span::Reason,
+    text::{is_variable_name, quotation, trim_punctuation},
+    words::{among, is_digits, is_function_word, pieces},
 };
 
 /// Programs whose options and operands name files, packages and tests, unless the option's name says otherwise.
@@ -16,7 +20,9 @@ const DEVELOPER_TOOLS: &str = "apk apt apt-get awk bazel brew bun bundle cargo c
     pip pip3 pnpm poetry pytest rg rm ruff rustc rustup sed sort tail tar tox tsc turbo uv vitest xargs yarn yum";
 /// Parts of the names of programs that take a password after one of [`PASSWORD_OPTIONS`].
 const CLIENTS: &str = "sql maria mongo redis valkey ldap zip rar 7z openssl keygen ipmi mosquitto smb bcp influx snmp";
+/// The letters of the short options that may take a password.
 const PASSWORD_OPTIONS: &str = "pPwWaAkNX";
+/// Commands that are followed by a name and its value.
 const SETTERS: &str = "set setx setenv config env put";
 
 struct Word<'t> {
@@ -24,16 +30,30 @@ struct Word<'t> {
     is_quoted: bool,
 }
 
+/// What is known about the command that an option belongs to.
+#[derive(Clone, Copy)]
+struct Call {
+    /// It is written as code, and not as part of a sentence.
+    is_code: bool,
+    /// Its program is one of the [`DEVELOPER_TOOLS`].
+    is_tool: bool,
+    takes_password: bool,
+}
+
 impl<'t> Scan<'t> {
-    pub(super) fn commands(&mut self, syntax: Syntax) {
+    /// `is_action` says that the text is a shell command or a tool call, and not prose.
+    pub(super) fn commands(&mut self, is_action: bool) {
         let is_call = self.text.split_once(' ').is_some_and(|(_, arguments)| arguments.starts_with("{\""));
-        let mut is_shell = syntax == Syntax::Command && !is_call;
+        let mut is_shell = is_action && !is_call;
         for line in self.text.lines() {
             let is_code = is_shell || line.starts_with("+ ") || line.starts_with("$ ");
-            // The rest is a here-document.
-            is_shell &= !line.replace("<<<", "").contains("<<");
-            for (n, span) in line.split('`').enumerate() {
-                self.pipeline(span, is_code || n % 2 == 1, 0);
+            // The lines after this one are a here-document.
+            if is_shell && line.replace("<<<", "").contains("<<") {
+                is_shell = false;
+            }
+            for (n, part) in line.split('`').enumerate() {
+                let is_in_backticks = n % 2 == 1;
+                self.pipeline(part, is_code || is_in_backticks, 0);
             }
         }
     }
@@ -55,13 +75,21 @@ impl<'t> Scan<'t> {
                 _ => None,
             });
             if let Some((value, is_input)) = supplied.filter(|(value, _)| !value.contains(['{', '='])) {
-                let role = if is_input || self.is_wary { Role::Unknown } else { Role::Setting };
-                self.judge(value.trim_end_matches("\\n"), "input", if *reads_secret { Role::Credential } else { role });
+                let role = if *reads_secret {
+                    Role::Credential
+                } else if is_input || self.is_wary {
+                    Role::Unknown
+                } else {
+                    Role::Setting
+                };
+                self.judge(value.trim_end_matches("\\n"), "input", role);
             }
             self.command(command, is_code);
         }
-        for word in words.iter().filter(|word| word.is_quoted && word.text.contains(' ') && depth < MAX_DEPTH) {
-            self.pipeline(word.text, false, depth + 1);
+        if depth < MAX_DEPTH {
+            for word in words.iter().filter(|word| word.is_quoted && word.text.contains(' ')) {
+                self.pipeline(word.text, false, depth + 1);
+            }
         }
     }
 
@@ -85,15 +113,20 @@ impl<'t> Scan<'t> {
         let mut follows_login = false;
         for (at, word) in words.iter().enumerate() {
             let before = |n: usize| at.checked_sub(n).map_or("", |at| words[at].text);
-            let (previous, value) = (before(1), if word.is_quoted { word.text } else { trim_punctuation(word.text) });
+            let previous = before(1);
+            let value = if word.is_quoted { word.text } else { trim_punctuation(word.text) };
             // In a sentence, the program is not the first word.
             let follows_tool = !is_code && [before(2), before(3), before(4)].into_iter().any(is_tool_name);
             if !word.is_quoted && is_option(value) {
-                self.attached(value, takes_password && (!follows_tool || is_client_call));
+                if takes_password && (!follows_tool || is_client_call) {
+                    self.attached_password(value);
+                }
             } else if !word.is_quoted && (is_function_word(value) || value.trim_end_matches('=').contains('=')) {
                 continue;
             } else if is_option(previous) && !previous.contains(['=', ' ']) {
-                self.argument(previous, value, is_tool || follows_tool, takes_password && !follows_tool, is_code);
+                let call =
+                    Call { is_code, is_tool: is_tool || follows_tool, takes_password: takes_password && !follows_tool };
+                self.argument(previous, value, call);
             } else if is_code && among(before(2), SETTERS) && !previous.contains('=') {
                 let role = Role::of(previous);
                 let is_plain =
@@ -104,15 +137,19 @@ impl<'t> Scan<'t> {
             {
                 self.operand(value, follows_login);
             }
-            follows_login |= !word.is_quoted
-                && is_about_login(value.strip_prefix("./").map_or(value, |it| it.split('.').next().unwrap_or(it)));
+            // A script such as `./login.sh` counts by its name.
+            let name = value.strip_prefix("./").map_or(value, |script| script.split('.').next().unwrap_or(script));
+            follows_login |= !word.is_quoted && is_about_login(name);
         }
     }
 
-    /// An operand has no name, so only its command or its look can make it suspect.
+    /// An operand has no name, so only its command or its shape can make it suspect.
     fn operand(&mut self, value: &'t str, follows_login: bool) {
         // The second half of `user:password`.
-        let value = value.split_once(':').filter(|_| self.is_wary).map_or(value, |(_, password)| password);
+        let value = match value.split_once(':') {
+            Some((_, password)) if self.is_wary => password,
+            _ => value,
+        };
         if value.contains(['(', '/', '.'])
             || !matches!(Shape::of(value), Shape::Uncommon | Shape::Opaque | Shape::Number(4..))
         {
@@ -126,24 +163,18 @@ impl<'t> Scan<'t> {
         }
     }
 
-    /// `-pVALUE`, and a long value that is attached to any other letter.
-    fn attached(&mut self, option: &'t str, takes_password: bool) {
-        let Some((name, value)) = option.split_at_checked(2).filter(|_| !option.starts_with("--")) else { return };
+    /// `-pVALUE`, in a command that takes a password.
+    fn attached_password(&mut self, option: &'t str) {
+        let Some(value) = option.strip_prefix("-p").or_else(|| option.strip_prefix("-P")) else { return };
         let value = quotation(value).map_or(value, |(value, _)| value);
         let is_long_option = Role::of(option) != Role::Unknown && Shape::of(&option[1..]) == Shape::Common;
-        let is_port = is_digits(value) && value.len() <= 5;
-        if takes_password
-            && among(name, "-p")
-            && value.len() > 3
-            && !is_long_option
-            && !is_port
-            && !option.contains('=')
-        {
+        if value.len() > 3 && !is_long_option && !is_port(value) && !option.contains('=') {
             self.judge(value, "password", Role::Credential);
         }
     }
 
-    fn argument(&mut self, option: &str, value: &'t str, is_tool: bool, takes_password: bool, is_code: bool) {
+    /// The word after an option.
+    fn argument(&mut self, option: &str, value: &'t str, call: Call) {
         let letter = Some(&option[1..]).filter(|letter| letter.len() == 1);
         if let Some((user, password)) = value.split_once([':', ','])
             && !user.ends_with("[REDACTED")
@@ -155,27 +186,42 @@ impl<'t> Scan<'t> {
             }
             return;
         }
-        let is_port = value.rsplit(':').next().is_some_and(|port| is_digits(port) && port.len() <= 5);
-        let (name, role) = match (letter, Role::of(option)) {
-            (Some(letter), _) if PASSWORD_OPTIONS.contains(letter) && !is_tool && !is_port => {
-                let is_password = takes_password && (among(letter, "p") || Shape::of(value) != Shape::Common);
-                let role = if among(letter, "p") { Role::Unknown } else { Role::Setting };
-                if is_password { ("password", Role::Credential) } else { (option, role) }
-            }
-            (Some(_), _) if self.is_wary && !is_tool && !is_port && !value.contains(' ') => (option, Role::Unknown),
-            (Some(_), _) => (option, Role::Setting),
-            // Several letters at once, or the next word of a sentence in another script.
-            (None, Role::Unknown)
-                if is_tool || option.len() <= 4 && !option.starts_with("--") || !is_code && !value.is_ascii() =>
-            {
-                (option, Role::Setting)
-            }
-            (None, role) => (option, role),
-        };
-        match value.split_once('%').filter(|_| letter == Some("U")) {
-            Some((_, password)) => self.judge(password, "password", Role::Credential),
-            None => self.judge(value, name, role),
+        if letter == Some("U")
+            && let Some((_, password)) = value.split_once('%')
+        {
+            return self.judge(password, "password", Role::Credential);
         }
+        match letter {
+            Some(letter) => self.short_argument(option, letter, value, call),
+            None => self.long_argument(option, value, call),
+        }
+    }
+
+    fn short_argument(&mut self, option: &str, letter: &str, value: &'t str, call: Call) {
+        if call.is_tool || value.rsplit(':').next().is_some_and(is_port) {
+            self.judge(value, option, Role::Setting);
+        } else if PASSWORD_OPTIONS.contains(letter) {
+            let is_p = among(letter, "p");
+            if call.takes_password && (is_p || Shape::of(value) != Shape::Common) {
+                self.judge(value, "password", Role::Credential);
+            } else {
+                self.judge(value, option, if is_p { Role::Unknown } else { Role::Setting });
+            }
+        } else {
+            let is_suspect = self.is_wary && !value.contains(' ');
+            self.judge(value, option, if is_suspect { Role::Unknown } else { Role::Setting });
+        }
+    }
+
+    fn long_argument(&mut self, option: &str, value: &'t str, call: Call) {
+        let is_group_of_letters = option.len() <= 4 && !option.starts_with("--");
+        // In a sentence in another script, the next word is not the option's argument.
+        let is_next_word = !call.is_code && !value.is_ascii();
+        let role = match Role::of(option) {
+            Role::Unknown if call.is_tool || is_group_of_letters || is_next_word => Role::Setting,
+            role => role,
+        };
+        self.judge(value, option, role);
     }
 }
 
@@ -193,41 +239,40 @@ fn is_tool_name(word: &str) -> bool {
     among(word, DEVELOPER_TOOLS) && !among(word, "make go find head tail sort")
 }
 
+fn is_port(word: &str) -> bool {
+    is_digits(word) && word.len() <= 5
+}
+
 fn is_option(word: &str) -> bool {
     among(word, "/p")
         || word.starts_with('-') && word.trim_start_matches('-').starts_with(|c: char| c.is_ascii_alphabetic())
 }
 
-/// Whether a program, a subcommand or an option is named after logging in or after a credential.
-fn is_about_login(word: &str) -> bool {
-    let is_cue = |piece: &str| {
-        among(piece, "login signin authenticate unseal decrypt activate secure cryptsetup")
-            || is_credential_word(&piece.to_lowercase())
-    };
-    word.len() <= 40 && !word.contains(['.', '/', '(', '=', ' ', ':']) && pieces(word).any(is_cue)
-}
-
 /// The words of a line. A quotation is one word, and so is a separator.
 fn split(line: &str) -> Vec<Word<'_>> {
-    let (mut words, mut rest) = (Vec::new(), line.trim_start());
+    let mut words = Vec::new();
+    let mut rest = line.trim_start();
     while !rest.is_empty() {
-        let (text, after, is_quoted) = match quotation(rest) {
-            Some((text, after)) => (text, after, true),
-            None => {
-                let mut end = rest.find(|c: char| c.is_whitespace() || "，。".contains(c)).unwrap_or(rest.len());
-                // A quotation that starts inside the word, as in `NAME="a b"` and `-p'a b'`.
-                let opens =
-                    rest[..end].find(['"', '\'']).filter(|at| rest[..*at].ends_with(['=', ':']) || is_option(rest));
-                if let Some((_, after)) = opens.and_then(|at| quotation(&rest[at..])) {
-                    end = rest.len() - after.len();
-                }
-                end -= usize::from(end > 1 && rest[..end].ends_with(';'));
-                let (text, after) = rest.split_at(end.max(rest.chars().next().map_or(0, char::len_utf8)));
-                (text, after, false)
-            }
-        };
-        words.push(Word { text, is_quoted });
+        let quoted = quotation(rest);
+        let (text, after) = quoted.unwrap_or_else(|| rest.split_at(bare_word_length(rest)));
+        words.push(Word { text, is_quoted: quoted.is_some() });
         rest = after.trim_start();
     }
     words
+}
+
+/// The length of the unquoted word that `text` starts with, which is at least one character.
+fn bare_word_length(text: &str) -> usize {
+    let mut end = text.find(|c: char| c.is_whitespace() || "，。".contains(c)).unwrap_or(text.len());
+    // A quotation that starts inside the word, as in `NAME="a b"` and `-p'a b'`.
+    if let Some(at) = text[..end].find(['"', '\''])
+        && (text[..at].ends_with(['=', ':']) || is_option(text))
+        && let Some((_, after)) = quotation(&text[at..])
+    {
+        end = text.len() - after.len();
+    }
+    if end > 1 && text[..end].ends_with(';') {
+        end -= 1;
+    }
+    end.max(text.chars().next().map_or(0, char::len_utf8))
 }

@@ -4,12 +4,13 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::{Reason, Value, head, mentions_credential, tail};
 use crate::sanitize::{
     marker,
-    names::is_credential_word,
-    shape::{Shape, is_decorated, is_digits},
-    words::{among, is_function_word, is_listed, pieces},
+    names::{is_credential_word, mentions_credential},
+    shape::{Shape, is_decorated},
+    span::{Reason, Span},
+    text::{head, range_in, tail},
+    words::{among, is_digits, is_function_word, is_listed, pieces},
 };
 
 /// Words before the id of a revision, or before a checksum.
@@ -24,21 +25,23 @@ const CHECKSUMS: &str = "sha hash checksum digest fingerprint";
 /// Things whose id gives access, or is about a person.
 const PRIVATE_OWNERS: &str = "session access role login user customer client account member contact order invoice \
     payment transaction card license ticket";
-/// Words between a label and its value. "With" is none: one signs a commit with a key.
+/// Words between a label and its value. "With" is left out, because in "sign the commit with" a key follows.
 const LINKS: &str = "is was be at s";
 /// The hexadecimal digits of a seed of 64 bits. A longer one may be that of a key.
 const MAX_HEX_SEED_BYTES: usize = 16;
 const COMMIT_ID_BYTES: usize = 40;
 /// The digits of a seed of 128 bits.
 const MAX_SEED_BYTES: usize = 39;
-/// The lengths to which git shortens an id. So short a key is rare.
+/// The shortest id that [`public_ids`] reports. A shorter id of a commit is public without any context.
+const MIN_ID_BYTES: usize = 10;
+/// The lengths to which git shortens an id. Keys are rarely this short.
 const SHORT_IDS: std::ops::RangeInclusive<usize> = 7..=9;
 /// The bytes on each side of a value that are read as its context.
 const CONTEXT_BYTES: usize = 80;
 /// The words before a value that may name it.
 const REACH: usize = 3;
 
-/// Forms that say what they are.
+/// Formats that identify a public value without any context.
 static SELF_DESCRIBING: LazyLock<Regex> = LazyLock::new(|| {
     let forms = [
         // A checksum with its algorithm.
@@ -96,11 +99,21 @@ pub(super) fn is_pinned(word: &str) -> bool {
     word.split_once('@').is_some_and(|(name, id)| name.contains('/') && id.len() == COMMIT_ID_BYTES)
 }
 
-pub(super) fn is_public(text: &str, value: &Value) -> bool {
-    let literal = &text[value.range.clone()];
-    let before = tail(&text[..value.range.start], CONTEXT_BYTES).rsplit('\n').next().unwrap_or_default();
-    // An exit code is no access code.
-    if value.reason == Reason::Credential && !(before.ends_with("code ") && literal.starts_with("0x")) {
+/// The words of a command that look generated, but that it shows to be the ids of commits or the like.
+pub(in crate::sanitize) fn public_ids(command: &str) -> impl Iterator<Item = &str> {
+    command.split(|c: char| !c.is_ascii_alphanumeric()).filter(move |word| {
+        word.len() >= MIN_ID_BYTES
+            && word.bytes().all(|b| b.is_ascii_hexdigit())
+            && is_public(command, &Span::new(range_in(command, word), "", Reason::Opaque))
+    })
+}
+
+/// Whether the format of a span, or the words around it, show it to be a public id.
+pub(super) fn is_public(text: &str, span: &Span) -> bool {
+    let literal = span.value(text);
+    let before = tail(&text[..span.range.start], CONTEXT_BYTES).rsplit('\n').next().unwrap_or_default();
+    // After "code", a hexadecimal number is an exit status and not a credential.
+    if span.reason == Reason::Credential && !(before.ends_with("code ") && literal.starts_with("0x")) {
         return false;
     }
     if SELF_DESCRIBING.is_match(literal) {
@@ -122,7 +135,7 @@ pub(super) fn is_public(text: &str, value: &Value) -> bool {
     }
     let is_short =
         SHORT_IDS.contains(&literal.len()) && !before.ends_with('=') && !literal.contains(char::is_uppercase);
-    let after = head(&text[value.range.end..], CONTEXT_BYTES).split('\n').next().unwrap_or_default();
+    let after = head(&text[span.range.end..], CONTEXT_BYTES).split('\n').next().unwrap_or_default();
     let is_near_credential = mentions_credential(before) || mentions_credential(after) || is_named("key", REACH);
     let is_given_to_git = before.ends_with(' ') && is_named("git", REACH) && literal.len() <= COMMIT_ID_BYTES;
     let is_revision = is_named(REVISIONS, REACH) || is_given_to_git || is_pinned || is_short;

@@ -1,9 +1,12 @@
-//! Values that give themselves away without a name: opaque words, long numbers and markers.
+//! Values that are recognised by their appearance, without a name: opaque words, long numbers and markers.
 
-use super::{Reason, Scan, identifiers::is_pinned, trim_punctuation};
+use super::{identifiers::is_pinned, judge::Scan};
 use crate::sanitize::{
     marker,
-    shape::{Shape, is_decorated, is_digits, is_opaque, segments},
+    shape::{Shape, is_decorated, is_opaque},
+    span::Reason,
+    text::trim_punctuation,
+    words::{is_digits, segments},
 };
 
 /// The digits of a social security number. Phone, card and account numbers have more.
@@ -12,17 +15,21 @@ const MIN_DIGITS: usize = 9;
 impl<'t> Scan<'t> {
     pub(super) fn literals(&mut self) {
         let text = self.text;
-        for range in marker::find(text) {
-            self.add(&text[range], "", Reason::Opaque);
-        }
+        self.found.extend(marker::spans(text));
         let words = text.split(|c: char| !c.is_ascii_graphic() || "\"'`=,;:<>()[]{}|".contains(c));
-        words.map(trim_punctuation).filter(|word| word.len() >= 6).for_each(|word| self.opaque_parts(word));
-        let mut rest = text;
+        for word in words.map(trim_punctuation).filter(|word| word.len() >= 6) {
+            self.opaque_parts(word);
+        }
+        self.long_numbers();
+    }
+
+    fn long_numbers(&mut self) {
+        let mut rest = self.text;
         while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
             let is_attached = rest[..start].ends_with(|c: char| c.is_ascii_alphabetic() || "._-".contains(c));
             let is_phone = rest[..start].ends_with('+');
-            let number;
-            (number, rest) = rest[start..].split_at(number_length(&rest[start..]));
+            let (number, after) = rest[start..].split_at(number_length(&rest[start..]));
+            rest = after;
             if !is_attached && is_long_number(number, is_phone) {
                 self.add(number, "number", Reason::LongNumber);
             }
@@ -39,8 +46,8 @@ impl<'t> Scan<'t> {
             return self.add(word, "", Reason::Opaque);
         }
         // A key with a prefix or in groups is one value, but the rest of a path or a host name is not.
-        for part in word.split(['/', '\\', '.', '@', '?', '&']).filter(|_| opaque > 0) {
-            if segments(part).any(is_opaque) {
+        if opaque > 0 {
+            for part in word.split(['/', '\\', '.', '@', '?', '&']).filter(|part| segments(part).any(is_opaque)) {
                 self.add(part, "", Reason::Opaque);
             }
         }

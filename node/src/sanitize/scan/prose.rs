@@ -3,28 +3,20 @@
 //! A cue word marks the sentence, and the value is found by its place and by not being an ordinary word. That needs
 //! no grammar, so it works for any language whose word for "password" is listed.
 
-use std::sync::LazyLock;
-
 use super::{
-    MAX_DEPTH, MAX_VALUE_BYTES, Reason, Scan, head,
     identifiers::{is_labelled, is_pinned},
-    is_variable_name, quotation, trim_punctuation,
+    judge::{MAX_DEPTH, Scan},
 };
 use crate::sanitize::{
     marker,
-    names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS},
-    shape::{SIZES, Shape, is_digits, is_plain, segments},
-    words::{among, is_function_word, is_listed, pieces},
+    names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word},
+    shape::{SIZES, Shape, is_plain},
+    span::Reason,
+    text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, range_in, trim_punctuation},
+    words::{among, is_digits, is_function_word, is_listed, pieces, segments},
 };
 
-/// Words for what a person chooses and types, in lower case. They also match at the end of a compound.
-const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort contraseña contrasena senha wachtwoord \
-    lösenord adgangskode passord salasana hasło hasła hasłem heslo jelszó şifre parola парол κωδικ 密码 密碼 口令 \
-    パスワード 暗証番号 비밀번호 암호 รหัสผ่าน पासवर्ड סיסמ المرور khẩu sandi";
-const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic";
-/// Words that often mean something else, and words for logging in.
-const OTHER_CUES: &str = "pass key token secret credential credentials creds code otp login log sign auth authenticate \
-    sudo bearer license licence combination unlock unlocks unlocked locked logs signs opens decrypt decrypts encrypted schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
+/// Words that link a name to its value, in several languages.
 const COPULAS: &str = "is was be to = : ist lautet es est é è är er to это равен jest je 是 为 為 は 는 은";
 /// Words after a cue in which its value is looked for.
 const REACH: usize = 10;
@@ -36,6 +28,84 @@ struct Word<'t> {
     ends_clause: bool,
 }
 
+/// A word that announces a credential, with its neighbours.
+struct Cue<'w, 't> {
+    text: &'t str,
+    /// It means "password", and is not one of the weaker cues.
+    is_password: bool,
+    before: &'w [Word<'t>],
+    after: &'w [Word<'t>],
+}
+
+impl Cue<'_, '_> {
+    /// The name of the values that it announces.
+    fn name(&self) -> &'static str {
+        if self.is_password { "password" } else { "credential" }
+    }
+
+    fn follows(&self, list: &str) -> bool {
+        self.before.last().is_some_and(|word| among(word.text, list))
+    }
+
+    /// Whether it names the credential itself, and not an action such as logging in.
+    fn is_noun(&self) -> bool {
+        self.is_password || among(self.text, "token secret key credentials creds otp sudo")
+    }
+
+    /// Whether its sentence may be about logging in.
+    fn is_login(&self) -> bool {
+        self.is_password
+            || !among(self.text, "key token code log logs sign signs sudo")
+            || self.after.first().is_some_and(|word| among(word.text, "in into on"))
+    }
+
+    /// Whether it is specific by itself or through the word before it, as "API key" is and "key" is not.
+    fn is_specific(&self) -> bool {
+        !among(self.text, "key sudo") || self.follows("api access license licence")
+    }
+
+    /// Whether its sentence is about something other than the value of a credential.
+    fn is_false_alarm(&self) -> bool {
+        let Self { text, after, .. } = *self;
+        let is_table_key = among(text, "key") && self.follows(TABLE_KEYS);
+        // "The token algorithm is RS256."
+        let is_attribute = after.first().is_some_and(|word| !word.is_quoted && among(word.text, ATTRIBUTES))
+            && after.get(1).is_some_and(|word| is_function_word(word.text));
+        if is_table_key || is_attribute {
+            return true;
+        }
+        if self.is_password {
+            return false;
+        }
+        let is_name = after.iter().take(2).any(|word| among(word.text, "named renamed called"));
+        // A parser's "unexpected token", or a table's "missing key".
+        let is_syntax = self.follows("unexpected invalid missing unknown duplicate exit status error");
+        let is_log_file = among(text, "log logs") && !after.iter().any(|word| among(word.text, "in into on"));
+        is_name || is_syntax || is_log_file || qualifies_subject(text, after)
+    }
+
+    /// Whether the word at `at` after the cue stands where a value would. `previous` is the word before that one.
+    fn expects_value(&self, at: usize, previous: &str, follows_copula: bool) -> bool {
+        let word = &self.after[at];
+        // Many nouns follow "token" that are in no vocabulary, and most are short.
+        let is_long = word.text.len() >= 9 || word.is_quoted;
+        let is_in_place = if self.is_password {
+            at == 0 || follows_copula || word.is_quoted && !word.text.contains(' ') || !is_latin(self.text)
+        } else if self.is_noun() {
+            at == 0 && self.is_specific() && is_long || follows_copula && at <= 5 && previous != ":"
+        } else {
+            self.is_login()
+                && at <= 4
+                && among(previous, "and with")
+                && !among(self.text, "pass auth")
+                && is_long
+                && !word.is_quoted
+                && is_lower_case(word.text)
+        };
+        is_in_place && (self.is_specific() || self.text == "sudo" || !is_identifier(word.text))
+    }
+}
+
 impl<'t> Scan<'t> {
     pub(super) fn statements(&mut self) {
         self.text.lines().for_each(|line| self.sentences(line, 0));
@@ -44,10 +114,11 @@ impl<'t> Scan<'t> {
     fn sentences(&mut self, line: &'t str, depth: usize) {
         let words = split(line);
         for (at, word) in words.iter().enumerate() {
-            let (before, after) = (&words[at.saturating_sub(REACH)..at], &words[at + 1..]);
+            let before = &words[at.saturating_sub(REACH)..at];
+            let after = &words[at + 1..];
             let after = if word.ends_clause { &[] } else { &after[..after.len().min(REACH)] };
             if word.is_quoted && word.text.contains(' ') {
-                let is_code = self.text[..self.range_of(word.text).start].ends_with('`');
+                let is_code = self.before(word.text).ends_with('`');
                 if !is_code
                     && before.last().is_some_and(|it| among(it.text, "type enter answer"))
                     && could_be_chosen(word)
@@ -66,9 +137,9 @@ impl<'t> Scan<'t> {
                 || is_password_word(word.text)
                 || takes_password(word.text)
             {
-                self.statement(word.text, true, before, after);
+                self.statement(&Cue { text: word.text, is_password: true, before, after });
             } else if is_other_cue(word.text) {
-                self.statement(word.text, false, before, after);
+                self.statement(&Cue { text: word.text, is_password: false, before, after });
             } else if !word.is_quoted && !is_named_thing(before) {
                 self.unexplained(word.text);
             }
@@ -113,121 +184,92 @@ impl<'t> Scan<'t> {
         }
     }
 
-    fn statement(&mut self, cue: &str, is_password: bool, before: &[Word<'t>], after: &[Word<'t>]) {
-        let name = if is_password { "password" } else { "credential" };
-        // A parser's "unexpected token" and a table's "missing key" are no credentials.
-        let is_syntax =
-            |word: &Word<'_>| among(word.text, "unexpected invalid missing unknown duplicate exit status error");
-        let is_table_key = among(cue, "key") && before.last().is_some_and(|it| among(it.text, TABLE_KEYS));
-        // "The token algorithm is RS256."
-        let is_attribute = after.first().is_some_and(|it| !it.is_quoted && among(it.text, ATTRIBUTES))
-            && after.get(1).is_some_and(|it| is_function_word(it.text));
-        let is_attribute = is_attribute || !is_password && qualifies_subject(cue, after);
-        let is_name = !is_password && after.iter().take(2).any(|it| among(it.text, "named renamed called"));
-        if is_table_key || is_attribute || is_name || !is_password && before.last().is_some_and(is_syntax) {
-            return;
+    fn statement(&mut self, cue: &Cue<'_, 't>) {
+        if !cue.is_false_alarm() {
+            self.values_after(cue);
+            self.values_before(cue);
         }
-        let is_noun = is_password || among(cue, "token secret key credentials creds otp sudo");
-        let is_other_script = !cue.starts_with(|c: char| c < '\u{250}');
-        let is_login = is_password
-            || !among(cue, "key token code log logs sign signs sudo")
-            || after.first().is_some_and(|it| among(it.text, "in into on"));
-        if among(cue, "log logs") && !is_login && !after.iter().any(|it| among(it.text, "in into on")) {
-            return;
-        }
-        let is_named =
-            !among(cue, "key sudo") || before.last().is_some_and(|it| among(it.text, "api access license licence"));
-        let mut previous = cue;
-        for (at, word) in after.iter().enumerate().filter(|(_, word)| !among(word.text, "now just still always simply"))
-        {
+    }
+
+    fn values_after(&mut self, cue: &Cue<'_, 't>) {
+        let is_login = cue.is_login();
+        let mut previous = cue.text;
+        for (at, word) in cue.after.iter().enumerate() {
+            if among(word.text, "now just still always simply") {
+                continue;
+            }
             let follows_copula = among(previous, COPULAS) && (previous != "to" || at <= 2) && !is_participle(word);
-            // Many nouns follow "token" that are in no vocabulary, and most are short.
-            let is_long = word.text.len() >= 9 || word.is_quoted;
-            let is_value = match (is_password, is_noun) {
-                (true, _) => at == 0 || follows_copula || word.is_quoted && !word.text.contains(' ') || is_other_script,
-                (_, true) => at == 0 && is_named && is_long || follows_copula && at <= 5 && previous != ":",
-                _ => {
-                    is_login
-                        && at <= 4
-                        && among(previous, "and with")
-                        && !among(cue, "pass auth")
-                        && is_long
-                        && !word.is_quoted
-                        && is_lower_case(word.text)
-                }
-            };
-            let is_value = is_value && (is_named || cue == "sudo" || !is_identifier(word.text));
             // "The public key with fingerprint VALUE".
-            let may_be_id = !is_password && !follows_copula && word.text.contains(|c: char| c.is_ascii_digit());
-            if may_be_id && is_labelled(&self.text[..self.range_of(word.text).start]) {
+            let may_be_id = !cue.is_password && !follows_copula && word.text.contains(|c: char| c.is_ascii_digit());
+            if may_be_id && is_labelled(self.before(word.text)) {
                 break;
             }
-            let may_be_phrase = is_password && is_value || is_login && at == 1 && previous == "with";
-            // "admin / VALUE" and "admin:VALUE".
-            let pair = word
-                .text
-                .split_once(['/', ':'])
-                .filter(|(_, second)| !second.contains(['/', '.', ':']) && !is_pinned(word.text));
-            let second = pair.map(|(_, text)| text).or((previous == "/").then_some(word.text));
-            if let Some(text) = second.filter(|text| is_login && could_be_chosen(&Word { text, ..*word })) {
-                self.add(text, name, Reason::Credential);
-            } else if is_value && could_be_chosen(word) || may_be_phrase && starts_passphrase(&after[at..]) {
-                let phrase =
-                    after[at..].split_inclusive(|it| it.ends_clause || it.is_quoted).next().unwrap_or_default();
-                let is_part = |it: &&Word<'_>| may_be_phrase && is_lower_case(it.text) && !is_function_word(it.text);
-                let last =
-                    phrase.iter().take_while(is_part).last().filter(|_| starts_passphrase(phrase)).unwrap_or(word);
-                let range = self.range_of(word.text).start..self.range_of(last.text).end;
-                self.add(&self.text[range], name, Reason::Credential);
-            } else if looks_chosen(word.text)
-                || is_password && is_value && has_every_class(word.text)
-                || is_password && previous == "to" && matches!(Shape::of(word.text), Shape::Number(6..))
-                || at <= 3
-                    && is_digits(word.text)
-                    && word.text.len() >= 4
-                    && (among(cue, "pin code otp") || is_login && previous == "with")
+            let is_value = cue.expects_value(at, previous, follows_copula);
+            let may_be_phrase = cue.is_password && is_value || is_login && at == 1 && previous == "with";
+            let is_pin = at <= 3
+                && is_digits(word.text)
+                && word.text.len() >= 4
+                && (among(cue.text, "pin code otp") || is_login && previous == "with");
+            if is_login && let Some(password) = password_of_pair(word, previous) {
+                self.add(password, cue.name(), Reason::Credential);
+            } else if is_value && could_be_chosen(word) || may_be_phrase && starts_passphrase(&cue.after[at..]) {
+                let last = if may_be_phrase { end_of_passphrase(&cue.after[at..]).unwrap_or(word) } else { word };
+                let range = range_in(self.text, word.text).start..range_in(self.text, last.text).end;
+                self.add(&self.text[range], cue.name(), Reason::Credential);
+            } else if is_pin
+                || looks_chosen(word.text)
+                || cue.is_password && is_value && has_every_class(word.text)
+                || cue.is_password && previous == "to" && matches!(Shape::of(word.text), Shape::Number(6..))
             {
-                self.add(word.text, name, Reason::Credential);
+                self.add(word.text, cue.name(), Reason::Credential);
             }
             if word.ends_clause && !word.is_quoted {
                 break;
             }
             previous = word.text;
         }
-        // "Use VALUE as the password", and languages that put the value first.
+    }
+
+    /// "Use VALUE as the password", and languages that put the value first.
+    fn values_before(&mut self, cue: &Cue<'_, 't>) {
+        let before = cue.before;
         for (at, word) in before.iter().enumerate() {
             let next = before.get(at + 1).map_or("", |next| next.text);
             // In "sign in to NAME as admin with the password", the cue is not what follows "as".
             let is_predicate = before.iter().skip(at + 2).all(|it| !among(it.text, "with and using for in from"));
             let is_equated = among(next, "as is als comme como come ist est es") && before.len() - at <= 5;
-            let is_value = is_noun && cue != "sudo" && is_equated && is_predicate
-                || next == "to" && at + 2 == before.len() && is_login && !word.is_quoted && is_lower_case(word.text);
-            if (is_value || is_password && is_other_script) && could_be_chosen(word)
-                || is_password && looks_chosen(word.text)
-            {
-                self.add(word.text, name, Reason::Credential);
+            // "Use VALUE to unlock".
+            let is_means = next == "to" && at + 2 == before.len() && !word.is_quoted && is_lower_case(word.text);
+            let is_value = is_equated && is_predicate && cue.is_noun() && cue.text != "sudo"
+                || is_means && cue.is_login()
+                || cue.is_password && !is_latin(cue.text);
+            if is_value && could_be_chosen(word) || cue.is_password && looks_chosen(word.text) {
+                self.add(word.text, cue.name(), Reason::Credential);
             }
         }
     }
 }
 
-pub(super) fn is_password_word(word: &str) -> bool {
-    static CUES: LazyLock<Vec<&str>> = LazyLock::new(|| PASSWORDS.split(' ').collect());
-    let has_cue = || {
-        let lower = word.to_lowercase();
-        CUES.iter().any(|cue| {
-            if cue.is_ascii() {
-                lower.trim_end_matches('s').ends_with(cue)
-            } else {
-                !word.is_ascii() && lower.contains(cue)
-            }
-        })
+/// The value in "admin / VALUE" or "admin:VALUE". `previous` is the word before `word`.
+fn password_of_pair<'t>(word: &Word<'t>, previous: &str) -> Option<&'t str> {
+    let text = match word.text.split_once(['/', ':']) {
+        Some((_, second)) if !second.contains(['/', '.', ':']) && !is_pinned(word.text) => second,
+        _ if previous == "/" => word.text,
+        _ => return None,
     };
-    let is_word = !word.contains(|c: char| c.is_ascii_punctuation() && c != '-') && !word.starts_with('-');
-    is_word && (among(word, SHORT_PASSWORDS) || word.len() >= 5 && has_cue())
+    could_be_chosen(&Word { text, ..*word }).then_some(text)
 }
 
-/// Whether words in camel case end in a number, as `storeKite88` does. People choose passwords so, and few names.
+/// The last word of the passphrase that `words` start with, if they start with one.
+fn end_of_passphrase<'w, 't>(words: &'w [Word<'t>]) -> Option<&'w Word<'t>> {
+    let phrase = words.split_inclusive(|word| word.ends_clause || word.is_quoted).next()?;
+    if !starts_passphrase(phrase) {
+        return None;
+    }
+    phrase.iter().take_while(|word| is_lower_case(word.text) && !is_function_word(word.text)).last()
+}
+
+/// Whether words in camel case end in a number, as `storeKite88` does. Many passwords have this form, and few names.
 fn is_numbered_name(word: &str) -> bool {
     let parts: Vec<&str> = pieces(word).collect();
     let [words @ .., number] = &parts[..] else { return false };
@@ -270,7 +312,7 @@ fn is_verb(cue: &str, before: &[Word<'_>], after: &[Word<'_>]) -> bool {
     }
 }
 
-/// Whether the words before one show it to be the name of a package, a target or the like.
+/// Whether the preceding words show a word to be the name of a package, a target or the like.
 fn is_named_thing(before: &[Word<'_>]) -> bool {
     before.iter().any(|it| among(it.text, "install add"))
         || before.last().is_some_and(|it| among(it.text, SETTINGS) && !is_function_word(it.text))
@@ -287,17 +329,8 @@ fn takes_password(word: &str) -> bool {
     callee.is_some_and(|name| among(name, "login auth authenticate httpbasicauth password setpassword"))
 }
 
-fn is_other_cue(word: &str) -> bool {
-    let is_inside = |cue: &str| !cue.is_ascii() && word.to_lowercase().contains(cue);
-    among(word, OTHER_CUES) || !word.is_ascii() && OTHER_CUES.split(' ').any(is_inside)
-}
-
-/// Whether a sentence is about a credential.
-pub(in crate::sanitize) fn mentions_credential(text: &str) -> bool {
-    const WORDS: &str = "token secret credential credentials login auth authenticate authentication unauthorized \
-        unauthenticated license licence unlock locked decrypt encrypted authorization 401 407";
-    // In lower case, "pin" is mostly about a version.
-    segments(text).any(|word| among(word, WORDS) || is_password_word(word) && !["pin", "Pin"].contains(&word))
+fn is_latin(word: &str) -> bool {
+    word.starts_with(|c: char| c < '\u{250}')
 }
 
 fn is_lower_case(word: &str) -> bool {
@@ -319,8 +352,10 @@ fn could_be_chosen(word: &Word<'_>) -> bool {
         Shape::Opaque => !is_reference,
         Shape::Number(_) => text.len() >= 4,
         Shape::Uncommon => {
-            let is_latin = text.starts_with(|c: char| c < '\u{250}');
-            !is_reference && !text.contains("[REDACTED") && (word.is_quoted || is_latin) && !is_password_word(text)
+            !is_reference
+                && !text.contains("[REDACTED")
+                && (word.is_quoted || is_latin(text))
+                && !is_password_word(text)
         }
         Shape::Common => {
             let has_other_part = segments(text).any(|part| !is_listed(&part.to_lowercase()));
@@ -349,7 +384,7 @@ fn looks_chosen(word: &str) -> bool {
         }
 }
 
-/// Whether the words start with three or more that form no sentence.
+/// Whether `words` start with three or more lower-case words that do not form a sentence.
 fn starts_passphrase(words: &[Word<'_>]) -> bool {
     let clause = words.split_inclusive(|word| word.ends_clause).next().unwrap_or_default();
     let run =
@@ -359,22 +394,14 @@ fn starts_passphrase(words: &[Word<'_>]) -> bool {
 
 /// The words of a line. Scripts without spaces are split from the Latin words in them.
 fn split(line: &str) -> Vec<Word<'_>> {
-    let is_wide = |c: char| c >= '\u{e00}' && c != '…';
-    let (mut words, mut rest) = (Vec::new(), line);
+    let mut words = Vec::new();
+    let mut rest = line;
     loop {
         rest = rest.trim_start_matches(|c: char| c.is_whitespace() || "(,，、（）".contains(c));
         let Some(first) = rest.chars().next() else { return words };
-        let (word, after, is_quoted) = match quotation(rest) {
-            Some((word, after)) => (word, after, true),
-            None => {
-                let ends = |c: char| c.is_whitespace() || is_wide(c) != is_wide(first) || "`「“，。\"".contains(c);
-                let start = first.len_utf8();
-                let end = head(&rest[start..], MAX_VALUE_BYTES).find(ends);
-                let end = start + end.unwrap_or(head(&rest[start..], MAX_VALUE_BYTES).len());
-                let (word, after) = rest.split_at(rest[..end].find("('").map_or(end, |at| at + 1));
-                (word, after, false)
-            }
-        };
+        let quoted = quotation(rest);
+        let is_quoted = quoted.is_some();
+        let (word, after) = quoted.unwrap_or_else(|| rest.split_at(bare_word_length(rest, first)));
         let text = if is_quoted || word == ":" { word } else { trim_punctuation(word) };
         words.push(Word { text, is_quoted, ends_clause: !is_quoted && word.ends_with(['.', ';', '?', '。']) });
         if !is_quoted && word.len() > 1 && word.ends_with(':') {
@@ -382,4 +409,14 @@ fn split(line: &str) -> Vec<Word<'_>> {
         }
         rest = after;
     }
+}
+
+/// The length of the unquoted word that `text` starts with. `first` is its first character.
+fn bare_word_length(text: &str, first: char) -> usize {
+    let is_wide = |c: char| c >= '\u{e00}' && c != '…';
+    let ends_word = |c: char| c.is_whitespace() || is_wide(c) != is_wide(first) || "`「“，。\"".contains(c);
+    let rest = head(&text[first.len_utf8()..], MAX_VALUE_BYTES);
+    let end = first.len_utf8() + rest.find(ends_word).unwrap_or(rest.len());
+    // In `login('VALUE')`, the word ends with the parenthesis.
+    text[..end].find("('").map_or(end, |at| at + 1)
 }

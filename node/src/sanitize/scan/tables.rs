@@ -1,9 +1,10 @@
 //! The cells of a Markdown table whose column or row is named after a credential.
 
-use super::Scan;
+use super::judge::Scan;
 use crate::sanitize::{
-    names::Role,
+    names::{Role, is_password_word},
     shape::Shape,
+    text::is_variable_name,
     words::{among, is_listed, pieces},
 };
 
@@ -40,7 +41,7 @@ impl<'t> Scan<'t> {
     fn cell(&mut self, cell: &'t str, name: &str) {
         let quoted = cell.split('`').nth(1);
         let value = quoted.unwrap_or(cell).rsplit(" / ").next().unwrap_or_default();
-        let is_variable = super::is_variable_name(value) && value.contains('_');
+        let is_variable = is_variable_name(value) && value.contains('_');
         let unlisted = pieces(value).filter(|word| !is_listed(&word.to_lowercase())).count();
         let is_sentence = value.contains(' ') && unlisted * 2 <= pieces(value).count();
         if !is_variable && !is_sentence && (Shape::of(value) != Shape::Common || names_password(name)) {
@@ -57,7 +58,7 @@ fn names_credential(name: &str) -> bool {
     name.split_whitespace().count() <= MAX_NAME_WORDS && (Role::of(name) == Role::Credential || names_password(name))
 }
 
-/// Unlike a column of tokens or of "auth", one of passwords holds nothing else.
+/// Whether a name ends in "password". Such a column holds only passwords, whereas "token" or "auth" may head others.
 fn names_password(name: &str) -> bool {
-    name.rsplit([' ', '_', '`']).find(|word| !word.is_empty()).is_some_and(super::prose::is_password_word)
+    name.rsplit([' ', '_', '`']).find(|word| !word.is_empty()).is_some_and(is_password_word)
 }

@@ -1,0 +1,52 @@
+//! Finds the private values that a stored lesson still contains, for `doctor --secrets` and for holding the lesson.
+
+use std::sync::LazyLock;
+
+use folklore_fixes::tags::{CORRECTION, RECOVERY};
+use folklore_protocol::{Evidence, LessonDraft};
+use regex::Regex;
+
+use super::{
+    scan::{Syntax, is_labelled_id, scan},
+    span::{Reason, Span},
+};
+
+/// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
+pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
+    evidence.agent == crate::api::MCP_AGENT
+        || !["person", "imported", "exported"].contains(&evidence.induced_by.as_str())
+}
+
+/// The reason for each private value in a stored lesson.
+///
+/// Values are withheld only from automatic lessons and from notes, so any other lesson has none to report.
+pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Vec<Reason> {
+    // An import from an export keeps these tags, but not the evidence.
+    let is_by_rules = lesson.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION);
+    if !is_automatic_or_note && !is_by_rules {
+        return Vec::new();
+    }
+    let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain, tags: _ } = lesson;
+    [title, applies_when, not_when, content, task, domain]
+        .into_iter()
+        .flat_map(|text| private_values(text, content))
+        .collect()
+}
+
+/// The reason for each private value in one field of a lesson. The lesson's `content` may label a value as an id.
+fn private_values(text: &str, content: &str) -> Vec<Reason> {
+    static PLACEHOLDER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
+    let text = PLACEHOLDER.replace_all(text, "<>");
+    let is_supplied = |span: &Span| {
+        let value = span.value(&text);
+        // An id in a quoted error is opaque too, but it is not a supplied value.
+        let is_bare_id = span.reason == Reason::Opaque
+            && span.name.is_empty()
+            && value.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
+        let is_labelled = span.reason != Reason::Credential
+            && content.match_indices(value).any(|(at, _)| is_labelled_id(&content[..at], value));
+        !value.contains("<>") && !is_labelled && !is_bare_id
+    };
+    scan(&text, Syntax::Prose, false).into_iter().filter(is_supplied).map(|span| span.reason).collect()
+}

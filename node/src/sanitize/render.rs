@@ -1,0 +1,51 @@
+//! Replaces the spans of a text. Every function takes spans that are sorted and disjoint.
+
+use super::{
+    marker::{self, Fingerprint},
+    shape::Shape,
+    span::{Reason, Span},
+    text::unescape,
+    words::pieces,
+};
+
+/// The longest name in a placeholder.
+const MAX_NAME_BYTES: usize = 32;
+
+/// Replaces each span by its [marker], for a conversation on disk.
+pub(super) fn markers(text: &str, spans: &[Span]) -> String {
+    replace(text, spans, |span| {
+        let fingerprint = Fingerprint::of(&unescape(span.value(text)));
+        if span.reason == Reason::Credential { fingerprint.credential_marker() } else { fingerprint.id_marker() }
+    })
+}
+
+/// Replaces each span by a placeholder with its name, such as `[REDACTED:db-pw]`, for a lesson.
+pub(super) fn placeholders(text: &str, spans: &[Span]) -> String {
+    replace(text, spans, |span| placeholder(&span.name))
+}
+
+/// Replaces markers by placeholders, for text that a model or a person will read.
+pub(crate) fn without_markers(text: &str) -> String {
+    placeholders(text, &marker::spans(text).collect::<Vec<_>>())
+}
+
+/// Replaces each span by what `with` returns for it.
+pub(super) fn replace(text: &str, spans: &[Span], mut with: impl FnMut(&Span) -> String) -> String {
+    let mut out = String::with_capacity(text.len());
+    let mut copied = 0;
+    for span in spans {
+        out.push_str(&text[copied..span.range.start]);
+        out.push_str(&with(span));
+        copied = span.range.end;
+    }
+    out + &text[copied..]
+}
+
+fn placeholder(name: &str) -> String {
+    let words: Vec<&str> = pieces(name).filter(|word| word.is_ascii()).collect();
+    let mut kind = words.join("-").to_lowercase();
+    kind.truncate(MAX_NAME_BYTES);
+    // A name that looks generated may itself be a secret.
+    let is_usable = kind.len() >= 2 && Shape::of(name) != Shape::Opaque;
+    format!("[REDACTED:{}]", if is_usable { kind.trim_end_matches('-') } else { "value" })
+}

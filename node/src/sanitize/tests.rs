@@ -1,0 +1,81 @@
+//! Tests the scan, its renderers and the stages of a conversation's redaction. All secrets are made up.
+
+use super::{
+    Reason::{Credential, LongNumber, Unfamiliar},
+    marker::Fingerprint,
+    redact_prompt, redact_step, render,
+    scan::{
+        Syntax::{Command, Prose},
+        scan,
+    },
+    without_markers,
+};
+
+fn marker(value: &str) -> String {
+    Fingerprint::of(value).credential_marker()
+}
+
+#[test]
+fn each_rule_reports_the_value_its_name_and_the_reason() {
+    let table = "| user | password |\n| --- | --- |\n| ada | sunflower |";
+    for (text, syntax, expected) in [
+        ("DB_PW=sunflower ./seed", Command, Some(("sunflower", "DB_PW", Credential))),
+        ("SITE_LOOK=wombat ./site", Command, Some(("wombat", "SITE_LOOK", Unfamiliar))),
+        ("mysql -psunflower", Command, Some(("sunflower", "password", Credential))),
+        ("The password is sunflower.", Prose, Some(("sunflower", "password", Credential))),
+        (table, Prose, Some(("sunflower", "password", Credential))),
+        ("Use card 4111 1111 1111 1111", Prose, Some(("4111 1111 1111 1111", "number", LongNumber))),
+        ("NODE_ENV=production npm test", Command, None),
+        ("git checkout 3f9a1c2e7b", Command, None),
+    ] {
+        let spans = scan(text, syntax, false);
+        let found: Vec<_> = spans.iter().map(|span| (span.value(text), span.name.as_str(), span.reason)).collect();
+        assert_eq!(found, Vec::from_iter(expected), "{text}");
+    }
+}
+
+#[test]
+fn the_same_spans_become_markers_or_placeholders() {
+    let text = "DB_PW=sunflower ./seed";
+    let spans = scan(text, Command, false);
+    assert_eq!(render::placeholders(text, &spans), "DB_PW=[REDACTED:db-pw] ./seed");
+    let marked = render::markers(text, &spans);
+    assert_eq!(marked, "DB_PW=redacted_011554847104 ./seed");
+    assert_eq!(without_markers(&marked), "DB_PW=[REDACTED:value] ./seed");
+}
+
+#[test]
+fn a_password_that_a_pattern_finds_is_marked_in_the_action_and_in_its_output() {
+    let password = ["Marigold", "47x"].concat();
+    let mut action = format!("PGPASSWORD={password} psql");
+    let mut output = format!("refused {password} twice");
+    redact_step(&mut action, &mut output, None);
+    assert_eq!(action, format!("PGPASSWORD={} psql", marker(&password)));
+    assert_eq!(output, format!("refused {} twice", marker(&password)));
+}
+
+#[test]
+fn tokens_and_identity_data_become_placeholders_with_or_without_a_limit() {
+    let token = format!("ghp_{}", "aB3dE5gH7jK9".repeat(3));
+    for limit in [None, Some(1_000)] {
+        for (mut text, expected) in [
+            ("Read /home/alovelace/notes".to_owned(), "Read /home/[REDACTED:home-directory]/notes"),
+            (
+                format!("Read {token} in /home/alovelace"),
+                "Read [REDACTED:github-token] in /home/[REDACTED:home-directory]",
+            ),
+        ] {
+            redact_prompt(&mut text, limit);
+            assert_eq!(text, expected);
+        }
+    }
+}
+
+#[test]
+fn a_long_output_is_shortened_around_its_error() {
+    let error = "ModuleNotFoundError: No module named 'yaml'";
+    let filler = "compiling the next file\n".repeat(100);
+    let mut output = format!("{filler}{error}\n{filler}");
+    redact_step(&mut "make".to_owned(), &mut output, Some(1_000));
+    assert!(output.len() <= 1_000 && output.contains(error), "{output}");
+}
