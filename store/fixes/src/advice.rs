@@ -1,7 +1,7 @@
 //! Writes a fix as advice.
 
 use crate::action::Action;
-use crate::fix::{Episode, Instruction};
+use crate::fix::{Instruction, Repair};
 use crate::input::TaskInput;
 use crate::lesson_text::{FixAdvice, FixCondition};
 use crate::shell::is_interpreter;
@@ -35,11 +35,11 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    pub(crate) fn new(episode: &Episode<'_>, fix: &[Instruction]) -> Self {
-        let signature = episode.error;
+    pub(crate) fn new(repair: &Repair<'_>, fix: &[Instruction]) -> Self {
+        let signature = repair.error;
         let clauses = fix.iter().map(|part| part.text.as_str()).collect::<Vec<_>>().join(" and ");
-        let clauses = format!("{clauses}{}", condition::of(episode, fix, &clauses));
-        let clauses = relative_to_directory(episode, clauses);
+        let clauses = format!("{clauses}{}", condition::of(repair, fix, &clauses));
+        let clauses = relative_to_directory(repair, clauses);
         let clauses = regex!(r"/(home|Users)/\[REDACTED:home-directory\]").replace_all(&clauses, "$$HOME").into_owned();
         let diff: Vec<&str> = fix.iter().flat_map(|part| &part.diff).map(String::as_str).collect();
         let steps = if diff.is_empty() { format!("{clauses}.") } else { format!("{clauses}:\n{}", diff.join("\n")) };
@@ -48,20 +48,22 @@ impl Recovery {
             fix.iter().all(|part| part.generalises) && subject_of_error.is_some_and(|name| !mentions(&steps, name));
         let error = signature.display(|name| is_general && Some(name) == subject_of_error);
         // A fix that the tool itself spells out holds for whatever the tool is given.
-        let input = TaskInput::of(episode).filter(|_| diff.is_empty() && is_dictated(episode, &clauses));
-        let input = input.or_else(|| TaskInput::of_call(episode, fix));
+        let input = match TaskInput::of(repair) {
+            Some(operand) if diff.is_empty() && is_dictated(repair, &clauses) => Some(operand),
+            _ => TaskInput::of_call(repair, fix),
+        };
         let input_tag = input.and_then(|input| signature.tag_without(input.0));
         let input = input.filter(|input| input_tag.is_some() || !mentions(&error, input.0));
-        let error_tag =
-            input_tag.or(signature.template_tag().filter(|_| is_general)).unwrap_or_else(|| signature.tag());
-        let subject = subject(episode);
+        let template_tag = if is_general { signature.template_tag() } else { None };
+        let error_tag = input_tag.or(template_tag).unwrap_or_else(|| signature.tag());
+        let subject = subject(repair);
         let summary = match ["+ ", "- "].map(|mark| diff.iter().find_map(|line| line.strip_prefix(mark))) {
             [Some(line), _] if fix.len() == 1 => format!("use `{}`", clip(line.trim(), 70)),
             [None, Some(line)] if fix.len() == 1 => format!("remove `{}`", clip(line.trim(), 70)),
             _ => clauses,
         };
         let general =
-            |text: String| without_scratch_names(episode, input.map(|input| input.hide(&text)).unwrap_or(text));
+            |text: String| without_scratch_names(repair, input.map(|input| input.hide(&text)).unwrap_or(text));
         Self {
             title: general(format!("On `{}`, {summary}", clip(&error, 80))),
             condition: FixCondition::render(&subject, signature.line()),
@@ -69,16 +71,16 @@ impl Recovery {
             error: input.map(|input| input.hide(&error)).unwrap_or(error),
             error_tag,
             fix_tag: hashed(FIX_PREFIX, &general(fix.iter().flat_map(|part| [&part.key, "\n"]).collect())),
-            failed_step: episode.failed.at,
-            fixed_step: episode.retry.at,
-            is_conclusive: confidence::is_conclusive(episode, fix, &steps),
+            failed_step: repair.failed.at,
+            fixed_step: repair.retry.at,
+            is_conclusive: confidence::is_conclusive(repair, fix, &steps),
         }
     }
 }
 
 /// Makes paths below the retry's directory relative, so that they hold in another checkout.
-fn relative_to_directory(episode: &Episode<'_>, clauses: String) -> String {
-    let change = episode.commands(episode.retry).iter().rfind(|c| c.program() == "cd");
+fn relative_to_directory(repair: &Repair<'_>, clauses: String) -> String {
+    let change = repair.commands(repair.retry).iter().rfind(|c| c.program() == "cd");
     match change.and_then(|command| command.operands().next()).map(|path| path.trim_end_matches('/')) {
         Some(directory) if directory.starts_with('/') => clauses.replace(&format!("`{directory}/"), "`./"),
         _ => clauses,
@@ -86,36 +88,35 @@ fn relative_to_directory(episode: &Episode<'_>, clauses: String) -> String {
 }
 
 /// Whether the failed step's output recommends every word that the fix introduces.
-fn is_dictated(episode: &Episode<'_>, fix: &str) -> bool {
-    let is_new =
-        |word: &&str| *word != "…" && episode.failed.command.is_some_and(|old| !old.argv().any(|w| w == *word));
+fn is_dictated(repair: &Repair<'_>, fix: &str) -> bool {
+    let is_new = |word: &&str| *word != "…" && repair.failed.command.is_some_and(|old| !old.argv().any(|w| w == *word));
     let mut new = fix.split('`').nth(1).unwrap_or_default().split(' ').filter(is_new).peekable();
-    let is_correction = regex!("(?i)did you mean|similar").is_match(episode.output());
-    !is_correction && new.peek().is_some() && new.all(|word| episode.suggests(word))
+    let is_correction = regex!("(?i)did you mean|similar").is_match(repair.output());
+    !is_correction && new.peek().is_some() && new.all(|word| repair.suggests(word))
 }
 
 /// What failed: the tool, or the program with its subcommand.
-fn subject(episode: &Episode<'_>) -> String {
-    let command = match (&episode.trace.steps[episode.failed.at].action, episode.failed.command) {
+fn subject(repair: &Repair<'_>) -> String {
+    let command = match (&repair.trace.steps[repair.failed.at].action, repair.failed.command) {
         (Action::Call(call), _) => return format!("`{}`", call.name),
         (_, Some(command)) => command,
         (_, None) => return "a command".to_owned(),
     };
     // The missing program may be a later stage of the pipeline.
-    let missing = episode.error.names().next().filter(|name| command.display().contains(&format!("| {name}")));
+    let missing = repair.error.names().next().filter(|name| command.display().contains(&format!("| {name}")));
     if let Some(program) = missing {
         return format!("`{program}`");
     }
     let argv: Vec<&str> = command.argv().map(basename).take(3).collect();
     let is_interpreter = is_interpreter(command.program());
-    let is_own = episode.trace.script(command, episode.failed.at).is_some();
+    let is_own = repair.trace.script(command, repair.failed.at).is_some();
     let length = match argv[..] {
         [_, "-m", _] if is_interpreter => 3,
         [program, ..] if is_interpreter && is_own => return format!("a {program} script"),
         ["npx" | "bunx" | "uvx", tool, ..] if !tool.starts_with('-') => 2,
         [_, "run", name] if !name.contains('.') && !name.starts_with('-') => 3,
         [_, script, ..] if is_interpreter && !script.starts_with('-') && !is_scratch(script) => 2,
-        [_, word, ..] if TaskInput::of(episode).is_some_and(|input| basename(input.0) == word) => 1,
+        [_, word, ..] if TaskInput::of(repair).is_some_and(|input| basename(input.0) == word) => 1,
         [program, ..] if among(program, "cp mv rm ln mkdir touch") => 1,
         [program, verb, ..] if !program.contains('.') && regex!(r"^[a-z][a-z-]*$").is_match(verb) => 2,
         _ => 1,
@@ -124,8 +125,8 @@ fn subject(episode: &Episode<'_>) -> String {
 }
 
 /// Replaces the names of throwaway files and packages by placeholders.
-fn without_scratch_names(episode: &Episode<'_>, mut text: String) -> String {
-    let Episode { trace, failed, retry, .. } = episode;
+fn without_scratch_names(repair: &Repair<'_>, mut text: String) -> String {
+    let Repair { trace, failed, retry, .. } = repair;
     for path in [failed, retry].into_iter().filter_map(|attempt| trace.script_path(attempt.command?, attempt.at)) {
         text = replace_word(&replace_word(&text, path, "<script>"), basename(path), "<script>");
         let stem = basename(path).split('.').next().filter(|stem| is_scratch(stem));

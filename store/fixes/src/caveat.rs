@@ -1,20 +1,20 @@
 //! Warnings for fixes that have a price, or that take something about the machine or project for granted.
 
-use crate::fix::{Episode, Instruction, Kind, install};
+use crate::fix::{Instruction, Kind, Repair, install};
 use crate::goal::{installs, runs_tests};
 use crate::outcome::{is_missing_file, is_missing_module, is_missing_program, is_version_mismatch};
 use crate::shell::Command;
 use crate::text::{among, mentions, share_stem, subwords};
 
 /// The most specific warning, as a clause to follow `clauses`, which state the `fix`.
-pub(crate) fn of(episode: &Episode<'_>, fix: &[Instruction], clauses: &str) -> Option<String> {
-    precondition(episode.output(), clauses)
+pub(crate) fn of(repair: &Repair<'_>, fix: &[Instruction], clauses: &str) -> Option<String> {
+    precondition(repair.output(), clauses)
         .or_else(|| known_risk(clauses).map(str::to_owned))
-        .or_else(|| purpose(episode.output(), fix))
-        .or_else(|| side_effect(episode, fix))
-        .or_else(|| tooling(episode, fix))
-        .or_else(|| other_cause(episode, fix).map(str::to_owned))
-        .or_else(|| location(episode, fix, clauses).map(str::to_owned))
+        .or_else(|| purpose(repair.output(), fix))
+        .or_else(|| side_effect(repair, fix))
+        .or_else(|| tooling(repair, fix))
+        .or_else(|| other_cause(repair, fix).map(str::to_owned))
+        .or_else(|| location(repair, fix, clauses).map(str::to_owned))
 }
 
 /// The condition under which the tool itself offers the fix, as in "If you are sure, use --force".
@@ -52,7 +52,7 @@ fn purpose(output: &str, fix: &[Instruction]) -> Option<String> {
 }
 
 /// A warning for a set-up that takes something away, and any way past a tool's refusal.
-fn side_effect(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
+fn side_effect(repair: &Repair<'_>, fix: &[Instruction]) -> Option<String> {
     let commands = fix.iter().flat_map(|part| &part.commands).flat_map(|command| command.argv().take(3));
     let switches = fix.iter().filter_map(Instruction::code).filter(|code| regex!("^--[a-z-]+$").is_match(code));
     let calls = fix.iter().flat_map(|part| &part.calls).map(String::as_str);
@@ -65,13 +65,13 @@ fn side_effect(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
         return Some(", but only if nothing depends on what it ends".to_owned());
     }
     let is_guard = regex!(r"(?i)\brefus(ing|es) to\b|for security|(dangerous|unsafe|insecure|dubious) |not trusted")
-        .is_match(episode.error.line());
+        .is_match(repair.error.line());
     is_guard.then(|| ", but only if you mean to override that check".to_owned())
 }
 
 /// The case that a fix is for, where its error often has another cause.
-fn other_cause(episode: &Episode<'_>, fix: &[Instruction]) -> Option<&'static str> {
-    let error = episode.error;
+fn other_cause(repair: &Repair<'_>, fix: &[Instruction]) -> Option<&'static str> {
+    let error = repair.error;
     let part = fix.first()?;
     let [command] = &part.commands[..] else { return None };
     let packages = install::packages(command);
@@ -90,12 +90,12 @@ fn other_cause(episode: &Episode<'_>, fix: &[Instruction]) -> Option<&'static st
 }
 
 /// The tool that a fix takes for granted, although the error does not show that the project uses it.
-fn tooling(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
-    let (failed, retry) = (episode.failed.command?, episode.retry.command?);
+fn tooling(repair: &Repair<'_>, fix: &[Instruction]) -> Option<String> {
+    let (failed, retry) = (repair.failed.command?, repair.retry.command?);
     let used = fix.iter().flat_map(|part| &part.commands).chain([retry]).map(Command::program);
     let mut managers =
         used.filter(|program| among(program, "uv poetry pipenv pdm hatch conda mise pnpm yarn bun bundle"));
-    if let Some(manager) = managers.find(|name| !mentions(&failed.text, name) && !mentions(episode.output(), name)) {
+    if let Some(manager) = managers.find(|name| !mentions(&failed.text, name) && !mentions(repair.output(), name)) {
         return Some(format!(", if the project uses {manager}"));
     }
     let swaps_runner = runs_tests(failed) && mentions(&retry.text, "unittest") && !mentions(&failed.text, "unittest");
@@ -103,13 +103,13 @@ fn tooling(episode: &Episode<'_>, fix: &[Instruction]) -> Option<String> {
 }
 
 /// A reminder that a path or value in the fix was one machine's.
-fn location(episode: &Episode<'_>, fix: &[Instruction], clauses: &str) -> Option<&'static str> {
+fn location(repair: &Repair<'_>, fix: &[Instruction], clauses: &str) -> Option<&'static str> {
     if fix.iter().any(|part| part.kind == Kind::Edit) {
         return None;
     }
     let code = clauses.split('`').nth(1)?;
-    let is_missing = (is_missing_program(episode.error) || is_missing_module(episode.error))
-        && episode.failed.command.is_some_and(|failed| !code.starts_with(&format!("{} ", failed.words[0])));
+    let is_missing = (is_missing_program(repair.error) || is_missing_module(repair.error))
+        && repair.failed.command.is_some_and(|failed| !code.starts_with(&format!("{} ", failed.words[0])));
     if is_missing
         && regex!(r"^[^ =]*/|^(source|\.) |^\w*PATH=").is_match(code)
         && fix.iter().flat_map(|part| &part.commands).all(|c| !installs(c))
@@ -119,10 +119,10 @@ fn location(episode: &Episode<'_>, fix: &[Instruction], clauses: &str) -> Option
     // The error names the variable or option, but its value was this task's choice.
     let assignment = regex!(r#"^(?:(\w+)=|--([\w-]+)[ =])"?([^<…$\s"]+)"?$"#).captures(code);
     let is_named =
-        |name: &str| mentions(episode.output(), name) || code.starts_with('-') && share_stem(name, episode.output());
+        |name: &str| mentions(repair.output(), name) || code.starts_with('-') && share_stem(name, repair.output());
     let assignment = assignment.map(|parts| parts.extract().1).filter(|[name, _]| is_named(name));
     if let Some([_, value]) = assignment {
-        return (!episode.output().contains(value)).then_some(" (adapt the value)");
+        return (!repair.output().contains(value)).then_some(" (adapt the value)");
     }
     regex!(r#"(^|[ ="])(/(home|Users|workspace|root|opt|app|mnt|srv)/|[A-Za-z]:[/\\]|…/)"#)
         .is_match(code)

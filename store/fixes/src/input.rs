@@ -1,7 +1,7 @@
 //! The operand that a command got from its task, which the next task will replace by another.
 
 use crate::action::Action;
-use crate::fix::{Episode, Instruction};
+use crate::fix::{Instruction, Repair};
 use crate::goal::installs;
 use crate::text::{among, has_extension, mentions, replace_word};
 
@@ -14,12 +14,12 @@ const SUBCOMMANDS: &str = "build test tests check lint format fmt install push p
 pub(crate) struct TaskInput<'a>(pub &'a str);
 
 impl<'a> TaskInput<'a> {
-    pub fn of(episode: &Episode<'a>) -> Option<Self> {
-        let (failed, retry) = (episode.failed.command?, episode.retry.command?);
+    pub fn of(repair: &Repair<'a>) -> Option<Self> {
+        let (failed, retry) = (repair.failed.command?, repair.retry.command?);
         let word = failed.operands().last()?;
         let is_program = failed.argv().zip(failed.argv().skip(1)).any(|(a, b)| b == word && among(a, "-m run npx"));
         let is_input = word.len() > 1
-            && mentions(episode.trace.task, word)
+            && mentions(repair.trace.task, word)
             && retry.operands().any(|kept| kept.contains(word) || kept.eq_ignore_ascii_case(word))
             && !among(word, SUBCOMMANDS)
             && !is_program
@@ -28,8 +28,8 @@ impl<'a> TaskInput<'a> {
     }
 
     /// An argument that the error repeats, if the whole fix is to call other tools on it first.
-    pub fn of_call(episode: &Episode<'a>, fix: &[Instruction]) -> Option<Self> {
-        let steps = &episode.trace.steps[episode.failed.at..=episode.retry.at];
+    pub fn of_call(repair: &Repair<'a>, fix: &[Instruction]) -> Option<Self> {
+        let steps = &repair.trace.steps[repair.failed.at..=repair.retry.at];
         let (Action::Call(failed), [Instruction { calls, text, .. }]) = (&steps[0].action, fix) else { return None };
         let gets = |tool: &String, value: &str| {
             steps[1..].iter().any(|step| {
@@ -40,7 +40,7 @@ impl<'a> TaskInput<'a> {
         let is_subject = |value: &&str| {
             !calls.is_empty()
                 && !mentions(text, value)
-                && episode.error.names().any(|name| name == *value)
+                && repair.error.names().any(|name| name == *value)
                 && calls.iter().chain([&failed.name]).all(|tool| gets(tool, value))
         };
         values.find(is_subject).map(Self)

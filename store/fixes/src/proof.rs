@@ -1,6 +1,6 @@
 //! Decides whether a retry shows that a fix worked.
 
-use crate::fix::{Attempt, Episode, Instruction, Kind, is_import, reached_goal};
+use crate::fix::{Attempt, Instruction, Kind, Repair, is_import, reached_goal};
 use crate::goal::{installs, runs_tests};
 use crate::outcome::{
     Outcome, is_launch_error, is_missing_module, is_missing_program, is_syntax_error, is_unresolved, is_usage_error,
@@ -15,18 +15,18 @@ const MAX_COMPLAINT_BYTES: usize = 300;
 
 /// Whether the retry got past the error. A different error does not prove that by itself: it may stop the
 /// command before the old error would occur, or be caused by the fix.
-pub(crate) fn is_proven(episode: &Episode<'_>, fix: &[Instruction]) -> bool {
-    let Episode { trace, error, failed, retry, last } = *episode;
+pub(crate) fn is_proven(repair: &Repair<'_>, fix: &[Instruction]) -> bool {
+    let Repair { trace, error, failed, retry, last } = *repair;
     // A job that is sent to the background reports its failure elsewhere.
     if retry.command.is_some_and(|command| command.text.ends_with('&') || mentions(&command.text, "nohup")) {
         return false;
     }
     let next = match &trace.steps[retry.at].outcome {
         Outcome::Failed(next) if !reached_goal(trace, retry) => next,
-        Outcome::Succeeded => return !hides_failure(episode) && !kept_searching(episode),
+        Outcome::Succeeded => return !hides_failure(repair) && !kept_searching(repair),
         _ => return true,
     };
-    if ran_tests(trace.steps[retry.at].raw.observation) && !ran_tests(episode.output()) {
+    if ran_tests(trace.steps[retry.at].raw.observation) && !ran_tests(repair.output()) {
         return true;
     }
     let added = fix.iter().flat_map(|part| part.diff.iter().filter(|line| line.starts_with('+')).chain([&part.key]));
@@ -57,7 +57,7 @@ pub(crate) fn is_proven(episode: &Episode<'_>, fix: &[Instruction]) -> bool {
             part.is_requested() && is_addressed && (is_launch_error(error) || is_unresolved(next) || succeeded_later)
                 || is_launch_error(error) && started(next) && succeeded_later
         }
-        Kind::Edit => resolves_name || is_addressed && got_further(episode),
+        Kind::Edit => resolves_name || is_addressed && got_further(repair),
         // A tool may report its invalid arguments, or its prerequisites, one at a time.
         Kind::Invocation | Kind::Setup if failed.command.is_none() => is_addressed && succeeded_later,
         Kind::Invocation => {
@@ -68,8 +68,8 @@ pub(crate) fn is_proven(episode: &Episode<'_>, fix: &[Instruction]) -> bool {
 }
 
 /// Whether the retry's traceback points at a later line of the agent's script than the failure's did.
-fn got_further(episode: &Episode<'_>) -> bool {
-    let Episode { trace, failed, retry, .. } = episode;
+fn got_further(repair: &Repair<'_>) -> bool {
+    let Repair { trace, failed, retry, .. } = repair;
     let Some(script) = retry.command.and_then(|command| trace.script(command, retry.at)) else { return false };
     let quoted_lines = |attempt: &Attempt<'_>| -> Vec<usize> {
         let lines = trace.steps[attempt.at].raw.observation.lines().map(str::trim).filter(|line| line.len() > 5);
@@ -80,8 +80,8 @@ fn got_further(episode: &Episode<'_>) -> bool {
 }
 
 /// Whether a retry without a failure status still complained, as it can behind a pipe.
-fn hides_failure(episode: &Episode<'_>) -> bool {
-    let Episode { trace, retry, .. } = episode;
+fn hides_failure(repair: &Repair<'_>) -> bool {
+    let Repair { trace, retry, .. } = repair;
     let output = trace.steps[retry.at].raw.observation.trim();
     let start = if output.len() <= MAX_COMPLAINT_BYTES {
         output
@@ -94,7 +94,7 @@ fn hides_failure(episode: &Episode<'_>) -> bool {
     let is_piped = retry.command.is_some_and(|command| command.text.contains('|'));
     let reports_failure =
         regex!(r"\b(FAILED|FAILURE|ERROR)\b|[Ee]rror:|Traceback \(").is_match(output) && !ran_tests(output);
-    let names_subject = || episode.error.names().any(|name| mentions(output, name));
+    let names_subject = || repair.error.names().any(|name| mentions(output, name));
     // What looks like another test runner may be a module that only prints a warning.
     let did_nothing = retry.command.is_some_and(runs_tests)
         && start.contains("Warning")
@@ -109,9 +109,9 @@ fn hides_failure(episode: &Episode<'_>) -> bool {
 }
 
 /// Whether the agent at once tried other options on the command, so that the retry's result did not satisfy it.
-fn kept_searching(episode: &Episode<'_>) -> bool {
-    let (Some(failed), Some(retry)) = (episode.failed.command, episode.retry.command) else { return false };
-    let mut next = episode.trace.steps[episode.retry.at + 1..].iter().take(2).flat_map(|step| step.action.commands());
+fn kept_searching(repair: &Repair<'_>) -> bool {
+    let (Some(failed), Some(retry)) = (repair.failed.command, repair.retry.command) else { return false };
+    let mut next = repair.trace.steps[repair.retry.at + 1..].iter().take(2).flat_map(|step| step.action.commands());
     let is_variant = |other: &Command| {
         other.operands().eq(retry.operands())
             && other.program() == retry.program()

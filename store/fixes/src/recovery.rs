@@ -2,7 +2,7 @@
 
 use crate::advice::Recovery;
 use crate::condition;
-use crate::fix::{self, Attempt, Episode, Instruction, Kind, reached_goal};
+use crate::fix::{self, Attempt, Instruction, Kind, Repair, reached_goal};
 use crate::goal::{runs_program, same_command, similar_scripts};
 use crate::outcome::{Outcome, is_failed_check, is_syntax_error, shows_files};
 use crate::proof::{is_proven, started};
@@ -61,26 +61,26 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
     // A script may need several edits before it runs. Together they are the fix.
     let success = retries.iter().skip(false_starts + 1).find(|retry| reached_goal(trace, **retry));
     retries.iter().take(false_starts + 1).chain(success).find_map(|&retry| {
-        let episode = Episode { trace, error, failed, retry, last };
-        let fix = fix::find(&episode);
+        let repair = Repair { trace, error, failed, retry, last };
+        let fix = fix::find(&repair);
         let is_later_success = success.is_some_and(|success| success.at == retry.at);
         if is_later_success && fix.iter().any(|part| part.kind != Kind::Edit) {
             return None;
         }
-        recovery_by(&episode, &fix)
+        recovery_by(&repair, &fix)
     })
 }
 
 /// The advice to apply `fix`, if the run proves it and another task can follow it.
-fn recovery_by(episode: &Episode<'_>, fix: &[Instruction]) -> Option<Recovery> {
-    let holds = !fix.is_empty() && is_proven(episode, fix) && repeats_culprit(episode);
+fn recovery_by(repair: &Repair<'_>, fix: &[Instruction]) -> Option<Recovery> {
+    let holds = !fix.is_empty() && is_proven(repair, fix) && repeats_culprit(repair);
     // Advice cannot be followed once a part of it has been redacted. A home directory is restored as `$HOME`.
     let is_redacted = fix.iter().any(|part| part.text.replace("[REDACTED:home-directory]", "").contains("REDACTED"));
-    if !holds || is_redacted || condition::is_unknown(episode, fix) {
+    if !holds || is_redacted || condition::is_unknown(repair, fix) {
         return None;
     }
-    let recovery = Recovery::new(episode, fix);
-    (!names_own_definition(episode.trace, episode.failed.at, &recovery.error)).then_some(recovery)
+    let recovery = Recovery::new(repair, fix);
+    (!names_own_definition(repair.trace, repair.failed.at, &recovery.error)).then_some(recovery)
 }
 
 /// Whether the line is mostly data, like a row of a process list, or shows that the shell misread an assignment.
@@ -104,11 +104,11 @@ fn shows_old_error(command: &Command, error: &ErrorSignature) -> bool {
 }
 
 /// Whether the retry repeats the command that failed. Unless the error names it, that may be any command of the step.
-fn repeats_culprit(episode: &Episode<'_>) -> bool {
-    let Some(goal) = episode.failed.command else { return true };
-    let [old, new] = [episode.failed, episode.retry].map(|attempt| episode.commands(attempt));
-    let error = episode.error.line();
-    if goal.words.first().is_some_and(|word| word == "timeout") && episode.error.names().eq(["timeout"]) {
+fn repeats_culprit(repair: &Repair<'_>) -> bool {
+    let Some(goal) = repair.failed.command else { return true };
+    let [old, new] = [repair.failed, repair.retry].map(|attempt| repair.commands(attempt));
+    let error = repair.error.line();
+    if goal.words.first().is_some_and(|word| word == "timeout") && repair.error.names().eq(["timeout"]) {
         return false;
     }
     // A step that runs its command twice is an experiment: the failure was provoked.

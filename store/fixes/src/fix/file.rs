@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::diff::{Hunk, hunks, imported_names, is_import};
 use super::transfer::{can_teach, is_blamed, resolves_name};
-use super::{Basis, Episode, Instruction, Kind, remedy};
+use super::{Basis, Instruction, Kind, Repair, remedy};
 use crate::edit::{Change, Edit, is_config};
 use crate::outcome::{Outcome, is_encoding_error, is_unresolved};
 use crate::text::{among, clip, identifiers, mentions, stems};
@@ -23,22 +23,22 @@ pub(super) struct FileChanges {
     pub fix: Option<Instruction>,
 }
 
-pub(super) fn changes(episode: &Episode<'_>) -> FileChanges {
-    let (all, touches_project) = script_hunks(episode);
+pub(super) fn changes(repair: &Repair<'_>) -> FileChanges {
+    let (all, touches_project) = script_hunks(repair);
     let mut changed = all.clone();
-    changed.retain(|hunk| can_teach(episode, hunk, touches_project));
+    changed.retain(|hunk| can_teach(repair, hunk, touches_project));
     FileChanges {
         any: touches_project || !all.is_empty(),
         touches_project,
-        fix: moved_import(episode, &changed)
-            .or_else(|| select(episode, &changed, &all))
-            .or_else(|| if all.is_empty() { added_import(episode) } else { None }),
+        fix: moved_import(repair, &changed)
+            .or_else(|| select(repair, &changed, &all))
+            .or_else(|| if all.is_empty() { added_import(repair) } else { None }),
     }
 }
 
 /// The changes to the agent's own scripts between the failure and the retry, and whether the project changed too.
-fn script_hunks(episode: &Episode<'_>) -> (Vec<Hunk>, bool) {
-    let Episode { trace, failed, retry, .. } = episode;
+fn script_hunks(repair: &Repair<'_>) -> (Vec<Hunk>, bool) {
+    let Repair { trace, failed, retry, .. } = repair;
     let mut found = Vec::new();
     let mut touches_project = false;
     let runs_own_script = failed.command.is_some_and(|command| trace.script(command, failed.at).is_some());
@@ -47,7 +47,7 @@ fn script_hunks(episode: &Episode<'_>) -> (Vec<Hunk>, bool) {
         found.extend(hunks(&one_statement_per_line(&old), &one_statement_per_line(&new)));
         compared.extend(retry.command.and_then(|command| trace.script_path(command, retry.at)));
     }
-    for (at, step) in (failed.at + 1..).zip(episode.steps()) {
+    for (at, step) in (failed.at + 1..).zip(repair.steps()) {
         let mut others = step.action.commands().iter().filter(|command| Some(*command) != retry.command);
         touches_project |= others.any(|command| {
             let reverts = regex!(r"^git (checkout|restore|stash|reset|revert)").is_match(&command.text);
@@ -77,16 +77,16 @@ fn one_statement_per_line(script: &str) -> String {
 }
 
 /// The import that supplies a missing name, where it is the only edit. Any other edit to a project is the task's work.
-fn added_import(episode: &Episode<'_>) -> Option<Instruction> {
-    let edits: Vec<_> = episode.steps().iter().flat_map(|step| &step.edits).collect();
+fn added_import(repair: &Repair<'_>) -> Option<Instruction> {
+    let edits: Vec<_> = repair.steps().iter().flat_map(|step| &step.edits).collect();
     let [Edit { change: Change::Replace { old, new }, .. }] = edits[..] else { return None };
     let [hunk] = &hunks(old, new)[..] else { return None };
     // Where one of the project's own files lies is a detail of this task.
     let is_library = |line: &String| is_import(line) && !regex!(r#"['"]\.\.?/|from \."#).is_match(line);
     let supplies_name = hunk.removed.is_empty()
         && matches!(&hunk.added[..], [line] if is_library(line))
-        && is_unresolved(episode.error)
-        && resolves_name(episode, hunk);
+        && is_unresolved(repair.error)
+        && resolves_name(repair, hunk);
     supplies_name.then(|| edit(render(hunk), fingerprint(hunk), Basis::Evident))
 }
 
@@ -95,13 +95,13 @@ fn edit(diff: Vec<String>, key: String, basis: Basis) -> Instruction {
 }
 
 /// The fix for an import that failed because it ran before the code that it depends on.
-fn moved_import(episode: &Episode<'_>, changed: &[Hunk]) -> Option<Instruction> {
+fn moved_import(repair: &Repair<'_>, changed: &[Hunk]) -> Option<Instruction> {
     if changed.is_empty() {
         return None;
     }
-    let [old, new] = [episode.failed, episode.last].map(|attempt| episode.trace.script(attempt.command?, attempt.at));
+    let [old, new] = [repair.failed, repair.last].map(|attempt| repair.trace.script(attempt.command?, attempt.at));
     let (old, new) = (old?, new?);
-    let import = old.lines().find(|line| is_import(line) && is_blamed(episode, line.trim()))?.trim();
+    let import = old.lines().find(|line| is_import(line) && is_blamed(repair, line.trim()))?.trim();
     let (was_above, is_above) = (old.split_once(import)?.0, new.split_once(import)?.0);
     let statements = regex!(r"(?m)^ {0,4}([a-z_]\w*\.[\w.]+)\((\))?").captures_iter(is_above);
     let calls: Vec<String> = statements
@@ -116,18 +116,18 @@ fn moved_import(episode: &Episode<'_>, changed: &[Hunk]) -> Option<Instruction> 
 }
 
 /// How strongly the error, its traceback and the agent's reasoning point at a hunk. Reasoning alone counts for little.
-fn score(episode: &Episode<'_>, hunk: &Hunk, reasoning: &str) -> usize {
+fn score(repair: &Repair<'_>, hunk: &Hunk, reasoning: &str) -> usize {
     let (old, new) = hunk.texts();
     let introduced = hunk.introduced();
-    let wording = stems(&episode.error.display(|_| true).replace("codec", "codec encoding"));
+    let wording = stems(&repair.error.display(|_| true).replace("codec", "codec encoding"));
     let shared = |text: &str| stems(text).intersection(&wording).count().min(2);
-    let is_named = episode
+    let is_named = repair
         .error
         .names()
         .any(|name| mentions(&old, name) != mentions(&new, name) && hunk.removed.len() <= MAX_REMOVED);
     // Replacing the failing line by something unrelated avoids the error without fixing it.
     let is_amended = |line: &String| {
-        is_blamed(episode, line.trim()) && hunk.added.iter().any(|new| strsim::sorensen_dice(line, new) > 0.6)
+        is_blamed(repair, line.trim()) && hunk.added.iter().any(|new| strsim::sorensen_dice(line, new) > 0.6)
     };
     let evidence = 2 * shared(&introduced.iter().copied().collect::<Vec<_>>().join(" "))
         + 2 * shared(&hunk.remarks).min(1)
@@ -138,31 +138,31 @@ fn score(episode: &Episode<'_>, hunk: &Hunk, reasoning: &str) -> usize {
 }
 
 /// The one or two hunks that fixed the error. `all` includes those that were ruled out.
-fn select(episode: &Episode<'_>, changed: &[Hunk], all: &[Hunk]) -> Option<Instruction> {
+fn select(repair: &Repair<'_>, changed: &[Hunk], all: &[Hunk]) -> Option<Instruction> {
     let total = all.len();
-    let reasoning: String = episode.steps().iter().flat_map(|step| [step.raw.think, "\n"]).collect();
+    let reasoning: String = repair.steps().iter().flat_map(|step| [step.raw.think, "\n"]).collect();
     let is_moved = |line: &String| changed.iter().any(|h| h.removed.iter().any(|old| old.trim() == line.trim()));
     let is_substantial = |hunk: &Hunk| {
         if hunk.added.is_empty() {
-            episode.error.names().any(|name| hunk.lines().any(|line| mentions(line, name) && !is_import(line)))
+            repair.error.names().any(|name| hunk.lines().any(|line| mentions(line, name) && !is_import(line)))
         } else {
             !hunk.added.iter().all(is_moved)
         }
     };
     // An import mostly serves another hunk, unless a missing name is the error.
-    let is_helper = |hunk: &Hunk| total > 1 && hunk.lines().all(is_import) && !is_unresolved(episode.error);
+    let is_helper = |hunk: &Hunk| total > 1 && hunk.lines().all(is_import) && !is_unresolved(repair.error);
     let candidates = changed.iter().filter(|hunk| is_substantial(hunk) && !is_helper(hunk));
-    let mut scored: Vec<_> = candidates.map(|hunk| (score(episode, hunk, &reasoning), hunk)).collect();
+    let mut scored: Vec<_> = candidates.map(|hunk| (score(repair, hunk, &reasoning), hunk)).collect();
     scored.sort_by_key(|(score, hunk)| (std::cmp::Reverse(*score), hunk.added.len()));
     let &(best, top) = scored.first()?;
     // The more else changed or failed on the way, the more evidence it takes.
     let failures =
-        episode.steps().iter().rev().skip(1).filter(|step| matches!(step.outcome, Outcome::Failed(_))).count();
+        repair.steps().iter().rev().skip(1).filter(|step| matches!(step.outcome, Outcome::Failed(_))).count();
     let needed = MIN_SCORE + usize::from(total > 3) + 2 * failures.min(1);
     let is_alone =
         scored.iter().all(|(.., hunk)| hunk.introduced() == top.introduced()) && total == changed.len() && total <= 3;
-    let final_script = episode.last.command.and_then(|command| episode.trace.script(command, episode.last.at));
-    let was_undone = episode.last.at != episode.retry.at
+    let final_script = repair.last.command.and_then(|command| repair.trace.script(command, repair.last.at));
+    let was_undone = repair.last.at != repair.retry.at
         && final_script.is_some_and(|script| !top.added.iter().all(|line| script.contains(line.trim())));
     // What replaces a removed line may be in another hunk.
     let is_partial = top.added.is_empty() && total > 1;
@@ -177,20 +177,18 @@ fn select(episode: &Episode<'_>, changed: &[Hunk], all: &[Hunk]) -> Option<Instr
         is_close && !hunk.added.is_empty() && fingerprint(hunk) != key && hunk.added.len() <= MAX_ADDED
     });
     let is_chosen = |hunk: &&Hunk| std::ptr::eq(*hunk, top) || second.is_some_and(|(.., h)| std::ptr::eq(*hunk, *h));
-    let shown: Vec<&Hunk> = changed.iter().filter(|hunk| is_chosen(hunk) || completes(episode, hunk, top)).collect();
-    if !is_whole(episode, &shown, all) || refers_to_new_file(episode, top) {
+    let shown: Vec<&Hunk> = changed.iter().filter(|hunk| is_chosen(hunk) || completes(repair, hunk, top)).collect();
+    if !is_whole(repair, &shown, all) || refers_to_new_file(repair, top) {
         return None;
     }
     let added: Vec<&str> = shown.iter().flat_map(|hunk| &hunk.added).map(String::as_str).collect();
-    let basis = if remedy::is_code(episode.error, &added.join("\n")) { Basis::Usual } else { basis(episode, top) };
+    let basis = if remedy::is_code(repair.error, &added.join("\n")) { Basis::Usual } else { basis(repair, top) };
     let shown: Vec<Vec<String>> = shown.into_iter().map(render).collect();
-    Some(Instruction {
-        generalises: !is_unresolved(episode.error), ..edit(shown.join(&"  …".to_owned()), key, basis)
-    })
+    Some(Instruction { generalises: !is_unresolved(repair.error), ..edit(shown.join(&"  …".to_owned()), key, basis) })
 }
 
-fn basis(episode: &Episode<'_>, hunk: &Hunk) -> Basis {
-    let error = episode.error;
+fn basis(repair: &Repair<'_>, hunk: &Hunk) -> Basis {
+    let error = repair.error;
     let wording = error.display(|_| false);
     let (old, new) = hunk.texts();
     let is_moved = |name: &str| hunk.changed_names().len() == 1 && old.contains(&format!(".{name}"));
@@ -214,7 +212,7 @@ fn basis(episode: &Episode<'_>, hunk: &Hunk) -> Basis {
 ///
 /// A script also changes for other reasons, so a hunk may be left out if it is independent of the shown ones and of the
 /// error.
-fn is_whole(episode: &Episode<'_>, shown: &[&Hunk], all: &[Hunk]) -> bool {
+fn is_whole(repair: &Repair<'_>, shown: &[&Hunk], all: &[Hunk]) -> bool {
     let is_repeat = |hunk: &Hunk| {
         shown
             .iter()
@@ -223,8 +221,8 @@ fn is_whole(episode: &Episode<'_>, shown: &[&Hunk], all: &[Hunk]) -> bool {
     let is_needed = |hunk: &Hunk| {
         shown
             .iter()
-            .any(|other| other.depends_on(hunk) || completes(episode, hunk, other) && !is_import(&hunk.added.concat()))
-            || is_unresolved(episode.error) && !hunk.lines().all(is_import)
+            .any(|other| other.depends_on(hunk) || completes(repair, hunk, other) && !is_import(&hunk.added.concat()))
+            || is_unresolved(repair.error) && !hunk.lines().all(is_import)
     };
     let fits = |hunk: &&Hunk| hunk.added.len() <= MAX_ADDED && hunk.removed.len() <= MAX_REMOVED;
     // A name that loses its qualifier has to be imported.
@@ -237,19 +235,19 @@ fn is_whole(episode: &Episode<'_>, shown: &[&Hunk], all: &[Hunk]) -> bool {
 }
 
 /// Whether `hunk` imports something that `chosen` uses, or adds a call that the error asks for.
-fn completes(episode: &Episode<'_>, hunk: &Hunk, chosen: &Hunk) -> bool {
+fn completes(repair: &Repair<'_>, hunk: &Hunk, chosen: &Hunk) -> bool {
     let code = chosen.added.join("\n");
     let is_used = |line: &String| imported_names(line).any(|name| mentions(&code, name));
-    let is_asked = |name: &&str| episode.error.line().contains(&format!("{name}()")) && !mentions(&code, name);
+    let is_asked = |name: &&str| repair.error.line().contains(&format!("{name}()")) && !mentions(&code, name);
     let imports = hunk.lines().all(is_import) && !chosen.lines().all(is_import) && hunk.added.iter().any(is_used);
     imports || hunk.introduced().iter().any(is_asked)
 }
 
 /// Whether a hunk starts to use a file that was written as part of the fix, and that the advice would not show.
-fn refers_to_new_file(episode: &Episode<'_>, hunk: &Hunk) -> bool {
-    let written = episode.steps().iter().flat_map(|step| &step.edits).filter(|e| matches!(e.change, Change::Write(_)));
-    let new = written.filter(|edit| episode.trace.content(&edit.path, episode.failed.at).is_none());
-    let script = episode.failed.command.and_then(|command| episode.trace.script(command, episode.failed.at));
+fn refers_to_new_file(repair: &Repair<'_>, hunk: &Hunk) -> bool {
+    let written = repair.steps().iter().flat_map(|step| &step.edits).filter(|e| matches!(e.change, Change::Write(_)));
+    let new = written.filter(|edit| repair.trace.content(&edit.path, repair.failed.at).is_none());
+    let script = repair.failed.command.and_then(|command| repair.trace.script(command, repair.failed.at));
     new.filter_map(|edit| identifiers(&edit.path).next()).any(|module| {
         let is_new = |line: &str| is_import(line) || script.as_ref().is_some_and(|old| !mentions(old, module));
         hunk.added.iter().any(|line| mentions(line, module) && is_new(line))

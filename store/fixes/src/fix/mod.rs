@@ -41,8 +41,8 @@ pub(crate) fn reached_goal(trace: &Trace<'_>, attempt: Attempt<'_>) -> bool {
     }
 }
 
-/// A failure and the attempts that got past it.
-pub(crate) struct Episode<'a> {
+/// A failure and the attempts that got past it, in which the rules look for a fix.
+pub(crate) struct Repair<'a> {
     pub trace: &'a Trace<'a>,
     pub error: &'a ErrorSignature,
     pub failed: Attempt<'a>,
@@ -52,7 +52,7 @@ pub(crate) struct Episode<'a> {
     pub last: Attempt<'a>,
 }
 
-impl Episode<'_> {
+impl Repair<'_> {
     /// The failed step's whole output.
     pub fn output(&self) -> &str {
         self.trace.steps[self.failed.at].raw.observation
@@ -174,30 +174,30 @@ impl Instruction {
     }
 }
 
-/// The fix that the episode shows. Empty if nothing changed, or if the change would not help on another task.
-pub(crate) fn find(episode: &Episode<'_>) -> Vec<Instruction> {
-    let action = |attempt: Attempt<'_>| &episode.trace.steps[attempt.at].action;
-    if let (Action::Call(failed), Action::Call(retry)) = (action(episode.failed), action(episode.retry)) {
-        return call::fix(episode, failed, retry);
+/// The fix that the repair shows. Empty if nothing changed, or if the change would not help on another task.
+pub(crate) fn find(repair: &Repair<'_>) -> Vec<Instruction> {
+    let action = |attempt: Attempt<'_>| &repair.trace.steps[attempt.at].action;
+    if let (Action::Call(failed), Action::Call(retry)) = (action(repair.failed), action(repair.retry)) {
+        return call::fix(repair, failed, retry);
     }
-    shell_fix(episode).unwrap_or_default()
+    shell_fix(repair).unwrap_or_default()
 }
 
-fn shell_fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
-    let changed_command = command::fix(episode)?;
-    let files = file::changes(episode);
-    let commands = setup::choose(episode, changed_command.is_empty() && !files.any)?;
-    let mut fix = if commands.is_empty() { Vec::new() } else { vec![setup::describe(episode, &commands)?] };
+fn shell_fix(repair: &Repair<'_>) -> Option<Vec<Instruction>> {
+    let changed_command = command::fix(repair)?;
+    let files = file::changes(repair);
+    let commands = setup::choose(repair, changed_command.is_empty() && !files.any)?;
+    let mut fix = if commands.is_empty() { Vec::new() } else { vec![setup::describe(repair, &commands)?] };
     if !changed_command.is_empty() {
         // If both a set-up ran and the command changed, either may be unnecessary, unless the set-up provides the
         // new command.
-        let (failed, retry) = (episode.failed.command?, episode.retry.command?);
+        let (failed, retry) = (repair.failed.command?, repair.retry.command?);
         let provides = |command: &&Command| {
             regex!(r" venv|virtualenv").is_match(&command.text) && failed.words.first() != retry.words.first()
                 || command.program() == "cd" && failed.program() == retry.program()
                 || installs(command) && command.argv().any(|word| word == retry.program())
         };
-        if episode.steps().len() > MAX_COMMAND_DISTANCE || !commands.is_empty() && !commands.iter().any(provides) {
+        if repair.steps().len() > MAX_COMMAND_DISTANCE || !commands.is_empty() && !commands.iter().any(provides) {
             return None;
         }
         fix.extend(changed_command);
@@ -205,5 +205,5 @@ fn shell_fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
     if fix.is_empty() {
         fix.extend(files.fix.clone());
     }
-    (!confounder::exists(episode, &fix, &commands, &files)).then_some(fix)
+    (!confounder::exists(repair, &fix, &commands, &files)).then_some(fix)
 }

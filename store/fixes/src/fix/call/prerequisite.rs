@@ -5,25 +5,25 @@ use serde_json::Value;
 use super::arguments::is_option;
 use super::{MAX_DISTANCE, asks_for_order};
 use crate::action::{Action, Call, ToolKind};
-use crate::fix::{Basis, Episode, Instruction, Kind, confounder};
+use crate::fix::{Basis, Instruction, Kind, Repair, confounder};
 use crate::outcome::{Outcome, is_transient};
 use crate::text::stems;
 
 /// The calls that made the unchanged retry work.
-pub(super) fn find(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> {
-    let error = &stems(episode.error.line()) - &stems(&failed.name);
+pub(super) fn find(repair: &Repair<'_>, failed: &Call) -> Option<Instruction> {
+    let error = &stems(repair.error.line()) - &stems(&failed.name);
     let mut named = Vec::new();
     let mut others = Vec::new();
     // What is not there yet may appear by itself, as an element does on a page that is loading.
-    let is_absent = regex!(r"(?i)not (found|match|visible)|no (match|element)").is_match(episode.error.line());
-    for step in episode.steps().iter().filter(|step| step.outcome == Outcome::Succeeded && step.edits.is_empty()) {
+    let is_absent = regex!(r"(?i)not (found|match|visible)|no (match|element)").is_match(repair.error.line());
+    for step in repair.steps().iter().filter(|step| step.outcome == Outcome::Succeeded && step.edits.is_empty()) {
         let Action::Call(call) = &step.action else { continue };
         if call.text("prompt").is_some() || regex!("(?i)^batch(tool)?$|parallel$").is_match(&call.name) {
             return None; // A subagent or a batch did something that the steps do not show.
         }
         // The path was wrong for the working directory, which no other task will repeat.
         if regex!("(?i)^(cd|ch(ange)?_?dir(ectory)?)$").is_match(&call.name)
-            && regex!("(?i)no such|not (found|exist)").is_match(episode.error.line())
+            && regex!("(?i)no such|not (found|exist)").is_match(repair.error.line())
         {
             return None;
         }
@@ -34,13 +34,13 @@ pub(super) fn find(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> 
             return None;
         }
         if !stems(&call.name).is_disjoint(&error)
-            && (changes_state || asks_for_order(episode) && !call.name.to_lowercase().contains("todo"))
+            && (changes_state || asks_for_order(repair) && !call.name.to_lowercase().contains("todo"))
         {
             named.push(call);
         } else if call.name != failed.name
             && changes_state
-            && episode.steps().len() <= MAX_DISTANCE
-            && !is_transient(episode.error)
+            && repair.steps().len() <= MAX_DISTANCE
+            && !is_transient(repair.error)
             && !is_absent
         {
             others.push(call);
@@ -51,15 +51,15 @@ pub(super) fn find(episode: &Episode<'_>, failed: &Call) -> Option<Instruction> 
     if named.iter().any(is_spelt_out) {
         named.retain(is_spelt_out);
     }
-    let has_edits = episode.steps().iter().rev().skip(1).any(|step| !step.edits.is_empty());
-    if named.is_empty() && (has_edits || confounder::omits_command(episode, &[])) {
+    let has_edits = repair.steps().iter().rev().skip(1).any(|step| !step.edits.is_empty());
+    if named.is_empty() && (has_edits || confounder::omits_command(repair, &[])) {
         return None;
     }
     let basis = match (&named[..], others.len()) {
         ([], 1) => Basis::Observed,
         ([], _) => Basis::Doubtful,
         // The call meets one demand of a list.
-        _ if regex!(r"(?m)^\s*2[.)] ").is_match(episode.output()) => Basis::Doubtful,
+        _ if regex!(r"(?m)^\s*2[.)] ").is_match(repair.output()) => Basis::Doubtful,
         // The advice does not say how often to call the tool, or for what.
         ([_, _, ..], _) if named.iter().any(|call| ToolKind::of_tool(&call.name) != ToolKind::Read) => Basis::Doubtful,
         _ => Basis::Requested,

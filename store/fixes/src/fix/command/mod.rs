@@ -2,7 +2,7 @@
 
 mod basis;
 
-use super::{Episode, Instruction, setup};
+use super::{Instruction, Repair, setup};
 use crate::action::ToolKind;
 use crate::goal::{INSTALL_VERBS, essence, installs, is_offered_replacement, is_respelling, runs_tests, skips_check};
 use crate::outcome::{
@@ -20,16 +20,16 @@ const MAX_CHANGED_WORDS: usize = 5;
 const MAX_CHANGE_BYTES: usize = 160;
 
 /// How the retry's command differs. `None` if the difference explains the success but teaches nothing.
-pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
-    let (failed, retry) = (episode.failed.command?, episode.retry.command?);
+pub(super) fn fix(repair: &Repair<'_>) -> Option<Vec<Instruction>> {
+    let (failed, retry) = (repair.failed.command?, repair.retry.command?);
     // The error may come from a later stage of the pipeline.
     let consumer = |command: &Command| command.display().split_once(" | ").map(|(_, rest)| rest.to_owned());
     if failed.inline_script().is_none() && consumer(failed) != consumer(retry) {
         return None;
     }
     let variables: Vec<&str> = environment(retry).filter(|word| !environment(failed).any(|old| old == *word)).collect();
-    let is_tied = |variable: &&str| variable.contains("PATH=") || is_echoed(episode, variable);
-    if !variables.is_empty() && !episode.is_controlled(2) && !variables.iter().any(is_tied) {
+    let is_tied = |variable: &&str| variable.contains("PATH=") || is_echoed(repair, variable);
+    if !variables.is_empty() && !repair.is_controlled(2) && !variables.iter().any(is_tied) {
         return None;
     }
     // Another value for a variable is another input, unless the error is about that variable.
@@ -41,15 +41,15 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
         return None;
     }
     // Code can fail to parse for countless reasons, and the message would not tell when the variable is one.
-    if !variables.is_empty() && is_syntax_error(episode.error) {
+    if !variables.is_empty() && is_syntax_error(repair.error) {
         return None;
     }
     let mut fix = Vec::new();
     if !variables.is_empty() {
-        let basis = setup::basis::of_variables(episode, &variables);
+        let basis = setup::basis::of_variables(repair, &variables);
         fix.push(Instruction { basis, ..setup::set_variables(&variables) });
     }
-    let (old, new) = (words(episode, failed), words(episode, retry));
+    let (old, new) = (words(repair, failed), words(repair, retry));
     if old != new {
         // If both a variable and the program changed, either change may be unnecessary.
         if !fix.is_empty() && old.first() != new.first() {
@@ -57,7 +57,7 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
         }
         let removed = old.iter().copied().filter(|word| !new.contains(word)).collect();
         let added = new.iter().copied().filter(|word| !old.contains(word)).collect();
-        let change = WordChange { episode, failed, old, new, removed, added };
+        let change = WordChange { repair, failed, old, new, removed, added };
         let instruction = change.instruction().filter(|instruction| instruction.text.len() <= MAX_CHANGE_BYTES)?;
         fix.push(Instruction { basis: basis::of(&change)?, ..instruction });
     }
@@ -66,7 +66,7 @@ pub(super) fn fix(episode: &Episode<'_>) -> Option<Vec<Instruction>> {
 
 /// The words of the failed command and of the retry.
 struct WordChange<'a> {
-    episode: &'a Episode<'a>,
+    repair: &'a Repair<'a>,
     failed: &'a Command,
     old: Vec<&'a str>,
     new: Vec<&'a str>,
@@ -76,15 +76,15 @@ struct WordChange<'a> {
 
 impl WordChange<'_> {
     fn instruction(&self) -> Option<Instruction> {
-        let Self { episode, new, removed, added, .. } = self;
+        let Self { repair, new, removed, added, .. } = self;
         if self.quotes_pattern() {
             let text = "put quotes around arguments that contain *, ? or [".to_owned();
-            return is_wrong_pattern(episode.error).then(|| Instruction::new(text));
+            return is_wrong_pattern(repair.error).then(|| Instruction::new(text));
         }
         if let ([old], [new]) = (&removed[..], &added[..])
             && self.keeps_program()
-            && episode.is_controlled(2)
-            && is_respelling(unquote(old), unquote(new), episode.error.line())
+            && repair.is_controlled(2)
+            && is_respelling(unquote(old), unquote(new), repair.error.line())
         {
             if let Some(case) =
                 [("upper", old.to_uppercase()), ("lower", old.to_lowercase())].iter().find(|c| c.1 == *new)
@@ -97,20 +97,19 @@ impl WordChange<'_> {
             let text = format!("use `{new}` instead of `{old}`");
             return Some(Instruction::new(if is_value { text.replace(unquote(old), "<value>") } else { text }));
         }
-        if episode.is_controlled(2) && is_offered_replacement(self.failed, episode.retry.command?, episode.error.line())
-        {
+        if repair.is_controlled(2) && is_offered_replacement(self.failed, repair.retry.command?, repair.error.line()) {
             return replacement(new, &self.old).map(Instruction::new);
         }
-        let last = words(episode, episode.last.command?);
+        let last = words(repair, repair.last.command?);
         let was_undone = new.first() != last.first() || added.iter().any(|w| !last.contains(w) && !is_target(w));
         // In a long script, words change for many reasons.
-        let is_attributable = is_launch_error(episode.error) || episode.has_few_commands();
+        let is_attributable = is_launch_error(repair.error) || repair.has_few_commands();
         if was_undone
             || !is_attributable
             || self.old.first()?.starts_with('-')
             || self.is_slip()
             || self.is_evasion()
-            || !is_explained(episode, removed, added)
+            || !is_explained(repair, removed, added)
         {
             return None;
         }
@@ -128,7 +127,7 @@ impl WordChange<'_> {
     }
 
     fn is_blamed(&self, word: &str) -> bool {
-        mentions(self.episode.error.line(), basename(unquote(word)))
+        mentions(self.repair.error.line(), basename(unquote(word)))
     }
 
     fn blamed_option(&self) -> Option<&str> {
@@ -136,7 +135,7 @@ impl WordChange<'_> {
             r"(?i)unknown|unrecogni|unexpected|no such|(invalid|illegal|bad) (option|flag)|support|deprecated|be used"
         );
         // The line may start with the command that prints it.
-        let message = self.episode.error.line().rsplit(": error: ").next()?;
+        let message = self.repair.error.line().rsplit(": error: ").next()?;
         let is_blamed = |word: &&str| word.starts_with('-') && mentions(message, basename(unquote(word)));
         let option = self.removed.iter().copied().find(is_blamed)?;
         is_rejected.is_match(message).then_some(option)
@@ -144,7 +143,7 @@ impl WordChange<'_> {
 
     /// A typo, a wrong path, or a mistake that only this task's own script or feature allows.
     fn is_slip(&self) -> bool {
-        let Self { episode, failed, old, new, removed, added } = self;
+        let Self { repair, failed, old, new, removed, added } = self;
         let is_misspelt = |word: &&str| !among(word, NEAR_NAMES) && added.iter().any(|new| is_typo(word, new));
         let is_wrong_path = |word: &&str| {
             is_target(word)
@@ -152,20 +151,20 @@ impl WordChange<'_> {
                 && !old.windows(2).any(|pair| pair[0] == "-m" && removed.contains(&pair[1]))
         };
         let is_requested =
-            |word: &&str| word.starts_with("--") && added.is_empty() && mentions(episode.trace.task, word);
+            |word: &&str| word.starts_with("--") && added.is_empty() && mentions(repair.trace.task, word);
         let is_own_interface =
             is_interpreter(failed.program()) && [old, new].iter().all(|w| w.get(1) == Some(&"<script>"));
         let is_misplaced = failed.argv().next().is_some_and(|a| {
             let is_elsewhere = |b: &&str| *b != a && basename(a) == basename(b);
-            let other = episode.retry.command.and_then(|retry| retry.argv().take(2).find(is_elsewhere));
+            let other = repair.retry.command.and_then(|retry| retry.argv().take(2).find(is_elsewhere));
             other.is_some_and(|b| {
                 has_extension(a) && a.strip_prefix("./") != Some(b) || a.contains('/') && b.contains("/tmp/")
             })
         });
         let only_looks = ToolKind::of_command(failed) != ToolKind::Execute
             && self.blamed_option().is_none()
-            && !added.iter().any(|word| word.starts_with("--") && (episode.suggests(word) || is_echoed(episode, word)));
-        is_usage_error(episode.error) && removed.iter().any(is_misspelt)
+            && !added.iter().any(|word| word.starts_with("--") && (repair.suggests(word) || is_echoed(repair, word)));
+        is_usage_error(repair.error) && removed.iter().any(is_misspelt)
             || is_misplaced
             || removed.iter().any(is_requested)
             || self.keeps_program() && (is_own_interface || only_looks || removed.iter().any(is_wrong_path))
@@ -178,19 +177,18 @@ impl WordChange<'_> {
             && self.added.first().is_some_and(|word| !word.starts_with('-') && !is_assignment(word));
         let narrows = names_tests || self.added.iter().any(|word| selects.is_match(word));
         let names_file = self.keeps_program() && names_tests && self.added.iter().all(|word| is_target(word));
-        let overrides = |word: &&str| regex!("^--(force|no-cache)|^-f$").is_match(word) && !self.episode.suggests(word);
+        let overrides = |word: &&str| regex!("^--(force|no-cache)|^-f$").is_match(word) && !self.repair.suggests(word);
         // Without its privileges a command does less, or gets them in a way that the step does not show.
-        let drops_privileges = self.removed.contains(&"sudo") && self.episode.error.line().contains("password");
+        let drops_privileges = self.removed.contains(&"sudo") && self.repair.error.line().contains("password");
         // Another interpreter's installer puts the package where this one does not look.
-        let installs_elsewhere =
-            installs(self.failed) && !self.keeps_program() && is_missing_module(self.episode.error);
+        let installs_elsewhere = installs(self.failed) && !self.keeps_program() && is_missing_module(self.repair.error);
         // Without such an option the command acts, where it was meant to report.
         let drops_safeguard = self.removed.iter().any(|word| regex!("^--(check|dry-run|diff|no-?op)").is_match(word));
         // Another selection of rules has other findings.
         let rechecks = self.failed.argv().any(|word| regex!(r"lint|^(check|clippy|ruff|flake8|mypy)$").is_match(word))
             && self.keeps_program()
-            && !is_usage_error(self.episode.error)
-            && !self.added.iter().any(|word| among(word, "--fix --write") || self.episode.suggests(word));
+            && !is_usage_error(self.repair.error)
+            && !self.added.iter().any(|word| among(word, "--fix --write") || self.repair.suggests(word));
         // A query about a program succeeds whether or not the program works.
         let only_asks =
             !self.keeps_program() && self.added.iter().any(|word| among(word, "list show info type which help"));
@@ -215,7 +213,7 @@ impl WordChange<'_> {
         if let Some(option) = self.blamed_option() {
             // Without the option, or with an unrelated one, the command runs but may do something else.
             let successor = new.get(old.iter().position(|word| *word == option)?)?;
-            let is_alike = self.episode.suggests(successor) || strsim::jaro(successor, option) > 0.75;
+            let is_alike = self.repair.suggests(successor) || strsim::jaro(successor, option) > 0.75;
             let is_swap = options(removed) == 1 && options(added) == 1 && added.contains(successor);
             return (is_swap && is_alike && successor.starts_with('-'))
                 .then(|| format!("use `{successor}` instead of `{option}`"));
@@ -253,10 +251,10 @@ impl WordChange<'_> {
         };
         // The value of a required option was this task's choice, unless the tool proposed it.
         let is_choice = |word: &str| {
-            self.episode.error.line().contains("is required")
+            self.repair.error.line().contains("is required")
                 && !word.starts_with('-')
                 && !is_assignment(word)
-                && !mentions(self.episode.output(), word)
+                && !mentions(self.repair.output(), word)
         };
         // A value that is made from an operand is this task's too.
         let is_derived = |word: &str| {
@@ -291,39 +289,38 @@ impl WordChange<'_> {
 
     /// Whether the new words do what the old ones were meant to. Any other script would succeed too.
     fn is_equivalent_swap(&self) -> bool {
-        let Self { episode, failed, removed, added, .. } = self;
+        let Self { repair, failed, removed, added, .. } = self;
         if added.is_empty() || added.len() + removed.len() > MAX_CHANGED_WORDS {
             return false;
         }
         let (old, new) = (removed.join(" "), added.join(" "));
-        let is_named = removed.iter().any(|word| self.is_blamed(word) || is_echoed(episode, word));
+        let is_named = removed.iter().any(|word| self.is_blamed(word) || is_echoed(repair, word));
         if old.starts_with('-') && new.starts_with('-') {
             let is_cluster = !old.starts_with("--") && strsim::levenshtein(&old, &new) <= 1;
             let is_variant = is_cluster || old.split('=').next() == new.split('=').next();
             return (is_variant || is_named && added.len() == removed.len())
-                && !regex!(r"(?i)block|danger|discard").is_match(episode.error.line());
+                && !regex!(r"(?i)block|danger|discard").is_match(repair.error.line());
         }
         // Another runner does the same job; another test does not.
         let has_launcher = self.old.get(1).is_some_and(|word| among(word, "-m run exec"));
         let runner_words = if has_launcher { 3 } else { 2 };
         let swaps_runner = self.old.iter().take(runner_words).any(|word| removed.contains(word));
         let both_test =
-            swaps_runner && runs_tests(failed) && (new == "check" || episode.retry.command.is_some_and(runs_tests));
-        let is_renamed = regex!(r"(?i)script|command|target|task").is_match(episode.error.line())
+            swaps_runner && runs_tests(failed) && (new == "check" || repair.retry.command.is_some_and(runs_tests));
+        let is_renamed = regex!(r"(?i)script|command|target|task").is_match(repair.error.line())
             && !stems(&old).is_disjoint(&stems(&new))
             || old.starts_with(&new);
         let is_offered = self.is_blamed(&new)
             && regex!(r"(?i)\b(use|mean|instead|try|one of|choose|expected|removed|renamed|replaced)\b")
-                .is_match(episode.error.line());
-        let is_same_package =
-            stems(&old).iter().any(|stem| new.to_lowercase().contains(stem)) || episode.suggests(&new);
+                .is_match(repair.error.line());
+        let is_same_package = stems(&old).iter().any(|stem| new.to_lowercase().contains(stem)) || repair.suggests(&new);
         let is_version = [&old, &new].iter().all(|word| regex!(r"^[0-9.]+$").is_match(word));
         is_version || is_named && (both_test || installs(failed) && is_same_package || is_renamed || is_offered)
     }
 
     fn other_program(&self) -> Option<Instruction> {
         let (old, new) = (&self.old[..], &self.new[..]);
-        if old.strip_prefix(&["sudo"]) == Some(new) && is_missing_program(self.episode.error) {
+        if old.strip_prefix(&["sudo"]) == Some(new) && is_missing_program(self.repair.error) {
             return Some(Instruction::new("run it without `sudo`".to_owned()));
         }
         // What is searched for is this task's choice.
@@ -351,7 +348,7 @@ impl WordChange<'_> {
         let (old, new) = if launches_script { (old, new) } else { (&old[..start(old, new)], &new[..start(new, old)]) };
         // An option that the advice leaves out may be the real fix, unless the old program was missing altogether.
         let omits_option = self.added.iter().any(|word| word.starts_with("--") && !new.contains(word));
-        let is_missing = is_launch_error(self.episode.error);
+        let is_missing = is_launch_error(self.repair.error);
         // Some steps later, an unrelated program on the same input does another job.
         let is_related = new.iter().any(|word| strsim::jaro(basename(word), self.failed.program()) > 0.7);
         // A program that takes other options does another job too.
@@ -359,7 +356,7 @@ impl WordChange<'_> {
             !self.removed.iter().any(|word| word.starts_with('-') && *word != "-m") && !self.added.contains(&"-");
         let omits_program = self.new[new.len()..].iter().any(|word| mentions(word, self.failed.program()));
         if omits_option && (!is_missing || omits_program || installs(self.failed))
-            || !(is_related || runs_tests(self.failed) || self.episode.is_within(2) && keeps_options)
+            || !(is_related || runs_tests(self.failed) || self.repair.is_within(2) && keeps_options)
         {
             return None;
         }
@@ -384,18 +381,18 @@ fn replacement(new: &[&str], old: &[&str]) -> Option<String> {
 }
 
 /// Whether the error accounts for the change. Otherwise the agent probably went on to something else.
-fn is_explained(episode: &Episode<'_>, removed: &[&str], added: &[&str]) -> bool {
-    let (Some(failed), Some(retry)) = (episode.failed.command, episode.retry.command) else { return false };
-    let error = episode.error.display(|_| false);
+fn is_explained(repair: &Repair<'_>, removed: &[&str], added: &[&str]) -> bool {
+    let (Some(failed), Some(retry)) = (repair.failed.command, repair.retry.command) else { return false };
+    let error = repair.error.display(|_| false);
     let name =
         |word: &str| basename(unquote(word)).trim_start_matches('-').split('=').next().unwrap_or_default().to_owned();
-    let is_blamed = is_usage_error(episode.error)
+    let is_blamed = is_usage_error(repair.error)
         || regex!(r"(?i)\buse\b|support|invalid|illegal|deprecated|removed|renamed|replaced|instead").is_match(&error);
     let is_blamed = is_blamed && removed.iter().any(|word| mentions(&error, &name(word)));
-    let is_suggested = added.iter().any(|word| word.starts_with("--") && episode.suggests(word))
+    let is_suggested = added.iter().any(|word| word.starts_with("--") && repair.suggests(word))
         || failed.program() != retry.program() && mentions(&error, retry.program());
-    let is_environmental = is_usage_error(episode.error)
-        || is_unresolved(episode.error)
+    let is_environmental = is_usage_error(repair.error)
+        || is_unresolved(repair.error)
         || regex!(r"(?i)syntax|version|bad |permi|root|managed|support").is_match(&error);
     let (old, new) = (essence(failed), essence(retry));
     let is_relaunched = failed.words.first() != retry.words.first()
@@ -409,40 +406,40 @@ fn is_explained(episode: &Episode<'_>, removed: &[&str], added: &[&str]) -> bool
         && added.len() <= 4
         && added.iter().all(|word| is_option(retry, word))
         && removed.iter().all(|word| is_option(failed, word));
-    let is_printed = |word: &&str| episode.output().contains(&name(word));
+    let is_printed = |word: &&str| repair.output().contains(&name(word));
     let adds_option = removed.is_empty()
         && added.first().is_some_and(|word| word.starts_with('-') && added.iter().skip(2).all(is_printed));
     // A small change that is retried at once is an experiment of its own, unless a flaky test decides it.
-    let is_experiment = episode.is_controlled(2) && added.len() <= 3 && (!runs_tests(failed) || is_environmental);
-    let is_tied = episode.is_within(4)
+    let is_experiment = repair.is_controlled(2) && added.len() <= 3 && (!runs_tests(failed) || is_environmental);
+    let is_tied = repair.is_within(4)
         && added.len() <= 3
-        && (removed.is_empty() && is_unresolved(episode.error)
-            || added.iter().any(|word| word.starts_with('-') && is_echoed(episode, word)));
+        && (removed.is_empty() && is_unresolved(repair.error)
+            || added.iter().any(|word| word.starts_with('-') && is_echoed(repair, word)));
     let is_other_job = failed.program() == retry.program()
         && !runs_tests(retry)
-        && is_unresolved(episode.error)
+        && is_unresolved(repair.error)
         && !error.contains("deprecated")
         && !added.iter().any(|word| mentions(&error, word));
     let moves_elsewhere = added.iter().any(|word| regex!("^/(Users|home|tmp)/").is_match(word))
-        && !is_unresolved(episode.error)
-        && !is_usage_error(episode.error);
+        && !is_unresolved(repair.error)
+        && !is_usage_error(repair.error);
     // Unless the retry names another address, the server has come up meanwhile.
     let is_server_starting = regex!(r"(?i)(n't|not|to) connect|connection refused").is_match(&error)
         && !added.iter().any(|word| regex!(r"(?i)host|port|proxy|sock|^-[hpPx46]$").is_match(word));
-    is_blamed && (is_relaunched || episode.is_within(5)) && !is_other_job
+    is_blamed && (is_relaunched || repair.is_within(5)) && !is_other_job
         || is_suggested && added.len() <= 3 && removed.len() <= 2
         || is_relaunched && is_environmental
         || (changes_options || adds_option)
             && (is_experiment || is_tied)
             && !moves_elsewhere
-            && !is_transient(episode.error)
+            && !is_transient(repair.error)
             && !is_server_starting
 }
 
 /// Whether the error has a word in common with an option or variable.
-fn is_echoed(episode: &Episode<'_>, word: &str) -> bool {
+fn is_echoed(repair: &Repair<'_>, word: &str) -> bool {
     let name = word.split("=/").next().unwrap_or(word);
-    !stems(name).is_disjoint(&stems(episode.error.line()))
+    !stems(name).is_disjoint(&stems(repair.error.line()))
 }
 
 fn environment(command: &Command) -> impl Iterator<Item = &str> {
@@ -456,8 +453,8 @@ fn environment(command: &Command) -> impl Iterator<Item = &str> {
 }
 
 /// The words that affect what a command does, with a placeholder for the agent's own script.
-fn words<'c>(episode: &Episode<'_>, command: &'c Command) -> Vec<&'c str> {
-    let script = command.inline_script().or_else(|| episode.trace.script_path(command, episode.last.at));
+fn words<'c>(repair: &Repair<'_>, command: &'c Command) -> Vec<&'c str> {
+    let script = command.inline_script().or_else(|| repair.trace.script_path(command, repair.last.at));
     let is_prefix =
         |word: &&str| is_assignment(word) || regex!(r"^(do|then|env|time|timeout|[0-9]+[sm]?)$").is_match(word);
     let is_verbosity = |word: &str| {
@@ -466,7 +463,7 @@ fn words<'c>(episode: &Episode<'_>, command: &'c Command) -> Vec<&'c str> {
     };
     let words = command.words.iter().map(String::as_str).skip_while(is_prefix);
     let words = words.filter(|word| command.inline_script().is_none() || !among(word, "- -c -e"));
-    let words = words.filter(|word| !is_verbosity(word) || mentions(episode.error.line(), word));
+    let words = words.filter(|word| !is_verbosity(word) || mentions(repair.error.line(), word));
     let words = words.map(|word| if Some(unquote(word)) == script { "<script>" } else { word });
     words.chain(command.heredoc.as_ref().map(|_| "<script>")).collect()
 }

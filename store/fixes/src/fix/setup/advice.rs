@@ -1,7 +1,7 @@
 //! States set-up commands as advice for another task.
 
 use super::{basis, install, is_context, is_file_operation, is_hidden_path};
-use crate::fix::{Episode, Instruction, Kind};
+use crate::fix::{Instruction, Kind, Repair};
 use crate::goal::installs;
 use crate::lesson_text::set_up;
 use crate::shell::{Command, is_assignment};
@@ -12,16 +12,16 @@ const MAX_COMMANDS: usize = 4;
 const MAX_COMMAND_BYTES: usize = 240;
 
 /// The commands as advice. `None` if they hold for this task only.
-pub(in crate::fix) fn describe(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction> {
+pub(in crate::fix) fn describe(repair: &Repair<'_>, chosen: &[&Command]) -> Option<Instruction> {
     let commands = chosen.iter().copied().cloned().collect();
-    Some(Instruction { basis: basis::of_commands(episode, chosen), commands, ..instruction(episode, chosen)? })
+    Some(Instruction { basis: basis::of_commands(repair, chosen), commands, ..instruction(repair, chosen)? })
 }
 
-fn instruction(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction> {
+fn instruction(repair: &Repair<'_>, chosen: &[&Command]) -> Option<Instruction> {
     let text = |command: &&Command| {
         // A later command may need the other packages.
-        let minimal = if chosen.len() == 1 { install::minimal(episode.error, command) } else { None };
-        on_reported_path(episode, command).or_else(|| portable(command).map(|text| minimal.unwrap_or(text)))
+        let minimal = if chosen.len() == 1 { install::minimal(repair.error, command) } else { None };
+        on_reported_path(repair, command).or_else(|| portable(command).map(|text| minimal.unwrap_or(text)))
     };
     let texts: Vec<String> = chosen.iter().map(text).collect::<Option<_>>()?;
     if chosen.len() > MAX_COMMANDS || texts.first().is_some_and(|first| first == "git add …") {
@@ -34,7 +34,7 @@ fn instruction(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction
     }
     let script = texts.join(" && ").replace("& &&", "&");
     let changes_directory = chosen.iter().any(|command| command.program() == "cd");
-    let place = match other_directory(episode, chosen.first()?) {
+    let place = match other_directory(repair, chosen.first()?) {
         Some(directory) if !changes_directory => format!(" in the directory {directory}"),
         _ => String::new(),
     };
@@ -47,13 +47,13 @@ fn instruction(episode: &Episode<'_>, chosen: &[&Command]) -> Option<Instruction
 }
 
 /// The directory that a command without arguments worked on, if it is not the retry's.
-fn other_directory<'e>(episode: &'e Episode<'_>, command: &Command) -> Option<&'e str> {
+fn other_directory<'e>(repair: &'e Repair<'_>, command: &Command) -> Option<&'e str> {
     let directory = |commands: &'e [Command], of: &Command| {
         let earlier = commands.iter().take_while(|other| *other != of);
         earlier.filter(|other| other.program() == "cd").last()?.operands().next().map(basename)
     };
-    let step = episode.steps().iter().map(|step| step.action.commands()).find(|step| step.contains(command))?;
-    let retry = directory(episode.commands(episode.retry), episode.retry.command?)?;
+    let step = repair.steps().iter().map(|step| step.action.commands()).find(|step| step.contains(command))?;
+    let retry = directory(repair.commands(repair.retry), repair.retry.command?)?;
     let takes_arguments = command.operands().filter(|word| *word != "run").count() > 1 || is_file_operation(command);
     directory(step, command).filter(|own| *own != retry && !takes_arguments && !is_context(command))
 }
@@ -91,9 +91,9 @@ fn portable(command: &Command) -> Option<String> {
 }
 
 /// A `mkdir` or `chmod` of the path in the error, for whichever path the next such error has.
-fn on_reported_path(episode: &Episode<'_>, command: &Command) -> Option<String> {
-    let is_reported = command.operands().any(|path| is_hidden_path(episode, &path.replace('\\', "")));
-    let is_absolute = |path: &str| path.starts_with('/') && mentions(episode.error.line(), basename(path));
+fn on_reported_path(repair: &Repair<'_>, command: &Command) -> Option<String> {
+    let is_reported = command.operands().any(|path| is_hidden_path(repair, &path.replace('\\', "")));
+    let is_absolute = |path: &str| path.starts_with('/') && mentions(repair.error.line(), basename(path));
     match command.program() {
         "mkdir" if is_reported => Some("mkdir -p <directory>".to_owned()),
         "chmod" if (is_reported || command.operands().any(is_absolute)) && command.operands().next() == Some("+x") => {

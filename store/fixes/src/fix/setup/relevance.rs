@@ -2,7 +2,7 @@
 
 use super::is_file_operation;
 use crate::action::ToolKind;
-use crate::fix::Episode;
+use crate::fix::Repair;
 use crate::goal::{INSTALL_VERBS, essence, failed_command, installs, runs_tests};
 use crate::outcome::{Outcome, is_missing_project, is_unresolved, is_usage_error};
 use crate::shell::Command;
@@ -20,37 +20,37 @@ pub(in crate::fix) enum Relevance {
 }
 
 /// The commands between the failure and the retry that could be a set-up.
-pub(in crate::fix) fn rated_commands<'e>(episode: &'e Episode<'_>) -> Vec<(Relevance, &'e Command)> {
-    candidates(episode).into_iter().filter_map(|command| Some((relevance(episode, command)?, command))).collect()
+pub(in crate::fix) fn rated_commands<'e>(repair: &'e Repair<'_>) -> Vec<(Relevance, &'e Command)> {
+    candidates(repair).into_iter().filter_map(|command| Some((relevance(repair, command)?, command))).collect()
 }
 
 /// Whether the error recommends a command, or misses exactly what the command installs or creates.
-pub(super) fn is_requested(episode: &Episode<'_>, command: &Command) -> bool {
+pub(super) fn is_requested(repair: &Repair<'_>, command: &Command) -> bool {
     let normal = |text: &str| text.to_lowercase().replace('-', "_");
     let is_missing = |package: &str| {
         let package = normal(package.split(['<', '>', '=']).next().unwrap_or(package));
-        !among(&package, INSTALL_VERBS) && package.len() > 2 && mentions(&normal(episode.error.line()), &package)
-            || episode.error.names().any(|name| package.contains(&normal(name)))
+        !among(&package, INSTALL_VERBS) && package.len() > 2 && mentions(&normal(repair.error.line()), &package)
+            || repair.error.names().any(|name| package.contains(&normal(name)))
     };
     let supplies = installs(command) && command.operands().any(is_missing);
     // A file that is read needs more than its directory.
     let is_partial = command.program() == "mkdir"
-        && !regex!(r"(?i)creat|writ|mkdir|sav|output|module|director\w* .*not exist").is_match(episode.error.line());
-    let is_recommended = episode.suggests(command.display().trim_end_matches(" -q"));
-    command.program() == "cd" && is_missing_project(episode.error)
-        || relevance(episode, command) == Some(Relevance::Named)
+        && !regex!(r"(?i)creat|writ|mkdir|sav|output|module|director\w* .*not exist").is_match(repair.error.line());
+    let is_recommended = repair.suggests(command.display().trim_end_matches(" -q"));
+    command.program() == "cd" && is_missing_project(repair.error)
+        || relevance(repair, command) == Some(Relevance::Named)
             && (supplies || is_file_operation(command) && !is_partial || is_recommended)
 }
 
 /// The commands that ran successfully between the failure and the retry, and that the failed step had not run.
-fn candidates<'e>(episode: &'e Episode<'_>) -> Vec<&'e Command> {
-    let mut seen: Vec<&Command> = episode.commands(episode.failed).iter().collect();
+fn candidates<'e>(repair: &'e Repair<'_>) -> Vec<&'e Command> {
+    let mut seen: Vec<&Command> = repair.commands(repair.failed).iter().collect();
     let known = seen.len();
-    for (at, step) in (episode.failed.at + 1..).zip(episode.steps()) {
+    for (at, step) in (repair.failed.at + 1..).zip(repair.steps()) {
         let commands = step.action.commands();
-        let is_retry = at == episode.retry.at;
+        let is_retry = at == repair.retry.at;
         let stop = match &step.outcome {
-            _ if is_retry => episode.retry.command,
+            _ if is_retry => repair.retry.command,
             Outcome::Succeeded => None,
             Outcome::Failed(error) => failed_command(commands, error.line()),
             Outcome::Unknown => continue,
@@ -62,7 +62,7 @@ fn candidates<'e>(episode: &'e Episode<'_>) -> Vec<&'e Command> {
                 && !is_passing_visit
                 && !regex!(r"\.(md|txt|json|ya?ml|toml|csv|log)$").is_match(command.program())
                 && !runs_tests(command)
-                && episode.trace.script(command, at).is_none()
+                && repair.trace.script(command, at).is_none()
                 && !seen.iter().any(|other| other.words == command.words || is_same_file_operation(other, command))
             {
                 seen.push(command);
@@ -101,12 +101,12 @@ fn errors_cured_by(verb: &str) -> Option<&'static regex::Regex> {
 }
 
 /// `None` for a command that cannot be the fix.
-pub(super) fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Relevance> {
-    let error = episode.error.line();
+pub(super) fn relevance(repair: &Repair<'_>, command: &Command) -> Option<Relevance> {
+    let error = repair.error.line();
     let names_path = |path: &str| path.rsplit('/').take(2).any(|part| part.len() > 1 && mentions(error, part));
     if command.program() == "cd" {
-        let is_lost = is_missing_project(episode.error)
-            || is_usage_error(episode.error) && episode.is_within(2) && !command.text.contains(" /");
+        let is_lost = is_missing_project(repair.error)
+            || is_usage_error(repair.error) && repair.is_within(2) && !command.text.contains(" /");
         return is_lost.then_some(Relevance::Usual);
     }
     if is_file_operation(command) {
@@ -131,8 +131,8 @@ pub(super) fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Rele
     // Another form of the failed command is an attempt, not a preparation.
     let is_variant = |failed: &Command| essence(failed).iter().take(2).eq(essence(command).iter().take(2));
     let rewrites = command.argv().any(|word| among(word, "--fix --write"))
-        || episode.failed.command.is_some_and(|failed| failed.text.contains("--check"));
-    if [episode.failed, episode.retry].iter().filter_map(|attempt| attempt.command).any(is_variant)
+        || repair.failed.command.is_some_and(|failed| failed.text.contains("--check"));
+    if [repair.failed, repair.retry].iter().filter_map(|attempt| attempt.command).any(is_variant)
         && !installs(command)
         && !rewrites
         && !mentions(&command.text, "compose")
@@ -152,27 +152,27 @@ pub(super) fn relevance(episode: &Episode<'_>, command: &Command) -> Option<Rele
     let remedies: Vec<_> = verbs.chain([command.program()]).filter_map(errors_cured_by).collect();
     let is_usual = !remedies.is_empty();
     // A path or branch name in the message says nothing about the kind of error.
-    let wording = episode.error.display(|_| false);
+    let wording = repair.error.display(|_| false);
     // Nothing can be installed without the project's manifest. A tool call may have changed the directory unseen.
     if installs(command)
-        && is_missing_project(episode.error)
+        && is_missing_project(repair.error)
         && regex!(r"(?i)ENOENT|not (find|read)").is_match(error)
-        && !is_unresolved(episode.error)
+        && !is_unresolved(repair.error)
     {
         return None;
     }
     let fits = remedies.iter().any(|cured| cured.is_match(&wording));
     // A tool names its own subcommands without its name: "commit your changes or stash them".
-    let is_same_tool = episode.failed.command.is_some_and(|failed| failed.program() == command.program());
-    let is_hinted = is_same_tool && command.words.len() == 2 && mentions(episode.output(), &command.words[1]);
+    let is_same_tool = repair.failed.command.is_some_and(|failed| failed.program() == command.program());
+    let is_hinted = is_same_tool && command.words.len() == 2 && mentions(repair.output(), &command.words[1]);
     if is_hinted
-        || start.len() > 5 && episode.output().contains(&start)
+        || start.len() > 5 && repair.output().contains(&start)
         || (fits || is_usual && is_same_tool) && !stems(&arguments).is_disjoint(&stems(error))
     {
         return Some(Relevance::Named);
     }
     // Agents use version control throughout a task, whatever the error.
-    let failed_program = episode.failed.command.map(Command::program);
+    let failed_program = repair.failed.command.map(Command::program);
     let is_bookkeeping = command.argv().take(2).any(|word| word == "git")
         && !failed_program.is_some_and(|program| among(program, "git gh"))
         && !command.operands().any(|verb| among(verb, "submodule lfs config init clone"));
