@@ -28,14 +28,14 @@ pub struct SupersedeRequest {
     /// Up to 8 trigger phrases of at most 200 bytes. An agent gets the lesson when one occurs word for word in a prompt,
     /// a command or an output. With phrases or a project, `kind` and `title` may be left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub when: Vec<String>,
+    pub(crate) when: Vec<String>,
     /// The name or git remote of the project that the lesson is about. The lesson can then enter that project's briefing.
     /// Without `bank`, it goes to the bank of the project's team or of its latest conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub project: Option<String>,
+    pub(crate) project: Option<String>,
     /// Whether it records a decision, which only its phrases or a matching task bring up, and never the briefing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub decision: bool,
+    pub(crate) decision: bool,
 }
 
 impl SupersedeRequest {
@@ -121,22 +121,21 @@ pub struct SupersedeResponse {
     pub retired_rules: Vec<String>,
     /// Whether the text repeats a known lesson, which was confirmed instead. `id` is then that lesson's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub confirmed: bool,
+    pub(crate) confirmed: bool,
     /// Up to three of the project's lessons that are most like this one. To replace one, teach again with `supersedes`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub closest: Vec<ClosestLesson>,
+    pub(crate) closest: Vec<ClosestLesson>,
     /// The phrases that were left out because they are too general.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub ignored_phrases: Vec<String>,
+    pub(crate) ignored_phrases: Vec<String>,
     /// After a confirmation, the phrases that the known lesson lacks. Teaching again with `supersedes` adds them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unstored_phrases: Vec<String>,
+    pub(crate) unstored_phrases: Vec<String>,
 }
 
 /// A known lesson that resembles a new one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct ClosestLesson {
+pub(crate) struct ClosestLesson {
     /// The full lesson id.
     pub id: String,
     /// Its advice.
