@@ -10,7 +10,7 @@
 //! [unfamiliar](Reason::Unfamiliar) value stays: an earlier error may have proposed it, which only the lesson's
 //! [`Supplied`](super::Supplied) can tell.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 use folklore_fixes::{ErrorSignature, failure, lookup_tags};
 use folklore_store::{
@@ -21,7 +21,7 @@ use folklore_store::{
 use super::{
     marker::{self, Fingerprint},
     render,
-    scan::{Syntax, scan},
+    scan::{Syntax, credential_patterns, scan},
     shape::Shape,
     span::{Reason, Span, disjoint},
     steps::proposals,
@@ -30,7 +30,6 @@ use super::{
 
 /// Bounds the time that one output takes. It suffices to single out two words among fifty.
 const MAX_SIGNATURE_CHECKS: usize = 24;
-const PLACEHOLDER_OPEN: &str = "[REDACTED:";
 
 /// Redacts and masks a normalised prompt or message, and shortens it to about `limit` bytes.
 pub(crate) fn redact_prompt(text: &mut String, limit: Option<usize>) {
@@ -81,31 +80,19 @@ fn shorten(text: &str, limit: usize) -> String {
 
 /// Redacts the credentials that patterns find in what an agent or a user wrote, and their echoes in `output`.
 fn mark_credentials(text: &mut String, output: &mut String) {
-    let Cow::Owned(redacted) = redact(text, Classes::CREDENTIAL).text else { return };
-    let mut parts = redacted.split(PLACEHOLDER_OPEN).peekable();
-    let mut marked = parts.next().unwrap_or_default().to_owned();
-    let mut rest = text.strip_prefix(&marked);
-    while let Some(part) = parts.next() {
-        // The text between two placeholders shows where the first one's value ends.
-        let gap = part.split_once(']').map_or(part, |(_, gap)| gap);
-        let split = match parts.peek() {
-            Some(_) => rest.and_then(|rest| rest.split_once(gap)),
-            None => rest.and_then(|rest| rest.strip_suffix(gap)).map(|value| (value, "")),
-        };
-        rest = split.map(|(_, after)| after);
-        match split.and_then(|(value, _)| mark_credential(value, output)) {
-            Some(marker) => marked.extend([marker.as_str(), gap]),
-            None => marked.extend([PLACEHOLDER_OPEN, part]),
-        }
+    let spans = credential_patterns(text);
+    if !spans.is_empty() {
+        *text = render::replace(text, &spans, |span| {
+            mark_credential(span.value(text), output).unwrap_or_else(|| format!("[REDACTED:{}]", span.name))
+        });
     }
-    *text = marked;
 }
 
 /// Returns the marker of a credential that only its context gives away, and marks its echoes in `output`.
 ///
 /// With a placeholder instead, a lesson could repeat the value without that context, and no rule would recognise it.
 fn mark_credential(value: &str, output: &mut String) -> Option<String> {
-    let is_single_value = !value.is_empty() && !value.contains(PLACEHOLDER_OPEN) && !value.contains('\n');
+    let is_single_value = !value.is_empty() && !value.contains("[REDACTED:") && !value.contains('\n');
     if !is_single_value || fires(value, Classes::CREDENTIAL).is_some() {
         return None;
     }

@@ -15,7 +15,7 @@ mod literals;
 mod prose;
 mod tables;
 
-use folklore_store::redact::Allow;
+use folklore_store::redact::{self, Allow, Classes};
 
 use self::judge::Scan;
 pub(super) use self::{
@@ -23,7 +23,7 @@ pub(super) use self::{
     identifiers::{is_labelled_id, public_ids},
 };
 use super::{
-    span::{Span, disjoint},
+    span::{Reason, Span, disjoint},
     text::unescape_with_offsets,
 };
 
@@ -55,4 +55,10 @@ pub(super) fn scan(text: &str, syntax: Syntax, is_wary: bool) -> Vec<Span> {
         }
     }
     disjoint(found)
+}
+
+/// The credentials that the patterns find in `text`, in order and disjoint. Each is named after its rule.
+pub(super) fn credential_patterns(text: &str) -> Vec<Span> {
+    let found = redact::scan(text, Classes::CREDENTIAL);
+    found.into_iter().map(|span| Span::new(span.range, span.rule, Reason::Credential)).collect()
 }

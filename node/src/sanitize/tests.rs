@@ -79,3 +79,12 @@ fn a_long_output_is_shortened_around_its_error() {
     redact_step(&mut "make".to_owned(), &mut output, Some(1_000));
     assert!(output.len() <= 1_000 && output.contains(error), "{output}");
 }
+
+#[test]
+fn a_key_of_several_lines_keeps_its_placeholder_when_a_token_follows() {
+    let key =
+        format!("-----BEGIN RSA PRIVATE KEY-----\n{}\n-----END RSA PRIVATE KEY-----", "aB3dE5gH7jK9mN1p".repeat(4));
+    let mut text = format!("{key}\nghp_{}", "aB3dE5gH7jK9".repeat(3));
+    redact_prompt(&mut text, None);
+    assert_eq!(text, "[REDACTED:private-key]\n[REDACTED:github-token]");
+}

@@ -49,8 +49,8 @@ mod tests;
 
 pub use allow::{Allow, AllowError, MAX_ALLOWED, MAX_ALLOWED_BYTES, MIN_ALLOWED_BYTES};
 pub(crate) use haystack::floor;
-pub use placeholder::is_all_redacted;
-use scanner::Scanner;
+pub use placeholder::{Span, is_all_redacted};
+use scanner::{Match, Scanner};
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::ControlFlow;
@@ -130,22 +130,47 @@ pub fn redact(text: &str, classes: Classes) -> Redacted<'_> {
     redact_but(text, classes, Allow::in_force())
 }
 
-fn redact_but<'t>(text: &'t str, classes: Classes, allow: &Allow) -> Redacted<'t> {
+/// The secrets that [`redact`] would replace in `text`, in order and disjoint.
+pub fn scan(text: &str, classes: Classes) -> Vec<Span> {
+    let rules = &Scanner::get().rules;
+    let mut spans = Vec::new();
+    replace_in_rounds(text, classes, Allow::in_force(), |matches| {
+        let found = matches.iter().map(|found| Span { range: found.range.clone(), rule: rules[found.rule].id });
+        spans = placeholder::add_later_spans(std::mem::take(&mut spans), found);
+    });
+    spans
+}
+
+/// Replaces matches until there are none, and shows those of each round to `visit`.
+fn replace_in_rounds<'t>(
+    text: &'t str,
+    classes: Classes,
+    allow: &Allow,
+    mut visit: impl FnMut(&[Match]),
+) -> Cow<'t, str> {
     let scanner = Scanner::get();
-    let mut counts: Vec<usize> = Vec::new();
     let mut text = Cow::Borrowed(text);
     for _ in 0..ROUNDS {
         let matches = scanner.matches(&text, classes, allow);
         if matches.is_empty() {
             break;
         }
-        counts.resize(scanner.rules.len(), 0);
-        for found in &matches {
-            counts[found.rule] += 1;
-        }
+        visit(&matches);
         let spans = matches.into_iter().map(|found| (found.range, scanner.rules[found.rule].id));
         text = Cow::Owned(placeholder::render(&text, spans));
     }
+    text
+}
+
+fn redact_but<'t>(text: &'t str, classes: Classes, allow: &Allow) -> Redacted<'t> {
+    let scanner = Scanner::get();
+    let mut counts: Vec<usize> = Vec::new();
+    let text = replace_in_rounds(text, classes, allow, |matches| {
+        counts.resize(scanner.rules.len(), 0);
+        for found in matches {
+            counts[found.rule] += 1;
+        }
+    });
     let mut fired: Vec<Fired> = Vec::new();
     for (rule, count) in scanner.rules.iter().zip(counts) {
         match fired.iter_mut().find(|fired| fired.rule == rule.id) {

@@ -405,6 +405,8 @@ proptest! {
         let text = parts.concat();
         for classes in [Classes::CREDENTIAL, Classes::IDENTITY, Classes::ALL] {
             let once = redact(&text, classes);
+            let spans = super::scan(&text, classes).into_iter().map(|span| (span.range, span.rule));
+            prop_assert_eq!(&super::placeholder::render(&text, spans), &*once.text);
             let twice = redact(&once.text, classes);
             prop_assert_eq!(&twice.text, &once.text);
             prop_assert!(twice.fired.is_empty());
