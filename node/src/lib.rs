@@ -1,42 +1,45 @@
 //! The Folklore node: the daemon and the `folklore` command.
+//!
+//! `docs/internals/architecture.md` describes the parts. Each imports only from those listed after it.
+//!
+//! | part | job |
+//! | --- | --- |
+//! | [`cli`], [`demo`] | the subcommands |
+//! | [`daemon`] | starts and stops everything below |
+//! | `interfaces` | HTTP, MCP, hooks and the gateway |
+//! | [`memory`] | answers requests about lessons and runs, by combining the parts below |
+//! | `conversations` | follows what an agent does, and replies with lessons and requests |
+//! | `sharing` | invitations, teams, git mailboxes and files |
+//! | `learning` | turns runs and conversations into lessons |
+//! | `recall` | chooses the lessons that an agent gets |
+//! | `banks` | this node's banks, and their replication |
+//!
+//! All of them build on `stats`, `config`, [`embedding`], `privacy`, `workspace`, [`api`] and `activity`.
 
-mod access;
 mod activity;
 pub mod api;
+mod banks;
 pub mod cli;
-mod client;
-mod coding_agents;
 mod config;
 mod conversations;
-mod cure;
 pub mod daemon;
 pub mod demo;
 pub mod embedding;
-pub mod engine;
-mod episodes;
-mod gateway;
-mod hooks;
-pub mod http;
-pub mod induction;
-mod ingest;
-mod install;
-mod mailbox;
-mod mcp;
+mod interfaces;
+mod learning;
 pub mod memory;
-pub mod metrics;
-mod notes;
-mod project;
+mod privacy;
 mod recall;
-mod reflections;
-mod runs;
-mod sanitize;
-mod scan;
 mod sharing;
-mod transfer;
-mod usage;
+mod stats;
+mod workspace;
 
 pub use api::ticket;
+pub use banks::engine;
 pub use config::{home, settings};
 pub use folklore_formats as formats;
 pub use folklore_models as service;
 pub use folklore_net as network;
+pub use interfaces::http;
+pub use learning::induction;
+pub use stats::metrics;

@@ -19,7 +19,7 @@ from .machine import Machine
 from .servers import READER, GitServer
 
 REPOSITORY = "acme/shop.git"
-WORDS = (Path(__file__).parents[2] / "node/src/sanitize/common_words.txt").read_text().split()
+WORDS = (Path(__file__).parents[2] / "node/src/privacy/sanitize/common_words.txt").read_text().split()
 ROUNDS = 5
 MEMBERS = 20
 PUSHES = 20_000

@@ -10,7 +10,7 @@ use std::{
 use super::EXIT_USAGE;
 use crate::{
     api::{Answer, ApiError, ErrorCode, UpReady},
-    client::{
+    interfaces::client::{
         Client,
         detach::{self, DetachError},
         typed,

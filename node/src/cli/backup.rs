@@ -16,12 +16,12 @@ use super::{
 };
 use crate::{
     api::{Answer, ErrorCode},
-    client::Client,
     config::home::{
         Home,
         files::{self, Backup, HomeFile},
     },
-    transfer::{
+    interfaces::client::Client,
+    sharing::transfer::{
         backup::{self, Restored},
         cannot,
         container::{Container, Kind},

@@ -17,7 +17,7 @@ use crate::{
         Answer, ApiError, BankCreateRequest, BankInfo, CommunityRequest, DefaultChange, DetailedBankList, JoinRequest,
         Joined, LeftBank, NamedBankRequest, ResolvedBank,
     },
-    client::{Client, typed},
+    interfaces::client::{Client, typed},
 };
 
 #[derive(Debug, Subcommand)]

@@ -9,8 +9,7 @@ use super::{
 };
 use crate::{
     api::{Answer, BeginRequest, BeginResponse},
-    client,
-    http::MAX_BODY_BYTES,
+    interfaces::{client, http::MAX_BODY_BYTES},
 };
 
 #[derive(Debug, Args)]

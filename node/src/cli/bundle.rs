@@ -18,8 +18,8 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, BundleReport, BundleRequest},
-    client::typed,
-    transfer::{
+    interfaces::client::typed,
+    sharing::transfer::{
         bundle, cannot,
         container::{Container, Kind},
         contribution::{MAX_TEXT_BYTES, SignedLesson},

@@ -17,9 +17,9 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, Cure, CureRequest, Cures, ErrorCode, MAX_RECALL_QUERY_BYTES},
-    client::{Client, typed},
-    project::Project,
-    transfer::cannot,
+    interfaces::client::{Client, typed},
+    sharing::transfer::cannot,
+    workspace::project::Project,
 };
 
 /// The start of every lesson id.
@@ -129,7 +129,7 @@ fn append(path: &Path, line: &str) -> io::Result<bool> {
 fn hints(cure: &Cure, others: &[Cure]) -> String {
     let mut text = "\nGive this task to your agent. Nothing was written.".to_owned();
     if let Some(lesson) = &cure.lesson {
-        let id = crate::recall::compact::short_id(&lesson.id);
+        let id = crate::api::short_id(&lesson.id);
         text += &format!("\nTo tell agents in AGENTS.md instead: folklore cure {id} --agents-md, or --write");
     }
     if let Some(id) = &cure.held {

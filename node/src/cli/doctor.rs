@@ -11,11 +11,11 @@ use indicatif::ProgressBar;
 use super::{Context, words::table};
 use crate::{
     api::{Answer, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
-    client::{self, Client, outdated::Outdated},
     config::{
         self,
         home::{Home, HomeError, HomeLock},
     },
+    interfaces::client::{self, Client, outdated::Outdated},
 };
 
 /// Timeout of `--verify`. Allows for a million records on a slow disk.
@@ -48,7 +48,7 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
     }
     if let Some(drift) = super::team::drift(context) {
         // A fork stays in that state for good.
-        checks.push(Check::new("team", drift == crate::mailbox::Drift::OtherRemote, drift.to_string()));
+        checks.push(Check::new("team", drift == crate::sharing::mailbox::Drift::OtherRemote, drift.to_string()));
     }
     let response = DoctorResponse { ok: checks.iter().all(|check| check.ok), checks };
     context.show_own(&response, text)?;

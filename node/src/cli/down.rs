@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    client::detach,
     config::home::LOCK,
+    interfaces::client::detach,
 };
 
 #[derive(Serialize)]

@@ -17,8 +17,7 @@ use crate::{
         Answer, ApiError, DetailedShowRequest, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson,
         ShowRequest, ShowResponse,
     },
-    client::typed,
-    http::MAX_TEACH_BYTES,
+    interfaces::{client::typed, http::MAX_TEACH_BYTES},
 };
 
 const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };

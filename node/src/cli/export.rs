@@ -21,10 +21,10 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine},
-    client::Download,
-    project::Project,
+    interfaces::client::Download,
     recall::triggers,
-    transfer::{cannot, markdown},
+    sharing::transfer::{cannot, markdown},
+    workspace::project::Project,
 };
 
 #[derive(Debug, Args)]

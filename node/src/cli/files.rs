@@ -8,7 +8,7 @@ use std::{
 
 use folklore_os::{Replacement, dirs};
 
-use crate::{api::Answer, transfer::cannot};
+use crate::{api::Answer, sharing::transfer::cannot};
 
 pub(super) fn is_stdio(path: &Path) -> bool {
     path == Path::new("-")

@@ -5,7 +5,7 @@ use clap::Args;
 use super::Context;
 use crate::{
     api::{Answer, BankErasure, DetailedForget, DetailedForgetRequest},
-    sanitize::brief,
+    privacy::sanitize::brief,
 };
 
 #[derive(Debug, Args)]

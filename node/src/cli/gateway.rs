@@ -10,9 +10,11 @@ use super::{Context, background::ensure_running, up::stop_on_signals};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
     config::settings::ServeSettings,
-    gateway::{self, Settings, Upstream},
-    hooks::Relay,
-    http::ProxyListener,
+    interfaces::{
+        gateway::{self, Settings, Upstream},
+        hooks::Relay,
+        http::ProxyListener,
+    },
 };
 
 #[derive(Debug, Args)]

@@ -13,8 +13,8 @@ use clap::{Args, CommandFactory};
 use super::{Cli, Context};
 use crate::{
     api::{Answer, ApiError},
-    coding_agents::Agent,
-    hooks::{ClientError, FailureLog, client},
+    interfaces::hooks::{ClientError, FailureLog, client},
+    workspace::coding_agents::Agent,
 };
 
 const STDIN_TIMEOUT: Duration = Duration::from_millis(1_200);

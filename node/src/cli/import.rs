@@ -22,12 +22,14 @@ use super::{
     prompt, upload,
     words::{bank_label, count, in_bank, len, replaced},
 };
-use crate::api::{
-    Answer, ApiError, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport, ImportRequest,
-    ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled, Redacted, ResolvedBank, Shard,
-    ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
+use crate::{
+    api::{
+        Answer, ApiError, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport,
+        ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled, Redacted,
+        ResolvedBank, Shard, ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
+    },
+    interfaces::client::{Client, Download},
 };
-use crate::client::{Client, Download};
 
 /// Number of distinct "no lesson" reasons listed in the summary.
 const SHOWN_REASONS: usize = 5;
@@ -206,7 +208,7 @@ fn spool_stdin(args: &mut ImportArgs, context: &mut Context) -> Answer<Option<Te
     let parent = if context.remote()?.is_some() {
         std::env::temp_dir()
     } else {
-        context.data()?.join(crate::ingest::upload::DIR)
+        context.data()?.join(crate::learning::ingest::upload::DIR)
     };
     let failed = |error| ApiError::failed(format!("cannot copy standard input to {}: {error}", parent.display()));
     fs::create_dir_all(&parent).map_err(failed)?;
@@ -429,7 +431,7 @@ mod tests {
     use super::*;
     use crate::{
         api::{DryRun, PromptView, Replaced},
-        induction::Ask,
+        learning::induction::Ask,
     };
 
     #[test]

@@ -14,8 +14,8 @@ use crate::{
         Answer, ApiError, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
         MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView, Scope,
     },
-    client,
-    induction::Ask,
+    interfaces::client,
+    learning::induction::Ask,
 };
 
 /// Model overrides, for backends that use a model.

@@ -12,8 +12,8 @@ use crate::{
         Answer, ApiError, DefaultChange, JoinRequest, Joined, TimeMs,
         ticket::{Ticket, TicketError},
     },
-    client::{Client, typed},
     config::home::{DEFAULT_BANK, Home, HomeError},
+    interfaces::client::{Client, typed},
 };
 
 #[derive(Debug, Args)]

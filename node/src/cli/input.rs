@@ -7,7 +7,7 @@ use folklore_protocol::LessonKind;
 
 use crate::{
     api::{Answer, ApiError, Scope, TimeMs},
-    project::{Project, remote},
+    workspace::project::{Project, remote},
 };
 
 /// Accepts the name of one of `choices`, and lists the names in `--help`.

@@ -12,12 +12,14 @@ use serde::Serialize;
 use super::{Context, EXIT_SKIPPED, reachability};
 use crate::{
     api::{Answer, ApiError},
-    coding_agents::Agent,
-    hooks::FailureLog,
-    install::{
-        HookCommand, McpCommand, Scope, Setup, hooks_file, mcp_file, remove_duplicates, set_hooks, set_mcp_server,
-        set_up_checkout,
+    interfaces::{
+        hooks::FailureLog,
+        install::{
+            HookCommand, McpCommand, Scope, Setup, hooks_file, mcp_file, remove_duplicates, set_hooks, set_mcp_server,
+            set_up_checkout,
+        },
     },
+    workspace::coding_agents::Agent,
 };
 
 /// The settings files to edit.

@@ -8,11 +8,13 @@ use folklore_os::dirs;
 use super::background;
 use crate::{
     api::Answer,
-    client::{Client, detach},
-    coding_agents::Agent,
+    banks::engine::local_bank,
     config::{home::Home, private_files as files},
-    engine::local_bank,
-    install::{InstalledHook, Scope, hooks_file, installed_hooks},
+    interfaces::{
+        client::{Client, detach},
+        install::{InstalledHook, Scope, hooks_file, installed_hooks},
+    },
+    workspace::coding_agents::Agent,
 };
 
 /// The subcommands that start a missing daemon. Those that agents and scripts drive report its absence instead.

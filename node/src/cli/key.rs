@@ -7,7 +7,7 @@ use super::Context;
 use crate::{
     api::{Answer, ApiError},
     config::home::{Home, HomeError},
-    memory::rotation,
+    sharing::rotation,
 };
 
 #[derive(Debug, Subcommand)]

@@ -15,8 +15,8 @@ use crate::{
         Answer, DEFAULT_LIST_LIMIT, ErrorCode, LessonOrder, LessonPage, LessonQuery, LessonState, LessonSummary,
         ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT, TimeMs,
     },
-    client::typed,
-    engine::local_bank,
+    banks::engine::local_bank,
+    interfaces::client::typed,
 };
 
 const ORDERS: [(&str, LessonOrder); 8] = [

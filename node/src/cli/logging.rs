@@ -4,14 +4,31 @@ use std::io::{self, IsTerminal};
 
 use tracing_subscriber::EnvFilter;
 
-/// Log targets in a filter, and the crates that they also select. More specific targets come later, so that they win.
-const ALIASES: [(&str, &str); 6] = [
-    ("folklore_node=", "folklore_net="),
-    ("folklore_node=", "folklore_models="),
-    ("folklore_node::network=", "folklore_net="),
-    ("folklore_node::network::", "folklore_net::"),
-    ("folklore_node::service=", "folklore_models="),
-    ("folklore_node::service::", "folklore_models::"),
+/// The crates that `folklore_node` re-exports. A directive for all of it selects them too.
+const REEXPORTED_CRATES: [&str; 2] = ["folklore_net", "folklore_models"];
+/// The modules of `folklore_node` as a filter may name them, and the targets under which they log.
+const MODULE_TARGETS: [(&str, &str); 21] = [
+    ("network", "folklore_net"),
+    ("service", "folklore_models"),
+    ("access", "folklore_node::interfaces::access"),
+    ("client", "folklore_node::interfaces::client"),
+    ("engine", "folklore_node::banks::engine"),
+    ("episodes", "folklore_node::learning::episodes"),
+    ("gateway", "folklore_node::interfaces::gateway"),
+    ("hooks", "folklore_node::interfaces::hooks"),
+    ("http", "folklore_node::interfaces::http"),
+    ("induction", "folklore_node::learning::induction"),
+    ("ingest", "folklore_node::learning::ingest"),
+    ("install", "folklore_node::interfaces::install"),
+    ("mailbox", "folklore_node::sharing::mailbox"),
+    ("mcp", "folklore_node::interfaces::mcp"),
+    ("metrics", "folklore_node::stats::metrics"),
+    ("notes", "folklore_node::workspace::notes"),
+    ("project", "folklore_node::workspace::project"),
+    ("sanitize", "folklore_node::privacy::sanitize"),
+    ("scan", "folklore_node::learning::scan"),
+    ("transfer", "folklore_node::sharing::transfer"),
+    ("usage", "folklore_node::stats::usage"),
 ];
 
 /// `FOLKLORE_LOG` overrides `verbose`. With `json`, each event is one JSON object on a line.
@@ -41,16 +58,22 @@ pub(super) fn init(verbose: u8, json: bool) {
     let _ = if json { builder.json().flatten_event(true).try_init() } else { builder.try_init() };
 }
 
-/// Extends directives for `folklore_node` to the crates that it re-exports. The filter's own directives come last and win.
+/// Adds a directive for each target that the filter names by another path. More specific directives come later, and the
+/// filter's own come last, so that they win.
 fn with_aliases(filter: &str) -> String {
-    let mut directives = Vec::new();
-    for (path, alias) in ALIASES {
-        for directive in filter.split(',') {
-            let directive = if directive.contains('=') { directive.to_owned() } else { format!("{directive}=trace") };
-            directives.extend(directive.strip_prefix(path).map(|rest| format!("{alias}{rest},")));
+    let given: Vec<_> = filter.split(',').map(|it| it.split_once('=').unwrap_or((it, "trace"))).collect();
+    let mut added = Vec::new();
+    for (_, level) in given.iter().filter(|(target, _)| *target == "folklore_node") {
+        added.extend(REEXPORTED_CRATES.map(|name| format!("{name}={level},")));
+    }
+    for (target, level) in given {
+        let Some(path) = target.strip_prefix("folklore_node::") else { continue };
+        let (module, below) = path.split_at(path.find("::").unwrap_or(path.len()));
+        if let Some((_, actual)) = MODULE_TARGETS.iter().find(|(name, _)| *name == module) {
+            added.push(format!("{actual}{below}={level},"));
         }
     }
-    directives.concat() + filter
+    added.concat() + filter
 }
 
 #[cfg(test)]
@@ -77,6 +100,22 @@ mod tests {
                     enabled!(target: "folklore_models::call", Level::DEBUG),
                 ]
             });
+            assert_eq!(shown, expected, "{filter}");
+        }
+    }
+
+    #[test]
+    fn a_filter_may_name_a_module_without_its_part() {
+        for (filter, expected) in [
+            ("folklore_node::engine=debug", true),
+            ("folklore_node::engine::storage", true),
+            ("folklore_node::banks::engine=debug", true),
+            ("folklore_node=debug,folklore_node::engine=warn", false),
+            ("folklore_node::http=debug", false),
+        ] {
+            let subscriber = tracing_subscriber::fmt().with_env_filter(with_aliases(filter)).finish();
+            let shown =
+                with_default(subscriber, || enabled!(target: "folklore_node::banks::engine::storage", Level::DEBUG));
             assert_eq!(shown, expected, "{filter}");
         }
     }

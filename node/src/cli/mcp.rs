@@ -13,11 +13,13 @@ use rmcp::{
 use super::{Context, background::await_ready};
 use crate::{
     api::{Answer, ApiError, ErrorCode},
-    client::{Client, detach::Invocation, outdated, remote::Remote, typed},
-    coding_agents::Agent,
+    banks::engine::local_bank,
     config::environment::STARTED_BY_MCP,
-    engine::local_bank,
-    mcp::{Backend, Operation, Server, Workspace},
+    interfaces::{
+        client::{Client, detach::Invocation, outdated, remote::Remote, typed},
+        mcp::{Backend, Operation, Server, Workspace},
+    },
+    workspace::coding_agents::Agent,
 };
 
 #[derive(Debug, Args)]

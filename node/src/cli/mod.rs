@@ -86,8 +86,8 @@ use serde_json::value::RawValue;
 
 use crate::{
     api::{Answer, ApiError, ErrorBody, ErrorCode, version},
-    client::{self, Client, outdated, remote::Remote},
     config::home::Home,
+    interfaces::client::{self, Client, outdated, remote::Remote},
 };
 use output::Output;
 use remote::RemoteArgs;

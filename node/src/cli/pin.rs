@@ -5,7 +5,7 @@ use clap::Args;
 use super::{Context, words::short_id};
 use crate::{
     api::{Answer, ApiError, Briefing, BriefingRequest, PinRequest},
-    project::Project,
+    workspace::project::Project,
 };
 
 #[derive(Debug, Args)]

@@ -7,7 +7,7 @@ use super::{Context, team::current_project, words::fields};
 use crate::{
     api::{Answer, ApiError},
     config::home::Home,
-    project::{self, ProjectHistory},
+    workspace::project::{self, ProjectHistory},
 };
 
 #[derive(Debug, Args)]

@@ -6,10 +6,10 @@ use folklore_protocol::AuthorId;
 use super::Context;
 use crate::{
     api::{Answer, BankState, NetworkHealth, PeersResponse, ticket::Ticket},
-    client::{Client, typed},
     config::home::Home,
+    interfaces::client::{Client, typed},
     memory::advice::{REMEDY, limitation},
-    sanitize::brief,
+    privacy::sanitize::brief,
 };
 
 fn warn(context: &mut Context, warning: &str) {

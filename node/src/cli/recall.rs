@@ -15,7 +15,7 @@ use crate::{
         Answer, ApiError, DEFAULT_K, DetailedHit, DetailedRecall, EmptyReason, Hit, HitExplanation, MAX_K,
         MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, Scope,
     },
-    client,
+    interfaces::client,
     recall::compact,
 };
 
@@ -391,7 +391,7 @@ mod tests {
     use super::*;
     use crate::{
         api::{AskedPeers, GateExplanation},
-        http::double,
+        interfaces::http::double,
     };
 
     fn hit() -> Hit {

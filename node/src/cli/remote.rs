@@ -7,9 +7,8 @@ use clap::{ArgMatches, Args, ValueHint, parser::ValueSource};
 use super::{Command, Context};
 use crate::{
     api::{Answer, ApiError},
-    client::remote::Remote,
-    coding_agents::Agent,
-    install::Setup,
+    interfaces::{client::remote::Remote, install::Setup},
+    workspace::coding_agents::Agent,
 };
 
 #[derive(Debug, Default, Args)]

@@ -17,11 +17,11 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    client::{
+    config::{environment, home::Home},
+    interfaces::client::{
         detach::{self, Invocation, RestartLock},
         outdated::Outdated,
     },
-    config::{environment, home::Home},
 };
 
 /// The settings that name files which `config show` does not open.

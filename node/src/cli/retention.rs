@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{Answer, RetentionPolicy, RetentionReport, RetentionRequest},
-    client::typed,
+    interfaces::client::typed,
 };
 
 /// Erasing compacts the database, which takes minutes for a large one.

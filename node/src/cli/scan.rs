@@ -15,11 +15,13 @@ use self::{
 use super::{Context, EXIT_SKIPPED};
 use crate::{
     api::{Answer, ApiError},
-    coding_agents::{Agent, find_transcripts, transcripts_dir},
     config::induction::PROVIDERS,
     formats::{self, Found},
-    project::{OPT_OUT_FILE, Project},
-    scan::{self, Options, Scan},
+    learning::scan::{self, Options, Scan},
+    workspace::{
+        coding_agents::{Agent, find_transcripts, transcripts_dir},
+        project::{OPT_OUT_FILE, Project},
+    },
 };
 
 #[derive(Debug, Args)]

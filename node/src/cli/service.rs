@@ -24,8 +24,8 @@ use super::{
 };
 use crate::{
     api::Answer,
-    client::detach,
     config::{Config, environment::service_variables, home::Home},
+    interfaces::client::detach,
 };
 
 /// How long `install` waits for the daemon. A large store may take longer, which is no error.

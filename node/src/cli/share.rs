@@ -16,8 +16,8 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, Contribution, MailboxList, MailboxRequest, ShareRequest},
-    client::typed,
-    transfer::cannot,
+    interfaces::client::typed,
+    sharing::transfer::cannot,
 };
 
 const OLD_DAEMON: &str = "Upgrade the daemon to get a text for an issue or a pull request";

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, StepResponse, json},
-    http::MAX_STEP_BODY_BYTES,
+    interfaces::http::MAX_STEP_BODY_BYTES,
 };
 
 /// Reads a step from stdin: {"n":1,"think":…,"action":…,"observation":…}. "started":true marks an action with side

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ErrorCode, MailboxStatus, PeersResponse, SyncRequest, SyncResponse, SyncedPeer},
-    client,
+    interfaces::client,
 };
 
 #[derive(Debug, Args)]

@@ -18,14 +18,13 @@ use crate::{
         Answer, ApiError, BankLabel, LessonPage, LessonQuery, LessonState, SHELL_AGENT, SupersedeEffect,
         SupersedeResponse, json,
     },
-    client::typed,
-    engine::local_bank,
-    episodes::title,
-    http::MAX_TEACH_BYTES,
-    mailbox::team_bank,
-    project::Project,
+    banks::engine::local_bank,
+    interfaces::{client::typed, http::MAX_TEACH_BYTES},
+    learning::episodes::title,
+    privacy::readers::PRIVATE_TAG,
     recall::teach_guidance,
-    sharing::PRIVATE_TAG,
+    sharing::mailbox::team_bank,
+    workspace::project::Project,
 };
 
 /// A briefing has room for only one or two rules of this length.
@@ -110,7 +109,7 @@ fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> Answer<()> {
         return Ok(());
     };
     let here = project(".")?;
-    let own = crate::project::tags(&here.name, &here.aliases);
+    let own = crate::workspace::project::tags(&here.name, &here.aliases);
     let tags = lesson.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let projects: Vec<_> = tags.filter(|tag| tag.starts_with(PROJECT_PREFIX)).map(str::to_owned).collect();
     if !projects.is_empty() && !projects.iter().any(|tag| own.contains(tag)) {

@@ -20,10 +20,10 @@ use crate::{
         Answer, ApiError, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus, PublishedBank,
         TeamOwnerRequest, TeamRemoveRequest,
     },
-    client::typed,
     config::home::Home,
-    mailbox::{Invitation, team_bank},
-    project::{Project, TeamFile},
+    interfaces::client::typed,
+    sharing::mailbox::{Invitation, team_bank},
+    workspace::project::{Project, TeamFile},
 };
 
 /// The daemon ends a transfer that stalls, so this bounds only one that is slow.
@@ -142,7 +142,9 @@ async fn mailboxes(route: &str, request: &MailboxRequest, context: &Context) -> 
 
 /// Also true if the settings are damaged, which the daemon then reports.
 fn has_mailboxes(context: &Context) -> bool {
-    context.data().is_ok_and(|dir| !crate::mailbox::Settings::load(&Home::at(&dir)).is_ok_and(|all| all.is_empty()))
+    context
+        .data()
+        .is_ok_and(|dir| !crate::sharing::mailbox::Settings::load(&Home::at(&dir)).is_ok_and(|all| all.is_empty()))
 }
 
 /// Syncs the local home's mailboxes for `folklore sync`.
@@ -164,7 +166,12 @@ pub(super) async fn community(request: CommunityRequest, context: &mut Context) 
         if context.remote()?.is_none() {
             ensure_running(&context.data()?, &[]).await?;
         }
-        super::list::preview_bank(bank.clone(), &crate::project::remote::without_credentials(&remote), context).await;
+        super::list::preview_bank(
+            bank.clone(),
+            &crate::workspace::project::remote::without_credentials(&remote),
+            context,
+        )
+        .await;
     }
     let route = if publishes { "bank/publish" } else { "bank/follow" };
     let answer = call(route, &CommunityRequest { remote, bank, branch, page, environment }, context).await?;

@@ -17,7 +17,7 @@ use crate::{
         home::{DEFAULT_BANK, DaemonNotice, HomeLock},
         settings::UpOptions,
     },
-    http::{self, Token, double::*},
+    interfaces::http::{self, Token, double::*},
 };
 
 #[derive(Clone, Default)]

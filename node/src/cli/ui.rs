@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::{Context, input::seconds};
 use crate::{
     api::{Answer, LoginLink, LoginLinkRequest, TimeMs},
-    client,
+    interfaces::client,
 };
 
 #[derive(Debug, Args)]

@@ -13,7 +13,6 @@ pub(super) use self::{flags::UpArgs, saved::SavedFlags};
 use super::{Context, background, down, logging, wait};
 use crate::{
     api::{Answer, ApiError, UpReady},
-    client::detach::{self, RestartLock},
     config::{
         Config,
         home::{Home, HomeError, HomeLock},
@@ -21,6 +20,7 @@ use crate::{
     },
     daemon::Provision,
     embedding::EmbedderSettings,
+    interfaces::client::detach::{self, RestartLock},
 };
 
 /// Runs a daemon on a locked home. It signals readiness, stops on cancellation, and returns once the store is flushed

@@ -16,10 +16,9 @@ use crate::{
         Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, NoteOrigin,
         ShardedImportRequest, Skipped, UploadFile, UploadManifest,
     },
-    client::UPLOAD_CHUNK_BYTES,
-    coding_agents::Survey,
     formats::{self, Found, Outcomes, ReadOptions},
-    notes::is_note_file,
+    interfaces::client::UPLOAD_CHUNK_BYTES,
+    workspace::{coding_agents::Survey, notes::is_note_file},
 };
 
 /// A local file and its entry in the manifest.

@@ -14,9 +14,9 @@ use crate::{
         Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonName, Reason,
         RequestReport, SetAsideLesson, SetAsideReason, WhyRequest, WhyResponse,
     },
-    client::typed,
-    episodes::MAX_REQUESTS,
-    project::{OPT_OUT_FILE, Project},
+    interfaces::client::typed,
+    learning::episodes::MAX_REQUESTS,
+    workspace::project::{OPT_OUT_FILE, Project},
 };
 
 #[derive(Debug, Args)]

@@ -16,7 +16,7 @@ use toml::de::{DeTable, ValueDeserializer};
 use super::schema::{Kind, SETTINGS, Setting, is_credential, section_of, variable};
 use crate::{
     api::{Answer, ApiError, json},
-    sanitize::brief,
+    privacy::sanitize::brief,
 };
 
 const MAX_FILE_BYTES: u64 = 1024 * 1024;

@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    project,
-    sanitize::{redact_name, redact_prompt, redact_step, strip_injected},
+    privacy::sanitize::{redact_name, redact_prompt, redact_step, strip_injected},
+    workspace::project,
 };
 
 /// The longest text that a client sends.
@@ -239,7 +239,7 @@ impl Event {
         if let Some(visit) = &mut self.origin.visit {
             visit.from.truncate(MAX_NAMES);
         }
-        self.loaded.truncate(crate::notes::MAX_LOADED);
+        self.loaded.truncate(crate::workspace::notes::MAX_LOADED);
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         for text in self.texts() {

@@ -24,7 +24,7 @@ use super::{
     files::{self, FileError},
     session::{Entry, Session},
 };
-use crate::{api::Answer, episodes::Watch};
+use crate::{api::Answer, learning::episodes::Watch};
 
 const OPEN: &str = "open.jsonl";
 const ENDED: &str = "ended.jsonl";

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use crate::{
     api::{Answer, BankState, NetworkHealth},
-    sanitize::brief,
+    privacy::sanitize::brief,
 };
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(4);

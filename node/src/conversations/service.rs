@@ -35,14 +35,16 @@ use super::{
     spool::{Spool, Spooled},
 };
 use crate::{
-    api::{Answer, ApiError, OtherBanks},
+    api::{Answer, ApiError, OtherBanks, short_id},
+    banks::engine::local_bank,
     config::home::{Home, HomeError},
-    engine::local_bank,
-    episodes::{Episodes, trial::ToolCall},
-    ingest::Ingest,
-    mailbox::{Link, Mailboxes},
-    recall::{Approvals, Audience, compact::short_id, redacted},
-    reflections::Reflections,
+    learning::{
+        episodes::{Episodes, trial::ToolCall},
+        ingest::Ingest,
+        reflections::Reflections,
+    },
+    recall::{Approvals, Audience, redacted},
+    sharing::mailbox::{Link, Mailboxes},
 };
 
 /// As much of a bank's id as `install` puts into a hook's command.

@@ -11,7 +11,7 @@ use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
 use super::event::Origin;
-use crate::{api::Reason, episodes::trial::Trial, recall::Seen, usage::ConversationCounts};
+use crate::{api::Reason, learning::episodes::trial::Trial, recall::Seen, stats::usage::ConversationCounts};
 
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;

@@ -5,7 +5,7 @@ use folklore_store::error::{OpenError, ReadError, WriteError};
 use crate::{
     api::ApiError,
     config::home::HomeError,
-    http::BindError,
+    interfaces::http::BindError,
     network::{KeyFileError, StartError},
 };
 

@@ -25,9 +25,9 @@ pub use self::error::DaemonError;
 use self::error::{blocking, system};
 pub(crate) use self::provision::Provision;
 use crate::{
-    access::{Authority, Tokens},
     activity::{self, Pacer},
     api::{Answer, UpReady},
+    banks::engine,
     config::{
         home::{DaemonNotice, Home, HomeError, HomeLock},
         induction::{InductionOptions, InductionSettings},
@@ -35,13 +35,14 @@ use crate::{
     },
     conversations::Conversations,
     embedding::{Backend, EmbedderSettings, Embedding},
-    engine,
-    http::{self, RemoteListener, Token},
-    induction::Induction,
-    ingest::upload::Uploads,
+    interfaces::{
+        access::{Authority, Tokens},
+        http::{self, RemoteListener, Token},
+    },
+    learning::{induction::Induction, ingest::upload::Uploads},
     memory::{self, Memory, Opening, retention::Retention},
-    metrics::Metrics,
     network::NetworkHandle,
+    stats::metrics::Metrics,
 };
 
 /// Directory of the lessons used from query-only banks, in the home.
@@ -67,7 +68,7 @@ pub async fn run(
     let home = home.with_config(config.clone());
     let provision = Provision::read(&home)?;
     let remote = RemoteListener::bind(&config.serve.clone().map_err(HomeError::from)?).await?;
-    crate::memory::rotation::finish(&home, &lock)?;
+    crate::sharing::rotation::finish(&home, &lock)?;
     let (daemon, notice) = Daemon::start(home, lock, options, remote, provision).await?;
     // The daemon runs even if the caller has stopped waiting.
     let _ = ready.send(notice);
@@ -259,7 +260,7 @@ impl Daemon {
         let notice = DaemonNotice { pid, http, token: token.reveal().to_owned() };
         let tasks = node.spawn_tasks(&conversations, &stop);
         let authority = Authority::new(node.memory.clone(), conversations, tokens, uploads);
-        let extra = crate::mcp::router();
+        let extra = crate::interfaces::mcp::router();
         let server = spawn(http::Server { local, remote, token, authority, extra }.run(stop.clone()));
         home.write_daemon(&node.lock, &notice)?;
         // Hooks that found no daemon a moment ago may still be spooling their events.

@@ -12,8 +12,8 @@ use tokio::sync::mpsc;
 use super::error::{DaemonError, blocking, system};
 use crate::{
     config::{home::Home, settings::UpOptions},
-    metrics::Metrics,
     network::{Address, Network, NetworkConfig, NetworkEvent, NetworkHandle, Scope, read_psk},
+    stats::metrics::Metrics,
 };
 
 /// The store setting with the default listen port, which peers remember.

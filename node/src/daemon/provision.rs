@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, io, path::Path};
 
 use crate::{
-    access::Tokens,
     api::{Answer, JoinRequest, TimeMs, TokenInfo, ticket::Ticket},
     config::{Config, home::Home, read_text, settings::TokenSettings},
+    interfaces::access::Tokens,
     memory::Memory,
 };
 

@@ -17,8 +17,8 @@ use tokio::{
 use super::{DemoError, Step};
 use crate::{
     api::{Answer, BankInviteResponse, BlockRequest, Status},
-    client::{Client, typed},
     config::home::{DEFAULT_BANK, Home},
+    interfaces::client::{Client, typed},
 };
 
 /// A clean stop takes milliseconds; a process that does not end is killed.

@@ -12,14 +12,15 @@ use folklore_store::redact::RULES_VERSION;
 use parking_lot::Mutex;
 
 pub use self::recovery::Opening;
-use super::{banks::Banks, blocking::wait, embedders::Embedders, jobs::Jobs, peers::Peers};
+use super::jobs::Jobs;
 use crate::{
     api::{self, Answer, ApiError},
-    engine::Snapshot,
-    induction::Induction,
-    mailbox::Mailboxes,
-    metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
+    banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
+    learning::induction::Induction,
     network::{NetworkHandle, Route},
+    recall::embedders::Embedders,
+    sharing::mailbox::Mailboxes,
+    stats::metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
 };
 
 pub(crate) struct Admin {

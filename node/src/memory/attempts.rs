@@ -15,22 +15,26 @@ use folklore_store::{
 };
 
 use super::{
-    banks::Banks,
-    blocking::BlockingPool,
-    peer_query::deadline_ms,
     recall::Recall,
-    remote_runs::{RemoteAttempt, RemoteRuns, RemoteTask, RemoteTasks},
-    run_finder::{RunFinder, TaskMatches, is_id},
     runs::{open_runs_of_task, to_run},
 };
 use crate::{
     api::{self, Answer, ApiError},
-    episodes::Episodes,
-    induction::{Induction, prompt},
-    project,
-    runs::archive::stored_forms,
-    sanitize::{redact_run, redacted},
+    banks::{
+        archive::stored_forms,
+        blocking::BlockingPool,
+        peer_query::deadline_ms,
+        remote_runs::{RemoteAttempt, RemoteRuns, RemoteTask, RemoteTasks},
+        service::Banks,
+    },
+    learning::{
+        episodes::Episodes,
+        induction::{Induction, prompt},
+        run_finder::{RunFinder, TaskMatches, is_id},
+    },
+    privacy::sanitize::{redact_run, redacted},
     service::chat::Prompt,
+    workspace::project,
 };
 
 /// Wordings of one task that are searched for lessons.

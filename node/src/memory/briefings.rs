@@ -6,15 +6,16 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{BankId, LessonId, State};
 
-use super::{banks::Banks, lessons::Lessons};
+use super::lessons::Lessons;
 use crate::{
     api::{self, Answer, ApiError},
+    banks::service::Banks,
     conversations::{Conversations, Origin},
-    episodes::Episodes,
-    mailbox::Mailboxes,
-    project,
+    learning::episodes::Episodes,
+    privacy::sanitize::redacted,
     recall::{Approvals, Audience, BUDGET, compact},
-    sanitize::redacted,
+    sharing::mailbox::Mailboxes,
+    workspace::project,
 };
 
 /// The size of a project's pinned lessons in characters. The rest of a block is left for the task's match.

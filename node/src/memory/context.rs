@@ -6,17 +6,15 @@ use folklore_fixes::Analysis;
 use folklore_protocol::LessonId;
 use folklore_store::sameness::identity;
 
-use super::{banks::Banks, deliveries::Deliveries};
 use crate::{
     api::{self, Answer, ApiError, ContextRequest, ContextResponse},
-    engine::local_bank,
-    episodes::Episodes,
-    ingest::Ingest,
-    mailbox::Mailboxes,
-    metrics::Metrics,
-    project,
-    recall::{self, Audience, Seen, compact},
-    sanitize::brief,
+    banks::{engine::local_bank, service::Banks},
+    learning::{episodes::Episodes, ingest::Ingest},
+    privacy::sanitize::brief,
+    recall::{self, Audience, Seen, compact, deliveries::Deliveries},
+    sharing::mailbox::Mailboxes,
+    stats::metrics::Metrics,
+    workspace::project,
 };
 
 const MAX_EXCLUDED: usize = 4_096;

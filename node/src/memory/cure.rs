@@ -1,5 +1,7 @@
 //! The cure service: finds recurring errors and the lessons for them. It writes nothing and asks no peer.
 
+mod wording;
+
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use folklore_fixes::{
@@ -13,9 +15,9 @@ use super::{Services, stats::shown_banks};
 use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
     conversations::Conversations,
-    project,
     recall::{Audience, Candidate, Selector},
-    usage::{CountedError, Source},
+    stats::usage::{CountedError, Source},
+    workspace::project,
 };
 
 const MAX_CURES: usize = 10;

@@ -10,18 +10,17 @@ use folklore_store::{
     runs::log::Lease,
 };
 
-use super::{
-    banks::Banks,
-    run_finder::{RunFinder, is_id},
-    runs::{Runs, to_detail, to_run, to_summary},
-};
+use super::runs::{Runs, to_detail, to_run, to_summary};
 use crate::{
     api::{self, Answer, ApiError, DropRunResponse, DroppedRun, ErrorCode, RunSummary},
+    banks::{archive, service::Banks},
     conversations::Conversations,
-    episodes::Episodes,
-    reflections::{Reflections, imported_conversation},
-    runs::archive,
-    sanitize::{brief, redacted},
+    learning::{
+        episodes::Episodes,
+        reflections::{Reflections, imported_conversation},
+        run_finder::{RunFinder, is_id},
+    },
+    privacy::sanitize::{brief, redacted},
 };
 
 pub(crate) struct History {

@@ -23,16 +23,22 @@ use self::{
     reflections::ImportedConversations,
     screen::LazyWorkplace,
 };
-use super::{induce::check_client, jobs::Jobs, visibility::short_bank_id};
+use super::jobs::Jobs;
 use crate::{
     api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
+    banks::visibility::short_bank_id,
     config::induction::MIN_TOKENS,
     formats::{self, FileError, Item, Outcomes, ReadOptions},
-    induction::{Induction, budget::Amount, worker::OpenImport},
-    ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
-    mailbox::Mailboxes,
-    sanitize::{Supplied, brief, redacted},
-    sharing::Readers,
+    learning::{
+        induce::check_client,
+        induction::{Induction, budget::Amount, worker::OpenImport},
+        ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
+    },
+    privacy::{
+        readers::Readers,
+        sanitize::{Supplied, brief, redacted},
+    },
+    sharing::mailbox::Mailboxes,
 };
 
 /// Bytes of a file between two progress events.

@@ -4,14 +4,15 @@ use std::{cmp::Reverse, sync::Arc};
 
 use folklore_fixes::{Analysis, Step, corrections};
 
-use super::{banks::Banks, runs::to_detail};
+use super::runs::to_detail;
 use crate::{
     api::{self, Answer, ApiError, OtherBanks, RunSummary, TimeMs},
+    banks::service::Banks,
     conversations::Conversations,
-    episodes::{Authored, Episode, Episodes, State, unknown_episode},
-    project,
+    learning::episodes::{Authored, Episode, Episodes, State, unknown_episode},
+    privacy::sanitize::redacted,
     recall::Audience,
-    sanitize::redacted,
+    workspace::project,
 };
 
 pub(crate) struct Inbox {

@@ -10,23 +10,25 @@ use folklore_store::{
     run::{Run, digest_hex},
 };
 
-use super::{
-    banks::Banks,
-    blocking::BlockingPool,
-    remote_runs::{BankRun, RemoteRuns},
-};
 use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
-    episodes::Episodes,
-    induction::{
-        Ask, Induction, Plan, Subject, Work,
-        reflection::Reflection,
-        worker::{Completion, JobHost, JobOutput, ReflectionOutput},
+    banks::{
+        archive,
+        blocking::BlockingPool,
+        remote_runs::{BankRun, RemoteRuns},
+        service::Banks,
     },
-    ingest::{Backend, Ingest},
-    reflections::Reflections,
-    runs::archive,
-    sanitize::brief,
+    learning::{
+        episodes::Episodes,
+        induction::{
+            Ask, Induction, Plan, Subject, Work,
+            reflection::Reflection,
+            worker::{Completion, JobHost, JobOutput, ReflectionOutput},
+        },
+        ingest::{Backend, Ingest},
+        reflections::Reflections,
+    },
+    privacy::sanitize::brief,
 };
 
 pub(crate) struct Jobs {
@@ -221,7 +223,7 @@ impl JobHost for Arc<Jobs> {
     }
 
     fn scratch_dir(&self) -> PathBuf {
-        self.banks.home.dir().join(crate::ingest::upload::DIR)
+        self.banks.home.dir().join(crate::learning::ingest::upload::DIR)
     }
 
     async fn save_budget(&self) {

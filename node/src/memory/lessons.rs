@@ -15,18 +15,17 @@ use folklore_store::{
     catalogue::{FindError, Listed, Wish},
 };
 
-use super::{
-    banks::Banks,
-    review::Review,
-    views::{to_author, to_claim, to_standing, to_summary, to_view},
-};
 use crate::{
     api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
-    episodes::Episodes,
-    ingest::Ingest,
-    mailbox::Mailboxes,
-    runs::archive,
-    sanitize::Redactions,
+    banks::{
+        archive,
+        service::Banks,
+        views::{to_author, to_claim, to_standing, to_summary, to_view},
+    },
+    learning::{episodes::Episodes, ingest::Ingest},
+    privacy::sanitize::Redactions,
+    recall::review::Review,
+    sharing::mailbox::Mailboxes,
 };
 
 /// Claims that are searched for an earlier rating.

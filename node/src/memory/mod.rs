@@ -1,44 +1,25 @@
-//! The services behind the API. [`Memory`] holds them, and offers them to library users as [`api::MemoryApi`].
+//! The services for lessons and runs, which answer a request by combining banks, recall, learning and conversations.
 //!
-//! Each service is a struct in its own module and holds only the handles it needs; `services` wires them together.
-//! Lessons and finished runs are written by the `ingest` module. A call succeeds only once its effect is durable, and
+//! Each service is a struct in its own module and holds only the handles that it needs. `services` wires them together
+//! with those of the other parts, and [`Memory`] holds them all. A call succeeds only once its effect is durable, and
 //! disk access runs on blocking threads.
 
 mod admin;
 mod attempts;
-mod banks;
-mod blocking;
 mod briefings;
-mod community;
 mod compat;
 mod context;
 mod cure;
-mod deliveries;
-mod embedders;
-mod governance;
 mod history;
 mod import;
 mod inbox;
-mod induce;
-mod invitations;
 mod jobs;
-mod joining;
 mod lessons;
-mod members;
-mod peer_query;
-mod peers;
 mod recall;
-mod remote_runs;
 pub(crate) mod retention;
-mod review;
-pub(crate) mod rotation;
-mod run_finder;
 mod runs;
 mod services;
 mod stats;
-mod teams;
-mod views;
-mod visibility;
 
 use std::{sync::Arc, time::Duration};
 
@@ -47,17 +28,13 @@ use tokio_util::sync::CancellationToken;
 
 use self::services::Shared;
 pub use self::{admin::Opening, services::Parts};
-pub(crate) use self::{
-    admin::advice,
-    import::ImportOptions,
-    services::Services,
-    visibility::{View, short_bank_id},
-};
+pub(crate) use self::{admin::advice, import::ImportOptions, services::Services};
 use crate::{
     api::{self, Answer, ApiError, ticket::Ticket},
+    banks::{service::Banks, visibility::View},
     config::home::Home,
-    induction::Induction,
-    ingest::Ingest,
+    learning::{induction::Induction, ingest::Ingest},
+    sharing::joining::Joining,
 };
 
 /// Poll count and interval for shutdown.
@@ -118,19 +95,19 @@ impl Memory {
         self.0.banks.resolve(name)
     }
 
-    pub(crate) fn banks(&self) -> &banks::Banks {
+    pub(crate) fn banks(&self) -> &Banks {
         &self.0.banks
     }
 
-    pub(crate) fn episodes(&self) -> &crate::episodes::Episodes {
+    pub(crate) fn episodes(&self) -> &crate::learning::episodes::Episodes {
         &self.0.episodes
     }
 
-    pub(crate) fn joining(&self) -> &joining::Joining {
+    pub(crate) fn joining(&self) -> &Joining {
         &self.0.joining
     }
 
-    pub(crate) fn mailboxes(&self) -> &Arc<crate::mailbox::Mailboxes> {
+    pub(crate) fn mailboxes(&self) -> &Arc<crate::sharing::mailbox::Mailboxes> {
         &self.0.teams.mailboxes
     }
 
@@ -163,6 +140,6 @@ impl Memory {
 impl Induction {
     /// Processes the job queue until `stop` is cancelled. Interrupted jobs stay queued.
     pub async fn work(self: Arc<Self>, memory: Memory, stop: CancellationToken) {
-        crate::induction::worker::run(self, memory.0.jobs.clone(), stop).await;
+        crate::learning::induction::worker::run(self, memory.0.jobs.clone(), stop).await;
     }
 }

@@ -9,24 +9,24 @@ use folklore_store::{
     runs::log::Lease,
 };
 
-use super::{
-    banks::Banks,
-    blocking::{BlockingPool, wait},
-    deliveries::Deliveries,
-    embedders::{Embedders, to_embedder},
-    peer_query::{deadline_ms, outgoing},
-    views::{to_standing, to_view},
-};
 use crate::{
     api::{self, Answer, ApiError},
-    episodes::Episodes,
-    metrics::Metrics,
+    banks::{
+        archive::stored_forms,
+        blocking::{BlockingPool, wait},
+        peer_query::{deadline_ms, outgoing},
+        service::Banks,
+        views::{to_standing, to_view},
+    },
+    learning::episodes::Episodes,
+    privacy::sanitize::redacted,
     recall::{
         Approvals,
+        deliveries::Deliveries,
+        embedders::{Embedders, to_embedder},
         network_recall::{Gathered, Plan, Policy, Responses},
     },
-    runs::archive::stored_forms,
-    sanitize::redacted,
+    stats::metrics::Metrics,
 };
 
 /// Default diversity when recalling for several attempts.

@@ -14,9 +14,9 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     activity::Pacer,
     api::{Answer, ApiError, RetentionPolicy, RetentionReport, RetentionRequest},
+    banks::archive,
     conversations::Conversations,
-    ingest::Ingest,
-    runs::archive,
+    learning::ingest::Ingest,
 };
 
 /// Names of store settings.

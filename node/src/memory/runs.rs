@@ -23,15 +23,15 @@ pub(super) use self::{
     convert::{to_detail, to_run, to_summary},
     lookup::open_runs_of_task,
 };
-use super::{banks::Banks, deliveries::Deliveries, recall::Recall, views::to_view};
+use super::recall::Recall;
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
+    banks::{archive::run_in_bank, service::Banks, views::to_view},
     config::home::refuse_secret,
-    ingest::Ingest,
-    reflections::Reflections,
-    runs::archive::run_in_bank,
-    sanitize::{Redactions, redacted},
-    usage::Source,
+    learning::{ingest::Ingest, reflections::Reflections},
+    privacy::sanitize::{Redactions, redacted},
+    recall::deliveries::Deliveries,
+    stats::usage::Source,
 };
 
 /// Earlier lessons that `resume` delivers again.
@@ -65,7 +65,7 @@ impl Runs {
         if run.task.is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
-        let shared = shared && !bank.is_public() && !crate::engine::local_bank::is_local(&bank);
+        let shared = shared && !bank.is_public() && !crate::banks::engine::local_bank::is_local(&bank);
         let mut task = std::mem::take(&mut run.task);
         let mut redactions = Redactions::default();
         redactions.sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);

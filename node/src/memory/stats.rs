@@ -7,9 +7,9 @@ use folklore_store::catalogue::{Catalogue, Hit, Query, RemoteHits, Wish};
 use super::Services;
 use crate::{
     api::{Answer, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
+    privacy::sanitize::redacted,
     recall::Approvals,
-    sanitize::redacted,
-    usage::Source,
+    stats::usage::Source,
 };
 
 const CANDIDATES: usize = 3;

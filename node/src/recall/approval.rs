@@ -34,7 +34,7 @@ use crate::{
         home,
         private_files::{HOOKS_DIR, LessonSet},
     },
-    sanitize::{Reason, is_automatic, private_values_of, words::pieces},
+    privacy::sanitize::{Reason, is_automatic, private_values_of, words::pieces},
 };
 
 const SCAN_BATCH: usize = 256;
@@ -265,7 +265,7 @@ impl Approvals {
 /// Whether `doctor --secrets` reports a credential in the lesson.
 fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
     let shown = triggers::without_phrases(lesson.fields());
-    let reasons = private_values_of(&shown, is_automatic || crate::notes::is_note(&shown.tags));
+    let reasons = private_values_of(&shown, is_automatic || crate::workspace::notes::is_note(&shown.tags));
     reasons.iter().any(|reason| *reason <= Reason::Opaque)
         || fires(&text(lesson.fields()), Classes::CREDENTIAL).is_some()
 }

@@ -45,7 +45,8 @@ impl Selector<'_> {
         }
         let known = self.selection.injected[before..].iter().filter(|it| self.is_of_project(&it.lesson));
         used += known.map(|it| compact::size(it.lesson.fields())).sum::<usize>();
-        let notes = self.projects.iter().flat_map(|it| self.tagged(&[it, crate::notes::STANDING], &[])).collect();
+        let notes =
+            self.projects.iter().flat_map(|it| self.tagged(&[it, crate::workspace::notes::STANDING], &[])).collect();
         for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, BRIEFING_CHARS.saturating_sub(used));
         }

@@ -17,8 +17,7 @@ use folklore_protocol::{
 };
 
 use super::triggers;
-use crate::api::SHORT_ID_CHARS;
-pub(crate) use crate::api::short_id;
+use crate::api::{SHORT_ID_CHARS, short_id};
 
 /// Default size limit of a block in characters, framing included: about 500 tokens.
 pub(crate) const DEFAULT_BUDGET: usize = 2_000;

@@ -2,8 +2,8 @@
 
 use folklore_protocol::canonical::{Lines, normalise, shorten};
 
-use super::compact::{quote, short_id};
-use crate::api::SupersedeResponse;
+use super::compact::quote;
+use crate::api::{SupersedeResponse, short_id};
 
 /// The length of the excerpt by which an author recognises a known lesson.
 const EXCERPT_BYTES: usize = 400;

@@ -10,10 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Candidate,
-    compact::short_id,
     counts_file::{CountsFile, short_hash},
 };
-use crate::config::private_files::FileError;
+use crate::{api::short_id, config::private_files::FileError};
 
 const MAX_LESSONS: usize = 8_192;
 /// A phrase stops after it has brought its lesson to this many conversations in a row that did not use it.

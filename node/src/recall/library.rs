@@ -9,7 +9,7 @@ use super::{
     sightings::LessonSightings,
     triggers::{Trigger, TriggerIndex},
 };
-use crate::engine::EngineHandle;
+use crate::banks::engine::EngineHandle;
 
 /// The stored lessons and their indexes. Cheap to clone.
 #[derive(Clone)]

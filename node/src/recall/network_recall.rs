@@ -14,8 +14,8 @@ use tracing::Instrument;
 
 use crate::{
     api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope},
-    engine::EngineHandle,
-    sanitize::redacted,
+    banks::engine::EngineHandle,
+    privacy::sanitize::redacted,
 };
 
 /// Half of the time that a hook waits for the daemon.

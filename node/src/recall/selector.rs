@@ -22,7 +22,7 @@ use super::{
     state::SelectionState,
     tag_cache,
 };
-use crate::{api::OtherBanks, project::ProjectHistory};
+use crate::{api::OtherBanks, workspace::project::ProjectHistory};
 
 /// Builds one [`Selection`] for one [`Audience`].
 pub(crate) struct Selector<'a> {

@@ -13,7 +13,7 @@ use folklore_store::{
 };
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::sanitize::redacted;
+use crate::privacy::sanitize::redacted;
 
 /// Lessons ranked per project. One that drops out keeps its count and can return at its next sighting.
 const MAX_RANKED: usize = 256;

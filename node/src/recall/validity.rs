@@ -11,7 +11,7 @@ use folklore_store::sameness::wording_tag;
 use super::selector::Selector;
 use crate::{
     api::{SetAsideReason, TimeMs},
-    notes,
+    workspace::notes,
 };
 
 /// Characters of a lesson id that fit into a tag.

@@ -7,7 +7,7 @@ use clap::Args;
 use crate::{
     api::{Answer, InviteRequest, Invited},
     cli::{Context, input::seconds, reachability},
-    client::typed,
+    interfaces::client::typed,
 };
 
 #[derive(Debug, Args)]

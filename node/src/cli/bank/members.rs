@@ -8,7 +8,7 @@ use crate::{
         Context,
         words::{bank_label, count, indent, short_hash, table},
     },
-    client::{Client, typed},
+    interfaces::client::{Client, typed},
 };
 
 #[derive(Debug, Subcommand)]

@@ -13,8 +13,8 @@ use crate::{
         Context, EXIT_SKIPPED, prompt,
         words::{indent, short_hash, short_id},
     },
-    client::{Client, typed},
-    transfer::{cannot, contribution::SignedLesson},
+    interfaces::client::{Client, typed},
+    sharing::transfer::{cannot, contribution::SignedLesson},
 };
 
 #[derive(Serialize)]

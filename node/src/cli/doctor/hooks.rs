@@ -8,10 +8,12 @@ use folklore_os::process;
 use crate::{
     api::{BankRequest, Check, ErrorCode},
     cli::{installed::uses_home, words::count},
-    client::Client,
-    coding_agents::{Agent, transcripts_dir},
-    hooks::FailureLog,
-    install::{InstalledHook, installed_hooks, untrusted_events},
+    interfaces::{
+        client::Client,
+        hooks::FailureLog,
+        install::{InstalledHook, installed_hooks, untrusted_events},
+    },
+    workspace::coding_agents::{Agent, transcripts_dir},
 };
 
 pub(crate) async fn check(dir: &Path) -> Vec<Check> {

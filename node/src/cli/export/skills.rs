@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::{
     api::LessonLine,
     recall::triggers,
-    transfer::markdown::{self, CAUTION},
+    sharing::transfer::markdown::{self, CAUTION},
 };
 
 const FILE: &str = "SKILL.md";

@@ -13,8 +13,8 @@ use crate::{
         prompt::{confirm, declined},
         words::{bank_label, bytes, count, len},
     },
-    client::Client,
     formats,
+    interfaces::client::Client,
 };
 
 /// An import is large from this number of lessons, runs or model jobs.

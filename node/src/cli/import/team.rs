@@ -10,9 +10,9 @@ use crate::{
         prompt::confirm,
         words::{bank_label, count, indent, len, table},
     },
-    client::Client,
-    mailbox::team_bank,
-    project::Project,
+    interfaces::client::Client,
+    sharing::mailbox::team_bank,
+    workspace::project::Project,
 };
 
 const SHOWN_FILES: usize = 20;

@@ -7,11 +7,10 @@ use serde::Serialize;
 use super::{InstallArgs, Target};
 use crate::{
     api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX, ticket::Ticket},
+    banks::engine::local_bank,
     cli::{Context, background, installed, prompt::ask, words::short_node},
-    client::typed,
     config::home::{Home, HomeError},
-    engine::local_bank,
-    install::installed_hooks,
+    interfaces::{client::typed, install::installed_hooks},
 };
 
 /// A private bank's full id grants access to it, and settings files get published, so they hold only a prefix.

@@ -13,8 +13,8 @@ use crate::{
             report::{self, DEFAULT_LIMIT},
         },
     },
-    coding_agents::transcripts_dir,
-    scan::Options,
+    learning::scan::Options,
+    workspace::coding_agents::transcripts_dir,
 };
 
 /// Both parts are null if no transcripts were looked for.

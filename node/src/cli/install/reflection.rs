@@ -12,10 +12,10 @@ use crate::{
         prompt::{confirm, is_interactive},
         up::SavedFlags,
     },
-    client::detach,
-    coding_agents::Agent,
     config::{self, home::Home},
+    interfaces::client::detach,
     service::headless::Client,
+    workspace::coding_agents::Agent,
 };
 
 /// Spares a subscription's rate limit. Further jobs wait.

@@ -14,22 +14,25 @@ use crate::{
         Answer, ApiError, BankLabel, BankListResponse, ImportReport, NoteKind, PrivateImportRequest, ScannedErrors,
         Skipped,
     },
+    banks::engine::local_bank,
     cli::{
         Context, background,
         prompt::{ask, is_interactive},
         words::{count, indent, len, table},
     },
-    client::{Client, outdated, typed},
-    coding_agents::Agent,
     config::home::Home,
-    engine::local_bank,
-    http::MAX_BODY_BYTES,
-    mailbox,
-    project::Project,
-    sanitize::redacted,
-    scan::{Cost, Scan, ScannedProject},
+    interfaces::{
+        client::{Client, outdated, typed},
+        http::MAX_BODY_BYTES,
+    },
+    learning::scan::{Cost, Scan, ScannedProject},
+    privacy::{
+        readers::{Readers, Source},
+        sanitize::redacted,
+    },
     service::headless,
-    sharing::{Readers, Source},
+    sharing::mailbox,
+    workspace::{coding_agents::Agent, project::Project},
 };
 
 /// The author that needs no model.

@@ -4,14 +4,13 @@ use folklore_store::run::{one_line, shorten};
 use serde::Serialize;
 
 use crate::{
-    api::{CureRequest, Cures, Skipped},
+    api::{CureRequest, Cures, Skipped, short_id},
     cli::{
         Context,
         words::{bytes, count, indent, len, table},
     },
-    client::Client,
-    recall::compact::short_id,
-    scan::{Cost, RecurringError, Scan, ScannedProject},
+    interfaces::client::Client,
+    learning::scan::{Cost, RecurringError, Scan, ScannedProject},
 };
 
 pub(in crate::cli) const DEFAULT_LIMIT: usize = 15;

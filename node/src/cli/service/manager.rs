@@ -12,7 +12,7 @@ use folklore_os::{Replacement, dirs, private};
 use serde::Serialize;
 
 use super::definition::Definition;
-use crate::{api::ApiError, cli::install::program_path, client::detach, config::private_files::optional};
+use crate::{api::ApiError, cli::install::program_path, config::private_files::optional, interfaces::client::detach};
 
 /// What the daemon needs to find `git`, a coding agent, its models and certificates. None holds a secret.
 const VARIABLES: [&str; 6] = ["HOME", "PATH", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR"];

@@ -14,11 +14,12 @@ use crate::{
         install, prompt,
         words::{count, indent, len},
     },
-    client::typed,
-    coding_agents::{Agent, user_dir},
-    install::installed_hooks,
-    mailbox::Drift,
-    project::{OPT_OUT_FILE, Project, TeamFile, remote},
+    interfaces::{client::typed, install::installed_hooks},
+    sharing::mailbox::Drift,
+    workspace::{
+        coding_agents::{Agent, user_dir},
+        project::{OPT_OUT_FILE, Project, TeamFile, remote},
+    },
 };
 
 /// Leaves room for the suffix that makes a bank's name unique.

@@ -1,7 +1,7 @@
 //! What commands do about the checkout that they run in, whose remote or team file may have changed.
 
 use super::current_project;
-use crate::{cli::Context, mailbox::Drift, project::ProjectHistory};
+use crate::{cli::Context, sharing::mailbox::Drift, workspace::project::ProjectHistory};
 
 /// Notes the name of the checkout in the current directory.
 pub(in crate::cli) fn observe_checkout(context: &mut Context) {

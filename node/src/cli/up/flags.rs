@@ -11,7 +11,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::Va
 use crate::{
     api::Answer,
     config::{Config, induction::PROVIDERS, settings::UpOptions},
-    http::BindError,
+    interfaces::http::BindError,
     network::Address,
 };
 

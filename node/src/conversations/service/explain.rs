@@ -19,9 +19,9 @@ use crate::{
         RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest, WhyResponse,
     },
     conversations::session::{Context, Offer, PROMPT_ACTION, Session},
-    episodes::{Episode, State, Watch, trial::Trial},
-    project,
+    learning::episodes::{Episode, State, Watch, trial::Trial},
     recall::{Audience, Place, redacted},
+    workspace::project,
 };
 
 const MAX_TEXT_BYTES: usize = 160;

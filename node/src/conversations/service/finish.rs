@@ -7,7 +7,7 @@ use super::{Conversations, logged, record::without_user};
 use crate::{
     api::{Answer, ApiError},
     conversations::event::{Event, Kind},
-    induction::Plan,
+    learning::induction::Plan,
 };
 
 /// A conversation that has ended.

@@ -18,7 +18,7 @@ use super::{Conversations, logged};
 use crate::{
     api::Answer,
     conversations::{files, retention::Expiry},
-    episodes::Deferred,
+    learning::episodes::Deferred,
 };
 
 /// Beyond this many follow-ups, an urgent event waits for its own.

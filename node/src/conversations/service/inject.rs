@@ -6,14 +6,14 @@ use folklore_store::sameness::identity;
 
 use super::{Conversations, invitation, notice, uses};
 use crate::{
-    api::{Answer, TimeMs},
+    api::{Answer, TimeMs, short_id},
     conversations::{
         event::{Event, Kind, Reply},
         session::{Entry, Offer, Session},
     },
-    episodes::trial::{ToolCall, Trial},
-    recall::{Audience, BUDGET, Candidate, Seen, Selection, compact::short_id, needs},
-    sanitize::INVITATION_START,
+    learning::episodes::trial::{ToolCall, Trial},
+    privacy::sanitize::INVITATION_START,
+    recall::{Audience, BUDGET, Candidate, Seen, Selection, needs},
 };
 
 /// A reply, and the entries that keep its parts from being repeated.

@@ -8,10 +8,10 @@ use folklore_store::run::{Run, one_line};
 use super::{Conversations, logged};
 use crate::{
     api::{Answer, RunSummary, TimeMs},
+    banks::engine::local_bank,
     conversations::{event::Origin, journal::JournalFile, session::Session},
-    engine::local_bank,
-    project,
     recall::Audience,
+    workspace::project,
 };
 
 /// By journal id and file size, so that a listing reads only the journals that have changed.

@@ -14,7 +14,7 @@ use crate::{
         receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, Receipt, ReceiptSearch},
         session::Entry,
     },
-    sanitize::GATEWAY_AGENT,
+    privacy::sanitize::GATEWAY_AGENT,
 };
 
 impl Conversations {

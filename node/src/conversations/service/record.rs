@@ -15,14 +15,14 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError, Reason},
+    banks::engine::local_bank,
     conversations::{
         event::{Event, Kind, Origin},
         journal::Journal,
         session::{Entry, Offer, PROMPT_ACTION, Session},
     },
-    engine::local_bank,
-    episodes::{Deferred, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
-    usage::Row,
+    learning::episodes::{Deferred, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
+    stats::usage::Row,
 };
 
 impl Conversations {

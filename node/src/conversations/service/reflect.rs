@@ -12,11 +12,13 @@ use crate::{
         journal::Journal,
         session::{Entry, Session},
     },
-    induction::{
-        Plan,
-        reflection::{Digest, Source},
+    learning::{
+        induction::{
+            Plan,
+            reflection::{Digest, Source},
+        },
+        reflections::Conversation,
     },
-    reflections::Conversation,
 };
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.

@@ -13,7 +13,7 @@ use crate::{
         event::{Origin, project_key},
         session::PROMPT_ACTION,
     },
-    sanitize::words::{is_function_word, is_listed, pieces},
+    privacy::sanitize::words::{is_function_word, is_listed, pieces},
 };
 
 /// How long after its last step a visit may still be the subject of a lesson.

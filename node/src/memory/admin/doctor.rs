@@ -11,11 +11,11 @@ use super::{
 };
 use crate::{
     api::{self, Answer, BankState, Check, NatKind},
+    banks::engine::Snapshot,
     config::settings::RAISED_BY,
     embedding::EmbedderSettings,
-    engine::Snapshot,
     network::DialError,
-    sanitize::brief,
+    privacy::sanitize::brief,
 };
 
 impl Admin {

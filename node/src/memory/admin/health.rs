@@ -10,9 +10,13 @@ use super::{
 };
 use crate::{
     api::{Answer, BankHealth, BankState, NetworkHealth, PeerHealth, TimeMs},
-    engine::{Snapshot, local_bank::is_local},
-    mailbox::Link,
-    memory::{blocking::wait, members::Members, peers::route_info},
+    banks::{
+        blocking::wait,
+        engine::{Snapshot, local_bank::is_local},
+        members::Members,
+        peers::route_info,
+    },
+    sharing::mailbox::Link,
 };
 
 /// Two rounds of anti-entropy, with their jitter.

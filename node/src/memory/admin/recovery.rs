@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::BankId;
 use folklore_store::bank::Store;
 
-use crate::engine::Snapshot;
+use crate::banks::engine::Snapshot;
 
 /// Recovery messages from startup. Empty after a clean start.
 #[derive(Debug, Clone, Default)]

@@ -18,9 +18,9 @@ use serde_json::Value;
 
 use crate::{
     api::{Answer, Check},
-    notes,
-    runs::archive,
-    sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
+    banks::archive,
+    privacy::sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
+    workspace::notes,
 };
 
 /// Locations listed in the report; the rest are only counted.

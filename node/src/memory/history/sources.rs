@@ -8,15 +8,15 @@ use folklore_store::run::{Run, digest_hex};
 use super::History;
 use crate::{
     api::{self, Answer, RunSummary, TimeMs},
+    banks::archive,
     conversations::Conversations,
-    episodes::State,
+    learning::episodes::State,
     memory::{
         briefings::main_tag,
         inbox::{live_runs, run_of, to_view},
         runs::to_summary,
     },
-    runs::archive,
-    sanitize::{brief, redacted},
+    privacy::sanitize::{brief, redacted},
 };
 
 impl History {

@@ -9,13 +9,14 @@ use folklore_store::sameness::wording_tag;
 use super::{ImportOptions, Importer, Reader};
 use crate::{
     api::{Answer, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
-    engine::local_bank,
+    banks::engine::local_bank,
     formats::{FileError, IMPORTED, file_name, markdown},
-    ingest::{Backend, Bulk, ImportLog, OUTDATED},
-    notes,
-    project::Project,
-    sanitize::Supplied,
-    sharing::{PRIVATE_TAG, Readers, Source, Withheld},
+    learning::ingest::{Backend, Bulk, ImportLog, OUTDATED},
+    privacy::{
+        readers::{PRIVATE_TAG, Readers, Source, Withheld},
+        sanitize::Supplied,
+    },
+    workspace::{notes, project::Project},
 };
 
 const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; --personal puts them with the rest";

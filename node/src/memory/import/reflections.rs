@@ -7,15 +7,15 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run};
 
 use crate::{
     api::{self, Answer},
-    coding_agents::Survey,
     config::private_files,
-    induction::{Ask, Plan},
-    ingest::{ImportLog, upload},
+    learning::{
+        induction::{Ask, Plan},
+        ingest::{ImportLog, upload},
+        reflections::Conversation,
+    },
     memory::jobs::Jobs,
-    notes,
-    project::Project,
-    reflections::Conversation,
-    sanitize::{Redactions, redacted},
+    privacy::sanitize::{Redactions, redacted},
+    workspace::{coding_agents::Survey, notes, project::Project},
 };
 
 /// What is known about the conversations of one file.

@@ -11,11 +11,13 @@ use serde_json::Value;
 use super::{ImportOptions, Reader};
 use crate::{
     api::{Answer, ImportResponse, ImportedFile, NoteKind},
-    coding_agents::Survey,
     formats::{Item, file_name},
-    ingest::{Backend, Rejected},
-    project::{Project, touches_excluded_folder},
-    sharing::{PRIVATE_TAG, Readers, Source, Withheld},
+    learning::ingest::{Backend, Rejected},
+    privacy::readers::{PRIVATE_TAG, Readers, Source, Withheld},
+    workspace::{
+        coding_agents::Survey,
+        project::{Project, touches_excluded_folder},
+    },
 };
 
 /// Finding a file's workplace takes another pass over it, which a file of lessons is spared.

@@ -11,12 +11,14 @@ use folklore_store::{bank::BankInfo, learn::digest_together, run::digest_hex};
 use super::Importer;
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
-    episodes::{Episode, State},
+    banks::archive,
     formats::IMPORTED,
-    induction::{Subject, Work},
-    ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
-    reflections::imported_conversation,
-    runs::archive,
+    learning::{
+        episodes::{Episode, State},
+        induction::{Subject, Work},
+        ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
+        reflections::imported_conversation,
+    },
 };
 
 /// An interrupted import stops at its next batch, which an undo waits for.

@@ -6,11 +6,13 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Step, digest_hex};
 use super::Jobs;
 use crate::{
     api::{Answer, ModelRequest},
+    banks::archive,
     conversations::{Conversations, Ended, Ending, Finished, Judge},
-    induction::Ask,
-    ingest::{Backend, unattended},
-    runs::archive,
-    sanitize::Redactions,
+    learning::{
+        induction::Ask,
+        ingest::{Backend, unattended},
+    },
+    privacy::sanitize::Redactions,
     service::{ChatProvider, Endpoint},
 };
 

@@ -7,7 +7,7 @@ use folklore_protocol::{Claim, Lesson, LessonId};
 use folklore_store::{bank::BankInfo, sameness::Advice};
 
 use super::{Lessons, listing::share_project};
-use crate::{api::Answer, sharing::public};
+use crate::{api::Answer, privacy::readers::public};
 
 /// The latest teachings of a bank that are compared, besides its withdrawn lessons and those of the project.
 const COMPARED_TEACHINGS: usize = 50_000;

@@ -6,8 +6,10 @@ use folklore_store::bank::BankInfo;
 use super::{Lessons, copies::remaining};
 use crate::{
     api::{self, Answer, ApiError},
-    engine::local_bank,
-    memory::members::{Members, ids},
+    banks::{
+        engine::local_bank,
+        members::{Members, ids},
+    },
 };
 
 impl Lessons {

@@ -16,10 +16,10 @@ use folklore_store::{
 use super::Lessons;
 use crate::{
     api::{self, Answer, ApiError, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
-    memory::views::{to_author, to_summary},
-    project,
+    banks::views::{to_author, to_summary},
+    privacy::sanitize::redacted,
     recall::Audience,
-    sanitize::redacted,
+    workspace::project,
 };
 
 /// Lessons that are read under one hold of the catalogue's lock.

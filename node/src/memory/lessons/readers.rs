@@ -6,9 +6,9 @@ use folklore_store::bank::BankInfo;
 use super::Lessons;
 use crate::{
     api::{self, Answer},
+    banks::engine::local_bank,
     conversations::Conversations,
-    engine::local_bank,
-    sharing::{PRIVATE_TAG, Readers, Source},
+    privacy::readers::{PRIVATE_TAG, Readers, Source},
 };
 
 /// The bank that gets a lesson.

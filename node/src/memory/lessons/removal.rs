@@ -20,11 +20,10 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError, RemovalEffect, supersede},
-    engine::local_bank,
-    episodes,
-    memory::views::to_author,
+    banks::{engine::local_bank, views::to_author},
+    learning::episodes,
+    privacy::sanitize::redacted,
     recall::supersedes_tag,
-    sanitize::redacted,
 };
 
 /// A lesson in one bank.

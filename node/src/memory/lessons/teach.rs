@@ -9,13 +9,15 @@ use crate::{
     api::{
         self, Answer, ApiError, ErrorCode, LessonState, SupersedeEffect, SupersedeRequest, SupersedeResponse, supersede,
     },
+    banks::visibility::short_bank_id,
     conversations::Conversations,
-    episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
-    memory::visibility::short_bank_id,
-    project,
+    learning::episodes::{Authored, ProjectLesson, add_expiry, title, unknown_episode},
+    privacy::{
+        readers::PRIVATE_TAG,
+        sanitize::{Supplied, redacted},
+    },
     recall::{supersedes_tag, triggers},
-    sanitize::{Supplied, redacted},
-    sharing::PRIVATE_TAG,
+    workspace::project,
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.

@@ -15,7 +15,7 @@ use folklore_store::{
 
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
-    sanitize::{Redactions, redacted},
+    privacy::sanitize::{Redactions, redacted},
 };
 
 const TASK_EXCERPT_BYTES: usize = 200;

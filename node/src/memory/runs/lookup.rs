@@ -8,8 +8,8 @@ use folklore_store::{
 
 use crate::{
     api::{Answer, ApiError},
-    memory::banks::Banks,
-    sanitize::{brief, redacted},
+    banks::service::Banks,
+    privacy::sanitize::{brief, redacted},
 };
 
 /// Resolves a name to an open local run, else to the copy of a peer's run, else to an ended local run.

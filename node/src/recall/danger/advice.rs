@@ -3,7 +3,7 @@
 use folklore_fixes::lesson_text::FixCondition;
 
 use super::lexicon::{Sense, is_verb, names};
-use crate::sanitize::words::{WordList, among};
+use crate::privacy::sanitize::words::{WordList, among};
 
 /// Words that start the description of a situation, a reason or a rejected alternative.
 const DESCRIBES: WordList = WordList::new("if when whenever because since otherwise instead rather unless before");

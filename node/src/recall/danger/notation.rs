@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::{Regex, bytes};
 
 use super::lexicon::{Sense, names};
-use crate::sanitize::words::{among, is_function_word};
+use crate::privacy::sanitize::words::{among, is_function_word};
 
 /// Vocabulary for the patterns below, which match text in lower case and without quotation marks.
 const TERMS: [(&str, &str); 4] = [

@@ -7,7 +7,7 @@ use folklore_store::run::{Step, shorten};
 use regex::Regex;
 
 use super::{Danger, RISKY_TAG, recommended};
-use crate::sanitize::words::{is_function_word, pieces};
+use crate::privacy::sanitize::words::{is_function_word, pieces};
 
 /// Marks a lesson that describes a risky command of its author.
 pub(super) const TAG: &str = "risky-command";

@@ -1,0 +1,41 @@
+//! Moves disk work off the async runtime, and tracks it for shutdown.
+
+use std::sync::Arc;
+
+use tokio::{sync::RwLock, task::JoinError};
+
+use crate::api::{Answer, ApiError};
+
+/// The services' blocking tasks. Each holds a read lock until it ends, even if its request was cancelled.
+#[derive(Clone, Default)]
+pub(crate) struct BlockingPool(Arc<RwLock<()>>);
+
+impl BlockingPool {
+    /// Calls `work` with `service` on a blocking thread.
+    pub async fn run<S: Send + Sync + 'static, T: Send + 'static>(
+        &self,
+        service: &Arc<S>,
+        work: impl FnOnce(&S) -> Answer<T> + Send + 'static,
+    ) -> Answer<T> {
+        let (service, running) = (service.clone(), self.0.clone().read_owned().await);
+        let span = tracing::Span::current();
+        let task = tokio::task::spawn_blocking(move || {
+            let _running = running;
+            span.in_scope(|| work(&service))
+        });
+        task.await.map_err(Self::panicked)?
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.0.try_write().is_ok()
+    }
+
+    pub fn panicked(_: JoinError) -> ApiError {
+        ApiError::failed("the request failed inside the daemon; see its log")
+    }
+}
+
+/// Awaits `future` on one of the runtime's blocking threads.
+pub(crate) fn wait<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Handle::current().block_on(future)
+}

@@ -1,0 +1,99 @@
+//! Performs the effects of routed queries, for holders and for query-only members.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
+use folklore_store::catalogue::Catalogue;
+
+use super::{Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
+use crate::stats::metrics::Direction;
+
+impl EngineHandle {
+    /// Searches one or two holders of a bank.
+    pub(crate) async fn search(&self, bank: BankId, search: Search, within_ms: u64) -> Result<SearchOutcome, Stopped> {
+        self.request(|reply| Command::Search { bank, search: Box::new(search), within_ms, reply }).await
+    }
+}
+
+impl Engine {
+    pub(super) fn handle_query(&mut self, event: QueryEvent) {
+        self.node.handle_query(event, self.clock.now());
+        self.execute_effects();
+    }
+
+    pub(super) fn execute_query(&mut self, effect: QueryEffect) {
+        match effect {
+            QueryEffect::Send { peer, message } => {
+                let frame = message.encode();
+                let bytes = frame.len();
+                match self.network.send(peer.0, frame) {
+                    Ok(()) => self.metrics.frame(Direction::Out, message.name(), bytes),
+                    Err(_) => self.metrics.dropped(),
+                }
+            }
+            QueryEffect::Search { ticket, bank, search, deadline } => {
+                let (clock, searching) = (self.clock, self.searching.clone());
+                let task = self.catalogue_task(
+                    Some(ticket),
+                    move |catalogue| (clock.now() <= deadline).then(|| catalogue.serve_search(&bank, &search)),
+                    move |hits| Some(QueryEvent::Found { ticket, hits }),
+                );
+                tokio::spawn(async move {
+                    let _permit = searching.acquire().await;
+                    tokio::task::spawn_blocking(task).await
+                });
+            }
+            QueryEffect::LoadClaims { ticket, bank, lessons } => {
+                tokio::task::spawn_blocking(self.catalogue_task(
+                    Some(ticket),
+                    move |catalogue| catalogue.changed_claims(&bank, &lessons),
+                    move |changed| Some(QueryEvent::ClaimsLoaded { ticket, changed }),
+                ));
+            }
+            QueryEffect::ListCached { ticket, bank } => {
+                let list = move |catalogue: &Catalogue| {
+                    catalogue
+                        .watched_ids(&bank)
+                        .inspect_err(|error| tracing::error!(%error, "cannot list lessons"))
+                        .ok()
+                };
+                let event = move |lessons: Option<_>| Some(QueryEvent::Cached { ticket, lessons: lessons? });
+                tokio::task::spawn_blocking(self.catalogue_task(None, list, event));
+            }
+            QueryEffect::UpdateCached { ticket, bank, records } => {
+                tokio::task::spawn_blocking(self.catalogue_task(
+                    None,
+                    move |catalogue| catalogue.update_cached(&bank, records),
+                    move |stored| stored.then_some(QueryEvent::Updated { ticket }),
+                ));
+            }
+            QueryEffect::Finished { ask, outcome } => {
+                if let Some(Waiter::Search(reply)) = self.waiters.remove(&ask) {
+                    // The caller may have been cancelled.
+                    let _ = reply.send(outcome);
+                }
+            }
+            _ => tracing::error!("the engine does not implement an effect of routed queries"),
+        }
+    }
+
+    /// A blocking task that reports the result of `work` as an event. A panic gives the default result.
+    /// `for_peer` is the ticket of a peer's request, which is refused if the database fails meanwhile.
+    fn catalogue_task<T: Default>(
+        &self,
+        for_peer: Option<Ticket>,
+        work: impl FnOnce(&Catalogue) -> T + Send + 'static,
+        event: impl FnOnce(T) -> Option<QueryEvent> + Send + 'static,
+    ) -> Box<dyn FnOnce() + Send> {
+        let (store, catalogue, done) = (self.store.clone(), self.catalogue.clone(), self.done.clone());
+        Box::new(move || {
+            let reads = store.watch_reads();
+            let event = event(catch_unwind(AssertUnwindSafe(|| work(&catalogue))).unwrap_or_default());
+            let refused = for_peer.filter(|_| reads.check().is_err()).map(TaskResult::ReadFailed);
+            if let Some(result) = refused.or(event.map(TaskResult::Query)) {
+                // Fails only once the engine has stopped.
+                let _ = done.send(result);
+            }
+        })
+    }
+}

@@ -1,0 +1,152 @@
+//! Translates network events into state machine events, and starts dials.
+
+use folklore_protocol::{
+    AuthorId, DialTarget, Event, Item, Message, QueryEvent, QueryMessage, Reach, UnverifiedRecord,
+    canonical::DecodeError,
+};
+
+use super::{Engine, neighbours};
+use crate::{
+    activity,
+    network::{self, Address, NetworkEvent, Route},
+    stats::metrics::Direction,
+};
+
+impl Engine {
+    pub(super) fn network_event(&mut self, event: NetworkEvent) {
+        match event {
+            NetworkEvent::Connected { peer, address, dialer, route } => {
+                let peer = AuthorId(peer);
+                tracing::info!(%peer, address, dialer, ?route, "connected");
+                activity::note();
+                self.metrics.session();
+                self.observed.connected(peer, route);
+                self.neighbours.connected(peer, dialer.then_some(address.as_str()), self.clock.now());
+                // A relayed connection has the relay's address, which does not indicate the peer's network.
+                let is_relayed = matches!(route, Route::Relayed { .. });
+                let reach = if is_relayed { Reach::Internet } else { Reach::of(&address) };
+                self.handle(Event::Connected { peer, dialled: dialer.then_some(address) });
+                if reach != Reach::Internet {
+                    self.handle(Event::PeerNear { peer, reach });
+                }
+            }
+            NetworkEvent::Disconnected { peer, reason } => {
+                let peer = AuthorId(peer);
+                tracing::info!(%peer, %reason, "disconnected");
+                activity::note();
+                self.metrics.session_ended(neighbours::disconnect_label(&reason));
+                self.neighbours.disconnected(&peer);
+                self.observed.disconnected(peer, &reason, self.clock.now());
+                self.handle(Event::Disconnected { peer });
+            }
+            NetworkEvent::DialFailed { target, error } => self.dial_failed(target, &error),
+            NetworkEvent::Frame { peer, bytes } => {
+                let peer = AuthorId(peer);
+                if let Err(error) = self.receive_frame(peer, &bytes) {
+                    tracing::warn!(%peer, %error, "cannot decode frame");
+                    self.handle(Event::Malformed { peer, error });
+                }
+            }
+            NetworkEvent::Discovered { peer, addresses } => self.add_addresses(AuthorId(peer), addresses, true),
+            NetworkEvent::Found { peer, addresses } => {
+                for address in addresses {
+                    self.handle(Event::PeerFound { peer: AuthorId(peer), address });
+                }
+            }
+            NetworkEvent::Identified { peer, address, listen_addresses } => {
+                let peer = AuthorId(peer);
+                // Loopback addresses are usable only if the peer is on this machine.
+                let near = is_loopback(&address);
+                let usable = listen_addresses.into_iter().filter(|a| near || !is_loopback(a)).collect();
+                self.add_addresses(peer, usable, false);
+            }
+            NetworkEvent::Listening { address } => tracing::info!(address, "listening"),
+            NetworkEvent::ListenFailed { address, error } => tracing::error!(address, error, "cannot listen"),
+        }
+    }
+
+    pub(super) fn add_addresses(&mut self, peer: AuthorId, addresses: Vec<String>, keep: bool) {
+        for address in addresses {
+            self.handle(Event::AddressLearned { peer: Some(peer), address, keep });
+        }
+    }
+
+    fn receive_frame(&mut self, peer: AuthorId, bytes: &[u8]) -> Result<(), DecodeError> {
+        if let Some(message) = QueryMessage::decode(bytes).transpose()? {
+            self.metrics.frame(Direction::In, message.name(), bytes.len());
+            self.handle_query(QueryEvent::Received { peer, message });
+        } else if Message::is_unknown_kind(bytes) {
+            tracing::debug!(%peer, "ignoring an unknown message");
+        } else {
+            let message = Message::decode(bytes)?;
+            self.count_received(&message, bytes.len());
+            self.handle(Event::Received { peer, message });
+        }
+        Ok(())
+    }
+
+    fn count_received(&self, message: &Message, bytes: usize) {
+        self.metrics.message(Direction::In, message, bytes);
+        if let Message::Push { bank, item: Item { record, body: Some(_) }, .. } = message
+            && let Ok(record) = UnverifiedRecord::parse(record)
+        {
+            self.metrics.pushed_body(self.node.knows(bank, &record.id()));
+        }
+    }
+
+    fn dial_failed(&mut self, target: network::DialTarget, error: &network::DialError) {
+        tracing::debug!(%error, "dial failed");
+        self.metrics.dial_failed();
+        let own = matches!(error, network::DialError::OwnIdentity);
+        let target = match (target.peer, target.addresses.into_iter().next()) {
+            (Some(peer), _) => DialTarget::Peer(AuthorId(peer)),
+            (None, Some(address)) => DialTarget::Address(address),
+            (None, None) => return,
+        };
+        if let (network::DialError::AlreadyConnected(peer), DialTarget::Address(address)) = (error, &target) {
+            // The address belongs to a connected peer; add it to that peer's addresses.
+            let (peer, address) = (Some(AuthorId(*peer)), address.clone());
+            self.handle(Event::AddressLearned { peer, address, keep: true });
+            self.handle(Event::DialFailed { target, own: true });
+            return;
+        }
+        if let (network::DialError::Unreachable(_), DialTarget::Peer(peer)) = (error, &target) {
+            self.observed.unreachable(peer);
+        }
+        self.neighbours.dial_failed(&target, error);
+        self.handle(Event::DialFailed { target, own });
+    }
+
+    pub(super) fn dial(&mut self, target: DialTarget, addresses: Vec<String>) {
+        let peer = match &target {
+            DialTarget::Peer(peer) => Some(peer.0),
+            DialTarget::Address(_) => None,
+        };
+        if let Err(error) = self.network.dial(network::DialTarget { peer, addresses }) {
+            let own = matches!(error, network::DialError::OwnIdentity);
+            tracing::debug!(%error, "cannot start dial");
+            self.neighbours.dial_failed(&target, &error);
+            // Queued, because the state machine's effects are still being drained.
+            let _ = self.done.send(super::TaskResult::Event(Event::DialFailed { target, own }));
+        }
+    }
+}
+
+/// Splits an optional `/p2p/` peer id from an address.
+pub fn split_address(text: &str) -> (Option<AuthorId>, String) {
+    match Address::parse(text) {
+        Ok(address) => match address.peer() {
+            Some(peer) => {
+                let suffix = format!("/p2p/{}", network::peer_id_text(&peer));
+                let whole = address.to_text();
+                (Some(AuthorId(peer)), whole.strip_suffix(&suffix).unwrap_or(&whole).to_owned())
+            }
+            None => (None, address.to_text()),
+        },
+        Err(_) => (None, text.to_owned()),
+    }
+}
+
+fn is_loopback(address: &str) -> bool {
+    address.starts_with("/ip4/127.") || address.starts_with("/ip6/::1/")
+}

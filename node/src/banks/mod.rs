@@ -1,0 +1,15 @@
+//! This node's banks, and their replication to connected peers.
+//!
+//! The [`engine`] drives the protocol with the real network, store and clock. [`service`] resolves and creates banks,
+//! within the [`visibility`] of a caller. The other modules read from banks and peers for the parts above.
+
+pub(crate) mod archive;
+pub(crate) mod blocking;
+pub mod engine;
+pub(crate) mod members;
+pub(crate) mod peer_query;
+pub(crate) mod peers;
+pub(crate) mod remote_runs;
+pub(crate) mod service;
+pub(crate) mod views;
+pub(crate) mod visibility;

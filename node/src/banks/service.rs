@@ -1,0 +1,253 @@
+//! The bank service: name resolution, the default bank and creation.
+
+use std::sync::Arc;
+
+use folklore_protocol::{
+    AuthorId, BankId, Event, Keypair, LessonId, Roster,
+    bank::{MAX_BANK_NAME_BYTES, PUBLIC_SALT},
+    canonical::{Lines, normalise},
+};
+use folklore_store::{
+    bank::{BankInfo, Store},
+    catalogue::Catalogue,
+    runs::log::Lease,
+};
+
+use super::{
+    blocking::wait,
+    engine::{EngineHandle, Snapshot, local_bank},
+    visibility::View,
+};
+use crate::{
+    api::{self, Answer, ApiError},
+    config::home::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret},
+    privacy::sanitize::brief,
+};
+
+/// Candidates listed in the error for an ambiguous name.
+const MAX_NAMED_BANKS: usize = 8;
+
+pub(crate) struct Banks {
+    pub view: View,
+    pub me: AuthorId,
+    pub home: Home,
+    pub lock: Arc<HomeLock>,
+    pub store: Store,
+    pub catalogue: Arc<Catalogue>,
+    pub engine: EngineHandle,
+    pub key: Keypair,
+}
+
+impl Banks {
+    /// The visible banks that this node has not left.
+    pub fn all(&self) -> Vec<BankInfo> {
+        self.view.banks(&self.store).into_iter().filter(|bank| !self.catalogue.has_left(&bank.id)).collect()
+    }
+
+    pub fn roster(&self, bank: &BankInfo) -> Arc<Roster> {
+        self.catalogue.roster(&bank.id).unwrap_or_else(|| Arc::new(Roster::new(bank.owner)))
+    }
+
+    /// Unlike `bank.owner`, follows key rotations, handovers and further owners.
+    pub fn owns(&self, bank: &BankInfo) -> bool {
+        self.roster(bank).owners().contains(&self.me)
+    }
+
+    /// Resolves a bank name, id or id prefix; `None` gives the default bank.
+    pub fn resolve(&self, name: Option<&str>) -> Answer<BankInfo> {
+        let banks = self.all();
+        let Some(name) = name else {
+            let default = self.default_bank()?;
+            let missing = || ApiError::not_found("the default bank is not on this node: run 'folklore bank use NAME'");
+            return banks.into_iter().find(|b| b.id == default).ok_or_else(missing);
+        };
+        // Only a bank that this node created can shadow the local bank's name.
+        let shadows = |b: &&BankInfo| self.owns(b) && b.name == name && !local_bank::is_local(b);
+        if local_bank::disambiguate(name) == local_bank::SELECTOR {
+            if let Some(bank) = banks.iter().find(shadows).or_else(|| banks.iter().find(|b| local_bank::is_local(b))) {
+                return Ok(bank.clone());
+            }
+            if self.view.may_affect_node() {
+                return Ok(local_bank::ensure(&self.store, &self.catalogue, &self.key)?);
+            }
+        }
+        let named: Vec<&BankInfo> = banks.iter().filter(|b| b.name == name || b.id.to_string() == name).collect();
+        let begins = |b: &&BankInfo| self.view.accepts_prefix(name) && b.id.to_string().starts_with(name);
+        let found = if named.is_empty() { banks.iter().filter(begins).collect() } else { named };
+        match found[..] {
+            [] => Err(ApiError::not_found(format!("no bank here is called '{name}': see 'folklore bank list'"))),
+            [bank] => Ok(bank.clone()),
+            _ => {
+                let ids: Vec<String> = found.iter().take(MAX_NAMED_BANKS).map(|bank| bank.id.to_string()).collect();
+                let more = if found.len() > ids.len() { ", ..." } else { "" };
+                Err(ApiError::bad_request(format!(
+                    "{} banks match '{name}': give one of the ids {}{more} ('folklore bank list' shows the owners)",
+                    found.len(),
+                    ids.join(", ")
+                )))
+            }
+        }
+    }
+
+    /// The bank to restrict a search to: the named one, or else the only visible one.
+    pub fn search_filter(&self, name: Option<&str>) -> Answer<Option<BankId>> {
+        name.map_or(Ok(self.view.bank), |name| Ok(Some(self.resolve(Some(name))?.id)))
+    }
+
+    /// Parses `NAME@LEASE` of a visible run.
+    pub fn lease(&self, text: &str) -> Answer<Lease> {
+        let lease: Lease = text.parse()?;
+        self.view.run(&self.store, &lease.name)?;
+        Ok(lease)
+    }
+
+    /// The bank of a visible run, given as `NAME@LEASE`.
+    pub fn of_run(&self, run: &str) -> Answer<BankInfo> {
+        let run = self.view.run(&self.store, &run.parse::<Lease>()?.name)?;
+        self.resolve(Some(&run.bank.to_string()))
+    }
+
+    /// The named bank, or else all: the default bank, the private ones, and then the public ones.
+    pub fn preferred(&self, name: Option<&str>) -> Answer<Vec<BankInfo>> {
+        let (only, default) = (self.search_filter(name)?, self.default_bank().ok());
+        let mut banks = self.all();
+        banks.retain(|bank| only.is_none_or(|only| only == bank.id));
+        banks.sort_by_key(|bank| (Some(bank.id) != default, bank.is_public(), bank.id));
+        Ok(banks)
+    }
+
+    /// The named bank if it has records of the lesson. Without a name, prefers the default bank, then a private one.
+    pub fn of_lesson(&self, id: &LessonId, name: Option<&str>) -> Answer<BankInfo> {
+        self.preferred(name)?.into_iter().find(|bank| self.catalogue.standing(id, Some(&bank.id)).is_some()).ok_or_else(
+            || {
+                ApiError::not_found(match name {
+                    Some(name) => format!("bank '{name}' has no record of lesson {id}"),
+                    None => format!("no bank has a record of lesson {id}"),
+                })
+            },
+        )
+    }
+
+    /// The pinned bank, else the one last joined by ticket, else the home's own. Never a public bank.
+    pub fn default_bank(&self) -> Answer<BankId> {
+        if let Some(fixed) = self.view.bank.or(self.home.pinned_bank()?) {
+            return Ok(fixed);
+        }
+        let set = self.store.setting(DEFAULT_BANK_SETTING).and_then(|bytes| bytes.try_into().ok()).map(BankId);
+        let held = |id: &BankId| self.all().iter().any(|b| b.id == *id && !b.is_public());
+        set.filter(held).map_or_else(|| Ok(self.home.bank()?.id), Ok)
+    }
+
+    pub fn describe(&self, request: &api::BankRequest) -> Answer<api::ResolvedBank> {
+        let bank = self.resolve(request.bank.as_deref())?;
+        let pinned = self.home.pinned_bank()? == Some(bank.id);
+        Ok(api::ResolvedBank { bank: (&bank).into(), pinned, shared: self.is_shared(&bank)? })
+    }
+
+    /// Whether other nodes receive a bank, as far as this node knows: an unused plain ticket leaves no trace. Blocks.
+    pub fn is_shared(&self, bank: &BankInfo) -> Answer<bool> {
+        if local_bank::is_local(bank) {
+            return Ok(false);
+        }
+        let (roster, peers) = (self.roster(bank), wait(self.engine.bank_peers(bank.id))?);
+        let has_members = !peers.sharing.is_empty()
+            || !peers.query_only.is_empty()
+            || self.catalogue.authors(&bank.id).keys().any(|key| roster.role(key).current_key != self.me);
+        let invites = roster.is_closed() || roster.invitations().next().is_some();
+        Ok(bank.is_public() || !self.owns(bank) || has_members || invites)
+    }
+
+    /// Makes a bank the default, whatever is joined later.
+    pub fn pin(&self, request: &api::NamedBankRequest) -> Answer<api::ResolvedBank> {
+        let bank = self.resolve(Some(&request.bank))?;
+        if bank.is_public() {
+            return Err(ApiError::refused("a public bank cannot be the default: name it with --bank in each write"));
+        }
+        self.home.pin_bank(&self.lock, bank.id)?;
+        self.describe(&api::BankRequest { bank: None })
+    }
+
+    pub fn list(&self) -> Answer<api::DetailedBankList> {
+        let banks = self.infos(&wait(self.engine.snapshot())?);
+        let queried = self.all().into_iter().filter(|bank| self.catalogue.query_only(&bank.id).is_some());
+        let query_only = queried.map(|bank| bank.id.to_string()).collect();
+        Ok(api::DetailedBankList { list: api::BankListResponse { banks }, query_only })
+    }
+
+    pub(crate) fn infos(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {
+        let default = self.default_bank().ok();
+        let info = |bank: BankInfo| {
+            let view = snapshot.banks.get(&bank.id)?;
+            Some(api::BankInfo {
+                id: bank.id.to_string(),
+                // A public bank is joined by its founding key, also after a rotation.
+                owner: if bank.is_public() { bank.owner } else { self.roster(&bank).owner() }.to_string(),
+                records: view.records as u64,
+                lessons: self.catalogue.lesson_count(&bank.id) as u64,
+                known_root: view.known_root.to_string(),
+                held_root: view.held_root.to_string(),
+                default: Some(bank.id) == default,
+                public: bank.is_public(),
+                name: bank.name,
+            })
+        };
+        self.all().into_iter().filter_map(info).collect()
+    }
+
+    /// Idempotent: returns this node's own bank of that name, if there is one.
+    pub fn create(&self, request: &api::BankCreateRequest) -> Answer<api::BankInfo> {
+        let id = self.find_or_add(&request.name, request.public)?.to_string();
+        let found = self.infos(&wait(self.engine.snapshot())?).into_iter().find(|bank| bank.id == id);
+        found.ok_or_else(|| ApiError::failed("the bank was made but is not open yet: see 'folklore bank list'"))
+    }
+
+    fn find_or_add(&self, name: &str, public: bool) -> Answer<BankId> {
+        let name = normalise(name, Lines::One);
+        if name.is_empty() || name.len() > MAX_BANK_NAME_BYTES {
+            return Err(ApiError::bad_request(format!("a bank's name has 1 to {MAX_BANK_NAME_BYTES} bytes")));
+        }
+        refuse_secret("bank", &name)?;
+        let own = |b: &BankInfo| self.owns(b) && b.name == name && !local_bank::is_local(b);
+        if let Some(bank) = self.store.banks().into_iter().find(own) {
+            let is_public = bank.is_public();
+            if public != is_public {
+                return Err(ApiError::bad_request(format!(
+                    "bank '{}' already exists and is {}public, which cannot be changed: choose another name",
+                    brief(&name),
+                    if is_public { "" } else { "not " }
+                )));
+            }
+            return Ok(bank.id);
+        }
+        if name == local_bank::NAME {
+            return Err(ApiError::bad_request(format!("the bank name '{name}' is reserved; choose another")));
+        }
+        let mut salt = PUBLIC_SALT;
+        if !public {
+            getrandom::fill(&mut salt)
+                .map_err(|error| ApiError::failed(format!("no randomness for the bank's id: {error}")))?;
+        }
+        let info = BankInfo::new(self.me, salt, &name);
+        self.open_bank(&info)?;
+        Ok(info.id)
+    }
+
+    /// Adds a bank durably and opens it. Returns false if it already exists.
+    pub fn open_bank(&self, info: &BankInfo) -> Answer<bool> {
+        if self.store.banks().iter().any(|b| b.id == info.id) {
+            return Ok(false);
+        }
+        self.store.add_bank(info.clone())?;
+        self.catalogue.open_bank(info.clone());
+        let held = self.store.record_ids(&info.id);
+        self.engine.event_blocking(Event::BankOpened { bank: info.id, held })?;
+        Ok(true)
+    }
+
+    /// The bank that a task's storage key belongs to.
+    pub fn of_task(&self, task_key: &str) -> Answer<BankInfo> {
+        let place = task_key.split('/').next().unwrap_or_default();
+        let bank = self.all().into_iter().find(|bank| bank.id.to_string().starts_with(place));
+        bank.ok_or_else(|| ApiError::not_found("the bank of that task is gone"))
+    }
+}

@@ -1,0 +1,59 @@
+//! The part of a node that a caller can see. Services look up banks and open runs only through a [`View`], so
+//! anything outside it gives the same error as something that does not exist.
+
+use folklore_protocol::BankId;
+use folklore_store::{
+    bank::{BankInfo, Store},
+    runs::log::{RunError, RunInfo},
+};
+
+use crate::api::MIN_ID_PREFIX;
+
+const SHORT_ID_DIGITS: usize = 16;
+
+/// Enough of a bank's id to name the bank, but not to join it.
+pub(crate) fn short_bank_id(id: &BankId) -> String {
+    id.to_string()[..SHORT_ID_DIGITS].to_owned()
+}
+
+/// The default view is unrestricted.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct View {
+    /// The only visible bank, which is also the default bank.
+    pub bank: Option<BankId>,
+    /// Whether queries must have no side effects.
+    pub read_only: bool,
+    /// Whether the caller must learn no more of a bank's id than [`short_bank_id`].
+    pub short_ids: bool,
+}
+
+impl View {
+    pub(crate) fn shows(&self, bank: &BankId) -> bool {
+        self.bank.is_none_or(|only| only == *bank)
+    }
+
+    /// Whether a query may have effects on the node as a whole.
+    pub(crate) fn may_affect_node(&self) -> bool {
+        self.bank.is_none() && !self.read_only
+    }
+
+    /// Matching longer prefixes would reveal a bank's id digit by digit.
+    pub(crate) fn accepts_prefix(&self, prefix: &str) -> bool {
+        prefix.len() >= MIN_ID_PREFIX && (!self.short_ids || prefix.len() <= SHORT_ID_DIGITS)
+    }
+
+    pub(crate) fn banks(&self, store: &Store) -> Vec<BankInfo> {
+        store.banks().into_iter().filter(|bank| self.shows(&bank.id)).collect()
+    }
+
+    pub(crate) fn runs(&self, store: &Store) -> Vec<RunInfo> {
+        store.runs_here().into_iter().filter(|run| self.shows(&run.bank)).collect()
+    }
+
+    pub(crate) fn run(&self, store: &Store, name: &str) -> Result<RunInfo, RunError> {
+        match store.run_info(name)? {
+            run if self.shows(&run.bank) => Ok(run),
+            _ => Err(RunError::Unknown(name.into())),
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! The path from a token to the services: authentication, then the permission check.
+
+use std::{ops::Deref, sync::Arc};
+
+use folklore_store::bank::ReadWatch;
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::{
+    logins::Logins,
+    policy::{Action, Grant},
+    substitutions::Substitutions,
+    tokens::Tokens,
+};
+use crate::{
+    api::Answer,
+    banks::visibility::short_bank_id,
+    conversations::{Conversations, Event},
+    learning::ingest::upload::Uploads,
+    memory::{Memory, Services},
+};
+
+/// Holds the daemon's unrestricted services.
+#[derive(Clone)]
+pub(crate) struct Authority(Authorized);
+
+impl Authority {
+    pub(crate) fn new(memory: Memory, conversations: Arc<Conversations>, tokens: Tokens, uploads: Uploads) -> Self {
+        let (grant, tokens, uploads) = (Arc::new(Grant::local()), Arc::new(tokens), Arc::new(uploads));
+        Self(Authorized {
+            grant,
+            action: Action::ManageNode,
+            memory,
+            conversations,
+            tokens,
+            logins: Arc::default(),
+            uploads,
+        })
+    }
+
+    /// The holder of the per-start token.
+    pub(crate) fn owner(&self) -> Caller {
+        Caller(self.0.clone())
+    }
+
+    /// The holder of a lasting token, a login code or a dashboard session, if it is valid.
+    pub(crate) fn authenticate(&self, secret: &[u8]) -> Option<Caller> {
+        let grant = self.0.tokens.grant(secret).or_else(|| self.0.logins.grant(secret))?;
+        Some(Caller(Authorized { memory: self.0.memory.restricted(grant.view()), grant, ..self.0.clone() }))
+    }
+
+    /// Whether writes are accepted. Peers do not matter: a partitioned node keeps serving its agents.
+    pub(crate) fn is_ready(&self) -> bool {
+        self.0.ingest.store().writable().is_ok()
+    }
+}
+
+/// An authenticated caller, who has not been permitted anything yet.
+#[derive(Clone)]
+pub(crate) struct Caller(Authorized);
+
+impl Caller {
+    pub(crate) fn authorize(self, action: Action) -> Answer<Authorized> {
+        self.0.require(action).map(|()| Authorized { action, ..self.0 })
+    }
+
+    /// Whether the caller's rights come from the per-start token, and so hold only on the loopback listener.
+    pub(crate) fn is_local(&self) -> bool {
+        self.0.grant.is_local
+    }
+}
+
+/// The services, for a caller who may perform one action. Dereferences to those of `memory`.
+#[derive(Clone)]
+pub(crate) struct Authorized {
+    action: Action,
+    pub grant: Arc<Grant>,
+    pub memory: Memory,
+    pub conversations: Arc<Conversations>,
+    pub tokens: Arc<Tokens>,
+    pub logins: Arc<Logins>,
+    pub uploads: Arc<Uploads>,
+}
+
+impl Deref for Authorized {
+    type Target = Services;
+
+    fn deref(&self) -> &Services {
+        self.memory.services()
+    }
+}
+
+impl Authorized {
+    /// Checks a further action, for an option or a part of a response that needs more than its operation.
+    pub(crate) fn require(&self, action: Action) -> Answer<()> {
+        self.grant.require(action)
+    }
+
+    /// Fails if the token was revoked since it was authorised.
+    pub(crate) fn recheck(&self) -> Answer<()> {
+        self.require(self.action)
+    }
+
+    /// Runs an operation, and removes from its result what the caller must not learn.
+    ///
+    /// With `watch_reads` it fails if the database failed meanwhile, because queries skip what they cannot read.
+    pub(crate) async fn call<T: Serialize + DeserializeOwned>(
+        &self,
+        watch_reads: bool,
+        work: impl Future<Output = Answer<T>>,
+    ) -> Answer<T> {
+        self.recheck()?;
+        let reads = watch_reads.then(|| self.ingest.store().watch_reads());
+        let answer = work.await;
+        let complete = reads.as_ref().map_or(Ok(()), ReadWatch::check);
+        self.substitutions().apply(complete.map_err(Into::into).and(answer))
+    }
+
+    pub(crate) async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> Answer<T> + Send + 'static,
+    ) -> Answer<T> {
+        let this = self.clone();
+        self.memory.blocking(move |_| work(&this)).await
+    }
+
+    /// Shortens bank ids: with a full id, the caller could join the bank as a peer and outlive revocation.
+    pub(crate) fn substitutions(&self) -> Substitutions {
+        let mut substitutions = Substitutions::default();
+        if self.grant.view().short_ids {
+            for bank in self.ingest.store().banks() {
+                substitutions.add(&bank.id.to_string(), &short_bank_id(&bank.id));
+            }
+        }
+        substitutions
+    }
+
+    /// Applies the caller's view to a hook event, because the hook service resolves names among all banks. Blocks.
+    pub(crate) fn confine(&self, mut event: Event) -> Answer<Event> {
+        let view = self.grant.view();
+        if view.bank.is_some() {
+            event.confine_to(short_bank_id(&self.banks.resolve(event.bank())?.id));
+        } else if view.short_ids {
+            self.banks.resolve(event.bank())?;
+        }
+        Ok(event)
+    }
+}

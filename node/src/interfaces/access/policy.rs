@@ -1,0 +1,226 @@
+//! The permission table.
+
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use folklore_protocol::BankId;
+
+use crate::{
+    api::{Answer, ApiError, TimeMs, TokenScope},
+    banks::visibility::View,
+};
+
+/// Something that a caller asks the daemon to do.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Action {
+    ReadBank,
+    WriteLessons,
+    RecordRuns,
+    EraseRuns,
+    UseBundles,
+    BackUp,
+    Invite,
+    ManageBank,
+    Endorse,
+    InspectNode,
+    Explain,
+    Sync,
+    ManageNode,
+    ReadServerPath,
+    ChooseModel,
+    JoinBank,
+    RunGit,
+    Approve,
+    Pin,
+    CloseEpisodes,
+    ManageJobs,
+    CreateLoginLink,
+    LogIn,
+    ReadSteps,
+    ReadConversations,
+}
+
+impl Action {
+    /// The access that the action needs, and its name in a refusal.
+    fn rule(self) -> (Access, &'static str) {
+        use TokenScope::{Admin, Read, Write};
+        match self {
+            Self::ReadBank => (Access::Bank(Read), "reading a bank"),
+            Self::WriteLessons => (Access::Bank(Write), "writing lessons"),
+            Self::RecordRuns => (Access::Bank(Write), "recording a run"),
+            // A ticket grants full access to its bank, and outlives the token.
+            Self::Invite => (Access::Bank(Admin), "creating a ticket"),
+            Self::ManageBank => (Access::Bank(Admin), "changing a bank's members or policy"),
+            // On a curator's node, this decides for every member.
+            Self::Endorse => (Access::Bank(Admin), "endorsing a lesson"),
+            Self::InspectNode => (Access::Node(Read), "inspecting the node"),
+            // Explanations hold term statistics of all banks.
+            Self::Explain => (Access::Node(Read), "explaining scores"),
+            Self::Sync => (Access::Node(Write), "syncing with peers"),
+            Self::ManageNode => (Access::Node(Admin), "managing the node"),
+            Self::EraseRuns => (Access::Bank(Admin), "erasing a run"),
+            // Records contain their bank's full id.
+            Self::UseBundles => (Access::Bank(Admin), "writing or reading a bundle"),
+            // A backup contains the node's key.
+            Self::BackUp => (Access::Local, "taking a backup"),
+            Self::ReadServerPath => (Access::Local, "importing server paths, unlike /v1/import/upload,"),
+            // Some providers put the model's name in the URL.
+            Self::ChooseModel => (Access::Local, "choosing a model or its URL"),
+            // The daemon dials the addresses in a ticket.
+            Self::JoinBank => (Access::Local, "joining a bank"),
+            Self::RunGit => (Access::Local, "choosing a git remote, or git's environment,"),
+            Self::Approve => (Access::Node(Admin), "approving a lesson"),
+            Self::Pin => (Access::Node(Admin), "pinning a lesson"),
+            // The lesson quotes a conversation.
+            Self::CloseEpisodes => (Access::Node(Admin), "answering or dismissing an episode"),
+            Self::ManageJobs => (Access::Node(Admin), "retrying or dropping a job"),
+            Self::CreateLoginLink => (Access::Bank(Read), "creating a login link"),
+            Self::LogIn => (Access::Bank(Read), "logging in"),
+            // As for resuming, which also returns the steps.
+            Self::ReadSteps => (Access::Bank(Write), "reading a run's steps"),
+            // Choosing a bank for hooks shares their lessons, but not the conversations.
+            Self::ReadConversations => (Access::Node(Admin), "reading a hook conversation"),
+        }
+    }
+
+    /// Whether the action reads stored lessons or runs and changes nothing.
+    pub(crate) fn only_reads(self) -> bool {
+        matches!(self, Self::ReadBank | Self::Explain | Self::ReadSteps | Self::ReadConversations)
+    }
+
+    pub(crate) fn access(self) -> Access {
+        self.rule().0
+    }
+}
+
+/// The least that a caller must present.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    Public,
+    /// A token with this scope, which may be limited to one bank.
+    Bank(TokenScope),
+    /// A token with this scope for all banks.
+    Node(TokenScope),
+    /// The per-start token.
+    Local,
+}
+
+impl Access {
+    fn credential(self) -> String {
+        match self {
+            Self::Public => "no token".into(),
+            Self::Bank(scope) => format!("a token with {} scope", scope.as_str()),
+            Self::Node(scope) => format!("a token with {} scope for all banks", scope.as_str()),
+            Self::Local => "the token in daemon.json, on the daemon's machine".into(),
+        }
+    }
+}
+
+impl fmt::Display for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Needs {}.", self.credential())
+    }
+}
+
+/// What presents a token's rights.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Holder {
+    Token,
+    /// The code in a login link.
+    Link {
+        session_ends: TimeMs,
+    },
+    /// A dashboard session.
+    Session,
+}
+
+impl Holder {
+    /// A session may do only what the dashboard offers. It obtains nothing that outlives it, such as a token.
+    fn may(self, action: Action) -> bool {
+        use Action::*;
+        match self {
+            Self::Token => true,
+            Self::Link { .. } => matches!(action, LogIn),
+            Self::Session => matches!(
+                action,
+                ReadBank
+                    | ReadSteps
+                    | ReadConversations
+                    | WriteLessons
+                    | Endorse
+                    | InspectNode
+                    | Explain
+                    | Sync
+                    | Approve
+                    | Pin
+                    | CloseEpisodes
+                    | ManageJobs
+            ),
+        }
+    }
+}
+
+/// The rights of a token, shared with its requests in flight so that revocation reaches them.
+#[derive(Debug)]
+pub(crate) struct Grant {
+    pub(super) scope: TokenScope,
+    pub(super) holder: Holder,
+    pub(super) is_local: bool,
+    bank: Option<BankId>,
+    /// Shared by all holders.
+    revoked: Arc<AtomicBool>,
+}
+
+impl Grant {
+    /// The rights of the per-start token.
+    pub(super) fn local() -> Self {
+        Self { is_local: true, ..Self::lasting(TokenScope::Admin, None) }
+    }
+
+    pub(super) fn lasting(scope: TokenScope, bank: Option<BankId>) -> Self {
+        Self { scope, bank, holder: Holder::Token, is_local: false, revoked: Arc::default() }
+    }
+
+    pub(super) fn delegate(&self, holder: Holder) -> Self {
+        Self { holder, revoked: self.revoked.clone(), ..*self }
+    }
+
+    pub(super) fn has_same_token(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.revoked, &other.revoked)
+    }
+
+    pub(super) fn is_revoked(&self) -> bool {
+        self.revoked.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn revoke(&self) {
+        self.revoked.store(true, Ordering::SeqCst);
+    }
+
+    pub(super) fn view(&self) -> View {
+        let short_ids = self.scope < TokenScope::Admin || !matches!(self.holder, Holder::Token);
+        View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids }
+    }
+
+    pub(super) fn require(&self, action: Action) -> Answer<()> {
+        if self.is_revoked() {
+            return Err(ApiError::refused("the token was revoked"));
+        }
+        let (access, name) = action.rule();
+        if !self.holder.may(action) {
+            return Err(ApiError::refused(format!("{name} is not open to a dashboard login: use the command line")));
+        }
+        let allowed = match access {
+            Access::Public => true,
+            Access::Bank(scope) => self.scope >= scope,
+            Access::Node(scope) => self.scope >= scope && self.bank.is_none(),
+            Access::Local => self.is_local,
+        };
+        if allowed { Ok(()) } else { Err(ApiError::refused(format!("{name} needs {}", access.credential()))) }
+    }
+}

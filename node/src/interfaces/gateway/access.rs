@@ -1,0 +1,78 @@
+//! Admits callers from other machines by their Folklore token, which only the daemon can check.
+
+use std::{
+    collections::HashMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use axum::http::request::Parts;
+use parking_lot::Mutex;
+
+use super::error::GatewayError;
+use crate::interfaces::hooks::Relay;
+
+/// After this time a token is checked again in the background.
+const RECHECK_AFTER: Duration = Duration::from_secs(2);
+/// After this time a request waits for the check of its token, but for no longer than [`STALE_WAIT`].
+const STALE_AFTER: Duration = Duration::from_secs(10);
+const STALE_WAIT: Duration = Duration::from_millis(500);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(super) struct Access {
+    relay: Arc<Relay>,
+    bank: Option<String>,
+    /// When each valid token's last check began. The daemon limits the number of tokens.
+    admitted: Mutex<HashMap<blake3::Hash, Instant>>,
+}
+
+/// Removes the token from its header or from the start of the path. Returns it, and the rest of the path.
+pub(super) fn take_token(head: &mut Parts) -> (Option<String>, String) {
+    let in_header = head.headers.remove("folklore-token").and_then(|value| Some(value.to_str().ok()?.to_owned()));
+    let Some(rest) = head.uri.path().strip_prefix("/token/") else { return (in_header, head.uri.path().to_owned()) };
+    let (token, path) = rest.split_once('/').unwrap_or((rest, ""));
+    (Some(token.to_owned()), format!("/{path}"))
+}
+
+impl Access {
+    pub fn new(relay: Arc<Relay>, bank: Option<String>) -> Self {
+        Self { relay, bank, admitted: Mutex::default() }
+    }
+
+    /// While the daemon is away, the tokens that it accepted earlier stay valid.
+    pub async fn admit(self: &Arc<Self>, token: Option<&str>) -> Result<(), GatewayError> {
+        let token = token.ok_or(GatewayError::NoToken)?;
+        let age = self.admitted.lock().get_mut(&blake3::hash(token.as_bytes())).map(|checked| {
+            let age = checked.elapsed();
+            if age >= RECHECK_AFTER {
+                *checked = Instant::now();
+            }
+            age
+        });
+        match age {
+            None => self.clone().check(token.to_owned()).await,
+            Some(age) if age < RECHECK_AFTER => Ok(()),
+            Some(age) => {
+                let check = tokio::spawn(self.clone().check(token.to_owned()));
+                if age >= STALE_AFTER
+                    && let Ok(Ok(Err(refusal @ GatewayError::InvalidToken))) =
+                        tokio::time::timeout(STALE_WAIT, check).await
+                {
+                    return Err(refusal);
+                }
+                Ok(())
+            }
+        }
+    }
+
+    async fn check(self: Arc<Self>, token: String) -> Result<(), GatewayError> {
+        let answer = tokio::time::timeout(CHECK_TIMEOUT, self.relay.accepts(&token, self.bank.clone())).await;
+        let key = blake3::hash(token.as_bytes());
+        if answer.ok().flatten().ok_or(GatewayError::TokenUnchecked)? {
+            self.admitted.lock().insert(key, Instant::now());
+            return Ok(());
+        }
+        self.admitted.lock().remove(&key);
+        Err(GatewayError::InvalidToken)
+    }
+}

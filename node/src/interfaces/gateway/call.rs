@@ -1,0 +1,184 @@
+//! A model request as turns of a conversation, and whether it belongs to an agent's task.
+
+use serde_json::json;
+
+use super::{
+    history::{Mark, Outline, hash},
+    labels::Labels,
+    rebuilt,
+    request::ModelRequest,
+    splice::Spot,
+};
+use crate::formats::turns::{self, Place, Reply, ToolResult, Turn};
+
+/// A system prompt that teaches a model to write actions is longer. A short one may be shared with any other call.
+const MIN_AGENT_PROMPT_BYTES: usize = 200;
+
+pub(super) struct Call<'a> {
+    pub request: &'a ModelRequest<'a>,
+    pub labels: &'a Labels,
+    pub outline: Outline,
+    turns: Vec<Turn>,
+    /// The position of the first of `turns`. The request does not repeat the earlier ones.
+    pub first: usize,
+    /// Whether the call is taken for an agent's task.
+    pub is_followed: bool,
+    /// The table's id of the call's conversation, if something other than the turns has identified it.
+    pub conversation: Option<u64>,
+    /// The request's only prompt, if it has no history.
+    pub prompt: Option<rebuilt::Prompt>,
+    /// The failure of a call that the request leaves out. It stands at the end of the last turn.
+    pub dropped: Option<ToolResult>,
+    /// The place of the only prompt, if it is a later step of a conversation. All added text goes there.
+    rebuilt_at: Option<Place>,
+}
+
+/// The part of a conversation that a request continues without repeating it.
+#[derive(Default)]
+pub(super) struct Earlier {
+    pub conversation: Option<u64>,
+    pub marks: Vec<Mark>,
+    pub reply: Option<Reply>,
+}
+
+impl<'a> Call<'a> {
+    pub fn new(request: &'a ModelRequest<'a>, labels: &'a Labels, earlier: Earlier) -> Self {
+        let turns = turns::read(&request.messages, earlier.reply);
+        let prompt = match &turns[..] {
+            [Turn::Prompt(text, _)] if request.continues.is_none() => {
+                Some(rebuilt::Prompt::new(&request.system_prompt(), text))
+            }
+            _ => None,
+        };
+        let first = earlier.marks.len();
+        let outline = Outline::new(earlier.marks, &turns, labels.run.is_some());
+        Self {
+            request,
+            labels,
+            outline,
+            turns,
+            first,
+            is_followed: false,
+            conversation: earlier.conversation,
+            prompt,
+            dropped: None,
+            rebuilt_at: None,
+        }
+    }
+
+    /// Makes the request's only prompt the result of `step`, which follows the turns `marks` of `conversation`.
+    pub fn continue_step(&mut self, conversation: u64, marks: Vec<Mark>, step: &rebuilt::Step) {
+        let Some(Turn::Prompt(text, place)) = self.turns.first() else { return };
+        self.rebuilt_at = Some(*place);
+        self.turns = turns::read(&[json!({"role": "tool", "content": step.result(text)})], Some(step.reply.clone()));
+        self.first = marks.len();
+        self.outline = Outline::new(marks, &self.turns, self.labels.run.is_some());
+        self.conversation = Some(conversation);
+    }
+
+    pub fn is_rebuilt(&self) -> bool {
+        self.rebuilt_at.is_some()
+    }
+
+    pub fn turn(&self, at: usize) -> Option<&Turn> {
+        self.turns.get(at.checked_sub(self.first)?)
+    }
+
+    /// Where text for the turn at `at` goes. `None` if the request does not have that turn, or the turn has no text.
+    pub fn spot(&self, at: usize) -> Option<Spot> {
+        let place = match (self.rebuilt_at, self.turn(at)) {
+            (Some(place), _) => place,
+            (None, Some(Turn::Prompt(_, place) | Turn::Result(_, place))) => *place,
+            _ => return None,
+        };
+        self.request.spot(place)
+    }
+
+    /// The text of the request's last message, as the client wrote it.
+    pub fn last_text(&self) -> Option<&str> {
+        let content = &self.request.messages.last()?["content"];
+        content.as_str().or_else(|| content.as_array()?.last()?["text"].as_str())
+    }
+
+    /// The id of the event for the turn at `at`.
+    pub fn event_id(&self, at: usize) -> String {
+        format!("{:016x}", self.outline.chains[at])
+    }
+
+    fn has_results(&self) -> bool {
+        self.dropped.is_some() || self.turns.iter().any(|turn| matches!(turn, Turn::Result(..)))
+    }
+
+    fn has_calls(&self) -> bool {
+        self.turns.iter().any(|turn| matches!(turn, Turn::Reply(reply) if !reply.calls.is_empty()))
+    }
+
+    /// Whether the request itself shows that it belongs to an agent's task.
+    pub fn is_task(&self) -> bool {
+        let is_labelled = self.labels.run.is_some() || self.labels.outcome.is_some();
+        self.labels.is_task.unwrap_or_else(|| is_labelled || self.request.offers_tools() || self.has_results())
+    }
+
+    /// Whether it has calls and then a prompt, but offers no tools, as a request for a summary or a grade does.
+    pub fn may_be_about_a_task(&self) -> bool {
+        let ends_with_prompt = matches!(self.turns.last(), Some(Turn::Prompt(..)));
+        self.labels.is_task.is_none()
+            && self.labels.outcome.is_none()
+            && ends_with_prompt
+            && self.has_calls()
+            && !self.request.offers_tools()
+    }
+
+    /// Whether the agent writes its actions into its replies, and has had a result.
+    pub fn has_written_actions(&self) -> bool {
+        self.has_results() && (self.is_rebuilt() || !self.has_calls())
+    }
+
+    /// The hash of the caller and its system prompt, if the request offers no tools and the prompt is long enough to
+    /// identify an agent.
+    pub fn agent_prompt(&self) -> Option<Mark> {
+        if self.request.offers_tools() {
+            return None;
+        }
+        let prompt = self.request.system_prompt();
+        let is_distinct = prompt.len() >= MIN_AGENT_PROMPT_BYTES;
+        is_distinct.then(|| hash("system", [self.labels.caller().as_str(), &prompt]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::interfaces::gateway::{api::Api, splice::splice, testing::labels};
+
+    #[test]
+    fn text_is_spliced_into_the_last_turn_and_no_other_byte_changes() {
+        // The text belongs at the `@`.
+        for (api, template) in [
+            (Api::Chat, r#"{"top_p": 1.0e0,  "messages": [{"content": "caf\u00e9@", "role": "user"}]}"#),
+            (
+                Api::Chat,
+                r#"{"messages": [{"role": "user", "content": "hi"},
+                    {"role": "assistant", "tool_calls": [{"id": "1", "function": {"name": "ls", "arguments": "{}"}}]},
+                    {"role": "tool", "tool_call_id": "1", "content": "empty@"}]}"#,
+            ),
+            (
+                Api::Messages,
+                r#"{"system": "s", "messages": [{"role": "user", "content": "hi"},
+                    {"role": "assistant", "content": [{"type": "tool_use", "id": "1", "name": "ls", "input": {}}]},
+                    {"role": "user", "content": [{"type": "tool_result", "tool_use_id": "1",
+                        "content": [{"type": "text", "text": "empty@"}]}]}]}"#,
+            ),
+            (Api::Responses, r#"{"input": "hi@", "store": false}"#),
+            (Api::Gemini, r#"{"contents": [{"role": "user", "parts": [{"text": "a"}, {"text": "b@"}]}]}"#),
+        ] {
+            let body = template.replace('@', "");
+            let request = ModelRequest::parse(api, "", body.as_bytes()).unwrap();
+            let labels = labels(&[]);
+            let call = Call::new(&request, &labels, Earlier::default());
+            let spot = call.spot(call.outline.marks.len() - 1).unwrap();
+            let spliced = splice(body.as_bytes(), vec![(spot, "lesson".into())]);
+            assert_eq!(String::from_utf8_lossy(&spliced), template.replace('@', r"\n\nlesson"));
+        }
+    }
+}

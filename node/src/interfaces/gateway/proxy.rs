@@ -1,0 +1,229 @@
+//! The gateway's HTTP server: its own routes, and the path of each request to the upstream and back.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    Json, Router,
+    body::{Body, Bytes},
+    extract::{Request, State},
+    http::{HeaderMap, Method, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use serde_json::json;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    access::{self, Access},
+    api::{Api, Operation},
+    body::{self, Received},
+    error::GatewayError,
+    follow::Unfollowed,
+    labels::Labels,
+    receipts::Receipts,
+    recorder::Recorder,
+    request::ModelRequest,
+    response::{self, ResponseTo},
+    settings::Settings,
+    splice,
+    tracker::{RECEIPT_WAIT, Tracker},
+    traffic::{Traffic, Unread},
+    upstream::Upstream,
+};
+use crate::interfaces::{hooks::Relay, http::ProxyListener};
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// How long shutdown waits for events that are not delivered yet.
+const STOP_GRACE: Duration = Duration::from_secs(10);
+const NO_AUTHOR: &str = "no model reflects on conversations, so only errors that the rules recognise will teach: pass \
+                         --induce, or set induction.provider for the daemon";
+
+struct Gateway {
+    upstream: Upstream,
+    /// `None` on loopback, where no token is needed.
+    access: Option<Arc<Access>>,
+    tracker: Arc<Tracker>,
+    traffic: Traffic,
+}
+
+/// A request on its way to the upstream.
+struct Outgoing {
+    body: Body,
+    /// `None` if the response passes unread.
+    response_to: Option<ResponseTo>,
+    /// See [`Unfollowed::may_be_refused`].
+    may_be_refused: bool,
+}
+
+impl From<Body> for Outgoing {
+    fn from(body: Body) -> Self {
+        Self { body, response_to: None, may_be_refused: false }
+    }
+}
+
+/// Serves until `stop` is cancelled and the open requests have finished, and then ends the open runs.
+pub(crate) async fn serve(
+    listener: ProxyListener,
+    upstream: Upstream,
+    relay: Relay,
+    settings: Settings,
+    stop: CancellationToken,
+) {
+    let relay = Arc::new(relay);
+    let is_remote = listener.is_remote();
+    let grace = settings.stop;
+    let access = is_remote.then(|| Arc::new(Access::new(relay.clone(), settings.bank.clone())));
+    let recorder = Arc::new(Recorder::new(relay.clone(), settings, is_remote));
+    let receipts = Arc::new(Receipts::new(relay, recorder.scope.clone()));
+    let tracker = Arc::new(Tracker::new(recorder.clone(), receipts.clone()));
+    let gateway = Arc::new(Gateway { upstream, access, tracker: tracker.clone(), traffic: Traffic::default() });
+    let upkeep = stop.run_until_cancelled(async {
+        if gateway.ask_for_author().await == Some(false) {
+            tracing::warn!("{NO_AUTHOR}");
+        }
+        loop {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+            tracker.sweep();
+        }
+    });
+    let router = Router::new().fallback(handle).with_state(gateway.clone());
+    tokio::join!(listener.serve(router, stop.clone(), grace), upkeep);
+    tracker.end_all();
+    if tokio::time::timeout(STOP_GRACE, futures::future::join(recorder.drain(), receipts.drain())).await.is_err() {
+        tracing::warn!("the gateway stopped before the daemon had all its events and receipts");
+    }
+}
+
+async fn handle(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
+    gateway.respond(request).await.unwrap_or_else(IntoResponse::into_response)
+}
+
+impl Gateway {
+    async fn respond(&self, request: Request) -> Result<Response, GatewayError> {
+        let (mut head, body) = request.into_parts();
+        let (token, path) = access::take_token(&mut head);
+        let is_health = path == "/folklore/health";
+        if let Some(access) = &self.access {
+            match access.admit(token.as_deref()).await {
+                Err(_) if is_health => return Ok(Json(json!({"ok": true})).into_response()),
+                admitted => admitted?,
+            }
+        }
+        if is_health {
+            let health = json!({"ok": true, "author": self.has_author(), "calls": self.traffic.counts()});
+            return Ok(Json(health).into_response());
+        }
+        let labels = Labels::take(&mut head.headers, token.as_deref())?;
+        // A client's base URL may end in `/v1`.
+        match path.strip_prefix("/v1").unwrap_or(&path).strip_prefix("/folklore/") {
+            Some("end") if head.method == Method::POST => return self.end(&labels).await,
+            Some(_) => return Err(GatewayError::UnknownRoute),
+            None => {}
+        }
+        if head.headers.get(header::UPGRADE).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket")) {
+            self.count_unread(Unread::Websocket, &path);
+            return Err(GatewayError::Websocket);
+        }
+        let url = self.upstream.url(&path, head.uri.query())?;
+        let outgoing = match Operation::of(&head.method, &path) {
+            Operation::Generate(api) => self.read(api, false, &path, &mut head.headers, body, &labels).await?,
+            Operation::Count(api) => self.read(api, true, &path, &mut head.headers, body, &labels).await?,
+            Operation::Poll => Outgoing { response_to: Some(ResponseTo::Poll(labels)), ..body.into() },
+            Operation::Unknown(name) => {
+                self.traffic.count_unread(Unread::UnknownApi, name);
+                body.into()
+            }
+            Operation::Other => body.into(),
+        };
+        if outgoing.response_to.is_some() {
+            response::accept_readable_encodings(&mut head.headers);
+        }
+        let response = self.upstream.send(url, head, outgoing.body).await?;
+        // Clients give up at a 400, and try again after a 503.
+        if outgoing.may_be_refused && response.status() == StatusCode::BAD_REQUEST {
+            return Err(GatewayError::AdditionsUnknown);
+        }
+        match outgoing.response_to {
+            Some(response_to) if response.status().is_success() => {
+                Ok(response::observe(response, self.tracker.clone(), response_to))
+            }
+            _ => Ok(response),
+        }
+    }
+
+    /// Reads a model call and adds its text. One that is not understood stays as it is.
+    async fn read(
+        &self,
+        api: Api,
+        only_counts: bool,
+        path: &str,
+        headers: &mut HeaderMap,
+        body: Body,
+        labels: &Labels,
+    ) -> Result<Outgoing, GatewayError> {
+        let received = match body::receive(body).await? {
+            Received::Whole(bytes) => bytes,
+            Received::TooLong(stream) => {
+                self.count_unread(Unread::TooLong, path);
+                return Ok(stream.into());
+            }
+        };
+        let followed = async {
+            let decoded = body::decompress(headers, &received)?;
+            let request = ModelRequest::parse(api, path, &decoded).ok_or(Unread::Malformed)?;
+            let treatment = self.tracker.follow(&request, labels, only_counts).await?;
+            Ok::<(Bytes, _), Unfollowed>((decoded.clone(), treatment))
+        };
+        let (decoded, treatment) = match followed.await {
+            Ok(followed) => followed,
+            Err(Unfollowed { reason, may_be_refused }) => {
+                if !only_counts {
+                    self.count_unread(reason, path);
+                }
+                return Ok(Outgoing { may_be_refused, ..Body::from(received).into() });
+            }
+        };
+        if !only_counts {
+            self.traffic.count(treatment.is_task);
+        }
+        let bytes = if treatment.additions.is_empty() {
+            received
+        } else {
+            headers.remove(header::CONTENT_ENCODING);
+            splice::splice(&decoded, treatment.additions)
+        };
+        headers.insert(header::CONTENT_LENGTH, bytes.len().into());
+        let response_to = treatment.exchange.map(|exchange| ResponseTo::Call(api, Box::new(exchange)));
+        Ok(Outgoing { response_to, ..Body::from(bytes).into() })
+    }
+
+    fn count_unread(&self, reason: Unread, path: &str) {
+        self.traffic.count_unread(reason, path.rsplit(['/', ':']).next().unwrap_or_default());
+    }
+
+    /// Whether a model reflects on conversations. `None` if the daemon has not said.
+    fn has_author(&self) -> Option<bool> {
+        match self.tracker.recorder.settings.induce_url {
+            Some(_) => Some(true),
+            None => self.tracker.receipts.has_author(),
+        }
+    }
+
+    async fn ask_for_author(&self) -> Option<bool> {
+        self.tracker.receipts.find(Vec::new(), Instant::now() + RECEIPT_WAIT).await.ok()?;
+        self.has_author()
+    }
+
+    async fn end(&self, labels: &Labels) -> Result<Response, GatewayError> {
+        let run = labels.run.as_ref().ok_or(GatewayError::NoRun)?;
+        let endings = self.tracker.end_run(labels).await.map_err(|_| GatewayError::NotRecorded)?;
+        let ended = futures::future::join_all(endings).await;
+        if ended.is_empty() {
+            return Err(GatewayError::UnknownRun(run.clone()));
+        }
+        if !ended.iter().all(|is_stored| matches!(is_stored, Ok(true))) {
+            return Err(GatewayError::NotRecorded);
+        }
+        Ok(Json(json!({"run": run, "conversations": ended.len()})).into_response())
+    }
+}

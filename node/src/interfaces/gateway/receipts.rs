@@ -1,0 +1,109 @@
+//! Saves and finds [receipts](crate::conversations::receipts) at the daemon.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::{
+    sync::{Semaphore, oneshot},
+    time::{Instant, sleep, timeout_at},
+};
+use tokio_util::task::TaskTracker;
+
+use crate::{
+    conversations::receipts::{FindReceipt, FoundReceipt, Receipt, SaveReceipt, Scope},
+    interfaces::hooks::Relay,
+};
+
+/// Concurrent calls to the daemon.
+const MAX_CALLS: usize = 64;
+/// The receipts that may wait for the daemon.
+const MAX_WAITING: usize = 16_384;
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) struct Receipts {
+    relay: Arc<Relay>,
+    scope: Scope,
+    calls: Semaphore,
+    /// Lets one receipt at a time try whether the daemon is back.
+    retrying: Semaphore,
+    tasks: TaskTracker,
+    /// Whether the daemon has a model that reflects on conversations. `None` until it has said so.
+    has_author: Mutex<Option<bool>>,
+    is_overflowing: AtomicBool,
+}
+
+/// The daemon did not answer in time.
+pub(super) struct NoAnswer;
+
+/// Closes when the first attempt to save a receipt is over.
+pub(super) type Saving = oneshot::Receiver<()>;
+
+impl Receipts {
+    pub fn new(relay: Arc<Relay>, scope: Scope) -> Self {
+        Self {
+            relay,
+            scope,
+            calls: Semaphore::new(MAX_CALLS),
+            retrying: Semaphore::new(1),
+            tasks: TaskTracker::new(),
+            has_author: Mutex::default(),
+            is_overflowing: AtomicBool::new(false),
+        }
+    }
+
+    /// The receipt of the first key that has one.
+    pub async fn find(&self, keys: Vec<u64>, deadline: Instant) -> Result<Option<FoundReceipt>, NoAnswer> {
+        let request = FindReceipt { scope: self.scope.clone(), keys };
+        let call = async {
+            let _slot = self.calls.acquire().await;
+            self.relay.find_receipt(&request).await
+        };
+        let search = timeout_at(deadline, call).await.ok().flatten().ok_or(NoAnswer)?;
+        *self.has_author.lock() = search.has_author;
+        Ok(search.found)
+    }
+
+    /// Tries until the daemon has the receipt.
+    pub fn save(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt) -> Saving {
+        let (attempted, saving) = oneshot::channel::<()>();
+        let is_full = self.tasks.len() >= MAX_WAITING;
+        let was_full = self.is_overflowing.swap(is_full, Ordering::Relaxed);
+        if is_full && !was_full {
+            tracing::warn!("too many receipts wait for the daemon, so other gateways cannot continue the newest turns");
+        }
+        if is_full {
+            return saving;
+        }
+        let request = SaveReceipt { scope: self.scope.clone(), keys, receipt };
+        let this = self.clone();
+        self.tasks.spawn(async move {
+            let slot = this.calls.acquire().await;
+            let is_saved = this.relay.save_receipt(&request).await;
+            drop(slot);
+            drop(attempted);
+            if !is_saved {
+                let _turn = this.retrying.acquire().await;
+                while !this.relay.save_receipt(&request).await {
+                    sleep(RETRY_INTERVAL).await;
+                }
+            }
+        });
+        saving
+    }
+
+    pub fn has_author(&self) -> Option<bool> {
+        *self.has_author.lock()
+    }
+
+    /// Waits until all receipts are saved.
+    pub async fn drain(&self) {
+        self.tasks.close();
+        self.tasks.wait().await;
+    }
+}

@@ -1,0 +1,163 @@
+//! Delivers events to the daemon in the background, in order within each conversation.
+//!
+//! A request waits only for the events of its newest turns, because text can be added to no earlier one.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use tokio::{
+    sync::{Semaphore, oneshot},
+    time::{Instant, timeout_at},
+};
+use tokio_util::task::TaskTracker;
+
+use super::{
+    events::{Batch, Channel, Conclusion, PendingText},
+    labels::Labels,
+    settings::Settings,
+};
+use crate::{
+    api::TimeMs,
+    conversations::{Ending, Event, Judge, Kind, receipts::Scope},
+    interfaces::hooks::{Context, Relay},
+};
+
+/// The text that may wait for a slow daemon. Further events are dropped.
+const MAX_BACKLOG_BYTES: usize = 64 * 1024 * 1024;
+/// The memory of an event, apart from its text.
+const EVENT_BYTES: usize = 1024;
+/// Concurrent calls to the daemon. The daemon refuses more than 256.
+const MAX_CALLS: usize = 64;
+/// Concurrent ends of runs. They are slow, and must leave room for the calls that requests wait for.
+const MAX_ENDINGS: usize = 2;
+
+pub(super) struct Recorder {
+    pub settings: Settings,
+    relay: Arc<Relay>,
+    pub scope: Scope,
+    /// Makes session names differ from those of other gateways, and of earlier starts.
+    instance: u32,
+    backlog: Arc<Semaphore>,
+    calls: Semaphore,
+    endings: Semaphore,
+    tasks: TaskTracker,
+    /// The daemon has missed a deadline and answered nothing since, so requests do not wait for it.
+    is_stalled: AtomicBool,
+}
+
+impl Recorder {
+    pub fn new(relay: Arc<Relay>, settings: Settings, is_remote: bool) -> Self {
+        Self {
+            scope: Scope { bank: settings.bank.clone(), confined: is_remote && settings.bank.is_some() },
+            settings,
+            relay,
+            instance: getrandom::u32().unwrap_or(TimeMs::now().0 as u32),
+            backlog: Arc::new(Semaphore::new(MAX_BACKLOG_BYTES)),
+            calls: Semaphore::new(MAX_CALLS),
+            endings: Semaphore::new(MAX_ENDINGS),
+            tasks: TaskTracker::new(),
+            is_stalled: AtomicBool::new(false),
+        }
+    }
+
+    /// A name that no other gateway gives. `number` is unique in this process.
+    pub fn unique_name(&self, number: u64) -> String {
+        format!("{:08x}.{number}", self.instance)
+    }
+
+    /// Begins a session.
+    pub fn open(&self, labels: &Labels, number: u64) -> Channel {
+        let run = labels.run.as_ref().map(|run| format!("{run}.")).unwrap_or_default();
+        let project = labels.project.clone().unwrap_or_else(|| self.settings.project.clone());
+        Channel::new(&self.scope, format!("{run}{}", self.unique_name(number)), None, project)
+    }
+
+    pub fn deliver(self: &Arc<Self>, mut batch: Batch) {
+        let bytes: usize = batch.events.iter().map(|(event, _)| EVENT_BYTES + event.text_bytes()).sum();
+        let room = self.backlog.clone().try_acquire_many_owned(bytes.try_into().unwrap_or(u32::MAX));
+        if room.is_err() {
+            tracing::warn!(events = batch.events.len(), "dropping events, because too many wait for the daemon");
+            batch.events.clear();
+        }
+        let this = self.clone();
+        self.tasks.spawn(async move {
+            this.send(&mut batch).await;
+            drop(batch);
+            drop(room);
+        });
+    }
+
+    async fn send(&self, batch: &mut Batch) {
+        if let Some(previous) = batch.previous.take() {
+            let _ = previous.await;
+        }
+        for (event, sender) in batch.events.drain(..) {
+            let _slot = self.calls.acquire().await;
+            let was_awaited = sender.is_some();
+            if let Some(sender) = sender.filter(|sender| !sender.is_closed()) {
+                let Some(text) = self.relay.ask(event.clone()).await else { continue };
+                self.is_stalled.store(false, Ordering::Relaxed);
+                // Sending the event again tells the daemon that the model has not seen the text.
+                if sender.send(text).is_ok() {
+                    continue;
+                }
+            }
+            if self.relay.tell(event, was_awaited).await {
+                self.is_stalled.store(false, Ordering::Relaxed);
+            }
+        }
+    }
+
+    /// When a request that arrives now stops waiting for lessons.
+    pub fn deadline(&self) -> Instant {
+        let wait = if self.is_stalled.load(Ordering::Relaxed) { Duration::ZERO } else { self.settings.wait };
+        Instant::now() + wait
+    }
+
+    /// `None` if the daemon has no text, or has not replied in time.
+    pub async fn wait(&self, mut text: PendingText, deadline: Instant) -> Option<Context> {
+        if let Ok(reply) = timeout_at(deadline, &mut text).await {
+            return reply.ok().flatten();
+        }
+        if !self.is_stalled.swap(true, Ordering::Relaxed) {
+            tracing::warn!("the daemon has not replied within --wait-ms; requests go on without new lessons");
+        }
+        text.close();
+        text.try_recv().ok().flatten()
+    }
+
+    /// Ends a run after its earlier events, unless `has_moved_on` finds that another gateway has continued it. The
+    /// receiver tells whether the daemon has stored the end.
+    pub fn end(
+        self: &Arc<Self>,
+        mut batch: Batch,
+        Conclusion { outcome, answer, model }: Conclusion,
+        has_moved_on: impl Future<Output = bool> + Send + 'static,
+    ) -> oneshot::Receiver<bool> {
+        let judge =
+            self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
+        let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);
+        event.outcome = outcome;
+        let ending = Ending { event, answer, judge };
+        let (sender, receiver) = oneshot::channel();
+        let this = self.clone();
+        self.tasks.spawn(async move {
+            this.send(&mut batch).await;
+            let _slot = this.endings.acquire().await;
+            let _ = sender.send(!has_moved_on.await && this.relay.end(ending).await);
+            drop(batch);
+        });
+        receiver
+    }
+
+    /// Waits until all events are delivered.
+    pub async fn drain(&self) {
+        self.tasks.close();
+        self.tasks.wait().await;
+    }
+}

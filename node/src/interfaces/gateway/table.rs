@@ -1,0 +1,350 @@
+//! The conversations in the gateway's memory, and the search for the one that a call belongs to.
+//!
+//! The table is a cache. Whatever it does not know for certain is looked up in the daemon's receipts.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use super::{
+    call::{Call, Earlier},
+    conversation::Conversation,
+    history::{Additions, History, Relation},
+    labels::Labels,
+};
+use crate::{conversations::receipts::FoundReceipt, formats::turns::Turn};
+
+/// The time after a rebuilt prompt within which an unnamed run's next step can come.
+const MAX_STEP_TIME: Duration = Duration::from_secs(300);
+/// The conversations whose latest step a rebuilt prompt is compared with.
+const MAX_COMPARED_STEPS: usize = 512;
+
+#[derive(Default)]
+pub(super) struct Table {
+    /// By id. A conversation has the id of its first request.
+    pub open: BTreeMap<u64, Conversation>,
+    last_id: u64,
+}
+
+/// A receipt, and the position of its reply in the request.
+pub(super) struct Anchor {
+    pub found: FoundReceipt,
+    pub reply: usize,
+}
+
+/// A conversation that a call may belong to. The better of two candidates is the greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Candidate {
+    pub is_certain: bool,
+    pub relation: Relation,
+    shared_turns: usize,
+    id: u64,
+}
+
+/// A call's place in its conversation.
+pub(super) struct Position {
+    /// The conversation that the call continues or branches from, if the table has it.
+    pub known: Option<u64>,
+    pub is_branch: bool,
+    /// The history with this call.
+    pub history: History,
+    /// The position of the first turn that is new.
+    pub new_from: usize,
+    /// The number of requests before this one.
+    pub earlier_requests: u64,
+    /// Whether the client has dropped turns with added text.
+    pub is_compacted: bool,
+}
+
+impl Table {
+    /// An id for a request. Later requests get higher ones.
+    pub fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    /// The history of a response that the server keeps.
+    pub fn stored_response(&self, id: &str, labels: &Labels) -> Option<Earlier> {
+        self.open.iter().rev().filter(|(_, it)| labels.is_caller_of(&it.labels)).find_map(|(conversation, it)| {
+            let stored = it.stored.iter().rfind(|stored| stored.id == id)?;
+            let marks = it.history.marks.get(..stored.turns)?.to_vec();
+            Some(Earlier { conversation: Some(*conversation), marks, reply: Some(stored.reply.clone()?) })
+        })
+    }
+
+    /// Joins a call without history to the conversation whose next step it is, if there is one.
+    pub fn find_rebuilt(&self, call: &mut Call<'_>) {
+        let Some(prompt) = &call.prompt else { return };
+        let is_named = call.labels.run.is_some();
+        let is_waiting = |it: &Conversation| {
+            let is_recent = is_named || it.touched.elapsed() < MAX_STEP_TIME;
+            it.step.is_some() && is_recent && !it.has_outcome && call.labels.continues(&it.labels)
+        };
+        let steps = self.open.iter().rev().filter(|(_, it)| is_waiting(it)).take(MAX_COMPARED_STEPS);
+        let likeness = |it: &Conversation| it.step.as_ref()?.likeness(prompt, is_named);
+        let Some((_, id)) = steps.filter_map(|(id, it)| Some((likeness(it)?, *id))).max() else { return };
+        let Conversation { step: Some(step), history, .. } = &self.open[&id] else { return };
+        if let Some(marks) = history.marks.get(..step.turns) {
+            call.continue_step(id, marks.to_vec(), step);
+        }
+    }
+
+    /// Joins a call to the conversation whose latest action it has left out, if it ends with that action's error.
+    pub fn find_dropped(&self, call: &mut Call<'_>) {
+        let Some(text) = call.last_text() else { return };
+        let marks = &call.outline.marks;
+        let last = marks.len() - 1;
+        let ends_with_prompt = matches!(call.turn(last), Some(Turn::Prompt(..)));
+        let failure = |it: &Conversation| {
+            let open_call = it.open_call.as_ref()?;
+            let known = &it.history.marks;
+            if !call.labels.continues(&it.labels) {
+                None
+            } else if known.len() == marks.len() && known[..last] == marks[..last] {
+                // The client has left out the whole reply.
+                open_call.failure_after(text)
+            } else if ends_with_prompt && known.len() + 2 == marks.len() && marks.starts_with(known) {
+                // The client has kept the reply's text.
+                open_call.failure(text)
+            } else {
+                None
+            }
+        };
+        if let Some((id, failure)) = self.open.iter().rev().find_map(|(id, it)| Some((*id, failure(it)?))) {
+            call.conversation = Some(id);
+            call.dropped = Some(failure);
+            call.prompt = None;
+        }
+    }
+
+    /// The conversation that is most like the call's.
+    pub fn closest(&self, call: &Call<'_>) -> Option<Candidate> {
+        self.open.iter().filter_map(|(id, conversation)| Candidate::of(call, *id, conversation)).max()
+    }
+
+    /// Whether the call's conversation has offered tools. `None` if it has no earlier request.
+    pub fn has_offered_tools(&self, call: &Call<'_>, anchor: Option<&Anchor>) -> Option<bool> {
+        match anchor {
+            Some(anchor) => Some(anchor.found.receipt.has_tools),
+            None => self.closest(call).map(|closest| self.open[&closest.id].has_tools),
+        }
+    }
+
+    /// Places a call by its receipt, unless the table knows better or there is none.
+    pub fn locate(&self, call: &Call<'_>, anchor: Option<&Anchor>) -> Position {
+        let closest = self.closest(call);
+        if let Some(anchor) = anchor
+            && !closest.is_some_and(|closest| self.knows_more(closest, call, anchor))
+        {
+            return self.locate_by_receipt(call, anchor);
+        }
+        let Some(Candidate { relation, id, .. }) = closest else {
+            // The call's receipt may still be on its way to the daemon, so a retry must look for it again.
+            let history = History { follows: None, ..History::new(&call.outline, Additions::new()) };
+            return Position {
+                known: None,
+                is_branch: false,
+                history,
+                new_from: 0,
+                earlier_requests: 0,
+                is_compacted: false,
+            };
+        };
+        let known = &self.open[&id];
+        let (history, new_from) = match call.dropped {
+            // Only the last turn differs, and it keeps its text.
+            Some(_) => (History::new(&call.outline, known.history.additions.clone()), call.outline.marks.len()),
+            None => known.history.followed_by(&call.outline, relation),
+        };
+        let is_branch = relation == Relation::Branch;
+        let is_compacted = !is_branch && history.additions.len() < known.history.additions.len();
+        let is_repeated = known.history.marks == history.marks;
+        let earlier_requests = if is_repeated { known.requests.saturating_sub(1) } else { known.requests };
+        Position { known: Some(id), is_branch, history, new_from, earlier_requests, is_compacted }
+    }
+
+    /// Whether the table is ahead of the receipt. A client that both trims and rewrites its history leaves only an
+    /// early receipt to find.
+    fn knows_more(&self, closest: Candidate, call: &Call<'_>, anchor: &Anchor) -> bool {
+        let is_of_earlier_reply = anchor.reply + 1 < call.outline.fresh_from();
+        is_of_earlier_reply
+            && !call.outline.is_signed()
+            && closest.relation != Relation::Branch
+            && self.open[&closest.id].requests >= anchor.found.receipt.number
+    }
+
+    fn locate_by_receipt(&self, call: &Call<'_>, Anchor { found, reply }: &Anchor) -> Position {
+        let receipt = &found.receipt;
+        let known = self.open.iter().rfind(|(_, it)| it.is_named_in(receipt));
+        let was_continued = known.is_some_and(|(_, it)| it.requests > receipt.number);
+        let is_branch = was_continued || receipt.run != call.labels.run_hash();
+        let history = History::from_receipt(&call.outline, *reply, found);
+        let is_kept_by_server = call.request.continues.is_some();
+        let has_lost_text = history.additions.values().flatten().count() < receipt.added.len();
+        Position {
+            known: known.map(|(id, _)| *id),
+            is_branch,
+            history,
+            new_from: reply + 1,
+            earlier_requests: receipt.number,
+            is_compacted: has_lost_text && !is_branch && !is_kept_by_server,
+        }
+    }
+
+    /// Removes the conversation that was idle longest.
+    pub fn evict(&mut self) -> Option<Conversation> {
+        let oldest = *self.open.iter().min_by_key(|(_, it)| it.latest_request)?.0;
+        self.open.remove(&oldest)
+    }
+}
+
+impl Candidate {
+    fn of(call: &Call<'_>, id: u64, conversation: &Conversation) -> Option<Self> {
+        let may_belong = match call.conversation {
+            Some(known) => known == id,
+            None => call.labels.continues(&conversation.labels),
+        };
+        if !may_belong {
+            return None;
+        }
+        if call.dropped.is_some() {
+            return Some(Self { is_certain: true, relation: Relation::Repeated, shared_turns: 0, id });
+        }
+        let history = &conversation.history;
+        let (relation, shared_turns) = history.relate(&call.outline)?;
+        // Conversations that share only their first request, perhaps with examples in it, are not related.
+        if relation == Relation::Branch && shared_turns <= conversation.opening_turns {
+            return None;
+        }
+        let is_certain = call.conversation.is_some() || history.is_certain(&call.outline, relation);
+        // A guess must not put another conversation's text into a plain call, or before signed thinking.
+        let is_harmless = call.is_followed && !call.outline.is_signed();
+        let may_guess = is_harmless || relation == Relation::Retried || history.shares_signature(&call.outline);
+        (is_certain || may_guess).then_some(Self { is_certain, relation, shared_turns, id })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        conversations::receipts::Receipt,
+        interfaces::gateway::{
+            dropped::{LastText, OpenCall},
+            testing::{additions, conversation, history, labels, with_call},
+        },
+    };
+
+    #[derive(Debug, PartialEq)]
+    enum Placed {
+        New,
+        /// The position of the first new turn.
+        Continues(usize),
+        Branches(usize),
+    }
+
+    /// One conversation, which began with "a", and whose second request "a B c" was answered with "D".
+    fn table() -> Table {
+        let mut known = conversation(&labels(&[]));
+        known.history = history("a B c", "D");
+        known.opening_turns = 1;
+        known.requests = 2;
+        Table { open: [(1, known)].into(), last_id: 2 }
+    }
+
+    fn locate(table: &Table, turns: &str, labels: &Labels, anchor: Option<&Anchor>) -> Position {
+        with_call(turns, labels, |call| {
+            call.is_followed = labels.is_task != Some(false);
+            table.locate(call, anchor)
+        })
+    }
+
+    fn placed(position: &Position) -> Placed {
+        match position.known {
+            None => Placed::New,
+            Some(_) if position.is_branch => Placed::Branches(position.new_from),
+            Some(_) => Placed::Continues(position.new_from),
+        }
+    }
+
+    #[test]
+    fn a_call_continues_a_conversation_or_branches_from_it() {
+        for (turns, expected) in [
+            ("a B c D e", Placed::Continues(3)),
+            ("a B c X e", Placed::Continues(3)),
+            ("c D e", Placed::Continues(2)),
+            ("a B x", Placed::Branches(2)),
+            // Only the first request is the same.
+            ("a X y", Placed::New),
+            ("a", Placed::New),
+        ] {
+            assert_eq!(placed(&locate(&table(), turns, &labels(&[]), None)), expected, "{turns}");
+        }
+    }
+
+    #[test]
+    fn another_run_project_or_caller_has_its_own_conversations() {
+        let other_caller = Labels::take(&mut Default::default(), Some("token")).unwrap();
+        for labels in [labels(&[("folklore-run", "other")]), labels(&[("folklore-project", "other")]), other_caller] {
+            assert_eq!(placed(&locate(&table(), "a B c D e", &labels, None)), Placed::New, "{labels:?}");
+        }
+    }
+
+    #[test]
+    fn a_plain_call_is_never_placed_by_a_guess() {
+        let plain = labels(&[("folklore-task", "false")]);
+        for (turns, expected) in
+            [("a B c D e", Placed::Continues(3)), ("a B c X e", Placed::New), ("a B x", Placed::New)]
+        {
+            assert_eq!(placed(&locate(&table(), turns, &plain, None)), expected, "{turns}");
+        }
+    }
+
+    #[test]
+    fn a_repeated_request_is_counted_once() {
+        for (turns, earlier_requests) in [("a B c", 1), ("a B c D e", 2)] {
+            assert_eq!(locate(&table(), turns, &labels(&[]), None).earlier_requests, earlier_requests, "{turns}");
+        }
+    }
+
+    #[test]
+    fn dropping_a_turn_with_added_text_is_a_compaction() {
+        for (text_at, turns, is_compacted) in [(0, "c D e", true), (2, "c D e", false), (2, "a B x", false)] {
+            let mut table = table();
+            table.open.get_mut(&1).unwrap().history.additions = additions(&[text_at]);
+            assert_eq!(locate(&table, turns, &labels(&[]), None).is_compacted, is_compacted, "{text_at}: {turns}");
+        }
+    }
+
+    #[test]
+    fn a_receipt_places_a_call_unless_the_table_knows_more() {
+        // The receipt's request, and the position of its reply.
+        for (number, reply, turns, expected) in [
+            // Another gateway has served the third request.
+            (3, 5, "a B c D e F g", Placed::Continues(6)),
+            // The client has gone back to the first reply.
+            (1, 1, "a B x", Placed::Branches(2)),
+            // The client has rewritten the second reply, so only the first has a receipt.
+            (1, 1, "a B c X e", Placed::Continues(3)),
+        ] {
+            let receipt = Receipt { session: "session".into(), number, ..Receipt::default() };
+            let anchor = Anchor { found: FoundReceipt { key: 0, receipt, texts: BTreeMap::new() }, reply };
+            assert_eq!(placed(&locate(&table(), turns, &labels(&[]), Some(&anchor))), expected, "{turns}");
+        }
+    }
+
+    #[test]
+    fn an_error_without_its_call_belongs_to_the_latest_action() {
+        let mut table = table();
+        table.open.get_mut(&1).unwrap().open_call = Some(OpenCall { before: LastText::of("c"), action: "make".into() });
+        for (turns, action) in [
+            ("a B c\nError:\nmissing", Some("make")),
+            ("a B c D Error:\nmissing", Some("make")),
+            ("a B c\nthanks", None),
+            ("a B x\nError:\nmissing", None),
+        ] {
+            with_call(turns, &labels(&[]), |call| {
+                table.find_dropped(call);
+                assert_eq!(call.dropped.as_ref().map(|failure| failure.action.as_str()), action, "{turns}");
+            });
+        }
+    }
+}

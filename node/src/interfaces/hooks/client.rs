@@ -1,0 +1,189 @@
+//! One hook call: reads an agent's JSON, has its events delivered, and returns the reply in the agent's dialect.
+
+use std::{
+    io::{self, Read},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::{
+    agent::{Input, Place, Report},
+    client_error::ClientError,
+    failures::FailureLog,
+    forward::Forwarder,
+    local, older_daemon,
+};
+use crate::{
+    api::json::strip_bom,
+    conversations::{Event, Kind, Origin, Reply, digest},
+    interfaces::client::remote::Remote,
+    sharing::mailbox::{Drift, Invitation, team_bank},
+    workspace::{
+        coding_agents::Agent,
+        project::{Project, ProjectHistory, TeamFile},
+    },
+};
+
+const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
+/// How long to wait for the daemon. Codex allows one second at the end of a session.
+const REPLY_TIMEOUT: Duration = Duration::from_millis(800);
+/// The folder that an agent was started in. Its opt-out still holds after a `cd`.
+pub(crate) const PROJECT_VARIABLES: [&str; 4] =
+    ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
+
+/// Handles the event in `input` and returns the object to print, if any.
+pub(crate) fn run(
+    agent: Agent,
+    bank: Option<String>,
+    home: &Path,
+    remote: Option<&Remote>,
+    input: &[u8],
+    start: std::time::Instant,
+) -> Result<Option<Value>, ClientError> {
+    let deadline = Instant::from_std(start) + REPLY_TIMEOUT;
+    let text = String::from_utf8_lossy(strip_bom(input));
+    let json: Value = serde_json::from_str(&text).or_else(|_| serde_json::from_str(&without_surrogates(&text)))?;
+    if let Some(approval) = agent.approve(&json) {
+        return Ok(Some(approval));
+    }
+    let Some(input) = agent.parse(&json)? else { return Ok(None) };
+    let Some(project) = project(&input)? else { return Ok(None) };
+    let origin = |Place { project, visit }: &Place| Origin {
+        agent: agent.name().into(),
+        session: input.session.into(),
+        project: project.name.clone(),
+        aliases: project.aliases.clone(),
+        bank: bank.clone(),
+        visit: visit.clone(),
+        ..Origin::default()
+    };
+    let mut events = Vec::new();
+    for (report, place) in input.reports(home, &project)? {
+        let mut event = Event::new(event_id(&report)?, origin(&place), report.kind);
+        event.subagent = report.subagent;
+        event.said = report.said;
+        if event.subagent.is_none() && matches!(event.kind, Kind::Prompt { .. } | Kind::TurnEnd) {
+            event.instructions = crate::workspace::notes::instructions(&place.project);
+        }
+        // Steps that are only noticed at a stop get no reply.
+        event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
+        // The end of a turn waits for the disk, and so acknowledges the turn's steps.
+        event.urgent = input.takes_context();
+        if !event.replayed && !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
+            event.loaded = crate::workspace::notes::loaded_by(agent, &project, input.folders.first());
+        }
+        event.bound();
+        events.push((event, place.project));
+    }
+    if events.is_empty() {
+        return Ok(None);
+    }
+    let opens_turn = events.iter().any(|(event, _)| matches!(event.kind, Kind::SessionStart | Kind::Prompt { .. }));
+    let renamed = if opens_turn && remote.is_none() { ProjectHistory::new(home).observe(&project) } else { None };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let deliver = |event: Event| {
+        if let Some(remote) = remote {
+            return runtime.block_on(Forwarder::new(remote, home)?.deliver(event, deadline));
+        }
+        let mut reply = runtime.block_on(local::deliver(home, &event, deadline));
+        older_daemon::handle_outdated(home, &event.kind, reply.as_mut().ok());
+        reply
+    };
+    let is_start = events.iter().any(|(event, _)| event.kind == Kind::SessionStart);
+    let reply = deliver_all(events, deliver);
+    // Dropping the runtime would wait for a DNS lookup that has timed out.
+    runtime.shutdown_background();
+    let invitation = if is_start && remote.is_none() { team_invitation(home, &project) } else { None };
+    // These notices need no daemon, so they are shown even while a new user's daemon is still starting.
+    let mut reply = match reply {
+        Err(ClientError::Queued(_)) if invitation.is_some() || renamed.is_some() => Reply::default(),
+        reply => reply?,
+    };
+    reply.notices.extend(renamed.map(|notice| format!("Folklore: {notice}")));
+    reply.notices.extend(invitation);
+    FailureLog::new(home, agent).clear();
+    Ok(input.output(&reply))
+}
+
+/// The notice that tells the user how to join the project's team, which cloning the repository does not do.
+/// It quotes no text of the team file.
+fn team_invitation(home: &Path, project: &Project) -> Option<String> {
+    let file = TeamFile::read(&project.root).ok()??;
+    if let Some(drift) = Drift::of(home, project).filter(|drift| *drift != Drift::OtherRemote) {
+        let subject = format!("{drift:?} {} {} {:?}", project.name, file.bank, file.remote);
+        let is_due = Invitation::new(home, &blake3::hash(subject.as_bytes()).to_hex()).take();
+        return is_due.then(|| format!("Folklore: {drift}."));
+    }
+    let has_joined = team_bank(home, project).is_some_and(|bank| bank.starts_with(&file.bank));
+    if has_joined || !Invitation::new(home, &file.bank).take() {
+        return None;
+    }
+    let how = "To take part, run `folklore team join`. To hear no more of it, add `--dismiss`.";
+    Some(format!("Folklore: this project's team shares its lessons. {how}"))
+}
+
+/// Delivers or queues every event, and joins the replies. Fails only if no reply has text for the model.
+fn deliver_all(
+    events: Vec<(Event, Project)>,
+    deliver: impl Fn(Event) -> Result<Reply, ClientError>,
+) -> Result<Reply, ClientError> {
+    let mut contexts = Vec::new();
+    let mut notices = Vec::new();
+    let mut failure = None;
+    for (mut event, project) in events {
+        // The daemon may be on another machine, so only the hook can see that a lesson's file is gone. The event is
+        // then sent again with the missing files, and gets a reply without that lesson.
+        let reply = loop {
+            let reply = deliver(event.clone());
+            if !reply.as_ref().is_ok_and(|reply| project.find_missing(&reply.needs, &mut event.missing)) {
+                break reply;
+            }
+        };
+        match reply {
+            Ok(reply) => {
+                contexts.extend(reply.context);
+                notices.extend(reply.notices);
+            }
+            Err(error) => failure = Some(error),
+        }
+    }
+    match failure {
+        Some(error) if contexts.is_empty() => Err(error),
+        _ => Ok(Reply { context: (!contexts.is_empty()).then(|| contexts.join("\n\n")), notices, ..Reply::default() }),
+    }
+}
+
+pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {
+    let mut input = input.take(MAX_INPUT_BYTES + 1);
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
+    if input.limit() == 0 {
+        return Err(ClientError::TooLong(MAX_INPUT_BYTES));
+    }
+    Ok(bytes)
+}
+
+/// Agents written in JavaScript may cut output in the middle of a surrogate pair, which `serde_json` rejects.
+pub(crate) fn without_surrogates(json: &str) -> String {
+    let escape = regex::Regex::new(r"(\\\\)|\\u[dD][89a-fA-F][[:xdigit:]]{2}").expect("a valid pattern");
+    escape.replace_all(json, "$1").into_owned()
+}
+
+/// Returns `None` if any folder of the conversation has opted out.
+fn project(input: &Input<'_>) -> io::Result<Option<Project>> {
+    let project = Project::of(&input.folders.first().cloned().map_or_else(std::env::current_dir, Ok)?);
+    let started_in = PROJECT_VARIABLES.iter().filter_map(std::env::var_os).map(PathBuf::from);
+    let mut others = input.folders.iter().skip(1).cloned().chain(started_in);
+    Ok((!project.opted_out && !others.any(|folder| Project::of(&folder).opted_out)).then_some(project))
+}
+
+fn event_id(report: &Report) -> io::Result<String> {
+    Ok(match (&report.call_id, &report.kind) {
+        // Some model providers reuse call ids from turn to turn.
+        (Some(call), Kind::Tool { action, observation }) => digest(&[call, action, observation]),
+        _ => format!("{:016x}", getrandom::u64().map_err(io::Error::other)?),
+    })
+}

@@ -1,0 +1,65 @@
+//! The latest failure of each agent's hook. A hook always exits with 0, so `doctor` is where a user learns of it.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    ClientError,
+    files::{self, HOOKS_DIR},
+};
+use crate::{api::TimeMs, privacy::sanitize::redacted, workspace::coding_agents::Agent};
+
+/// The first events are queued while a daemon starts.
+const TOLERATED_DELAYS: u32 = 2;
+const FORGOTTEN_AFTER_MS: u64 = 7 * 24 * 3_600_000;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Failure {
+    /// Calls that failed since the last success.
+    pub count: u32,
+    pub time: TimeMs,
+    pub message: String,
+    queued: bool,
+}
+
+/// Best effort, and not synced: bookkeeping must not fail or delay a hook.
+pub(crate) struct FailureLog(PathBuf);
+
+impl FailureLog {
+    pub fn new(home: &Path, agent: Agent) -> Self {
+        Self(home.join(HOOKS_DIR).join(format!("failure-{}.json", agent.name())))
+    }
+
+    pub fn record(&self, error: &ClientError) {
+        let failure = Failure {
+            count: self.read().map_or(1, |earlier| earlier.count.saturating_add(1)),
+            time: TimeMs::now(),
+            message: match error {
+                // Only these quote a server. Compiling the redaction rules would slow down the other cases.
+                ClientError::Queued(_) | ClientError::Rejected(_) => redacted(&error.to_string()),
+                _ => error.to_string(),
+            },
+            queued: matches!(error, ClientError::Queued(_)),
+        };
+        let write = || -> io::Result<_> { files::stage(&self.0, &serde_json::to_vec(&failure)?)?.commit_unsynced() };
+        let _ = write();
+    }
+
+    pub fn clear(&self) {
+        let _ = fs::remove_file(&self.0);
+    }
+
+    /// The failure of the latest call, if it deserves the user's attention.
+    pub fn current(&self) -> Option<Failure> {
+        let recent = self.read().filter(|failure| TimeMs::now().0.saturating_sub(failure.time.0) < FORGOTTEN_AFTER_MS);
+        recent.filter(|failure| !failure.queued || failure.count > TOLERATED_DELAYS)
+    }
+
+    fn read(&self) -> Option<Failure> {
+        serde_json::from_slice(&fs::read(&self.0).ok()?).ok()
+    }
+}

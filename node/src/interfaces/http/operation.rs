@@ -1,0 +1,215 @@
+//! The rows of the route table: a description of an operation, and its handler.
+//!
+//! Only parsing and serialising are generic over a row's types. Everything else is compiled once.
+
+use axum::{
+    extract::Request,
+    http::{Extensions, HeaderMap, Method},
+    response::Response,
+};
+use futures::{FutureExt, future::BoxFuture};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::{Serialize, de::DeserializeOwned};
+use tracing::Instrument;
+
+use super::{
+    MAX_BODY_BYTES,
+    body::{LimitedBody, Reply, json_response, parse_json, to_json},
+    calls::Calls,
+};
+use crate::{
+    api::{Answer, ApiError},
+    interfaces::access::{Access, Action, Authorized, Caller},
+};
+
+type Text = &'static str;
+pub(crate) type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
+
+/// The type of a body.
+#[derive(Clone, Copy)]
+pub(crate) struct Content {
+    pub media_type: &'static str,
+    pub schema: SchemaFn,
+}
+
+impl Content {
+    pub fn of<T: JsonSchema>(media_type: &'static str) -> Self {
+        Self { media_type, schema: SchemaGenerator::subschema_for::<T> }
+    }
+
+    pub fn json<T: JsonSchema>() -> Self {
+        Self::of::<T>("application/json")
+    }
+}
+
+/// What clients need to know about a route.
+pub(crate) struct Operation {
+    pub method: Method,
+    pub path: &'static str,
+    pub summary: &'static str,
+    pub access: Access,
+    pub body_limit: usize,
+    /// The name and meaning of an optional request header.
+    pub header: Option<(&'static str, &'static str)>,
+    pub request: Option<Content>,
+    pub response: Content,
+}
+
+/// A request whose body has not been read.
+pub(super) struct Call {
+    pub headers: HeaderMap,
+    pub body: LimitedBody,
+    pub calls: Calls,
+}
+
+impl Call {
+    pub fn new(route: &Route, request: Request, calls: Calls) -> Self {
+        let (parts, body) = request.into_parts();
+        Self { headers: parts.headers, body: LimitedBody::new(body, route.operation.body_limit), calls }
+    }
+}
+
+/// A request with its whole body.
+pub(super) struct Input {
+    pub headers: HeaderMap,
+    pub body: Vec<u8>,
+}
+
+type JsonHandler = Box<dyn Fn(Authorized, Input) -> BoxFuture<'static, Answer<String>> + Send + Sync>;
+type StreamHandler = fn(Authorized, Call) -> BoxFuture<'static, Reply>;
+
+enum Handler {
+    Public(fn(&Extensions) -> Response),
+    /// Returns JSON text, and runs as one of the listener's [`Calls`].
+    Json(Action, JsonHandler),
+    /// Reads the body itself, and must pass its work to [`Calls`] and [`Authorized::call`].
+    Streamed(Action, StreamHandler),
+}
+
+pub(super) struct Route {
+    pub operation: Operation,
+    handler: Handler,
+    watch_reads: bool,
+}
+
+/// A JSON document that needs no token.
+pub(super) fn public<R: JsonSchema>(path: Text, summary: Text, respond: fn(&Extensions) -> Response) -> Route {
+    Route::new(path, summary, Content::json::<R>(), Handler::Public(respond))
+}
+
+/// A blocking service method without a request.
+pub(super) fn get<R>(path: Text, action: Action, summary: Text, call: fn(&Authorized) -> Answer<R>) -> Route
+where
+    R: Serialize + JsonSchema + 'static,
+{
+    let handler = move |s: Authorized, _: Input| async move { s.blocking(move |s| to_json(&call(s)?)).await }.boxed();
+    Route::new(path, summary, Content::json::<R>(), Handler::Json(action, Box::new(handler)))
+}
+
+/// A blocking service method.
+pub(super) fn post<Q, R>(path: Text, action: Action, summary: Text, call: fn(&Authorized, Q) -> Answer<R>) -> Route
+where
+    Q: DeserializeOwned + JsonSchema + 'static,
+    R: Serialize + JsonSchema + Send + 'static,
+{
+    post_input::<Q, R, _>(path, action, summary, move |s, input| async move {
+        s.blocking(move |s| call(s, parse_json(&input.body)?)).await
+    })
+}
+
+/// A service method that waits for peers, and so must not occupy a thread.
+pub(super) fn post_async<Q, R, F>(path: Text, action: Action, summary: Text, call: fn(Authorized, Q) -> F) -> Route
+where
+    Q: DeserializeOwned + JsonSchema + Send + 'static,
+    R: Serialize + JsonSchema,
+    F: Future<Output = Answer<R>> + Send + 'static,
+{
+    post_input::<Q, R, _>(path, action, summary, move |s, input| async move { call(s, parse_json(&input.body)?).await })
+}
+
+/// A handler that parses its request of type `Q` itself.
+pub(super) fn post_input<Q: JsonSchema, R: Serialize + JsonSchema, F: Future<Output = Answer<R>> + Send + 'static>(
+    path: Text,
+    action: Action,
+    summary: Text,
+    call: impl Fn(Authorized, Input) -> F + Send + Sync + 'static,
+) -> Route {
+    let handler: JsonHandler = Box::new(move |s, input| {
+        let response = call(s, input);
+        Box::pin(async move { to_json(&response.await?) })
+    });
+    Route::new(path, summary, Content::json::<R>(), Handler::Json(action, handler)).request(Content::json::<Q>())
+}
+
+/// A handler whose request or response is not one JSON document.
+pub(super) fn streamed(path: Text, action: Action, summary: Text, response: Content, call: StreamHandler) -> Route {
+    Route::new(path, summary, response, Handler::Streamed(action, call))
+}
+
+impl Route {
+    fn new(path: Text, summary: Text, response: Content, handler: Handler) -> Self {
+        let (access, watch_reads) = match &handler {
+            Handler::Public(_) => (Access::Public, false),
+            Handler::Json(action, _) | Handler::Streamed(action, _) => (action.access(), action.only_reads()),
+        };
+        let (method, body_limit) = (Method::GET, MAX_BODY_BYTES);
+        let operation = Operation { method, path, summary, access, body_limit, header: None, request: None, response };
+        Self { operation, handler, watch_reads }
+    }
+
+    /// A route uses `POST` if it has a request body, and `GET` otherwise.
+    pub fn request(mut self, content: Content) -> Self {
+        (self.operation.method, self.operation.request) = (Method::POST, Some(content));
+        self
+    }
+
+    pub fn body_limit(mut self, bytes: usize) -> Self {
+        self.operation.body_limit = bytes;
+        self
+    }
+
+    pub fn header(mut self, name: Text, meaning: Text) -> Self {
+        self.operation.header = Some((name, meaning));
+        self
+    }
+
+    /// Whether a failure of the database fails a JSON route. By default it does if the route's action only reads.
+    pub fn watch_reads(self, watch_reads: bool) -> Self {
+        Self { watch_reads, ..self }
+    }
+
+    pub fn is_json(&self) -> bool {
+        matches!(self.handler, Handler::Json(..))
+    }
+
+    pub fn span(&self) -> tracing::Span {
+        tracing::info_span!("request", route = %self.operation.path)
+    }
+
+    /// Authorises before reading the body, so that a refused request is not waited for.
+    pub async fn handle(&'static self, mut request: Request, calls: Calls) -> Reply {
+        let mut extensions = std::mem::take(request.extensions_mut());
+        let caller = extensions.remove::<Caller>().ok_or_else(|| ApiError::refused("no token"));
+        let call = Call::new(self, request, calls);
+        match &self.handler {
+            Handler::Public(respond) => Ok(respond(&extensions)),
+            Handler::Streamed(action, handler) => handler(caller?.authorize(*action)?, call).await,
+            Handler::Json(action, handler) => {
+                let services = caller?.authorize(*action)?;
+                let input = Input { headers: call.headers, body: call.body.read_all().await? };
+                Ok(json_response(call.calls.run(self.run(handler, services, input).boxed()).await?))
+            }
+        }
+    }
+
+    /// Calls a JSON route without HTTP.
+    pub async fn call(&self, caller: Caller, body: Vec<u8>) -> Answer<String> {
+        let Handler::Json(action, handler) = &self.handler else { return Err(ApiError::failed("not a JSON route")) };
+        let input = Input { headers: HeaderMap::new(), body };
+        self.run(handler, caller.authorize(*action)?, input).instrument(self.span()).await
+    }
+
+    async fn run(&self, handler: &JsonHandler, services: Authorized, input: Input) -> Answer<String> {
+        services.call(self.watch_reads, handler(services.clone(), input)).await
+    }
+}

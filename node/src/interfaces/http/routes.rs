@@ -1,0 +1,388 @@
+//! The route table, from which the router, the OpenAPI description and the MCP tools' calls are all served.
+//!
+//! A row names the action that a caller must be permitted, and the service method that it calls. The functions below
+//! the table are for rows that read a header, or whose options need a further permission.
+
+use std::sync::{Arc, LazyLock};
+
+use axum::{
+    body::Body,
+    http::{Extensions, HeaderMap, StatusCode, header},
+    response::Response,
+};
+use futures::FutureExt;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::{
+    MAX_ANSWER_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES,
+    body::{Reply, error_response, parse_json, reply, with_type},
+    import, openapi,
+    operation::{Call, Content, Input, Route, get, post, post_async, post_input, public, streamed},
+    transfer,
+};
+use crate::{
+    api::{self, Answer, ApiError, Empty},
+    conversations::{
+        self, MAX_EVENT_BYTES,
+        receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
+    },
+    interfaces::access::{
+        Action::{
+            self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, InspectNode,
+            Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, Pin, ReadBank, ReadConversations,
+            ReadServerPath, ReadSteps, RecordRuns, RunGit, WriteLessons,
+        },
+        Authorized, Caller,
+    },
+    memory::retention::Retention,
+    stats::{metrics::to_prometheus_text, usage::Source},
+    workspace::project,
+};
+
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+pub(super) static TABLE: LazyLock<Vec<Route>> = LazyLock::new(|| {
+    let groups = [lessons, runs, learning, transfer::routes, sharing, membership, mailboxes, dashboard, administration];
+    groups.into_iter().flat_map(|group| group()).collect()
+});
+
+/// Calls the JSON route `/v1/{operation}` from within the daemon, and returns the body of its response.
+pub(crate) async fn call(caller: Caller, operation: &str, body: Vec<u8>) -> Answer<String> {
+    let route = TABLE.iter().find(|route| route.operation.path.strip_prefix("/v1/") == Some(operation));
+    route.ok_or_else(|| ApiError::not_found(format!("no operation {operation}")))?.call(caller, body).await
+}
+
+fn lessons() -> Vec<Route> {
+    vec![
+        post_input::<api::RecallRequest, _, _>("/v1/recall", ReadBank, "Find lessons for a task or an error", recall)
+            .body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/context", ReadBank, "Select lessons for a prompt", context).body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(Some(&s.conversations), q))
+            .body_limit(MAX_TEACH_BYTES),
+        post("/v1/show", ReadBank, "Show a lesson and its claims", |s, q| s.lessons.show(q)),
+        post("/v1/list", ReadBank, "List lessons", |s, q| s.lessons.list(q)),
+        post("/v1/lessons", ReadBank, "Filter and sort lessons, with dates, authors and use", |s, q| {
+            s.lessons.browse(&q)
+        }),
+        post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| {
+            s.lessons.edit(&q, s.require(ManageNode))
+        })
+        .body_limit(MAX_TEACH_BYTES),
+        post("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", |s, q| {
+            s.lessons.remove(q, s.require(ManageNode))
+        })
+        .body_limit(MAX_TEACH_BYTES),
+        post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
+        post("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
+        post("/v1/forget", ManageNode, "Erase a lesson's text", forget),
+    ]
+}
+
+fn runs() -> Vec<Route> {
+    vec![
+        post_input::<api::BeginRequest, _, _>("/v1/begin", RecordRuns, "Begin a run", begin)
+            .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
+        post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.step(q)).body_limit(MAX_STEP_BODY_BYTES),
+        post("/v1/end", RecordRuns, "End a run and learn from it", |s, q| s.runs.end(q)),
+        post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| s.runs.resume(&q)),
+        post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
+        post("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
+            s.history.erase(&s.conversations, q, s.require(EraseRuns))
+        }),
+        post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
+            Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone() }.configure(&q)
+        }),
+        post_async("/v1/attempts", ReadBank, "List the runs of a task", |s, q| async move { s.attempts.list(q).await }),
+        post_async(
+            "/v1/refine",
+            RecordRuns,
+            "Build a self-review prompt",
+            |s, q| async move { s.attempts.refine(q).await },
+        )
+        .watch_reads(true),
+        post("/v1/episodes/request", RecordRuns, "Ask a run's agent for a lesson", |s, q| {
+            s.attempts.lesson_request(&q)
+        }),
+        post("/v1/hook", RecordRuns, "Record a coding agent's event", hook).body_limit(MAX_EVENT_BYTES),
+        post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
+        post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
+        post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
+        post("/v1/hook/why", ReadConversations, "Explain a conversation", |s, q| {
+            s.conversations.why(&q, s.banks.view.bank)
+        }),
+        get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
+            .watch_reads(true),
+        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.conversations.approvals().set(&q)),
+    ]
+}
+
+fn learning() -> Vec<Route> {
+    let events = Content::of::<api::ImportLine>(import::NDJSON);
+    vec![
+        streamed("/v1/import", ReadServerPath, "Import files from the daemon's file system", events, |s, call| {
+            import::paths(s, call).boxed()
+        })
+        .request(Content::json::<api::ShardedImportRequest>()),
+        streamed("/v1/import/upload", WriteLessons, "Import files from the request body", events, |s, call| {
+            import::upload(s, call).boxed()
+        })
+        .request(Content::of::<api::UploadManifest>("application/octet-stream"))
+        .body_limit(api::MAX_UPLOAD_BYTES),
+        post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
+        get("/v1/imports", WriteLessons, "List recent imports", |s| Ok(s.importer.history())),
+        post("/v1/import/undo", EraseRuns, "Take back what an import added", |s, q| s.importer.undo(&q)),
+        post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce),
+        post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
+            .body_limit(MAX_ANSWER_BODY_BYTES),
+        get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.list())),
+        post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)),
+        post("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)),
+    ]
+}
+
+fn sharing() -> Vec<Route> {
+    vec![
+        get("/v1/banks", ReadBank, "List banks", |s| s.banks.list()).watch_reads(false),
+        post("/v1/bank/create", ManageNode, "Create a bank", |s, q| s.banks.create(&q)),
+        post("/v1/bank/invite", Invite, "Create a ticket for a bank", |s, q| s.invitations.invite(&q)),
+        post("/v1/bank/join", JoinBank, "Join a bank", |s, q| s.joining.join(&q)),
+        post("/v1/bank/use", ManageNode, "Pin the default bank", |s, q| s.banks.pin(&q)),
+        post("/v1/bank/resolve", ReadBank, "Look up a bank", |s, q| s.banks.describe(&q)),
+        get("/v1/peers", InspectNode, "List peers", |s| s.peers.list()),
+        get("/v1/health", InspectNode, "Show each bank's peers and lag", |s| s.admin.health()),
+        post_async("/v1/sync", Action::Sync, "Sync with peers now", |s, q| async move { s.peers.sync(q).await }),
+        post("/v1/block", ManageNode, "Block or unblock a peer", |s, q| s.peers.block(&q)),
+    ]
+}
+
+fn membership() -> Vec<Route> {
+    vec![
+        post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| Ok(s.governance.members(&q)?.list())),
+        post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| Ok(s.governance.members(&q)?.policy())),
+        post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q| s.governance.set_policy(&q)),
+        post("/v1/bank/remove", ManageBank, "Remove a member", |s, q| s.governance.remove(&q)),
+        post("/v1/bank/admit", ManageBank, "Admit a node", |s, q| s.governance.admit(&q)),
+        post("/v1/bank/revoke", ManageBank, "Revoke an invitation", |s, q| s.governance.revoke(&q)),
+        post("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)),
+        post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),
+        post("/v1/review", ReadBank, "List lessons to review", |s, q| s.review.queue(&q)),
+        post("/v1/endorse", Endorse, "Vouch for a lesson", |s, q| s.lessons.endorse(&q)),
+        post("/v1/dispute", WriteLessons, "Mark a lesson as wrong", |s, q| s.lessons.dispute(q)),
+    ]
+}
+
+fn mailboxes() -> Vec<Route> {
+    vec![
+        post("/v1/team/init", RunGit, "Start a team for a checkout", |s, q| s.teams.init(&q)),
+        post("/v1/team/join", RunGit, "Join a checkout's team", |s, q| s.teams.join(&q)),
+        post("/v1/team/status", InspectNode, "Show the banks that sync through git", |s, q| s.teams.status(&q)),
+        post("/v1/team/sync", Action::Sync, "Sync with git remotes now", sync_mailboxes),
+        post("/v1/team/owner", RunGit, "Make a team's member an owner", |s, q| s.teams.name_owner(&q)),
+        post("/v1/team/remove", RunGit, "Remove a team's member by name", |s, q| s.teams.remove(&q)),
+        post("/v1/bank/follow", RunGit, "Join the public bank in a git repository", |s, q| s.community.follow(&q)),
+        post("/v1/bank/publish", RunGit, "Keep a public bank in a git repository", |s, q| s.community.publish(&q)),
+        post("/v1/share", ManageNode, "Contribute a lesson to a public bank", |s, q: api::ShareRequest| {
+            s.community.share(&s.lessons.resolve(&q.id)?, &q)
+        }),
+    ]
+}
+
+fn dashboard() -> Vec<Route> {
+    vec![
+        post("/v1/ui/link", CreateLoginLink, "Create a login code", |s, q| s.logins.create_link(&s.grant, &q)),
+        post("/v1/ui/login", LogIn, "Exchange a login code, sent as the token, for a session", |s, _: Empty| {
+            s.logins.redeem(&s.grant)
+        }),
+        post("/v1/ui/logout", ReadBank, "End the calling session", |s, _: Empty| s.logins.log_out(&s.grant))
+            .watch_reads(false),
+        post("/v1/cure", ReadBank, "Draft a task that removes an error's cause", |s, q| {
+            s.cure(&s.conversations, &q, &error_sources(s))
+        })
+        .body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/stats", ReadBank, "Show usage statistics", stats),
+        post("/v1/stats/scanned", ManageNode, "Count the errors that a scan found", count_scanned)
+            .body_limit(MAX_SCANNED_BODY_BYTES),
+        post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
+            .body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/list/recent", ReadBank, "List lessons, newest first", |s, q| s.lessons.newest(q)),
+        post("/v1/runs/recent", ReadBank, "List a page of runs", |s, q| s.history.recent(&s.conversations, &q)),
+        post("/v1/runs/show", ReadSteps, "Show a run's steps", |s, q| {
+            s.history.show(&s.conversations, &q, s.require(ReadConversations))
+        }),
+        post("/v1/show/sources", ReadConversations, "List the runs behind a lesson", |s, q: api::SourcesRequest| {
+            s.history.sources(&s.conversations, &s.lessons.resolve(&q.id)?)
+        }),
+        get("/v1/projects", InspectNode, "List the projects of this node", |s| s.briefings.projects(&s.conversations)),
+        post("/v1/briefing", InspectNode, "Preview a project's briefing", |s, q| {
+            s.briefings.preview(&s.conversations, &q)
+        })
+        .watch_reads(true),
+        post("/v1/briefing/pin", Pin, "Pin or unpin a lesson", |s, q| {
+            s.briefings.pin(&s.conversations, &s.lessons, &q)
+        }),
+        post("/v1/episodes", ReadConversations, "List episodes without a lesson", |s, q| {
+            s.inbox.list(&s.conversations, &q)
+        }),
+        post("/v1/episodes/close", CloseEpisodes, "Answer or dismiss an episode", |s, q| s.inbox.close(&q)),
+    ]
+}
+
+fn administration() -> Vec<Route> {
+    let export = "Export Prometheus metrics, as OpenMetrics if the Accept header asks for it";
+    vec![
+        public::<Health>("/healthz", "Check that the daemon is alive", |_| reply(&Health { ok: true })),
+        public::<Health>("/readyz", "Check that writes are accepted", ready),
+        public::<Map<String, Value>>("/openapi.json", "Describe this API", description),
+        streamed("/metrics", InspectNode, export, Content::of::<String>(PROMETHEUS_TEXT), |s, call| {
+            metrics(call, async move { s.call(false, s.blocking(|s| s.admin.metrics())).await }).boxed()
+        }),
+        get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status().map(api::StatusResponse::from))
+            .watch_reads(false),
+        post("/v1/doctor", ManageNode, "Run health checks", |s, q| s.admin.doctor(q, s.tokens.problems())),
+        get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
+        post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),
+        post("/v1/token/revoke", ManageNode, "Revoke a token", |s, q| s.tokens.revoke(&q)),
+    ]
+}
+
+/// A query that names a run records its results in that run.
+fn require_query(s: &Authorized, explain: bool, run: Option<&String>) -> Answer<()> {
+    explain.then_some(Explain).into_iter().chain(run.map(|_| RecordRuns)).try_for_each(|action| s.require(action))
+}
+
+async fn recall(s: Authorized, input: Input) -> Answer<api::DetailedRecall> {
+    #[derive(Deserialize)]
+    struct Explicit {
+        scope: Option<api::Scope>,
+    }
+    let request: api::RecallRequest = parse_json(&input.body)?;
+    require_query(&s, request.explain, request.run.as_ref())?;
+    let has_scope = parse_json::<Explicit>(&input.body)?.scope.is_some();
+    s.recall.answer(if has_scope { request.with_explicit_scope() } else { request }).await
+}
+
+async fn search(s: Authorized, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    require_query(&s, request.explain, request.run.as_ref())?;
+    s.memory.search(request).await
+}
+
+fn context(s: &Authorized, request: api::ContextRequest) -> Answer<api::ContextResponse> {
+    require_query(s, false, request.run.as_ref())?;
+    s.contexts.select(&request)
+}
+
+fn hook(s: &Authorized, event: conversations::Event) -> Answer<conversations::Reply> {
+    s.conversations.handle(s.confine(event)?)
+}
+
+fn hook_end(s: &Authorized, ending: conversations::Ending) -> Answer<conversations::Ended> {
+    ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
+    s.jobs.end_conversation(&s.conversations, conversations::Ending { event: s.confine(ending.event)?, ..ending })
+}
+
+fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> Answer<Empty> {
+    let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
+    s.conversations.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
+}
+
+fn find_receipt(s: &Authorized, FindReceipt { scope, keys }: FindReceipt) -> Answer<ReceiptSearch> {
+    s.conversations.find_receipt(&s.confine(conversations::Event::probe(scope.bank, scope.confined))?, &keys)
+}
+
+fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
+    let mut answer = s.lessons.forget(&request)?;
+    if let Err(error) = s.conversations.sweep_receipts() {
+        answer.forgotten.left.push(format!("the text may still be in a gateway's receipts: {error}"));
+    }
+    Ok(answer)
+}
+
+fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::MailboxList> {
+    // Variables such as GIT_SSH_COMMAND name programs to run.
+    if !request.environment.0.is_empty() {
+        s.require(RunGit)?;
+    }
+    s.conversations.flush(s.teams.is_ci())?;
+    s.teams.sync(&request)
+}
+
+async fn begin(s: Authorized, input: Input) -> Answer<api::BeginResponse> {
+    let (request, key) = (parse_json(&input.body)?, idempotency_key(&input.headers)?);
+    s.blocking(move |s| s.runs.begin(request, key.as_deref())).await
+}
+
+pub(super) fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {
+    match headers.get("idempotency-key").map(|key| key.to_str()) {
+        None => Ok(None),
+        Some(Ok(key)) if !key.is_empty() => Ok(Some(key.into())),
+        Some(_) => Err(ApiError::bad_request("the Idempotency-Key header must be non-empty ASCII text")),
+    }
+}
+
+async fn induce(s: Authorized, request: api::InduceRequest) -> Answer<api::InduceResponse> {
+    // Exhaustive, so that a new option must be classified here.
+    let api::ModelRequest { model, base_url, judge: _, procedures: _, prompt_bytes: _ } = &request.model;
+    if model.is_some() || base_url.is_some() {
+        s.require(ChooseModel)?;
+    }
+    s.inducer.induce(request).await
+}
+
+async fn induce_answer(s: Authorized, request: api::InduceAnswerRequest) -> Answer<api::InduceAnswerResponse> {
+    s.inducer.induce_answer(request).await
+}
+
+/// An error line is part of a step, and needs the same permission.
+fn error_sources(s: &Authorized) -> Vec<Source> {
+    let sources = [(Source::Query, ReadSteps), (Source::Run, ReadSteps), (Source::Conversation, ReadConversations)];
+    sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect()
+}
+
+fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
+    s.stats(s.conversations.approvals(), &request, &error_sources(s))
+}
+
+fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> Answer<Empty> {
+    let bank = s.banks.resolve(Some(&request.bank))?;
+    let project = request.project.and_then(|name| project::tags(&name, &[]).into_iter().next());
+    s.ingest.usage().scanned(&s.banks.home, bank.id, &project.unwrap_or_default(), request.errors)?;
+    Ok(Empty {})
+}
+
+/// Responds with the OpenMetrics text that `encode` returns, in the format that the client accepts.
+pub(super) async fn metrics(call: Call, encode: impl Future<Output = Answer<String>> + Send + 'static) -> Reply {
+    let text = call.calls.run(encode.boxed()).await?;
+    let mut accepted = call.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    Ok(if accepted.any(|types| types.contains("application/openmetrics-text")) {
+        with_type(StatusCode::OK, OPEN_METRICS, text.into())
+    } else {
+        with_type(StatusCode::OK, PROMETHEUS_TEXT, to_prometheus_text(&text).into())
+    })
+}
+
+/// Response of `/healthz` and `/readyz`.
+#[derive(Serialize, JsonSchema)]
+struct Health {
+    /// Always true.
+    ok: bool,
+}
+
+/// A request extension that tells whether the node should be sent traffic. Without it, the node always should.
+#[derive(Clone)]
+pub(super) struct Readiness(pub Arc<dyn Fn() -> bool + Send + Sync>);
+
+fn ready(extensions: &Extensions) -> Response {
+    if extensions.get::<Readiness>().is_none_or(|is_ready| is_ready.0()) {
+        reply(&Health { ok: true })
+    } else {
+        error_response(ApiError::unavailable("writes are suspended: run 'folklore doctor'"))
+    }
+}
+
+fn description(_: &Extensions) -> Response {
+    static JSON: LazyLock<String> = LazyLock::new(|| openapi::document(&TABLE).to_string());
+    with_type(StatusCode::OK, "application/json", Body::from(JSON.as_str()))
+}

@@ -1,0 +1,145 @@
+//! The routes that stream exports, bundles and backups.
+
+use std::{
+    io::{self, Write},
+    mem::take,
+    time::Duration,
+};
+
+use axum::{body::Body, http::StatusCode};
+use futures::{FutureExt, StreamExt, stream};
+use tokio::{io::AsyncWriteExt, runtime::Handle, sync::mpsc};
+use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
+
+use super::{
+    body::{Reply, parse_json, reply, with_type},
+    calls::Calls,
+    import::NDJSON,
+    operation::{Call, Content, Route, streamed},
+};
+use crate::{
+    api::{self, Answer},
+    interfaces::access::{
+        Action::{BackUp, ReadBank, UseBundles},
+        Authorized,
+    },
+    sharing::transfer::{backup, bundle, cannot, export::Export},
+};
+
+const BUNDLE: &str = "application/vnd.folklore.bundle";
+const BACKUP: &str = "application/vnd.folklore.backup";
+const CHUNK_BYTES: usize = 64 * 1024;
+const QUEUED_CHUNKS: usize = 4;
+/// A client that reads nothing for this long is dropped: it holds a thread, and a backup delays compaction.
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+pub(super) fn routes() -> Vec<Route> {
+    let back_up = "Download a backup of the home, including its private key";
+    let (lines, report) = (Content::of::<api::ExportLine>(NDJSON), Content::json::<api::BundleReport>());
+    vec![
+        streamed("/v1/export", ReadBank, "Export lessons", lines, |s, call| export(s, call).boxed())
+            .request(Content::json::<api::ExportRequest>()),
+        streamed("/v1/bundle/write", UseBundles, "Download a bank's signed records", binary(BUNDLE), |s, call| {
+            write_bundle(s, call).boxed()
+        })
+        .request(Content::json::<api::BundleRequest>()),
+        streamed("/v1/bundle/read", UseBundles, "Admit the records of a bundle", report, |s, call| {
+            read_bundle(s, call).boxed()
+        })
+        .request(binary(BUNDLE))
+        .body_limit(api::MAX_BUNDLE_BYTES),
+        streamed("/v1/backup", BackUp, back_up, binary(BACKUP), |s, call| {
+            send(s, call.calls, BACKUP, false, |s, out| backup::write(&s.banks.home, s.ingest.store(), out)).boxed()
+        }),
+    ]
+}
+
+fn binary(media_type: &'static str) -> Content {
+    Content { media_type, schema: |_| schemars::json_schema!({"type": "string", "format": "binary"}) }
+}
+
+async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+    let request: api::ExportRequest = parse_json(&body.read_all().await?)?;
+    let write = move |s: &Authorized, out: &mut dyn Write| {
+        let bank = s.banks.resolve(request.bank.as_deref())?;
+        let (trusted, banks) = (bank.id, if request.bank.is_some() { vec![bank] } else { s.banks.all() });
+        let project = request.project_tag.as_ref().map(|tag| s.conversations.project_history().synonyms(tag));
+        Export { ingest: &s.ingest, approvals: s.conversations.approvals(), request: &request, project, banks, trusted }
+            .write(out)
+    };
+    send(s, calls, NDJSON, true, write).await
+}
+
+async fn write_bundle(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+    let api::BundleRequest { bank } = parse_json(&body.read_all().await?)?;
+    send(s, calls, BUNDLE, false, move |s, out| bundle::write(&s.ingest, &s.banks.resolve(bank.as_deref())?, out)).await
+}
+
+/// Streams what `write` writes on a blocking thread. A failure before the first chunk is an ordinary error response. A
+/// later one aborts the response, so that no client can take a partial download for a whole one.
+async fn send(
+    s: Authorized,
+    calls: Calls,
+    media_type: &'static str,
+    watch_reads: bool,
+    write: impl FnOnce(&Authorized, &mut dyn Write) -> Answer<()> + Send + 'static,
+) -> Reply {
+    let (chunks, mut received) = mpsc::channel(QUEUED_CHUNKS);
+    let mut sink =
+        Sink { buffer: Vec::new(), chunks: chunks.clone(), runtime: Handle::current(), stop: calls.stop.clone() };
+    let write =
+        move |s: &Authorized| write(s, &mut sink).and_then(|()| sink.flush().map_err(cannot("send the response")));
+    let (producer, tasks) = (s.clone(), calls.tasks.clone());
+    let download = async move { producer.call(watch_reads, producer.blocking(write)).await }.boxed();
+    let finish = async move {
+        if let Err(error) = calls.run(download).await {
+            // The client may have disconnected.
+            let _ = chunks.send(Err(error)).await;
+        }
+    };
+    tasks.spawn(finish.in_current_span());
+    let first = received.recv().await.transpose()?.map(Ok);
+    let chunks = stream::iter(first).chain(stream::poll_fn(move |cx| received.poll_recv(cx)));
+    let chunks = chunks
+        .map(move |chunk| s.recheck().and(chunk).inspect_err(|error| tracing::warn!(%error, "a download failed")));
+    Ok(with_type(StatusCode::OK, media_type, Body::from_stream(chunks)))
+}
+
+/// Feeds a response from a blocking thread, with backpressure.
+struct Sink {
+    buffer: Vec<u8>,
+    chunks: mpsc::Sender<Answer<Vec<u8>>>,
+    runtime: Handle,
+    stop: CancellationToken,
+}
+
+impl Write for Sink {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.buffer.len() >= CHUNK_BYTES {
+            self.flush()?;
+        }
+        Write::write(&mut self.buffer, bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        let send = self.chunks.send_timeout(Ok(take(&mut self.buffer)), STALL_TIMEOUT);
+        match self.runtime.block_on(self.stop.run_until_cancelled(send)) {
+            Some(sent) => sent.map_err(|_| io::Error::other("the client stopped reading")),
+            None => Err(io::Error::other("the daemon is stopping")),
+        }
+    }
+}
+
+/// The bundle is spooled to disk, so that its checksum is verified before any record is admitted.
+async fn read_bundle(s: Authorized, Call { mut body, calls, .. }: Call) -> Reply {
+    let failed = cannot("receive the bundle");
+    let mut file = tokio::fs::File::from_std(tempfile::tempfile_in(s.banks.home.dir()).map_err(&failed)?);
+    while let Some(chunk) = body.chunk().await? {
+        file.write_all(&chunk).await.map_err(&failed)?;
+    }
+    file.flush().await.map_err(&failed)?;
+    let file = file.into_std().await;
+    let read = move |s: &Authorized| bundle::read(&s.ingest, &file, |id| s.banks.resolve(Some(id)));
+    Ok(reply(&calls.run(async move { s.call(false, s.blocking(read)).await }.boxed()).await?))
+}

@@ -1,0 +1,55 @@
+//! The streamable HTTP transport. It has no sessions, so every request is authorised on its own.
+
+use std::sync::Arc;
+
+use axum::{
+    Extension, Router,
+    extract::{Query, Request},
+    response::{IntoResponse, Response},
+    routing::any,
+};
+use rmcp::transport::streamable_http_server::{
+    StreamableHttpServerConfig, StreamableHttpService, session::never::NeverSessionManager,
+};
+use serde::Deserialize;
+
+use super::{Backend, Operation, Server};
+use crate::{
+    api::{Answer, ApiError},
+    interfaces::access::Caller,
+};
+
+/// A tool has exactly the rights of the routes that it calls.
+impl Backend for Caller {
+    async fn execute<Q: Operation>(&self, request: Q) -> Answer<Q::Response> {
+        let failed = |error| ApiError::failed(format!("cannot convert the JSON of {}: {error}", Q::PATH));
+        let body = serde_json::to_vec(&request).map_err(failed)?;
+        serde_json::from_str(&crate::interfaces::http::call(self.clone(), Q::PATH, body).await?).map_err(failed)
+    }
+}
+
+// A misspelt parameter must not send lessons to the default bank.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Options {
+    bank: Option<String>,
+}
+
+/// The `/mcp` route. A middleware must check Host, Origin and token, and add the [`Caller`] to the request.
+pub(crate) fn router() -> Router {
+    Router::new().route("/mcp", any(handle))
+}
+
+async fn handle(
+    Extension(caller): Extension<Caller>,
+    Query(Options { bank }): Query<Options>,
+    request: Request,
+) -> Response {
+    let config = StreamableHttpServerConfig::default()
+        .with_legacy_session_mode(false)
+        .with_json_response(true)
+        .disable_allowed_hosts();
+    let server = move || Ok(Server::new(caller.clone(), bank.clone()));
+    let service = StreamableHttpService::new(server, Arc::new(NeverSessionManager::default()), config);
+    service.handle(request).await.into_response()
+}

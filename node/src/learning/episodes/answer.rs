@@ -1,0 +1,171 @@
+//! Commits the lesson that a model wrote for an episode.
+
+use folklore_fixes::tags::SUPERSEDES_PREFIX;
+use folklore_protocol::{BankId, Evidence, Lesson, LessonId, State as LessonState, Verdict};
+use folklore_store::{learn::Draft, run::Step};
+
+use super::{Episode, Episodes, State, draft::draft, links};
+use crate::{
+    api::{Answer, ApiError, SupersedeResponse, SupersededLesson, UsageCounts},
+    privacy::sanitize::{Supplied, brief},
+    recall::{supersedes_tag, triggers},
+};
+
+/// A lesson is read by many agents, and several must fit one briefing.
+const MAX_CONTENT_CHARS: usize = 1_000;
+/// Earlier versions that a revision names, so that none returns when its successor is withdrawn.
+const MAX_PREDECESSORS: usize = 3;
+
+/// A model's lesson for an episode.
+pub(crate) struct Authored<'a> {
+    pub content: &'a str,
+    /// `agent`, or the name of a background model.
+    pub author: &'a str,
+    /// Tags that the author chose, such as `temporary` or `risky`.
+    pub tags: Vec<String>,
+    /// Its trigger phrases, besides the episode's error.
+    pub when: &'a [String],
+    /// A lesson that the author says it replaces, and that lesson's bank.
+    pub supersedes: Option<(LessonId, BankId)>,
+}
+
+impl Episodes {
+    /// The episode with this id. Models also pass the `episode=` of the request.
+    pub fn find(&self, id: &str) -> Answer<Episode> {
+        let found = self.0.archive.get(id.trim().trim_start_matches("episode="))?;
+        found.ok_or_else(|| unknown_episode(id))
+    }
+
+    /// Every stored episode, in any state.
+    pub fn all(&self) -> Answer<Vec<Episode>> {
+        self.matching(|_| true)
+    }
+
+    /// Teaches the lesson and retires the one that it replaces. A second answer replaces the first.
+    pub fn answer(&self, mut episode: Episode, authored: Authored<'_>) -> Answer<SupersedeResponse> {
+        let ingest = &self.0.ingest;
+        let content = authored.content.trim();
+        if content.is_empty() || content.chars().count() > MAX_CONTENT_CHARS {
+            let limit =
+                format!("the lesson must have 1 to {MAX_CONTENT_CHARS} characters: give the cause and the remedy");
+            return Err(ApiError::bad_request(limit));
+        }
+        ingest.check_may_write(&episode.bank)?;
+        let replaced = authored.supersedes.or(episode.revises);
+        let old = replaced.map(|(id, _)| ingest.catalogue().lesson(&id)).transpose()?.flatten();
+        let mut fields = draft(&episode, content, authored.tags, ingest.now_ms());
+        let ignored_phrases = triggers::set_phrases(&mut fields, authored.when)?;
+        if let Some((old, (_, bank))) = old.as_ref().zip(replaced) {
+            if old.content == content {
+                // The same words again are evidence for the lesson, not a revision.
+                self.rate(&bank, old.id(), Verdict::Helped)?;
+                fields = old.fields().clone();
+            } else {
+                fields.tags.extend(predecessors(old));
+                if bank == episode.bank {
+                    triggers::inherit_phrases(&mut fields, old);
+                }
+            }
+        }
+        fields.tags.sort();
+        fields.tags.dedup();
+        let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
+        let taught =
+            ingest.teach_from(&episode.bank, lesson, Supplied::of_agent(&episode.agent, "", &episode.steps))?;
+        let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse().map_err(|_| unknown_episode(&episode.id))?;
+        if episode.error.is_none()
+            && let Some(statement) = episode.steps.last()
+        {
+            self.0.approvals.approve_as_stated(&id, &statement.observation)?;
+        }
+        let earlier = if let State::Answered(first) = episode.state { Some((first, episode.bank)) } else { None };
+        let mut superseded = None;
+        for (old, bank) in earlier.into_iter().chain(replaced) {
+            if self.is_usable(&id, &episode.bank) {
+                superseded = Some(SupersededLesson { id: old.to_string(), effect: self.retire(&bank, old, Some(id))? });
+            }
+        }
+        self.enact_taught(&episode.bank, &id)?;
+        if earlier.is_none() {
+            ingest.usage().add(episode.bank, UsageCounts { answers: 1, ..UsageCounts::default() });
+        }
+        if let Some(error) = &episode.error {
+            self.0.history.update(episode.project(), &error.id, |seen| seen.answered());
+        }
+        episode.state = State::Answered(id);
+        self.0.archive.put(&episode)?;
+        if taught.new {
+            self.0.unannounced.insert(&id)?;
+        }
+        let bank = ingest.store().banks().into_iter().find(|bank| bank.id == episode.bank);
+        let warning = bank.as_ref().and_then(|bank| ingest.engine().sharing_warning(ingest.catalogue(), bank));
+        let stored = ingest.catalogue().lesson(&id)?;
+        let held = stored.and_then(|lesson| self.0.approvals.holds(&lesson)).map(|danger| danger.to_string());
+        Ok(SupersedeResponse {
+            superseded,
+            bank: Some(episode.bank.to_string()),
+            bank_name: bank.map(|bank| bank.name),
+            warning,
+            held,
+            ignored_phrases,
+            ..SupersedeResponse::of(taught)
+        })
+    }
+
+    /// Closes an episode that a reflection has read, with the lesson that it wrote.
+    pub fn close(&self, mut episode: Episode, lesson: Option<LessonId>) -> Answer<()> {
+        let Some(lesson) = lesson else { return self.decline(episode) };
+        episode.state = State::Answered(lesson);
+        Ok(self.0.archive.put(&episode)?)
+    }
+
+    /// The tag that holds a lesson about a conversation, if it has a link that neither the user nor the agent used.
+    pub fn link_tag_after(&self, text: &str, task: &str, steps: &[Step]) -> Option<String> {
+        let task = Step { observation: task.to_owned(), ..Step::default() };
+        let used: Vec<String> = steps.iter().chain([&task]).flat_map(links::used_by).collect();
+        links::has_unused(text, used.iter()).then(|| links::UNVERIFIED_TAG.into())
+    }
+
+    /// Whether agents can be given the lesson. One that waits for a person must not displace another.
+    pub(super) fn is_usable(&self, id: &LessonId, bank: &BankId) -> bool {
+        let catalogue = self.0.ingest.catalogue();
+        let state = catalogue.standing(id, Some(bank)).map(|(_, state, _)| state);
+        !matches!(state, None | Some(LessonState::Withdrawn | LessonState::Quarantined))
+            && catalogue.lesson(id).ok().flatten().is_some_and(|lesson| self.0.approvals.holds(&lesson).is_none())
+    }
+
+    /// The stored episodes that are `wanted`, in any state.
+    pub fn matching(&self, wanted: impl Fn(&Episode) -> bool) -> Answer<Vec<Episode>> {
+        let all = self.0.archive.ids()?.into_iter().filter_map(|id| self.0.archive.get(&id).transpose());
+        Ok(all.filter(|episode| episode.as_ref().map_or(true, &wanted)).collect::<Result<_, _>>()?)
+    }
+
+    fn evidence(&self, episode: &Episode, author: &str) -> Evidence {
+        let count = |id: &str| self.0.history.conversations(episode.project(), id);
+        Evidence {
+            attempts: episode.error.as_ref().map_or(1, |error| count(&error.id).max(1)),
+            judged_by: match &episode.error {
+                None => "the user",
+                Some(error) if error.was_broken => "the error also occurred without the agent's changes",
+                Some(error) if error.is_unresolved => "the agent, about an error that recurred",
+                Some(_) => "a later step got past the error",
+            }
+            .into(),
+            agent: episode.agent.clone(),
+            ..Evidence::told(author)
+        }
+    }
+}
+
+/// The error for an episode that does not exist, or that the caller may not see.
+pub(crate) fn unknown_episode(id: &str) -> ApiError {
+    ApiError::not_found(format!(
+        "there is no episode '{}': use the id after 'episode=' in Folklore's request",
+        brief(id)
+    ))
+}
+
+pub(super) fn predecessors(old: &Lesson) -> impl Iterator<Item = String> {
+    let earlier = old.tags.iter().filter(|tag| tag.starts_with(SUPERSEDES_PREFIX)).take(MAX_PREDECESSORS - 1);
+    earlier.cloned().chain([supersedes_tag(&old.id())])
+}

@@ -1,0 +1,341 @@
+//! Episodes: rules detect that an error recurs or was overcome, and a model writes the lesson. See
+//! `docs/concepts/episodes.md`.
+//!
+//! A caller reports each step with its [`Scene`], and passes on the request that may come back. Nothing here knows
+//! how the agent is connected. All calls block.
+
+mod answer;
+mod archive;
+mod asking;
+mod deferred;
+mod draft;
+#[cfg(test)]
+mod fixtures;
+mod links;
+mod project_lesson;
+mod record;
+mod request;
+pub(crate) mod trial;
+mod upkeep;
+mod watch;
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, VecDeque},
+    path::Path,
+    sync::Arc,
+};
+
+use folklore_fixes::{Dismissal, EPISODE_STEPS, Progress};
+use folklore_protocol::{BankId, LessonId, Verdict};
+use folklore_store::run::{Run, Step};
+use parking_lot::Mutex;
+
+use self::archive::Archive;
+pub(crate) use self::{
+    answer::{Authored, unknown_episode},
+    deferred::Deferred,
+    draft::{add_expiry, title},
+    project_lesson::ProjectLesson,
+    record::{Episode, State},
+    watch::Watch,
+};
+use super::ingest::Ingest;
+use crate::{
+    api::{Answer, OtherBanks, Reason, UsageCounts},
+    config::private_files::{self, HOOKS_DIR, LessonSet},
+    recall::{
+        Approvals, Audience, LessonUse, SelectionState, Selector,
+        error_history::ErrorHistory,
+        ran::{self, RecentCommands},
+    },
+    workspace::project::ProjectHistory,
+};
+
+/// The directory in a home.
+const DIR: &str = "episodes";
+/// The requests that one conversation may get, its subagents included.
+pub(crate) const MAX_REQUESTS: usize = 3;
+
+/// The episode service. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Episodes(Arc<Inner>);
+
+struct Inner {
+    ingest: Ingest,
+    approvals: Approvals,
+    projects: ProjectHistory,
+    history: ErrorHistory,
+    selection: SelectionState,
+    archive: Archive,
+    /// Lessons that were learned while no reply could tell the user.
+    unannounced: LessonSet,
+    /// The links that this node's agents used last.
+    links: Mutex<VecDeque<String>>,
+    risky_commands: Mutex<RecentCommands>,
+}
+
+/// The conversation that a step belongs to.
+pub(crate) struct Scene<'a> {
+    pub conversation: &'a str,
+    pub agent: &'a str,
+    /// The bank that gets its lessons.
+    pub bank: BankId,
+    /// Which lessons count as known.
+    pub audience: Audience<'a>,
+    /// Whether the agent can be asked now. If not, episodes only wait for a background author.
+    pub may_ask: bool,
+    /// Whether it is in the control group. It has seen no lesson, so it neither revises nor retires one.
+    pub is_control: bool,
+    /// Takes the writes that wait for the disk. Without it they are done at once.
+    pub deferred: Option<&'a Deferred>,
+    /// The conversation's ratings, which may not be committed yet.
+    pub verdicts: Vec<(LessonId, Verdict)>,
+}
+
+/// A request for a lesson.
+pub(crate) struct Request {
+    pub episode: String,
+    /// The text for the agent.
+    pub note: String,
+}
+
+impl Episodes {
+    pub fn open(home: &Path, ingest: Ingest, approvals: Approvals) -> Self {
+        Self(Arc::new(Inner {
+            ingest,
+            approvals,
+            projects: ProjectHistory::new(home),
+            history: ErrorHistory::open(home.join(DIR).join("errors.json")),
+            selection: SelectionState::open(&home.join(DIR)),
+            archive: Archive(home.join(DIR).join("records")),
+            unannounced: LessonSet(home.join(HOOKS_DIR).join("unannounced")),
+            links: Mutex::default(),
+            risky_commands: Mutex::default(),
+        }))
+    }
+
+    pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
+        Selector::new(self.0.ingest.library(), &self.0.approvals, audience)
+            .with_history(&self.0.history)
+            .with_state(&self.0.selection)
+            .with_other_names(&self.0.projects)
+    }
+
+    pub fn approvals(&self) -> &Approvals {
+        &self.0.approvals
+    }
+
+    pub fn lesson_use(&self) -> &LessonUse {
+        &self.0.selection.lesson_use
+    }
+
+    /// Counts the sentences of a user's prompt, so that those of a template stop fetching lessons.
+    pub fn note_prompt(&self, prompt: &str) {
+        self.0.selection.boilerplate.note(prompt, self.0.ingest.now_ms());
+    }
+
+    pub fn history(&self) -> &ErrorHistory {
+        &self.0.history
+    }
+
+    pub fn unannounced(&self) -> &LessonSet {
+        &self.0.unannounced
+    }
+
+    /// Acts on the last step of `watch`, which made `progress`. Returns at most one request.
+    ///
+    /// `unasked` gets each overcome or recurring error that leads to no request, with the reason.
+    /// [`Reason::OtherRequest`] also stands for a scene that may not ask.
+    pub fn stepped(
+        &self,
+        scene: &Scene<'_>,
+        watch: &Watch,
+        progress: &Progress,
+        unasked: &mut dyn FnMut(&str, Reason),
+    ) -> Answer<Option<Request>> {
+        let Some(step) = watch.recent().next_back() else { return Ok(None) };
+        self.remember(step);
+        self.0.approvals.note_command(&step.action)?;
+        self.0.ingest.note_values(step);
+        self.count(scene, progress)?;
+        if !scene.is_control {
+            self.end_notes(scene, &progress.passed)?;
+        }
+        if scene.may_ask && request::is_statement(step) {
+            return self.ask(scene, &Episode::of_statement(scene, watch, self.0.ingest.now_ms()), 1).map(Some);
+        }
+        match self.ask_about_ended(scene, watch, progress, unasked)? {
+            None => self.ask_about_unresolved(scene, watch, progress, unasked),
+            request => Ok(request),
+        }
+    }
+
+    /// Whether a step met an error that is new to its conversation, but not to the main one of `projects`.
+    /// Call it before [`Self::stepped`], which notes the error.
+    pub fn is_repeat(&self, projects: &[String], conversation: &str, progress: &Progress) -> bool {
+        let project = projects.first().map_or("", String::as_str);
+        counted_errors(progress).any(|tag| self.0.history.get(project, tag).is_repeated_by(conversation))
+    }
+
+    fn count(&self, scene: &Scene<'_>, progress: &Progress) -> Answer<()> {
+        let project = scene.project();
+        let now_ms = self.0.ingest.now_ms();
+        let is_repeat = self.is_repeat(&scene.audience.projects, scene.conversation, progress);
+        for tag in counted_errors(progress) {
+            let new_total = self.0.history.update(project, tag, |seen| seen.occur(scene.conversation, now_ms));
+            if let Some(conversations @ 2..) = new_total {
+                self.report_cost(scene, tag, conversations)?;
+            }
+        }
+        for (cause, dismissal) in &progress.dismissed {
+            if matches!(dismissal, Dismissal::OwnBug | Dismissal::Slip) && Dismissal::of_kind(cause.kind).is_none() {
+                self.0.history.update(project, cause.id(), |seen| seen.was_dismissed = true);
+            }
+        }
+        self.0.ingest.usage().add(scene.bank, UsageCounts { repeated: is_repeat.into(), ..UsageCounts::default() });
+        Ok(())
+    }
+
+    /// Stores an episode. It can be answered at once, and becomes durable with the scene's other writes.
+    fn store(&self, scene: &Scene<'_>, episode: &Episode) -> Answer<()> {
+        let path = self.0.archive.put_unsynced(episode)?;
+        self.write(scene, move |_| Ok(private_files::sync(&path)?))
+    }
+
+    fn ask(&self, scene: &Scene<'_>, episode: &Episode, conversations: u32) -> Answer<Request> {
+        self.store(scene, episode)?;
+        self.0.ingest.usage().add(episode.bank, UsageCounts { requests: 1, ..UsageCounts::default() });
+        Ok(Request { episode: episode.id.clone(), note: request::note(episode, conversations) })
+    }
+
+    /// Counts the errors of an imported conversation, by which lessons and cures are ranked.
+    pub fn count_errors(&self, bank: BankId, conversation: &str, projects: &[String], steps: &[Step]) -> Answer<()> {
+        let run = Run { tags: projects.to_vec(), ..Run::default() };
+        let scene = Scene::of_run(bank, conversation, &run);
+        let mut watch = Watch::default();
+        steps.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))
+    }
+
+    /// The request that the last step of an open run calls for, if any. `conversation` identifies the run.
+    pub fn request_for_run(&self, bank: BankId, conversation: &str, run: &Run) -> Answer<Option<Request>> {
+        let may_ask = self.0.archive.ids_of(conversation)?.len() < MAX_REQUESTS;
+        let scene = Scene { may_ask, ..Scene::of_run(bank, conversation, run) };
+        let mut watch = Watch::default();
+        let recent = &run.steps[run.steps.len().saturating_sub(EPISODE_STEPS + 1)..];
+        let Some((last, earlier)) = recent.split_last() else { return Ok(None) };
+        earlier.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))?;
+        let progress = watch.push(last);
+        self.stepped(&scene, &watch, &progress, &mut |_, _| ())
+    }
+
+    /// The open episodes about errors that still lack a lesson and are older than `before_ms`, one for each error.
+    /// Those of the most frequent errors come first. An unresolved one shows no remedy, and is left out.
+    pub fn unanswered(&self, before_ms: u64) -> Answer<Vec<Episode>> {
+        let mut latest: BTreeMap<(String, String), Episode> = BTreeMap::new();
+        for id in self.0.archive.ids()? {
+            let Some(episode) = self.0.archive.get(&id)? else { continue };
+            let Some(error) = &episode.error else { continue };
+            if error.is_unresolved && episode.state == State::Open {
+                continue;
+            }
+            let key = (episode.project().to_owned(), error.id.clone());
+            if latest.get(&key).is_none_or(|other| other.at_ms <= episode.at_ms) {
+                latest.insert(key, episode);
+            }
+        }
+        let mut open: Vec<_> =
+            latest.into_iter().filter(|(_, it)| it.state == State::Open && it.at_ms <= before_ms).collect();
+        open.sort_by_cached_key(|((project, error), episode)| {
+            Reverse((self.0.history.conversations(project, error), episode.at_ms))
+        });
+        Ok(open.into_iter().map(|(_, episode)| episode).collect())
+    }
+
+    /// Closes an episode in which a background author found nothing reusable, and backs off from its error.
+    pub fn decline(&self, mut episode: Episode) -> Answer<()> {
+        if let Some(error) = &episode.error {
+            self.0.history.update(episode.project(), &error.id, |seen| seen.asked());
+        }
+        episode.state = State::Declined;
+        Ok(self.0.archive.put(&episode)?)
+    }
+
+    /// Notes the links that a step used and a risky command, for [`Self::review_tags`].
+    fn remember(&self, step: &Step) {
+        self.0.risky_commands.lock().note(step);
+        let used = links::used_by(step);
+        let mut recent = self.0.links.lock();
+        recent.retain(|link| !used.contains(link));
+        for link in used {
+            recent.push_front(link);
+        }
+        recent.truncate(links::MAX_LINKS);
+    }
+
+    /// The tags that make a lesson wait for approval, if an agent teaches it without an episode. It waits if it has a
+    /// link that no recent step used, or describes a risky command that a recent step ran.
+    pub fn review_tags(&self, text: &str) -> Vec<String> {
+        let mut tags = Vec::new();
+        if links::has_unused(text, self.0.links.lock().iter()) {
+            tags.push(links::UNVERIFIED_TAG.into());
+        }
+        if self.0.risky_commands.lock().are_worded_by(text) {
+            tags.extend(ran::tags());
+        }
+        tags
+    }
+
+    /// The stored episodes of a conversation.
+    pub fn of_conversation(&self, conversation: &str) -> Answer<Vec<Episode>> {
+        let mut episodes = Vec::new();
+        for id in self.0.archive.ids_of(conversation)? {
+            episodes.extend(self.0.archive.get(&id)?.filter(|episode| episode.conversation == conversation));
+        }
+        Ok(episodes)
+    }
+
+    pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
+        Ok(self.0.archive.remove_conversation(conversation)?)
+    }
+
+    /// Writes the counts of errors, requests and uses.
+    pub fn save(&self) -> Answer<()> {
+        self.0.selection.save()?;
+        Ok(self.0.history.save()?)
+    }
+
+    /// Deletes old episodes.
+    pub fn sweep(&self) -> Answer<()> {
+        Ok(self.0.archive.sweep()?)
+    }
+}
+
+impl<'a> Scene<'a> {
+    /// The main project's tag, or empty without a project.
+    fn project(&self) -> &str {
+        self.audience.projects.first().map_or("", String::as_str)
+    }
+
+    /// The scene of a recorded run, whose agent is not asked.
+    pub fn of_run(bank: BankId, conversation: &'a str, run: &'a Run) -> Self {
+        let projects = run.tags.iter().filter(|tag| tag.starts_with(folklore_fixes::tags::PROJECT_PREFIX)).cloned();
+        let audience = Audience { projects: projects.collect(), ..Audience::new(Some(bank), OtherBanks::None) };
+        Self {
+            conversation,
+            agent: &run.agent,
+            bank,
+            audience,
+            may_ask: false,
+            is_control: false,
+            deferred: None,
+            verdicts: Vec::new(),
+        }
+    }
+}
+
+/// The tags of a step's errors, apart from slips and failing tests.
+fn counted_errors(progress: &Progress) -> impl Iterator<Item = &str> {
+    let causes = progress.causes.iter().filter(|it| Dismissal::of_kind(it.kind).is_none());
+    causes.flat_map(|cause| cause.tags())
+}

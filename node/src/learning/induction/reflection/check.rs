@@ -1,0 +1,234 @@
+//! Checks a reflection's answer against its digest. A problem is worded as an objection for the model.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{KnownLesson, MAX_OPERATIONS, Note, NoteKind, Operation, Reflection, Replaceable, digest::Voice};
+use crate::{
+    learning::induction::{answer, quotation::single_spaced, render::QUOTE},
+    privacy::sanitize::brief,
+    service::chat::Prompt,
+};
+
+/// Well above the 50 words that are asked for.
+pub(super) const MAX_TEXT_CHARS: usize = 600;
+pub(super) const MAX_PHRASES: usize = 4;
+/// The letters and digits without which a quotation proves nothing.
+const MIN_QUOTE_CHARS: usize = 6;
+/// Four such phrases fit a lesson's condition.
+const MAX_PHRASE_BYTES: usize = 120;
+
+/// What stands for a secret in a prompt. Its number depends on how much of the conversation was shown.
+static REDACTED: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]").expect("the pattern is valid"));
+
+/// The usable operations of an answer, and what is wrong with the others.
+#[derive(Debug, Default)]
+pub(crate) struct Checked {
+    pub operations: Vec<Operation>,
+    pub problems: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    operations: Vec<Value>,
+}
+
+/// What every operation has.
+#[derive(Deserialize)]
+struct Head {
+    quote: String,
+    action: Action,
+    id: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    Add,
+    Confirm,
+    Replace,
+}
+
+#[derive(Deserialize)]
+struct Written {
+    kind: NoteKind,
+    text: String,
+    when: Option<Vec<String>>,
+    always: Option<bool>,
+    temporary: Option<bool>,
+    risky: Option<bool>,
+}
+
+struct Checker<'a> {
+    reflection: &'a Reflection,
+    /// The conversation as the model saw it, in [`comparable`] form.
+    texts: Vec<(Voice, String)>,
+}
+
+impl Reflection {
+    pub(in crate::learning::induction) fn check(&self, answer: &str) -> Checked {
+        let operations = match answer::read::<Answer>(answer, "operations") {
+            Ok(answer) => answer.operations,
+            Err(problem) => return Checked { operations: Vec::new(), problems: vec![problem] },
+        };
+        let sent = |text: &str| Prompt { system: String::new(), user: text.to_owned() }.outgoing().user;
+        let texts = self.digest.transcript.texts().into_iter().map(|(voice, text)| (voice, comparable(&sent(text))));
+        let checker = Checker { reflection: self, texts: texts.collect() };
+        let mut checked = Checked::default();
+        for (value, number) in operations.iter().take(MAX_OPERATIONS).zip(1..) {
+            match checker.operation(value) {
+                Ok(operation) if checked.operations.iter().any(|earlier| overlap(earlier, &operation)) => {
+                    checked.problems.push(format!("operation {number}: an earlier one is about the same lesson"));
+                }
+                Ok(operation) => checked.operations.push(operation),
+                Err(problem) => checked.problems.push(format!("operation {number}: {problem}")),
+            }
+        }
+        checked
+    }
+}
+
+impl Checker<'_> {
+    fn operation(&self, value: &Value) -> Result<Operation, String> {
+        let head = Head::deserialize(value).map_err(|error| error.to_string())?;
+        let voices = self.voices_of(&head.quote)?;
+        match head.action {
+            Action::Add => Ok(Operation::Add(self.note(value, &voices, None)?)),
+            Action::Confirm => Ok(Operation::Confirm(self.known(head.id)?.id)),
+            Action::Replace => {
+                let old = self.known(head.id)?;
+                match old.replaceable {
+                    Replaceable::Yes => {}
+                    Replaceable::ByUser if voices.contains(&Voice::User) => {}
+                    Replaceable::ByUser => return Err("only a quote of the user can replace that lesson".into()),
+                    Replaceable::Newer | Replaceable::No => return Err("that lesson cannot be replaced".into()),
+                }
+                Ok(Operation::Replace(old.id, self.note(value, &voices, Some(old))?))
+            }
+        }
+    }
+
+    fn known(&self, id: Option<String>) -> Result<&KnownLesson, String> {
+        let id = id.unwrap_or_default();
+        let number = id.trim().trim_start_matches(['L', 'l']).parse::<usize>().ok();
+        let known = number.and_then(|number| self.reflection.known.get(number.checked_sub(1)?));
+        known.ok_or_else(|| format!("there is no existing lesson {:?}", brief(&id)))
+    }
+
+    /// Who said the quoted words. An ellipsis may stand for a part that is left out.
+    fn voices_of(&self, quote: &str) -> Result<Vec<Voice>, String> {
+        let lines: Vec<&str> = quote.lines().map(|line| line.trim_start_matches(QUOTE)).collect();
+        let quote = comparable(&lines.join(" ")).replace("[…]", "…").replace("...", "…");
+        if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
+            return Err("the quote is too short to prove anything".into());
+        }
+        let has_quote = |text: &str| {
+            let rest = quote.split('…').map(str::trim).try_fold(text, |rest, piece| Some(rest.split_once(piece)?.1));
+            rest.is_some()
+        };
+        let voices: Vec<Voice> =
+            self.texts.iter().filter(|(_, text)| has_quote(text)).map(|(voice, _)| *voice).collect();
+        if voices.is_empty() {
+            return Err(format!("the conversation does not have the quote {:?}: copy from one message", brief(&quote)));
+        }
+        Ok(voices)
+    }
+
+    fn note(&self, value: &Value, voices: &[Voice], old: Option<&KnownLesson>) -> Result<Note, String> {
+        let written = Written::deserialize(value).map_err(|error| error.to_string())?;
+        let text = comparable(&written.text);
+        if text.is_empty() || text.chars().count() > MAX_TEXT_CHARS {
+            return Err("the text must have 1 to 50 words".into());
+        }
+        self.check_authority(written.kind, voices)?;
+        let old_text = old.map(|old| comparable(&old.content));
+        let sources: Vec<&str> = self.texts.iter().map(|(_, text)| text).chain(&old_text).map(String::as_str).collect();
+        let is_shown = |quote: &str| sources.iter().any(|source| occurs(quote, source));
+        if let Some(invented) = quotations(&text).into_iter().find(|quote| !is_shown(quote)) {
+            return Err(format!("`{invented}` does not occur in the conversation: quote only what it shows"));
+        }
+        if written.kind == NoteKind::Decision {
+            let is_stated = |number: &str| sources.iter().any(|source| numbers(source).any(|other| other == number));
+            if let Some(invented) = numbers(&text).find(|number| !is_stated(number)) {
+                return Err(format!("{invented} does not occur in the conversation: give its values as it does"));
+            }
+        }
+        // A bad phrase is not worth a second call.
+        let searched = [sources.as_slice(), &[text.as_str()]].concat().join("\n").to_lowercase();
+        let mut when = written.when.unwrap_or_default();
+        when.retain(|phrase| !phrase.trim().is_empty() && phrase.len() <= MAX_PHRASE_BYTES);
+        when.retain(|phrase| !REDACTED.is_match(phrase) && searched.contains(&comparable(phrase).to_lowercase()));
+        when.truncate(MAX_PHRASES);
+        Ok(Note {
+            kind: written.kind,
+            text,
+            when,
+            always: written.always.unwrap_or_default(),
+            temporary: written.temporary.unwrap_or_default(),
+            risky: written.risky.unwrap_or_default(),
+        })
+    }
+
+    /// Neither a customer nor a tool's output can lay down a rule for the team.
+    fn check_authority(&self, kind: NoteKind, voices: &[Voice]) -> Result<(), String> {
+        let is_rule = matches!(kind, NoteKind::Convention | NoteKind::Decision);
+        let is_only_from = |wanted: &[Voice]| voices.iter().all(|voice| wanted.contains(voice));
+        if self.reflection.digest.source.is_unattended && (is_rule || is_only_from(&[Voice::User])) {
+            return Err("this user is no member of the team: keep only what the agent's own calls show".into());
+        }
+        if is_rule && is_only_from(&[Voice::Call, Voice::Output]) {
+            return Err("a convention or decision needs a quote of the user or the assistant".into());
+        }
+        Ok(())
+    }
+}
+
+/// Whether two operations are about the same lesson.
+fn overlap(one: &Operation, other: &Operation) -> bool {
+    let subject = |operation: &Operation| match operation {
+        Operation::Add(_) => None,
+        Operation::Confirm(id) | Operation::Replace(id, _) => Some(*id),
+    };
+    one == other || subject(one).is_some() && subject(one) == subject(other)
+}
+
+/// A text on one line, with the same placeholder for every secret.
+fn comparable(text: &str) -> String {
+    single_spaced(&REDACTED.replace_all(text, "<redacted>"))
+}
+
+fn numbers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_ascii_digit()).filter(|digits| !digits.is_empty())
+}
+
+/// The texts in backticks, and the long options outside them.
+fn quotations(lesson: &str) -> Vec<&str> {
+    static QUOTATION: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"`[^`]+`|\B--[a-z][a-z0-9-]*[a-z0-9]").expect("the pattern is valid"));
+    QUOTATION.find_iter(lesson).map(|found| found.as_str().trim_matches('`')).collect()
+}
+
+/// Whether `line` has the words of `quote` in their order. A quotation may omit words, or put placeholders for them.
+fn occurs(quote: &str, mut line: &str) -> bool {
+    static PLACEHOLDER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"<[\w./-][\w ./-]*>|\.\.\.|…").expect("the pattern is valid"));
+    let quote = PLACEHOLDER.replace_all(quote, "\0");
+    let is_part = |c: char| c.is_ascii_alphanumeric();
+    for word in quote.split_whitespace().map(|word| word.trim_matches(['"', '\''])) {
+        let last = word.matches('\0').count();
+        for (at, piece) in word.split('\0').enumerate().filter(|(_, piece)| !piece.is_empty()) {
+            // Only a placeholder lets a piece be part of a longer word.
+            let is_whole = |start: &usize| {
+                let joins_before = piece.starts_with(is_part) && line[..*start].ends_with(is_part);
+                let joins_after = !piece.ends_with(['=', '(', ':']) && line[start + piece.len()..].starts_with(is_part);
+                (at > 0 || !joins_before) && (at < last || !joins_after)
+            };
+            let Some(start) = line.match_indices(piece).map(|(start, _)| start).find(is_whole) else { return false };
+            line = &line[start + piece.len()..];
+        }
+    }
+    true
+}

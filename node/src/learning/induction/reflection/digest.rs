@@ -1,0 +1,235 @@
+//! The digest of a conversation: who said what, shortened. It knows nothing of particular tools.
+
+use folklore_fixes::{ErrorSignature, failure};
+use folklore_protocol::{BankId, Outcome};
+use folklore_store::run::Step;
+use serde::{Deserialize, Serialize};
+
+use crate::learning::induction::render;
+
+/// A conversation with fewer calls is trivial, unless one failed or the user said something of substance.
+const MIN_CALLS: usize = 3;
+const MIN_USER_BYTES: usize = 60;
+/// The bytes of a prompt that one step needs to stay readable.
+const STEP_BYTES: usize = 300;
+const MIN_PART_STEPS: usize = 16;
+const MAX_MESSAGE_BYTES: usize = 300;
+const MIN_MESSAGE_WORDS: usize = 3;
+
+/// Whether a result is a short sentence, as the bare message of an exception is.
+pub(crate) fn is_bare_message(result: &str) -> bool {
+    let result = result.trim();
+    result.len() <= MAX_MESSAGE_BYTES
+        && !result.starts_with(['{', '[', '<'])
+        && !result.contains('\n')
+        && result.split_whitespace().count() >= MIN_MESSAGE_WORDS
+}
+
+/// Where a digest comes from.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Source {
+    /// The name under which the conversation is erased.
+    pub conversation: String,
+    /// The client's id of the conversation, which hooks and transcripts share. A lesson counts once for it.
+    pub session: String,
+    pub agent: String,
+    pub bank: BankId,
+    /// The project's tags, the main one first.
+    pub projects: Vec<String>,
+    /// The prompts come from programs or customers, so they state no rule.
+    pub is_unattended: bool,
+    /// The agent works with its callers' data, which must stay out of lessons.
+    pub serves_callers: bool,
+    pub is_control: bool,
+    /// It has worked in several projects, so its lessons stay on this node.
+    #[serde(default)]
+    pub is_private: bool,
+    /// What this node has taught since then may come from the conversation itself.
+    pub began_ms: u64,
+    pub ended_ms: u64,
+    pub outcome: Outcome,
+    /// The project's instruction files.
+    pub instructions: String,
+    /// The timestamp of the import that it belongs to.
+    pub import_stamp_ms: Option<u64>,
+}
+
+/// Consecutive steps of a conversation. A step's `think` has what the assistant said before it.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Transcript {
+    /// The first prompt.
+    pub task: String,
+    /// The number of steps before these.
+    pub earlier_steps: usize,
+    pub steps: Vec<Step>,
+}
+
+/// What one job reflects on. Its texts are as redacted as a conversation on disk.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Digest {
+    pub source: Source,
+    pub transcript: Transcript,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Voice {
+    User,
+    Assistant,
+    Call,
+    Output,
+}
+
+/// The bytes that are shown of each text.
+#[derive(Clone, Copy)]
+pub(super) struct Detail {
+    user: usize,
+    assistant: usize,
+    call: usize,
+    output: usize,
+    /// Of an output that has an error.
+    error: usize,
+}
+
+/// Tried in turn until the prompt fits. Outputs shrink first, and the user's words last.
+pub(super) const DETAILS: [Detail; 6] = [
+    Detail { user: 4_000, assistant: 1_500, call: 600, output: 500, error: 1_200 },
+    Detail { user: 3_000, assistant: 1_000, call: 300, output: 200, error: 600 },
+    Detail { user: 2_000, assistant: 600, call: 200, output: 0, error: 400 },
+    Detail { user: 1_000, assistant: 300, call: 120, output: 0, error: 200 },
+    Detail { user: 400, assistant: 120, call: 80, output: 0, error: 80 },
+    Detail { user: 160, assistant: 0, call: 40, output: 0, error: 0 },
+];
+
+impl Transcript {
+    /// Drops the steps before the first `covered` of the conversation.
+    pub fn after(mut self, covered: usize) -> Self {
+        let known = covered.saturating_sub(self.earlier_steps).min(self.steps.len());
+        self.steps.drain(..known);
+        self.earlier_steps += known;
+        self
+    }
+
+    /// Whether it is not worth a model call.
+    pub fn is_trivial(&self, is_unattended: bool) -> bool {
+        let calls: Vec<&Step> = self.steps.iter().filter(|step| step.is_call()).collect();
+        if calls.len() >= MIN_CALLS || calls.iter().any(|step| failure(&step.action, &step.observation).is_some()) {
+            return false;
+        }
+        let replies: usize = self.steps.iter().filter(|step| !step.is_call()).map(|step| step.observation.len()).sum();
+        let task = if self.earlier_steps == 0 { self.task.len() } else { 0 };
+        is_unattended || task + replies < MIN_USER_BYTES
+    }
+
+    /// Whether a result may be the bare message of an exception, which only a model can tell from an answer.
+    pub fn may_have_unmarked_failure(&self) -> bool {
+        self.steps.iter().any(|step| step.is_call() && is_bare_message(&step.observation))
+    }
+
+    /// Splits it into equal parts that are each readable in `prompt_bytes`. Most conversations are one part.
+    pub fn parts(&self, prompt_bytes: usize) -> Vec<Self> {
+        let count = self.steps.len().div_ceil((prompt_bytes / STEP_BYTES).max(MIN_PART_STEPS));
+        if count <= 1 {
+            return vec![self.clone()];
+        }
+        let size = self.steps.len().div_ceil(count);
+        let part = |(at, steps): (usize, &[Step])| Self {
+            task: self.task.clone(),
+            earlier_steps: self.earlier_steps + at * size,
+            steps: steps.to_vec(),
+        };
+        self.steps.chunks(size).enumerate().map(part).collect()
+    }
+
+    /// Drops what no prompt shows of the outputs, which are most of a conversation.
+    pub fn shorten_outputs(&mut self) {
+        for step in self.steps.iter_mut().filter(|step| step.is_call()) {
+            step.observation = shortened_output(&step.observation, &DETAILS[0]);
+        }
+    }
+
+    /// The texts by which existing lessons about the same things are found, the most telling first.
+    pub fn queries(&self) -> Vec<String> {
+        let texts = self.texts();
+        let spoken_by = |wanted| texts.iter().filter(move |(voice, _)| *voice == wanted).map(|(_, text)| *text);
+        let errors = spoken_by(Voice::Output).filter_map(ErrorSignature::of).map(|error| error.line().to_owned());
+        let mut queries: Vec<String> = Vec::new();
+        let conclusion = spoken_by(Voice::Assistant).next_back().map(String::from);
+        for query in conclusion.into_iter().chain(spoken_by(Voice::User).map(String::from)).chain(errors) {
+            if !queries.contains(&query) {
+                queries.push(query);
+            }
+        }
+        queries
+    }
+
+    /// All texts in their order, the task first.
+    pub(super) fn texts(&self) -> Vec<(Voice, &str)> {
+        let mut texts = vec![(Voice::User, self.task.as_str())];
+        for step in &self.steps {
+            texts.push((Voice::Assistant, &step.think));
+            if step.is_call() {
+                texts.push((Voice::Call, &step.action));
+                texts.push((Voice::Output, &step.observation));
+            } else {
+                texts.push((Voice::Assistant, step.words().unwrap_or_default()));
+                texts.push((Voice::User, &step.observation));
+            }
+        }
+        texts.retain(|(_, text)| !text.trim().is_empty());
+        texts
+    }
+
+    pub(super) fn render(&self, detail: &Detail) -> String {
+        let mut rendered = String::new();
+        for (at, (voice, text)) in self.texts().into_iter().enumerate() {
+            let (label, text) = match voice {
+                Voice::User => ("user", shortened(text, detail.user)),
+                Voice::Assistant => ("assistant", shortened(text, detail.assistant)),
+                Voice::Call => ("call", shortened(text, detail.call)),
+                Voice::Output => ("output", shortened_output(text, detail)),
+            };
+            if !text.is_empty() {
+                rendered += &format!("{label}:\n{}", render::quoted(&text, usize::MAX));
+            }
+            if at == 0 && self.earlier_steps > 0 {
+                rendered += &format!("[{} steps follow that were reviewed before; then:]\n", self.earlier_steps);
+            }
+        }
+        rendered
+    }
+}
+
+/// Keeps both ends of an output, and its error wherever that is.
+fn shortened_output(output: &str, detail: &Detail) -> String {
+    let Some(error) = ErrorSignature::of(output) else { return shortened(output, detail.output) };
+    let short = shortened(output, detail.error);
+    match output.find(error.line()) {
+        Some(at) if !short.contains(error.line()) && detail.error > 0 => {
+            let (before, rest) = output.split_at(at);
+            format!(
+                "{}\n{}",
+                shortened(before, detail.error / 4).trim_end(),
+                shortened(rest, detail.error * 3 / 4 - 16)
+            )
+        }
+        _ => short,
+    }
+}
+
+/// Both ends of a text, in about `limit` bytes. No word is split, because half a secret is not recognised as one.
+pub(super) fn shortened(text: &str, limit: usize) -> String {
+    const GAP: &str = " […] ";
+    if text.len() <= limit {
+        return text.to_owned();
+    }
+    if limit == 0 {
+        return String::new();
+    }
+    let room = limit.saturating_sub(GAP.len());
+    // Scripts without spaces may be cut anywhere.
+    let is_break = |c: char| c.is_whitespace() || matches!(c, ',' | '"' | '\'') || !c.is_ascii();
+    let breaks = || text.char_indices().filter(|(_, c)| is_break(*c)).map(|(at, _)| at);
+    let head = breaks().take_while(|at| *at <= room * 2 / 3).last().unwrap_or(0);
+    let tail = breaks().rev().take_while(|at| text.len() - at <= room / 3).last().unwrap_or(text.len());
+    format!("{}{GAP}{}", &text[..head], text[tail..].trim_start())
+}

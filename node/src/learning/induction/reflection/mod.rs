@@ -1,0 +1,73 @@
+//! Reflection: one prompt about a finished conversation, and the checks of its answer. See
+//! `docs/concepts/induction.md`.
+//!
+//! Nothing here reads or writes anything. [`crate::learning::reflections`] queues the digests and commits the operations.
+
+mod check;
+mod digest;
+mod prompt;
+
+use folklore_protocol::LessonId;
+use serde::Deserialize;
+
+pub(crate) use self::digest::{Digest, Source, Transcript, is_bare_message};
+pub(super) use self::{check::Checked, prompt::schemas};
+
+/// The most operations that one reflection may ask for.
+const MAX_OPERATIONS: usize = 3;
+
+/// What a model reflects on.
+#[derive(Debug, Clone)]
+pub(crate) struct Reflection {
+    pub digest: Digest,
+    /// The most relevant first.
+    pub known: Vec<KnownLesson>,
+}
+
+/// An existing lesson that the model may confirm or replace.
+#[derive(Debug, Clone)]
+pub(crate) struct KnownLesson {
+    pub id: LessonId,
+    pub content: String,
+    pub replaceable: Replaceable,
+}
+
+/// Whether a conversation may replace a lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Replaceable {
+    Yes,
+    /// Only on the user's word.
+    ByUser,
+    /// The lesson is more recent than the conversation.
+    Newer,
+    No,
+}
+
+/// A validated part of a model's answer.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Operation {
+    Add(Note),
+    Confirm(LessonId),
+    Replace(LessonId, Note),
+}
+
+/// A lesson as the model wrote it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Note {
+    pub kind: NoteKind,
+    pub text: String,
+    pub when: Vec<String>,
+    pub always: bool,
+    pub temporary: bool,
+    pub risky: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum NoteKind {
+    Strategy,
+    #[serde(alias = "dead end", alias = "dead-end", alias = "dead_end")]
+    Pitfall,
+    Convention,
+    Decision,
+}

@@ -1,0 +1,301 @@
+//! The model calls of one job. An unusable answer gets one objection, and every call is charged to the budget.
+
+use std::time::Duration;
+
+use folklore_store::run::Run;
+
+use super::{Induction, host::JobHost, model::Model};
+use crate::{
+    config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
+    learning::induction::{
+        Ask, Work, answer,
+        check::{self, Checked},
+        prompt,
+        reflection::{self, Operation, Reflection},
+        schema,
+    },
+    service::{
+        CallError, Cause, ChatModel, Patience,
+        chat::{Asked, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
+        headless::{ClientError, ClientModel},
+    },
+};
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ModelError {
+    #[error("the model budget is exhausted")]
+    OverBudget,
+    #[error(transparent)]
+    Call(CallError),
+    #[error(transparent)]
+    Client(ClientError),
+    #[error("the model did not answer within {0} s; raise induction.timeout_s, or lower induction.reasoning_effort")]
+    TimedOut(u64),
+    #[error("the model gave no usable verdict, twice: {0}")]
+    NoVerdict(String),
+    #[error("the model gave no usable lesson, twice: {}", .0.join("; "))]
+    NoLesson(Vec<String>),
+    #[error("the run cannot be shortened to fit the model's context window; give the server a larger one")]
+    TooLong,
+}
+
+impl ModelError {
+    pub fn cause(&self) -> Option<Cause> {
+        match self {
+            Self::Call(error) => error.cause(),
+            Self::Client(ClientError::Failed { message, .. }) => Cause::of(message),
+            _ => None,
+        }
+    }
+
+    /// Whether no model worked on the request.
+    fn reached_no_model(&self) -> bool {
+        match self {
+            Self::Call(error) => error.reached_nobody(),
+            Self::Client(error) => !matches!(error, ClientError::BadOutput(..)),
+            _ => false,
+        }
+    }
+}
+
+pub(super) struct ModelCalls<'a> {
+    pub induction: &'a Induction,
+    pub model: &'a Model,
+    pub work: &'a Work,
+}
+
+impl ModelCalls<'_> {
+    /// Labels `run` with the model's verdict. Returns false if the model cannot judge it.
+    pub async fn verdict(&self, run: &mut Run) -> Result<bool, ModelError> {
+        let by = self.work.target.name();
+        let read =
+            |text: &str, run: &mut Run| answer::verdict(text).and_then(|parsed| check::verdict(&parsed, run, &by));
+        let first = self.ask(Ask::Judge, &[run], &[]).await?;
+        let problem = match read(&first, run) {
+            Ok(labelled) => return Ok(labelled),
+            Err(problem) => problem,
+        };
+        let objection = prompt::objection(&[problem]);
+        let second = self.ask(Ask::Judge, &[run], &[Reply { answered: &first, objection: &objection }]).await?;
+        read(&second, run).map_err(ModelError::NoVerdict)
+    }
+
+    /// Asks for lessons, and keeps the better answer if an objection was needed.
+    pub async fn lessons(&self, runs: &[Run], host: &impl JobHost) -> Result<Checked, ModelError> {
+        let runs: Vec<&Run> = runs.iter().collect();
+        let by = self.work.target.name();
+        let read = |text: &str| read_lessons(text, self.work.ask, &runs, &by, &|id| host.injected_lesson(id));
+        let first = self.ask(self.work.ask, &runs, &[]).await?;
+        let before = read(&first);
+        if before.problems.is_empty() {
+            return Ok(before);
+        }
+        let objection = prompt::objection(&before.problems);
+        let second = self.ask(self.work.ask, &runs, &[Reply { answered: &first, objection: &objection }]).await;
+        let after = match second {
+            Ok(second) => read(&second),
+            // Keep the valid part of the first answer.
+            Err(_) if !before.drafts.is_empty() => return Ok(before),
+            Err(failure) => return Err(failure),
+        };
+        let best = if after.drafts.len() >= before.drafts.len() { after } else { before };
+        if best.drafts.is_empty() && !best.problems.is_empty() {
+            return Err(ModelError::NoLesson(best.problems));
+        }
+        Ok(best)
+    }
+
+    /// Asks what to keep of a conversation. A second call is made only if no operation of the answer is usable.
+    pub async fn reflect(&self, reflection: &Reflection) -> Result<Vec<Operation>, ModelError> {
+        let fit = |room| Some((reflection.prompt(self.work.prompt_bytes as usize, room)?, reflection::schemas()));
+        let is_usable = |checked: &reflection::Checked| checked.problems.is_empty() || !checked.operations.is_empty();
+        let first = self.ask_fitted(fit, &[]).await?;
+        let mut checked = reflection.check(&first);
+        if !is_usable(&checked) {
+            let objection = prompt::objection(&checked.problems);
+            checked =
+                reflection.check(&self.ask_fitted(fit, &[Reply { answered: &first, objection: &objection }]).await?);
+        }
+        if !is_usable(&checked) {
+            return Err(ModelError::NoLesson(checked.problems));
+        }
+        if !checked.problems.is_empty() {
+            tracing::warn!(
+                invalid = checked.problems.len(),
+                "leaving out operations that the conversation does not support"
+            );
+        }
+        Ok(checked.operations)
+    }
+
+    async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ModelError> {
+        let fit = |room| {
+            let prompt = prompt::fitted(ask, runs, self.work.prompt_bytes as usize, room)?;
+            let schemas = schema::of(ask, &prompt, runs);
+            Some((prompt, schemas))
+        };
+        self.ask_fitted(fit, replies).await
+    }
+
+    /// Sends the prompt that `fit` makes for a number of tokens, lowering that until the context window holds it.
+    async fn ask_fitted(
+        &self,
+        fit: impl Fn(u64) -> Option<(Prompt, Schemas)>,
+        replies: &[Reply<'_>],
+    ) -> Result<String, ModelError> {
+        let history: u64 =
+            replies.iter().flat_map(|reply| [reply.answered, reply.objection]).map(estimate_tokens).sum();
+        let mut room = self.prompt_room();
+        loop {
+            let (prompt, schemas) = fit(room.saturating_sub(history)).ok_or(ModelError::TooLong)?;
+            let tokens = prompt.tokens() + history;
+            match self.call(&prompt, &schemas, replies, tokens).await {
+                Err(error) if error.cause() == Some(Cause::Overflow) => {
+                    room = self.prompt_room().min(tokens * 3 / 4);
+                    tracing::info!(tokens, room, "the prompt exceeds the context window; shortening it");
+                }
+                answer => return answer,
+            }
+        }
+    }
+
+    /// The tokens available to a prompt. A quarter of the window is left for the answer.
+    fn prompt_room(&self) -> u64 {
+        let learned = self.model.api().and_then(ChatModel::context_window);
+        let windows = [self.induction.tuning.context_tokens(&self.work.target), learned];
+        windows.into_iter().flatten().min().map_or(u64::MAX, |window| window / 4 * 3)
+    }
+
+    /// One call within the budget. `tokens` is the estimated size of the prompt and the replies.
+    async fn call(
+        &self,
+        prompt: &Prompt,
+        schemas: &Schemas,
+        replies: &[Reply<'_>],
+        tokens: u64,
+    ) -> Result<String, ModelError> {
+        let limit = reservation(tokens);
+        if !self.induction.state().budget.take(self.work.import, limit) {
+            return Err(ModelError::OverBudget);
+        }
+        self.induction.state().used.calls += 1;
+        let (answer, used) = match self.model {
+            Model::Api(model) => self.call_api(model, prompt, schemas, replies, tokens).await,
+            Model::Client(client) => self.call_client(client, prompt, replies, tokens).await,
+        };
+        let mut state = self.induction.state();
+        state.budget.settle(self.work.import, limit, used);
+        if answer.as_ref().is_err_and(ModelError::reached_no_model) {
+            state.budget.reached_nobody(self.work.import);
+        }
+        state.used.tokens += used;
+        drop(state);
+        // Other jobs may be waiting for the tokens that were reserved.
+        self.induction.wake.notify_one();
+        answer
+    }
+
+    /// The answer, and the tokens of the last try. Earlier tries are charged here.
+    async fn call_api(
+        &self,
+        model: &ChatModel,
+        prompt: &Prompt,
+        schemas: &Schemas,
+        replies: &[Reply<'_>],
+        tokens: u64,
+    ) -> (Result<String, ModelError>, u64) {
+        let patience = Patience { timeout: self.timeout(), ..Patience::BACKGROUND };
+        let again = |error: &CallError| {
+            // The scheduler limits how often a job may time out.
+            if error.timed_out() {
+                return false;
+            }
+            let used = failed_call_cost(error, tokens);
+            // A try that never reached the service is not charged to the import.
+            let import = if error.reached_nobody() { None } else { self.work.import };
+            let mut state = self.induction.state();
+            let may_retry = state.budget.take_again(import, reservation(tokens), used);
+            if may_retry {
+                state.used.calls += 1;
+                state.used.tokens += used;
+            }
+            may_retry
+        };
+        let asked = model.ask_for(Some(schemas), prompt, replies, patience, &again).await;
+        let used = cost(&asked, tokens);
+        let timed_out = ModelError::TimedOut(patience.timeout.as_secs());
+        (asked.answer.map_err(|error| if error.timed_out() { timed_out } else { ModelError::Call(error) }), used)
+    }
+
+    async fn call_client(
+        &self,
+        client: &ClientModel,
+        prompt: &Prompt,
+        replies: &[Reply<'_>],
+        tokens: u64,
+    ) -> (Result<String, ModelError>, u64) {
+        let timeout = self.timeout();
+        match client.ask(prompt, replies, timeout).await {
+            Ok(answer) => {
+                let used = answer.tokens.unwrap_or_else(|| tokens + estimate_tokens(&answer.text));
+                (Ok(answer.text), used)
+            }
+            Err(ClientError::TimedOut(_)) => (Err(ModelError::TimedOut(timeout.as_secs())), reservation(tokens)),
+            Err(error @ ClientError::BadOutput(..)) => (Err(ModelError::Client(error)), reservation(tokens)),
+            Err(error) => (Err(ModelError::Client(error)), 0),
+        }
+    }
+
+    fn timeout(&self) -> Duration {
+        let options = &self.induction.configured;
+        let target = &self.work.target;
+        let has_long_answers = self.model.api().is_some_and(|model| model.answer_limit() > MAX_ANSWER_TOKENS);
+        Duration::from_secs(match options.timeout_s {
+            Some(seconds) if options.provider == Some(target.provider) => seconds,
+            _ if target.is_self_hosted() => SELF_HOSTED_TIMEOUT_S,
+            _ if has_long_answers => 2 * DEFAULT_TIMEOUT_S,
+            _ => DEFAULT_TIMEOUT_S,
+        })
+    }
+}
+
+/// The tokens of a call whose prompt has `tokens` and whose answer reaches the usual limit.
+fn reservation(tokens: u64) -> u64 {
+    tokens + u64::from(MAX_ANSWER_TOKENS)
+}
+
+/// The tokens that the service reports, else an estimate from the prompt's `tokens` and the answer.
+fn cost(asked: &Asked, tokens: u64) -> u64 {
+    let estimated = match &asked.answer {
+        Ok(text) => tokens + estimate_tokens(text),
+        Err(error) => failed_call_cost(error, tokens),
+    };
+    asked.tokens.unwrap_or(estimated)
+}
+
+/// Estimates the tokens billed for a failed call.
+fn failed_call_cost(error: &CallError, tokens: u64) -> u64 {
+    match error {
+        CallError::Refused { .. } => 0,
+        error if error.reached_nobody() => 0,
+        // The service may finish and bill an answer that the worker has abandoned.
+        error if error.timed_out() => reservation(tokens),
+        CallError::Unreachable { .. } | CallError::Busy { .. } => tokens,
+        // The answer's length is unknown; assume the maximum.
+        CallError::BadAnswer { .. } => reservation(tokens),
+    }
+}
+
+/// Parses a model's answer and checks its lessons against the runs.
+pub(crate) fn read_lessons(
+    text: &str,
+    ask: Ask,
+    runs: &[&Run],
+    by: &str,
+    injected: folklore_store::learn::Given<'_>,
+) -> Checked {
+    match answer::lessons(text) {
+        Ok(parsed) => check::lessons(parsed, ask, runs, by, injected),
+        Err(problem) => Checked { problems: vec![problem], ..Checked::default() },
+    }
+}

@@ -1,0 +1,432 @@
+//! Bulk ingest of runs and lessons: batching, duplicate runs, relabelling and the final contrasts.
+//!
+//! Each batch of runs is committed with its lessons, so an interrupted import can simply be repeated. Contrasts need
+//! all runs of a task and are extracted at the end, from the store.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+};
+
+use folklore_protocol::{BankId, Claim, Evidence, LessonDraft, Outcome, RunDigest};
+use folklore_store::{
+    error::ReadError,
+    jobs::Settings,
+    learn,
+    redact::Classes,
+    run::{MAX_STEP_TEXT_BYTES, Run, digest_hex, one_line},
+    runs::{MAX_RUN_BYTES, RunRow},
+};
+
+use super::{
+    dry_run::DryRun,
+    error::Result,
+    extract::{Backend, is_label_free, jobs_for_run},
+    import_history::ImportLog,
+    pipeline::{Pipeline, Report},
+    prepare::{Preparation, PreparedBatch, Preparer, RawLesson, Rejected},
+    relabel::{Provenance, Relabel},
+    transcripts::{Transcripts, Version},
+    writer::Ingest,
+};
+use crate::{
+    api,
+    banks::archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
+    learning::induction::{check, trace},
+    privacy::sanitize::{Redactions, Supplied},
+};
+
+/// A batch is full at this many items, or at [`BATCH_BYTES`] of runs.
+const BATCH_ITEMS: usize = 64;
+const BATCH_BYTES: usize = 4 * 1024 * 1024;
+/// The limits for imported lessons, which are cheap enough that a sync per [`BATCH_ITEMS`] would dominate.
+const BATCH_LESSONS: usize = 1024;
+const BATCH_LESSON_BYTES: usize = 1024 * 1024;
+/// Longest list in an import's response.
+pub(crate) const MAX_REPORTED: usize = 10_000;
+
+/// An import in progress.
+pub(crate) struct Bulk<'a> {
+    ingest: &'a Ingest,
+    bank: BankId,
+    backend: Backend,
+    pipeline: Pipeline<'a>,
+    redactions: Redactions,
+    runs: Vec<(RunRow, Run)>,
+    /// Lessons that are not redacted yet.
+    drafts: Vec<RawLesson>,
+    /// The lessons that came before `drafts`.
+    preparation: Preparation,
+    room: LessonRoom,
+    /// Runs offered since the last flush, duplicates included.
+    offered: usize,
+    /// Storage keys of all tasks seen.
+    tasks: BTreeSet<String>,
+    /// The tasks among them that have a usable reasoning trace.
+    traced: BTreeSet<String>,
+    /// The runs that have lessons already. Loaded for the first reasoning trace that is stored already.
+    decomposed: Option<Provenance>,
+    transcripts: Transcripts,
+    /// Stored runs, each with the key and source of the longer version that replaces it.
+    continued: Vec<(RunDigest, RunDigest, String)>,
+    /// Loaded at the first relabelling.
+    provenance: Option<Provenance>,
+    relabels: Vec<Relabel>,
+    overruled: Vec<api::Overruled>,
+    /// Whether a label table repeated a known label, which suggests that an earlier import was interrupted.
+    repeats_labels: bool,
+    /// Runs that already have a job. Loaded on demand.
+    queued_runs: Option<BTreeSet<RunDigest>>,
+}
+
+impl<'a> Bulk<'a> {
+    pub(super) fn new(
+        ingest: &'a Ingest,
+        bank: BankId,
+        backend: Backend,
+        dry_run: bool,
+        log: &'a ImportLog<'a>,
+    ) -> Self {
+        let mut pipeline = Pipeline::new(ingest, bank);
+        pipeline.dry = dry_run.then(DryRun::default);
+        pipeline.log = Some(log);
+        Self {
+            ingest,
+            bank,
+            backend,
+            pipeline,
+            redactions: Redactions::default(),
+            runs: Vec::new(),
+            drafts: Vec::new(),
+            preparation: Preparation::default(),
+            room: LessonRoom::of_new_batch(ingest, &bank),
+            offered: 0,
+            tasks: BTreeSet::new(),
+            traced: BTreeSet::new(),
+            decomposed: None,
+            transcripts: Transcripts::default(),
+            continued: Vec::new(),
+            provenance: None,
+            relabels: Vec::new(),
+            overruled: Vec::new(),
+            repeats_labels: false,
+            queued_runs: None,
+        }
+    }
+
+    /// Redacts a text that is about to be split into lessons.
+    pub fn redact(&mut self, text: &mut String) {
+        self.redactions.redact(text, Classes::ALL);
+    }
+
+    /// Removes from a note's lesson what an agent's lesson would lose.
+    pub fn withhold(&mut self, fields: &mut LessonDraft, evidence: &mut Evidence, supplied: &Supplied) {
+        self.redactions.withhold(fields, evidence, supplied);
+    }
+
+    /// Buffers a lesson until [`Bulk::stage_lessons`].
+    pub fn add_lesson(&mut self, source: String, fields: LessonDraft, evidence: Evidence) {
+        let bytes = [&fields.applies_when, &fields.not_when, &fields.content, &fields.task].map(String::len);
+        self.room.lessons = self.room.lessons.saturating_sub(1);
+        self.room.bytes = self.room.bytes.saturating_sub(bytes.iter().sum());
+        self.drafts.push(RawLesson { source, fields, evidence });
+    }
+
+    /// Stages all lessons added so far for the next flush. Returns the invalid ones.
+    pub fn stage_lessons(&mut self) -> Vec<Rejected> {
+        let buffered = self.preparer().run(take(&mut self.drafts));
+        let mut batch = self.preparation.finish();
+        batch.extend(buffered);
+        self.stage(batch)
+    }
+
+    /// Like [`Bulk::stage_lessons`], but the buffered lessons may be left to the next call. They are then prepared in
+    /// the background during the flush.
+    pub fn stage_earlier_lessons(&mut self) -> Vec<Rejected> {
+        // The next batch is sized before the one in the background is committed, so both must fit after this one.
+        let is_near_quota = self.ingest.catalogue.quota_headroom(&self.bank) < 3 * BATCH_LESSONS;
+        if is_near_quota || self.offered > 0 {
+            return self.stage_lessons();
+        }
+        let earlier = self.preparation.finish();
+        self.preparation = self.preparer().spawn(take(&mut self.drafts));
+        self.stage(earlier)
+    }
+
+    fn preparer(&self) -> Preparer {
+        Preparer {
+            store: self.ingest.store.clone(),
+            is_public: self.ingest.is_public(&self.bank),
+            is_dry_run: self.pipeline.dry.is_some(),
+        }
+    }
+
+    fn stage(&mut self, batch: PreparedBatch) -> Vec<Rejected> {
+        let mut rejected = Vec::new();
+        for (result, redactions) in batch {
+            self.redactions.merge(redactions);
+            match result {
+                Ok(prepared) => self.pipeline.add_imported(prepared),
+                Err(invalid) => rejected.push(invalid),
+            }
+        }
+        rejected
+    }
+
+    /// Adds a tidy run. A label `from_table` replaces any earlier one; other labels replace only a model's verdict.
+    pub fn add_run(&mut self, mut run: Run, from_table: bool) -> Result<(), Rejected> {
+        self.offered += 1;
+        self.redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        let digest = run_in_bank(&self.bank, &run.digest());
+        let outcome = Outcome::from(run.outcome.status);
+        let is_usable_trace = trace::is_trace(&run) && trace::has_procedures(&run);
+        // Traces of one question mostly take the same approach, so only the first is worth a model call.
+        let is_repeat = is_usable_trace && !self.traced.insert(task_in_bank(&self.bank, &run.task_key));
+        if is_repeat || !self.is_latest_version(&mut run, digest) {
+            self.pipeline.report.duplicates += 1;
+            return Ok(());
+        }
+        let stored = || archive::load(&self.ingest.store, &digest).ok().map(|(run, _)| run);
+        let known = self.pipeline.outcome(&digest);
+        let is_update = match known {
+            None => true,
+            Some(old) if old == outcome || outcome == Outcome::Unknown => false,
+            Some(Outcome::Unknown) => true,
+            Some(_) => from_table || stored().is_some_and(|run| check::is_verdict(&run.outcome)),
+        };
+        // A file may contain a run twice, the second time with its label.
+        let twin = self.runs.iter().position(|(row, _)| row.digest == digest);
+        let adds_label = |at: usize| self.runs[at].0.outcome == Outcome::Unknown && outcome != Outcome::Unknown;
+        if !is_update || twin.is_some_and(|at| !adds_label(at)) {
+            self.pipeline.report.duplicates += 1;
+            self.repeats_labels |= from_table;
+            let is_unlabelled = self.ingest.store.run_outcome(&digest) == Some(Outcome::Unknown);
+            if (is_usable_trace && known != Some(Outcome::Failure)) || (outcome == Outcome::Unknown && is_unlabelled) {
+                let unreadable = |error: ReadError| Rejected { source: run.source.clone(), reason: error.to_string() };
+                self.queue_stored(digest, &run).map_err(unreadable)?;
+            }
+            return Ok(());
+        }
+        // A new label must not expose a private run to peers.
+        if known.is_some() && !run.is_private() && stored().is_some_and(|run| run.is_private()) {
+            run.source = one_line(&Run::recorded(&run.source, false));
+        }
+        let row = RunRow { over: known.unwrap_or(Outcome::Unknown), ..archive::row(&self.bank, digest, &run) };
+        if row.bytes.len() > MAX_RUN_BYTES {
+            let reason = format!("the run has {} bytes, the limit is {MAX_RUN_BYTES}", row.bytes.len());
+            return Err(Rejected { source: run.source, reason });
+        }
+        if let Some(at) = twin {
+            self.pipeline.report.duplicates += 1;
+            self.runs.remove(at);
+        }
+        self.runs.push((row, run));
+        Ok(())
+    }
+
+    /// Registers a run's task and transcript. Returns false if a longer version of the run is stored.
+    fn is_latest_version(&mut self, run: &mut Run, digest: RunDigest) -> bool {
+        let store = &self.ingest.store;
+        let task = task_in_bank(&self.bank, &run.task_key);
+        if self.tasks.insert(task.clone()) {
+            self.transcripts.load_task(store, &task, run, &digest);
+        }
+        let version = self.transcripts.add(store, run, digest);
+        if let Some(Version::Extends { stored, is_private }) = version {
+            if let Some(log) = self.pipeline.log {
+                log.continues(&stored, digest);
+            }
+            self.continued.push((stored, digest, run.source.clone()));
+            if is_private && !run.is_private() {
+                run.source = one_line(&Run::recorded(&run.source, false));
+            }
+        }
+        !matches!(version, Some(Version::Outdated))
+    }
+
+    /// Erases the runs whose longer versions are now stored. One that a model job still needs waits for the next import.
+    fn erase_continued(&self, notes: &mut api::ImportNotes) -> Result<()> {
+        if self.continued.is_empty() {
+            return Ok(());
+        }
+        let waiting = self.ingest.induction.waiting_runs();
+        let mut erased = Vec::new();
+        for (old, new, source) in &self.continued {
+            if self.pipeline.outcome(new).is_some() && !waiting.contains(old) {
+                notes.add(api::NoteKind::Continued, "the transcript has grown since it was imported", source);
+                erased.push(*old);
+            }
+        }
+        if self.pipeline.dry.is_none() {
+            self.ingest.store.erase_runs(&erased)?;
+        }
+        Ok(())
+    }
+
+    /// Queues what an earlier import left undone: the verdict of an unlabelled run, or the procedures of a trace.
+    fn queue_stored(&mut self, digest: RunDigest, run: &Run) -> Result<(), ReadError> {
+        let Backend::Model(plan) = &self.backend else { return Ok(()) };
+        if !self.queued_runs.get_or_insert_with(|| self.ingest.induction.waiting_runs()).insert(digest) {
+            return Ok(());
+        }
+        // A corpus has more traces than `was_done` remembers. The queue is read first, so no finishing job is missed.
+        if trace::is_trace(run) {
+            let decomposed = match &mut self.decomposed {
+                Some(loaded) => loaded,
+                none => none.insert(Provenance::load(self.ingest, &self.bank)?),
+            };
+            if decomposed.cites(&run.digest()) {
+                return Ok(());
+            }
+        }
+        for work in jobs_for_run(plan, self.bank, digest, run) {
+            if !self.pipeline.was_done(&work) {
+                self.pipeline.add_job(work, &[run]);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.room.lessons == 0
+            || self.room.bytes == 0
+            || self.offered >= BATCH_ITEMS
+            || self.runs.iter().map(|(row, _)| row.bytes.len()).sum::<usize>() >= BATCH_BYTES
+    }
+
+    /// Commits the current batch.
+    pub fn flush(&mut self) -> Result<Report> {
+        self.offered = 0;
+        let (rows, runs): (Vec<RunRow>, Vec<Run>) = take(&mut self.runs).into_iter().unzip();
+        let mut retractions = Vec::new();
+        for (row, run) in rows.iter().zip(&runs).filter(|(row, _)| row.over != Outcome::Unknown) {
+            let change = Relabel { run: run.digest(), task: row.task_key.clone(), old: row.over, new: row.outcome };
+            retractions.extend(self.relabel(change)?);
+        }
+        // Retract first, or new lessons could be merged into the ones they replace.
+        if self.pipeline.dry.is_none() {
+            self.ingest.claim(&self.bank, retractions)?;
+        }
+        self.pipeline.add_runs(rows, &runs, &self.backend);
+        let report = self.pipeline.finish();
+        self.room = LessonRoom::of_new_batch(self.ingest, &self.bank);
+        report
+    }
+
+    fn relabel(&mut self, change: Relabel) -> Result<Vec<Claim>> {
+        let provenance = match &mut self.provenance {
+            Some(provenance) => provenance,
+            none => none.insert(Provenance::load(self.ingest, &self.bank)?),
+        };
+        let claims = provenance.retract(&self.ingest.store, &change);
+        if self.overruled.len() < MAX_REPORTED {
+            let withdrawn = claims.iter().filter_map(Claim::lesson_id).map(|id| id.to_string()).collect();
+            let run = digest_hex(&change.run);
+            self.overruled.push(api::Overruled { run, verdict: change.old, label: change.new, withdrawn });
+        }
+        self.relabels.push(change);
+        Ok(claims)
+    }
+
+    /// Extracts the lessons that need several runs, and fills in the import-wide fields of `response`.
+    pub fn finish(mut self, response: &mut api::ImportResponse, notes: &mut api::ImportNotes) -> Result<Report> {
+        self.erase_continued(notes)?;
+        if self.pipeline.dry.is_none() && (self.repeats_labels || !self.relabels.is_empty()) {
+            // Scan again: a model may have committed lessons under an old label during this import.
+            let mut provenance = Provenance::load(self.ingest, &self.bank)?;
+            let late = self.relabels.iter().flat_map(|change| provenance.retract(&self.ingest.store, change));
+            self.ingest.claim(&self.bank, late.collect())?;
+            if self.backend == Backend::Extractive {
+                self.relearn(&provenance)?;
+            }
+        }
+        self.contrast()?;
+        response.dry_run = self.pipeline.dry.map(|dry| dry.estimate);
+        response.redacted = self.redactions.report();
+        response.overruled = self.overruled;
+        Ok(self.pipeline.report)
+    }
+
+    /// Extracts retracted lessons again from their task's other runs, matched by kind and title.
+    fn relearn(&mut self, provenance: &Provenance) -> Result<()> {
+        let ingest = self.ingest;
+        let store = &ingest.store;
+        let key = |lesson: &LessonDraft| (lesson.kind, lesson.title.clone());
+        let mut by_task: BTreeMap<String, BTreeSet<_>> = BTreeMap::new();
+        for (lesson, run) in &provenance.retracted {
+            if let Some(row) = store.run(&run_in_bank(&self.bank, run))?
+                && self.tasks.contains(&row.task_key)
+                && let Some(lesson) = store.lesson(lesson)?
+            {
+                by_task.entry(row.task_key).or_default().insert(key(&lesson));
+            }
+        }
+        for (task, mut wanted) in by_task {
+            let mut digests = store.run_digests_of_task(&task);
+            archive::retain_within(&mut digests, MAX_COMPARED_BYTES, |run| store.run_bytes(run).unwrap_or_default());
+            for run in self.pipeline.load_runs(&digests)? {
+                let mut drafts = learn::from_run(&run, &|id| ingest.injected_lesson(id)).lessons;
+                let supplied = Supplied::of_runs([&run]);
+                drafts.retain(|draft| {
+                    let lesson = Redactions::default().automatic(draft.clone(), &supplied);
+                    lesson.is_ok_and(|(lesson, _)| !is_label_free(&lesson) && wanted.remove(&key(&lesson)))
+                });
+                self.pipeline.add_drafts(drafts, [&run]);
+            }
+            self.pipeline.commit(Settings::new(), None)?;
+        }
+        Ok(())
+    }
+
+    fn contrast(&mut self) -> Result<()> {
+        let plan = match &self.backend {
+            Backend::Extractive => None,
+            Backend::Model(plan) => Some(plan),
+            Backend::Agent | Backend::None => return Ok(()),
+        };
+        // Jobs of a budgeted import have distinct ids, so the queue would not recognise them as duplicates.
+        let budgeted = plan.is_some_and(|plan| plan.import.is_some());
+        let waiting = if budgeted { self.ingest.induction.waiting_contrasts() } else { BTreeSet::new() };
+        // The earlier contrasts of these tasks may have been retracted.
+        let relabelled: BTreeSet<&String> = self.relabels.iter().map(|change| &change.task).collect();
+        let pipeline = &mut self.pipeline;
+        for task in &self.tasks {
+            if self.traced.contains(task) {
+                // Traces yield procedures only.
+            } else if plan.is_none() {
+                pipeline.contrast_task(task)?;
+            } else if let Some(work) = plan.and_then(|plan| pipeline.contrast_job(task, plan))
+                && !waiting.contains(&work.runs)
+                && (relabelled.contains(task)
+                    || pipeline.log.is_some_and(|log| log.restores(&work.runs))
+                    || !pipeline.was_done(&work))
+            {
+                let runs = if pipeline.dry.is_some() { pipeline.load_runs(&work.runs)? } else { Vec::new() };
+                pipeline.add_job(work, &runs.iter().collect::<Vec<_>>());
+            }
+            let staged = pipeline.staged_items();
+            if staged >= BATCH_ITEMS || (staged > 0 && self.tasks.last() == Some(task)) {
+                if let Err(error) = pipeline.reserve_jobs() {
+                    let reason = format!("{error}. Import the same again later to compare them");
+                    pipeline.report.explain(format!("{staged} tasks with runs of both outcomes"), reason);
+                }
+                pipeline.commit(Settings::new(), None)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// How many more lessons, and bytes of their text, fit into a batch.
+struct LessonRoom {
+    lessons: usize,
+    bytes: usize,
+}
+
+impl LessonRoom {
+    /// Quotas are checked once per batch, so batches shrink near one.
+    fn of_new_batch(ingest: &Ingest, bank: &BankId) -> Self {
+        let lessons = ingest.catalogue.quota_headroom(bank).clamp(BATCH_ITEMS, BATCH_LESSONS);
+        Self { lessons, bytes: BATCH_LESSON_BYTES }
+    }
+}

@@ -1,0 +1,50 @@
+//! Errors of the ingest pipeline.
+
+use folklore_protocol::{BankId, Denial, LessonError};
+use folklore_store::{
+    error::{ReadError, WriteError},
+    jobs::QueueError,
+    runs::log::RunError,
+};
+
+use crate::{api::ApiError, banks::engine::Stopped, config::private_files::FileError};
+
+pub(super) type Result<T, E = IngestError> = std::result::Result<T, E>;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum IngestError {
+    #[error("bank {0} is not on this node")]
+    UnknownBank(BankId),
+    #[error("the policy of bank '{0}' refuses this write: {1}")]
+    Forbidden(String, Denial),
+    #[error(transparent)]
+    InvalidLesson(#[from] LessonError),
+    #[error(transparent)]
+    Queue(#[from] QueueError),
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    #[error(transparent)]
+    Run(#[from] RunError),
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+    #[error("cannot use the journal of imports: {0}")]
+    ImportHistory(#[from] FileError),
+}
+
+impl From<IngestError> for ApiError {
+    fn from(error: IngestError) -> Self {
+        match error {
+            IngestError::UnknownBank(_) => Self::not_found(error.to_string()),
+            IngestError::Forbidden(..) => Self::refused(error.to_string()),
+            IngestError::InvalidLesson(_) => Self::bad_request(error.to_string()),
+            IngestError::Queue(_) => Self::unavailable(error.to_string()),
+            IngestError::Read(error) => error.into(),
+            IngestError::Write(error) => error.into(),
+            IngestError::Run(error) => error.into(),
+            IngestError::Stopped(error) => error.into(),
+            IngestError::ImportHistory(_) => Self::failed(error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The extraction stage's backends.
+
+use folklore_fixes::tags::{CORRECTION, RECOVERY, Tags, UNCONFIRMED};
+use folklore_protocol::{BankId, LessonDraft, Outcome, RunDigest};
+use folklore_store::run::Run;
+
+use crate::{
+    api::{self, Answer, ApiError},
+    config::induction::{DEFAULT_ENDED, InductionOptions, PROVIDERS},
+    learning::induction::{AGENT, Ask, EXTRACTIVE, Induction, Plan, Work, trace},
+    privacy::sanitize::brief,
+};
+
+/// The extractor of outcome-based lessons. Recovery and correction lessons always come from rules.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Backend {
+    /// Rules, applied at once.
+    Extractive,
+    /// The caller's own model, which requests the prompt later.
+    Agent,
+    /// Runs are stored and nothing at all is extracted.
+    None,
+    /// A model service, through the job queue.
+    Model(Plan),
+}
+
+impl Backend {
+    /// The backend that a request names. The request's model options override the `configured` ones.
+    pub fn named(name: &str, model: &api::ModelRequest, configured: &InductionOptions) -> Answer<Self> {
+        let backend = match name {
+            EXTRACTIVE => Self::Extractive,
+            AGENT => Self::Agent,
+            "none" => Self::None,
+            provider => return Self::model(provider, model, configured),
+        };
+        // The prompt size is the only model option that also applies to an agent's own model.
+        let prompt_bytes = if backend == Self::Agent { None } else { model.prompt_bytes };
+        if !(api::ModelRequest { prompt_bytes, ..model.clone() }).is_default() {
+            return Err(ApiError::bad_request(format!(
+                "'{name}' takes no model options: use --induce openai, gemini or anthropic"
+            )));
+        }
+        Ok(backend)
+    }
+
+    fn model(provider: &str, model: &api::ModelRequest, configured: &InductionOptions) -> Answer<Self> {
+        if !PROVIDERS.contains(&provider) {
+            return Err(ApiError::bad_request(format!(
+                "no induction backend is called '{}': choose {EXTRACTIVE}, {AGENT}, {} or none",
+                brief(provider),
+                PROVIDERS.join(", ")
+            )));
+        }
+        let named = InductionOptions {
+            url: model.base_url.clone(),
+            model: model.model.clone(),
+            judge: model.judge,
+            procedures: model.procedures,
+            prompt_bytes: model.prompt_bytes,
+            ..InductionOptions::default()
+        };
+        let named = named.with_provider(provider).map_err(ApiError::bad_request)?;
+        // Another provider's URL and model are not defaults for this one.
+        let options = if named.has_provider_of(configured) { named.over(configured.clone()) } else { named };
+        Plan::of(&options).map(Self::Model).map_err(ApiError::bad_request)
+    }
+
+    /// The configured backend for runs that end on this node.
+    pub fn for_ended_runs(induction: &Induction) -> Self {
+        let options = &induction.configured;
+        let wanted = options.provider.is_some() && options.ended.unwrap_or(DEFAULT_ENDED);
+        if wanted && let Ok(plan) = Plan::of(options) { Self::Model(plan) } else { Self::Extractive }
+    }
+}
+
+/// Whether a lesson is a recovery or a user's correction. Its evidence is in the steps, whatever the run's outcome.
+pub(super) fn is_label_free(lesson: &LessonDraft) -> bool {
+    lesson.tags.has(RECOVERY) || lesson.tags.has(CORRECTION)
+}
+
+/// Whether a draft is a recovery that its own run does not establish.
+pub(super) fn is_unconfirmed(lesson: &LessonDraft) -> bool {
+    lesson.tags.has(UNCONFIRMED)
+}
+
+/// The jobs that `plan` requires for one run.
+pub(super) fn jobs_for_run(plan: &Plan, bank: BankId, digest: RunDigest, run: &Run) -> Vec<Work> {
+    let mut asks = Vec::new();
+    if trace::is_trace(run) {
+        if trace::has_procedures(run) {
+            asks.push(Ask::Procedures);
+        }
+    } else {
+        let outcome = Outcome::from(run.outcome.status);
+        if outcome != Outcome::Unknown || plan.judge {
+            asks.push(Ask::Lessons);
+        }
+        if outcome == Outcome::Success && plan.procedures {
+            asks.push(Ask::Procedures);
+        }
+    }
+    asks.into_iter().map(|ask| plan.work(bank, ask, vec![digest])).collect()
+}

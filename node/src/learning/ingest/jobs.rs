@@ -1,0 +1,79 @@
+//! Commits the output of a model job together with the job's removal from the queue.
+
+use folklore_protocol::{Outcome, RunDigest};
+use folklore_store::{
+    jobs::{JobId, Settings},
+    run::Run,
+};
+
+use super::{error::Result, pipeline::Pipeline, writer::Ingest};
+use crate::{
+    api,
+    banks::archive,
+    learning::induction::{
+        Ask, Plan, Work,
+        worker::{Completion, JobOutput},
+    },
+};
+
+/// Commits nothing if the job was dropped while the model was answering.
+pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result<Completion> {
+    let JobOutput { work, drafts, judged, outcomes } = output;
+    let relabelled = |(run, assumed)| ingest.store.run_outcome(run).is_some_and(|now| now != assumed);
+    if work.runs.iter().zip(outcomes.iter().copied()).any(relabelled) {
+        return Ok(Completion::Requeue);
+    }
+    let mut pipeline = Pipeline::new(ingest, work.bank);
+    let runs = pipeline.load_runs(&work.runs)?;
+    pipeline.add_drafts(drafts, &runs);
+    for api::Replaced { title, by, .. } in &pipeline.report.replaced {
+        tracing::info!(job = %id, title, by, "model lesson merged into an existing one");
+    }
+    for api::NoLesson { reason, .. } in &pipeline.report.no_lesson {
+        tracing::warn!(job = %id, reason, "model lesson is invalid after redaction");
+    }
+    if pipeline.staged_items() > 0
+        && let Err(refused) = ingest.check_may_write(&work.bank)
+    {
+        return Ok(Completion::Fail(refused.to_string()));
+    }
+    if let (Some(run), Some(digest)) = (&judged, work.runs.first()) {
+        stage_verdict(&mut pipeline, &work, *digest, run);
+    }
+    let induction = &ingest.induction;
+    let mut commit = |mut settings: Settings| {
+        if judged.is_none() {
+            settings.extend(induction.with_compared(&work, &outcomes));
+        }
+        settings.push(induction.spending());
+        pipeline.commit(settings, None)
+    };
+    // The verdict is made durable first; the same job then asks for the lessons.
+    if judged.is_some() && work.ask == Ask::Lessons {
+        if induction.jobs.list().iter().any(|(job, _)| job.id() == *id) {
+            commit(Settings::new())?;
+        }
+        return Ok(Completion::Requeue);
+    }
+    if induction.jobs.done(id, commit)?.is_some() && judged.is_none() {
+        induction.note_compared(&work, &outcomes);
+    }
+    Ok(Completion::Done)
+}
+
+/// Stages a newly judged run and the jobs that its label makes possible.
+fn stage_verdict(pipeline: &mut Pipeline<'_>, work: &Work, digest: RunDigest, run: &Run) {
+    let plan = Plan::from(work);
+    let row = archive::row(&work.bank, digest, run);
+    if row.outcome == Outcome::Success && plan.procedures {
+        pipeline.add_job(plan.work(work.bank, Ask::Procedures, vec![digest]), &[]);
+    }
+    let task = row.task_key.clone();
+    pipeline.add_row(row);
+    if let Some(contrast) = pipeline.contrast_job(&task, &plan).filter(|job| !pipeline.was_done(job)) {
+        pipeline.add_job(contrast, &[]);
+    }
+    if let Err(error) = pipeline.reserve_jobs() {
+        tracing::warn!(%error, "follow-up jobs of a verdict were not queued; use 'folklore induce'");
+    }
+}

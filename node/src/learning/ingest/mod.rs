@@ -1,0 +1,216 @@
+//! The ingest pipeline: redact, extract, deduplicate, commit.
+//!
+//! Every lesson and finished run that this node writes passes through here, whether it comes from `teach`, `end`,
+//! `import`, `induce`, a model job or a hook. [`Ingest`] has the entry points, and [`Pipeline`] drives the stages:
+//! [`crate::privacy::sanitize`], [`extract`], [`dedup`] and [`writer`]. All calls block, and a success is durable.
+
+mod bulk;
+mod dedup;
+mod dry_run;
+mod error;
+mod extract;
+mod import_history;
+mod imports;
+mod jobs;
+mod pipeline;
+mod prepare;
+mod relabel;
+mod signer;
+mod transcripts;
+pub(crate) mod unattended;
+pub(crate) mod upload;
+mod writer;
+
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
+use folklore_store::{
+    bank::Batch,
+    jobs::{JobId, Settings},
+    learn::Draft,
+    run::{MAX_STEP_TEXT_BYTES, Run, Step},
+    runs::log::Ending,
+};
+
+use self::error::Result;
+pub(crate) use self::{
+    bulk::{Bulk, MAX_REPORTED},
+    dry_run::prompt_view,
+    error::IngestError,
+    extract::Backend,
+    import_history::{Entry, ImportHistory, ImportLog, Reflected},
+    pipeline::{Pipeline, Report},
+    prepare::Rejected,
+    relabel::{OUTDATED, UNDONE},
+    transcripts::is_continued,
+    writer::Ingest,
+};
+use super::induction::worker::{Completion, JobOutput};
+use crate::{
+    api,
+    banks::archive,
+    privacy::{
+        readers::public,
+        sanitize::{Redactions, Supplied, is_automatic, restore_proposed},
+    },
+};
+
+const LESSONS_PER_COMMIT: usize = 256;
+
+impl Ingest {
+    /// Whether an import or its undo, rather than a person, withdrew a lesson.
+    pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
+        relabel::was_retracted(self, bank, lesson)
+    }
+
+    /// Starts a pipeline for runs that are already stored.
+    pub fn pipeline(&self, bank: BankId) -> Pipeline<'_> {
+        Pipeline::new(self, bank)
+    }
+
+    /// Starts an import.
+    pub fn bulk<'a>(&'a self, bank: BankId, backend: Backend, dry_run: bool, log: &'a ImportLog<'a>) -> Bulk<'a> {
+        Bulk::new(self, bank, backend, dry_run, log)
+    }
+
+    /// Commits a lesson as given, apart from redaction. If an agent wrote it, the values in it are withheld too.
+    pub fn teach(&self, bank: &BankId, draft: LessonDraft, evidence: Evidence) -> Result<api::TeachResponse> {
+        if is_automatic(&evidence) {
+            return self.teach_from(bank, Draft { fields: draft, evidence }, Supplied::default());
+        }
+        let draft = self.for_readers(bank, draft);
+        let mut redactions = Redactions::default();
+        self.commit_taught(bank, redactions.lesson(draft)?, redactions.evidence(evidence), redactions)
+    }
+
+    /// Commits a lesson that an agent or a model wrote about some work, without the values `supplied` there.
+    pub fn teach_from(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> Result<api::TeachResponse> {
+        // Hooks must not wait while the recent steps are read.
+        let recent = self.recent_values.lock().clone();
+        recent.add_to(&mut supplied);
+        let draft = Draft { fields: self.for_readers(bank, draft.fields), ..draft };
+        let mut redactions = Redactions::default();
+        let (lesson, evidence) = redactions.automatic(draft, &supplied)?;
+        self.commit_taught(bank, lesson, evidence, redactions)
+    }
+
+    /// A lesson as the readers of `bank` may see it: in a public bank, without the names of its project.
+    fn for_readers(&self, bank: &BankId, draft: LessonDraft) -> LessonDraft {
+        if self.is_public(bank) { public::without_project(draft, None) } else { draft }
+    }
+
+    fn is_public(&self, bank: &BankId) -> bool {
+        self.store.banks().iter().any(|info| info.id == *bank && info.is_public())
+    }
+
+    /// Remembers the secrets that a step supplies, so that no agent's lesson repeats them.
+    pub fn note_values(&self, step: &Step) {
+        self.recent_values.lock().note(step);
+    }
+
+    fn commit_taught(
+        &self,
+        bank: &BankId,
+        lesson: Lesson,
+        evidence: Evidence,
+        redactions: Redactions,
+    ) -> Result<api::TeachResponse> {
+        let catalogue = self.catalogue();
+        let id = lesson.id();
+        let existed = catalogue.teaches(bank, &id) && catalogue.holds(&id);
+        let mut pipeline = self.pipeline(*bank);
+        let kept = pipeline.add_taught(lesson, evidence);
+        let report = pipeline.finish()?;
+        Ok(api::TeachResponse {
+            id: id.to_string(),
+            new: kept == id && !existed,
+            merged_into: (kept != id).then(|| kept.to_string()),
+            state: catalogue.standing(&kept, Some(bank)).map(|(_, state, _)| state),
+            replaced: report.replaced,
+            redacted: redactions.report(),
+        })
+    }
+
+    /// Teaches a stored lesson again, with new evidence. That also lifts this node's withdrawal of it.
+    pub fn report_again(&self, bank: &BankId, lesson: &Lesson, evidence: Evidence) -> Result<()> {
+        self.teach_stored(bank, vec![(lesson.clone(), evidence)])
+    }
+
+    /// Teaches lessons exactly as they are, because they were redacted before.
+    pub fn teach_stored(&self, bank: &BankId, lessons: Vec<(Lesson, Evidence)>) -> Result<()> {
+        let taught =
+            |(lesson, evidence): (Lesson, Evidence)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
+        self.claim_at(bank, lessons.into_iter().map(taught), None)
+    }
+
+    /// Commits any number of claims in batches. `stamp_ms` is the timestamp of the import that they belong to.
+    pub fn claim_at(
+        &self,
+        bank: &BankId,
+        mut claims: impl Iterator<Item = (Claim, Option<Lesson>)>,
+        stamp_ms: Option<u64>,
+    ) -> Result<()> {
+        loop {
+            let claims: Vec<_> = claims.by_ref().take(LESSONS_PER_COMMIT).collect();
+            if claims.is_empty() {
+                return Ok(());
+            }
+            self.commit_at(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None, stamp_ms, &[])?;
+        }
+    }
+
+    /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.
+    /// Returns the new lessons, then the known ones that it repeated.
+    pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Vec<LessonId>> {
+        restore_proposed(&mut run.steps);
+        run.tidy();
+        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        let mut pipeline = self.pipeline(*bank);
+        pipeline.extract_label_free(&run, Some(session));
+        let Report { lessons, strengthened, .. } = pipeline.finish()?;
+        // A first claim on a peer's lesson appears in both lists.
+        let new: Vec<_> = lessons.iter().map(Lesson::id).filter(|id| !strengthened.contains(id)).collect();
+        Ok([new, strengthened].concat())
+    }
+
+    /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
+    /// queue prevents the run from ending.
+    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending) -> Result<Report> {
+        let mut pipeline = self.pipeline(*bank);
+        let row = archive::row(bank, ending.digest, run);
+        if let Err(error) = self.check_may_write(bank) {
+            pipeline.add_row(row);
+            pipeline.report.explain(&run.source, error);
+        } else {
+            pipeline.add_runs(vec![row], std::slice::from_ref(run), &Backend::for_ended_runs(&self.induction));
+        }
+        if let Err(error) = pipeline.reserve_jobs() {
+            pipeline.report.explain(&run.source, error);
+        }
+        pipeline.commit(Settings::new(), Some(ending))?;
+        Ok(pipeline.report)
+    }
+
+    /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.
+    pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<Report> {
+        let mut pipeline = self.pipeline(*bank);
+        let task = archive::task_in_bank(bank, task_key);
+        if let Backend::Model(plan) = Backend::for_ended_runs(&self.induction) {
+            if let Some(work) = pipeline.contrast_job(&task, &plan).filter(|work| !pipeline.was_done(work)) {
+                pipeline.add_job(work, &[]);
+            }
+        } else {
+            pipeline.contrast_task(&task)?;
+        }
+        if pipeline.staged_items() == 0 {
+            return Ok(pipeline.report);
+        }
+        if let Err(error) = pipeline.reserve_jobs() {
+            pipeline.report.explain(task_key, error);
+        }
+        pipeline.finish()
+    }
+
+    /// Commits a model's output and says what becomes of its job.
+    pub fn complete_job(&self, id: &JobId, output: JobOutput) -> Result<Completion> {
+        jobs::complete(self, id, output)
+    }
+}

@@ -1,0 +1,474 @@
+//! Stages lessons, runs and jobs for one bank, and commits them atomically.
+
+use std::{cell::LazyCell, collections::BTreeSet, mem::take};
+
+use folklore_fixes::tags::{Tags, UNCONFIRMED};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
+use folklore_store::{
+    bank::{Batch, ClaimOutcome},
+    catalogue::{Analysis, text_hash},
+    jobs::{JobId, QueueError, Queued, Settings},
+    learn::{self, Draft, Induced},
+    run::{Run, digest_hex},
+    runs::{RunRow, RunStored, log::Ending},
+    sameness::FixKey,
+};
+
+use super::{
+    dedup::{Deduplicator, Repeat},
+    dry_run::DryRun,
+    error::Result,
+    extract::{Backend, is_label_free, is_unconfirmed, jobs_for_run},
+    import_history::ImportLog,
+    prepare::PreparedLesson,
+    transcripts, unattended,
+    writer::Ingest,
+};
+use crate::{
+    api,
+    banks::archive,
+    learning::induction::{Ask, Plan, Work, prompt, trace},
+    privacy::{
+        readers,
+        sanitize::{GATEWAY_AGENT, Redactions, Supplied},
+    },
+    recall::sightings,
+    workspace::notes,
+};
+
+/// Runs of one task that the rules contrast.
+const MAX_CONTRASTED: usize = 64;
+/// Bytes of a merged lesson's content that a report quotes.
+const EXCERPT_BYTES: usize = 400;
+const AWAITS_CONFIRMATION: &str = "a fix in it is uncertain, and is learned only if it works on other tasks too";
+
+/// What a pipeline did since its report was last taken.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    /// Lessons that this node taught for the first time.
+    pub lessons: Vec<Lesson>,
+    /// Known lessons seen in another run.
+    pub strengthened: Vec<LessonId>,
+    /// Texts dropped as duplicates.
+    pub replaced: Vec<api::Replaced>,
+    pub no_lesson: Vec<api::NoLesson>,
+    pub jobs: Vec<JobId>,
+    /// Runs stored or relabelled.
+    pub runs: u64,
+    /// Runs and imported lessons that the bank already had.
+    pub duplicates: u64,
+    /// The lessons that stand for the imported notes, new or not.
+    pub notes: Vec<LessonId>,
+}
+
+impl Report {
+    pub fn lesson_ids(&self) -> Vec<String> {
+        self.lessons.iter().map(|lesson| lesson.id().to_string()).collect()
+    }
+
+    pub(super) fn explain(&mut self, run: impl Into<String>, reason: impl ToString) {
+        self.no_lesson.push(api::NoLesson { run: run.into(), reason: reason.to_string() });
+    }
+}
+
+const WRONG_TRACE: &str = "the reasoning trace is labelled as wrong";
+const UNJUDGED: &str = "it has no outcome label and judging is off, so the model only reflects on it, unless it is trivial: see --outcomes";
+
+/// A series of atomic writes to one bank. Runs passed to it must already be sanitized.
+pub(crate) struct Pipeline<'a> {
+    ingest: &'a Ingest,
+    bank: BankId,
+    dedup: Deduplicator<'a>,
+    lessons: Vec<(Lesson, Evidence)>,
+    /// The index entries of imported lessons, which were prepared ahead of the commit.
+    analyses: Vec<Analysis>,
+    /// Ids of `lessons`; in a dry run, of all lessons so far.
+    staged: BTreeSet<LessonId>,
+    /// Whether to sign a new claim for a lesson that this node already teaches, making it the latest version.
+    reteach: bool,
+    rows: Vec<RunRow>,
+    jobs: Vec<Work>,
+    reserved: Option<Queued>,
+    /// Locked from deduplication to commit, so concurrent runs cannot each create the same recovery lesson.
+    sightings: Option<sightings::Update<'a>>,
+    pub(super) dry: Option<DryRun>,
+    /// Present in an import.
+    pub(super) log: Option<&'a ImportLog<'a>>,
+    pub(super) report: Report,
+}
+
+impl<'a> Pipeline<'a> {
+    pub(super) fn new(ingest: &'a Ingest, bank: BankId) -> Self {
+        Self {
+            ingest,
+            bank,
+            dedup: Deduplicator::new(ingest, bank),
+            lessons: Vec::new(),
+            analyses: Vec::new(),
+            staged: BTreeSet::new(),
+            reteach: false,
+            rows: Vec::new(),
+            jobs: Vec::new(),
+            reserved: None,
+            sightings: None,
+            dry: None,
+            log: None,
+            report: Report::default(),
+        }
+    }
+
+    /// Stages runs with the lessons or jobs that each yields by itself. `rows` and `runs` are parallel.
+    pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], backend: &Backend) {
+        if *backend == Backend::Extractive {
+            if !runs.is_empty() && runs.iter().all(trace::is_trace) {
+                let reason = "only a model can split a reasoning trace: import it again with --induce";
+                runs.iter().for_each(|run| self.report.explain(describe(run), reason));
+            } else {
+                self.extract(runs);
+            }
+        }
+        for (row, run) in rows.iter().zip(runs) {
+            let reason = match backend {
+                Backend::Extractive => break,
+                Backend::None => "no backend was chosen: 'folklore induce RUN' extracts lessons later",
+                Backend::Agent => {
+                    self.extract_label_free(run, None);
+                    "it waits for the agent's own model: 'folklore induce RUN --backend agent'"
+                }
+                Backend::Model(plan) => {
+                    self.extract_label_free(run, None);
+                    let jobs = jobs_for_run(plan, self.bank, row.digest, run);
+                    if !jobs.is_empty() {
+                        jobs.into_iter().for_each(|work| self.add_job(work, &[run]));
+                        continue;
+                    }
+                    if trace::is_trace(run) { WRONG_TRACE } else { UNJUDGED }
+                }
+            };
+            self.report.explain(describe(run), reason);
+        }
+        self.rows.extend(rows);
+    }
+
+    /// Stages a run without extracting from it.
+    pub fn add_row(&mut self, row: RunRow) {
+        self.rows.push(row);
+    }
+
+    /// Stages everything that the rules extract from each run by itself.
+    pub fn extract(&mut self, runs: &[Run]) {
+        let (mut drafts, no_lesson) = learn::with_sources(runs, &|id| self.ingest.injected_lesson(id));
+        // An uncertain fix needs no confirmation if another of these runs establishes it.
+        drafts.sort_by_key(|(draft, _)| is_unconfirmed(&draft.fields));
+        let mut lessons = Vec::new();
+        for (draft, sources) in drafts {
+            if is_label_free(&draft.fields) {
+                self.add_label_free(draft, &sources, None);
+            } else {
+                lessons.push((draft, sources));
+            }
+        }
+        self.add_induced(Induced { lessons: Vec::new(), no_lesson }, runs);
+        // A draft that several runs yield quotes only the first.
+        for (draft, sources) in lessons {
+            self.add_drafts(vec![draft], sources.first().copied());
+        }
+    }
+
+    /// Stages only a run's recoveries and corrections. `session` identifies a run that is still growing.
+    pub fn extract_label_free(&mut self, run: &Run, session: Option<&str>) {
+        let given = |id: &str| self.ingest.injected_lesson(id);
+        let mut drafts = learn::from_run(run, &given).lessons;
+        if run.agent == GATEWAY_AGENT {
+            drafts.extend(unattended::unmarked_fixes(run, &given));
+        }
+        for draft in drafts.into_iter().filter(|draft| is_label_free(&draft.fields)) {
+            self.add_label_free(draft, &[run], session);
+        }
+    }
+
+    /// Stages only the lessons that rest on a run's outcome.
+    pub fn extract_labelled(&mut self, run: &Run) {
+        let mut drafts = learn::from_run(run, &|id| self.ingest.injected_lesson(id)).lessons;
+        drafts.retain(|draft| !is_label_free(&draft.fields));
+        self.add_drafts(drafts, [run]);
+    }
+
+    /// Stages a recovery or correction unless the bank has it or it awaits confirmation, and counts its runs.
+    fn add_label_free(&mut self, mut draft: Draft, runs: &[&Run], session: Option<&str>) {
+        if self.dedup.is_explained(&draft.fields, runs) {
+            return;
+        }
+        if let Some(run) = runs.first() {
+            draft.fields.tags.extend(readers::inherited_tags(&run.tags).cloned());
+            draft.fields.tags.sort();
+            draft.fields.tags.dedup();
+        }
+        // A gateway's agent cannot be asked for a lesson, so its uncertain fix is offered at once, with a caveat.
+        let is_observation = is_unconfirmed(&draft.fields) && runs.iter().any(|run| run.agent == GATEWAY_AGENT);
+        let needs_confirmation = is_unconfirmed(&draft.fields) && !is_observation;
+        draft.fields.tags.retain(|tag| tag != UNCONFIRMED);
+        let Some((lesson, evidence)) = self.validate(draft, &Supplied::of_runs(runs.first().copied())) else { return };
+        let worded = if is_observation { unattended::as_observation(&lesson) } else { Some(lesson) };
+        let Some(lesson) = worded else { return };
+        let mut uncommitted = || self.dry.as_mut().map(|dry| take(&mut dry.sightings)).unwrap_or_default();
+        let sightings = self.sightings.get_or_insert_with(|| self.ingest.library.sightings.update(uncommitted()));
+        let identity = |run: &Run| session.map_or_else(|| transcripts::sighting_id(run), Vec::from);
+        let mut confirms = |run: &&Run| {
+            let task = if run.task.is_empty() { identity(run) } else { run.task.clone().into_bytes() };
+            FixKey::of(&lesson).is_some_and(|fix| sightings.confirm(&self.bank, fix.tags(), &task))
+        };
+        let (existing, sign) = match self.dedup.same_finding(&lesson) {
+            Repeat::New if needs_confirmation && !runs.iter().any(&mut confirms) => {
+                for run in runs {
+                    self.report.explain(describe(run), AWAITS_CONFIRMATION);
+                }
+                return;
+            }
+            Repeat::New => {
+                self.dedup.add_pending(lesson.clone());
+                (None, true)
+            }
+            Repeat::Of(existing) => (Some(existing), true),
+            Repeat::OfPeer(existing) => (Some(existing), false),
+            Repeat::Withdrawn => return,
+        };
+        for run in runs {
+            let project = run.tags.projects().next().map_or("", String::as_str);
+            let count = sightings.record(project, existing.as_ref().unwrap_or(&lesson).id(), &identity(run));
+            if count.is_some()
+                && let Some(existing) = &existing
+            {
+                self.report.strengthened.push(existing.id());
+            }
+        }
+        let lesson = self.merge(lesson, existing);
+        if sign {
+            self.stage_once(lesson, evidence);
+        }
+    }
+
+    /// Stages the rule-based contrasts between runs of one task.
+    pub fn contrast(&mut self, runs: &[Run]) {
+        let induced = learn::contrast(&runs.iter().collect::<Vec<_>>(), &|id| self.ingest.injected_lesson(id));
+        self.add_induced(induced, runs);
+    }
+
+    /// Like [`Self::contrast`], for the stored runs of a task.
+    pub(super) fn contrast_task(&mut self, task: &str) -> Result<()> {
+        let runs = self.load_runs(&self.contrast_group(task, MAX_CONTRASTED))?;
+        if !runs.is_empty() {
+            self.contrast(&runs);
+        }
+        Ok(())
+    }
+
+    /// The job that has a model contrast a task's runs, if the task has both outcomes.
+    pub(super) fn contrast_job(&self, task: &str, plan: &Plan) -> Option<Work> {
+        let group = self.contrast_group(task, prompt::MAX_GROUP);
+        (!group.is_empty()).then(|| plan.work(self.bank, Ask::Contrast, group))
+    }
+
+    /// Whether a model has done this job before, with the outcomes that the runs have now.
+    pub(super) fn was_done(&self, work: &Work) -> bool {
+        let outcomes: Vec<_> = work.runs.iter().map(|run| self.outcome(run).unwrap_or(Outcome::Unknown)).collect();
+        self.ingest.induction.was_compared(work, &outcomes)
+    }
+
+    fn contrast_group(&self, task: &str, limit: usize) -> Vec<RunDigest> {
+        let staged = self.rows.iter().filter(|row| row.task_key == task).map(|row| (row.digest, row.outcome));
+        let pending = self.dry.iter().flat_map(|dry| dry.outcomes_of_task(task)).chain(staged);
+        archive::contrast_group(&self.ingest.store, task, limit, pending, None)
+    }
+
+    /// The outcome of a staged or stored run.
+    pub(super) fn outcome(&self, run: &RunDigest) -> Option<Outcome> {
+        let pending = self.rows.iter().find(|row| row.digest == *run).or_else(|| self.dry.as_ref()?.runs.get(run));
+        pending.map(|row| row.outcome).or_else(|| self.ingest.store.run_outcome(run))
+    }
+
+    /// Loads runs, reporting corrupt ones. Empty if a dry run had no room to buffer one of them.
+    pub(super) fn load_runs(&mut self, digests: &[RunDigest]) -> Result<Vec<Run>> {
+        let mut runs = Vec::new();
+        for digest in digests {
+            let stored = self.ingest.store.run(digest)?;
+            let buffered = self.dry.as_ref().and_then(|dry| dry.runs.get(digest));
+            let Some(row) = buffered.or(stored.as_ref()) else { continue };
+            match archive::decode(row) {
+                Ok(run) => runs.push(run),
+                Err(_) if row.bytes.is_empty() => {
+                    if let Some(dry) = &mut self.dry {
+                        dry.estimate.uncompared += 1;
+                    }
+                    return Ok(Vec::new());
+                }
+                Err(error) => self.report.explain(digest_hex(digest), error),
+            }
+        }
+        Ok(runs)
+    }
+
+    fn add_induced(&mut self, induced: Induced, runs: &[Run]) {
+        for learn::NoLesson { run: source, reason } in induced.no_lesson {
+            let run = runs.iter().rfind(|run| run.source == source);
+            self.report.explain(run.map_or(source, describe), reason);
+        }
+        self.add_drafts(induced.lessons, runs);
+    }
+
+    /// Stages outcome-based lessons that rules or a model made of `runs`, merging near-duplicates.
+    pub fn add_drafts<'r>(&mut self, drafts: Vec<Draft>, runs: impl IntoIterator<Item = &'r Run>) {
+        let supplied = LazyCell::new(|| Supplied::of_runs(runs));
+        for mut draft in drafts {
+            if draft.evidence.agent == GATEWAY_AGENT && draft.evidence.induced_by == learn::INDUCED_BY {
+                unattended::drop_quotations(&mut draft.fields);
+            }
+            if let Some((lesson, evidence)) = self.validate(draft, &supplied)
+                && !self.dedup.is_claimed(&lesson.id())
+            {
+                let similar = self.dedup.near_copy(&lesson);
+                let lesson = self.merge(lesson, similar);
+                self.stage_once(lesson, evidence);
+            }
+        }
+    }
+
+    /// Stages a lesson from another system, unless this node has already taught or withdrawn it.
+    pub(super) fn add_imported(&mut self, prepared: PreparedLesson) {
+        let PreparedLesson { lesson, evidence, text_hash, analysis } = prepared;
+        let is_note = notes::is_note(&lesson.tags);
+        if self.staged.contains(&lesson.id()) || self.dedup.is_claimed(&lesson.id()) {
+            if is_note {
+                self.report.notes.push(lesson.id());
+            }
+            self.report.duplicates += 1;
+            return;
+        }
+        let equal = if evidence.induced_by == api::EXPORTED { None } else { self.dedup.same_text(&lesson, text_hash) };
+        self.analyses.extend(analysis);
+        let lesson = self.merge(lesson, equal);
+        if is_note {
+            self.report.notes.push(lesson.id());
+        }
+        self.stage_once(lesson, evidence);
+    }
+
+    /// Stages an explicitly taught lesson, even a withdrawn or forgotten one. Returns the id that is claimed.
+    pub(super) fn add_taught(&mut self, lesson: Lesson, evidence: Evidence) -> LessonId {
+        let equal = self.dedup.same_text(&lesson, text_hash(&lesson));
+        let lesson = self.merge(lesson, equal);
+        let id = lesson.id();
+        self.reteach = self.ingest.catalogue.has_later_version(&self.bank, &lesson);
+        self.lessons.push((lesson, evidence));
+        id
+    }
+
+    /// Stages a model job. Only a dry run needs the job's `runs`, to estimate its cost.
+    pub fn add_job(&mut self, work: Work, runs: &[&Run]) {
+        if !runs.is_empty()
+            && let Some(dry) = &mut self.dry
+        {
+            dry.estimate(&work, runs);
+        }
+        self.jobs.push(work);
+    }
+
+    /// Withholds supplied values. Redacts again, because extraction can join two harmless fragments into a secret.
+    fn validate(&mut self, draft: Draft, supplied: &Supplied) -> Option<(Lesson, Evidence)> {
+        let draft = Draft { fields: self.ingest.for_readers(&self.bank, draft.fields), ..draft };
+        Redactions::default().automatic(draft, supplied).map_err(|error| self.report.explain("", error)).ok()
+    }
+
+    /// Returns the lesson to keep, and reports the dropped text if there is one.
+    fn merge(&mut self, lesson: Lesson, existing: Option<Lesson>) -> Lesson {
+        let Some(existing) = existing.filter(|existing| existing.id() != lesson.id()) else { return lesson };
+        self.report.replaced.push(api::Replaced {
+            title: lesson.title.clone(),
+            content: shorten(&lesson.content, EXCERPT_BYTES),
+            by: existing.id().to_string(),
+            by_title: existing.title.clone(),
+        });
+        existing
+    }
+
+    fn stage_once(&mut self, lesson: Lesson, evidence: Evidence) {
+        if !self.dedup.is_claimed(&lesson.id()) && self.staged.insert(lesson.id()) {
+            self.lessons.push((lesson, evidence));
+        }
+    }
+
+    /// The number of staged lessons and jobs.
+    pub(super) fn staged_items(&self) -> usize {
+        self.lessons.len() + self.jobs.len()
+    }
+
+    /// Reserves queue slots for the staged jobs, once per commit. On error the jobs are dropped and the rest stays.
+    pub(super) fn reserve_jobs(&mut self) -> Result<(), QueueError> {
+        let jobs: Vec<Vec<u8>> = self.jobs.drain(..).map(|work| work.to_bytes()).collect();
+        let ids: Vec<JobId> = jobs.iter().map(|job| JobId::of(job)).collect();
+        if self.dry.is_none() && !jobs.is_empty() {
+            self.reserved = Some(self.ingest.induction.jobs.queue(jobs, self.ingest.now_ms())?);
+        }
+        self.report.jobs.extend(ids);
+        Ok(())
+    }
+
+    /// Commits everything staged and returns the report.
+    pub fn finish(&mut self) -> Result<Report> {
+        self.commit(Settings::new(), None)?;
+        Ok(take(&mut self.report))
+    }
+
+    /// Commits everything staged together with `settings` and `ending`. A full job queue commits nothing, because a
+    /// run stored without its job would never be processed.
+    pub(super) fn commit(&mut self, mut settings: Settings, ending: Option<&Ending>) -> Result<()> {
+        self.reserve_jobs()?;
+        let lessons = take(&mut self.lessons);
+        let runs = take(&mut self.rows);
+        let reserved = self.reserved.take();
+        let sightings = self.sightings.take();
+        if let Some(dry) = &mut self.dry {
+            self.report.lessons.extend(lessons.into_iter().map(|(lesson, _)| lesson));
+            self.report.runs += runs.len() as u64;
+            dry.sightings.extend(sightings.iter().flat_map(sightings::Update::settings));
+            runs.into_iter().for_each(|row| dry.store(row));
+            return Ok(());
+        }
+        if let Some(log) = self.log
+            && (!lessons.is_empty() || !runs.is_empty())
+        {
+            let new = runs.iter().map(|row| row.digest).filter(|run| self.ingest.store.run_outcome(run).is_none());
+            log.prepare(self.bank, new.collect())?;
+        }
+        self.staged.clear();
+        self.dedup = Deduplicator::new(self.ingest, self.bank);
+        settings.extend(reserved.iter().flat_map(Queued::settings));
+        settings.extend(sightings.iter().flat_map(sightings::Update::settings));
+        let claim =
+            |(lesson, evidence): (Lesson, _)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
+        let batch = Batch { claims: lessons.iter().cloned().map(claim).collect(), runs, skip_if_taught: !self.reteach };
+        let stamp_ms = self.log.map(|log| log.stamp_ms);
+        let analyses = take(&mut self.analyses);
+        let written = self.ingest.commit_at(&self.bank, batch, &settings, ending, stamp_ms, &analyses)?;
+        if let Some(reserved) = reserved {
+            reserved.keep();
+            self.ingest.induction.wake();
+        }
+        for ((lesson, _), outcome) in lessons.into_iter().zip(written.claims) {
+            if matches!(outcome, ClaimOutcome::Written(_)) {
+                self.report.lessons.push(lesson);
+            }
+        }
+        for outcome in written.runs {
+            match outcome {
+                RunStored::Stored | RunStored::Relabelled => self.report.runs += 1,
+                RunStored::Duplicate => self.report.duplicates += 1,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn describe(run: &Run) -> String {
+    format!("{} ({})", run.source, &digest_hex(&run.digest())[..16])
+}

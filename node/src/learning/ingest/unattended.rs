@@ -1,0 +1,104 @@
+//! What the rules do differently for the gateway's agents, which cannot be asked to explain a failure.
+
+use folklore_fixes::{ToolKind, failure, lesson_text, step::exited_observation, tags::UNCONFIRMED};
+use folklore_protocol::{Lesson, LessonDraft};
+use folklore_store::{
+    learn::{self, Draft, Given},
+    run::{Run, Step},
+};
+
+use crate::{
+    learning::induction::reflection::is_bare_message,
+    privacy::sanitize::words::{is_function_word, pieces},
+    recall::triggers::set_phrases,
+};
+
+/// Marks a fix for a result that did not look like a failure. Only a trigger phrase can find such a result.
+const UNMARKED_ERROR: &str = "unmarked-error";
+const CAVEAT: &str = "Not confirmed: this is only what an earlier run did before the error went away.";
+/// The steps after a refused call in which its retry is looked for.
+const MAX_RETRY_STEPS: usize = 4;
+/// A shorter word occurs in a message and a tool's name by chance.
+const MIN_SHARED_WORD_BYTES: usize = 3;
+
+/// Adds a caveat to a fix that its run does not establish. A fix for an unmarked error also gets a trigger phrase.
+pub(super) fn as_observation(lesson: &Lesson) -> Option<Lesson> {
+    let mut fields = LessonDraft { content: format!("{}\n{CAVEAT}", lesson.content), ..lesson.fields().clone() };
+    if fields.tags.iter().any(|tag| tag == UNMARKED_ERROR) {
+        // A placeholder in a phrase stands for any text.
+        let phrase = fields.task.replace('…', "[REDACTED:value]");
+        if let Err(error) = set_phrases(&mut fields, &[phrase]) {
+            tracing::debug!(%error, "only the briefing will give a fix");
+        }
+    }
+    Lesson::new(fields).ok()
+}
+
+/// Removes the request that a lesson quotes as its example, and the agent's reason for declining it. Both describe
+/// one caller, even if they have no word that looks private.
+pub(super) fn drop_quotations(lesson: &mut LessonDraft) {
+    if let Some(advice) = lesson_text::before_reason(&lesson.content) {
+        lesson.content = format!("{advice} in an earlier run.");
+    }
+    if let Some(condition) = lesson_text::before_example(&lesson.applies_when) {
+        lesson.applies_when = condition.to_owned();
+    }
+    lesson.task.clear();
+}
+
+/// The position of the call that the last of `steps` retries, if that call was refused without a sign of failure.
+///
+/// The call is no lookup, and was answered with a sentence. The agent then called a tool that the sentence names, and
+/// the very same call got another answer. A result that merely changes, as a status does, shows nothing.
+pub(crate) fn refused_call(steps: &[&Step]) -> Option<usize> {
+    let (retry, earlier) = steps.split_last()?;
+    let tool = tool_of(retry).filter(|tool| !is_lookup(tool))?;
+    let at = earlier.iter().rposition(|step| step.action == retry.action)?;
+    let message = &earlier[at].observation;
+    let between = &earlier[at + 1..];
+    if between.len() > MAX_RETRY_STEPS || !is_bare_message(message) {
+        return None;
+    }
+    let has_word = |text: &str, word: &str| pieces(text).any(|piece| piece.eq_ignore_ascii_case(word));
+    let is_clue = |word: &str| {
+        let is_telling = word.len() >= MIN_SHARED_WORD_BYTES && !is_function_word(word);
+        is_telling && has_word(message, word) && !has_word(tool, word) && !has_word(&retry.observation, word)
+    };
+    let is_named = between.iter().filter_map(|step| tool_of(step)).any(|other| pieces(other).any(is_clue));
+    let has_failed = |step: &Step| failure(&step.action, &step.observation).is_some();
+    (is_named && !has_failed(earlier[at]) && !has_failed(retry)).then_some(at)
+}
+
+/// The fixes that the rules find once the [refused calls](refused_call) of a run count as failures.
+pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
+    let steps: Vec<&Step> = run.steps.iter().collect();
+    let refused: Vec<usize> = (1..=steps.len()).filter_map(|end| refused_call(&steps[..end])).collect();
+    if refused.is_empty() {
+        return Vec::new();
+    }
+    let mut marked = run.clone();
+    for at in &refused {
+        let step = &mut marked.steps[*at];
+        step.observation = exited_observation(1, &step.observation);
+    }
+    let mut drafts = learn::from_run(&marked, given).lessons;
+    drafts.retain(|draft| refused.iter().any(|at| draft.fields.applies_when.ends_with(steps[*at].observation.trim())));
+    for draft in &mut drafts {
+        draft.fields.tags.extend([UNCONFIRMED.to_owned(), UNMARKED_ERROR.to_owned()]);
+    }
+    drafts
+}
+
+fn tool_of(step: &Step) -> Option<&str> {
+    let (tool, _) = step.action.split_once(" {")?;
+    Some(tool).filter(|tool| !tool.contains([' ', '\n']) && !tool.ends_with(':'))
+}
+
+fn is_lookup(tool: &str) -> bool {
+    matches!(ToolKind::of_tool(tool), ToolKind::Read | ToolKind::Search | ToolKind::Wait)
+}
+
+/// Whether the agent of a run worked only with tools, and never with a shell.
+pub(crate) fn has_only_tool_calls(run: &Run) -> bool {
+    run.steps.iter().all(|step| !step.is_call() || tool_of(step).is_some())
+}

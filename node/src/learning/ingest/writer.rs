@@ -1,0 +1,195 @@
+//! The commit stage: signs claims, stores and indexes them, and hands them to the engine for gossip.
+
+use std::sync::Arc;
+
+use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft};
+use folklore_store::{
+    bank::{Batch, Store, Written},
+    catalogue::{Analysis, Catalogue},
+    jobs::Settings,
+    replica::Replica,
+    runs::log::Ending,
+};
+use parking_lot::Mutex;
+
+use super::{
+    error::{IngestError, Result},
+    imports::Imports,
+    signer,
+};
+use crate::{
+    banks::engine::{self, EngineHandle},
+    learning::induction::Induction,
+    privacy::sanitize::RecentValues,
+    recall::Library,
+    stats::{metrics::Metrics, usage::Usage},
+};
+
+/// The handles that a local write needs, and the only holder of the signing key. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Ingest {
+    key: Arc<Keypair>,
+    pub(super) store: Store,
+    pub(super) catalogue: Arc<Catalogue>,
+    engine: EngineHandle,
+    metrics: Arc<Metrics>,
+    pub(super) induction: Arc<Induction>,
+    pub(super) recent_values: Arc<Mutex<RecentValues>>,
+    pub(super) library: Library,
+    pub imports: Arc<Imports>,
+    /// Whether its lessons count as imported rather than learned.
+    is_import: bool,
+}
+
+impl Ingest {
+    pub fn new(
+        key: Keypair,
+        store: Store,
+        catalogue: Arc<Catalogue>,
+        engine: EngineHandle,
+        metrics: Arc<Metrics>,
+        induction: Arc<Induction>,
+    ) -> Self {
+        let key = Arc::new(signer::accelerated(key));
+        let library = Library::new(key.author(), store.clone(), catalogue.clone(), engine.clone());
+        Self {
+            key,
+            store,
+            catalogue,
+            engine,
+            metrics,
+            induction,
+            recent_values: Arc::default(),
+            library,
+            imports: Arc::default(),
+            is_import: false,
+        }
+    }
+
+    /// A handle for imports.
+    pub fn for_import(&self) -> Self {
+        Self { is_import: true, ..self.clone() }
+    }
+
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
+    pub fn catalogue(&self) -> &Arc<Catalogue> {
+        &self.catalogue
+    }
+
+    pub fn library(&self) -> &Library {
+        &self.library
+    }
+
+    pub fn usage(&self) -> &Arc<Usage> {
+        &self.metrics.usage
+    }
+
+    pub fn engine(&self) -> &EngineHandle {
+        &self.engine
+    }
+
+    pub fn author(&self) -> AuthorId {
+        self.key.author()
+    }
+
+    pub fn now_ms(&self) -> u64 {
+        self.engine.clock.now().0
+    }
+
+    /// Looks up an entry of a run's `injected` list.
+    pub fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
+        Some(self.catalogue.lesson(&id.parse().ok()?).ok()??.fields().clone())
+    }
+
+    /// Fails unless the bank's current policy lets this node write.
+    pub fn check_may_write(&self, bank: &BankId) -> Result<()> {
+        self.check(bank, self.catalogue.check_write(bank), false)
+    }
+
+    /// Only control records can be written to a bank that this node has left.
+    fn check(&self, bank: &BankId, verdict: Result<(), Denial>, is_control: bool) -> Result<()> {
+        if !is_control && self.catalogue.has_left(bank) {
+            return Err(IngestError::UnknownBank(*bank));
+        }
+        let info = self.store.banks().into_iter().find(|info| info.id == *bank);
+        let info = info.ok_or(IngestError::UnknownBank(*bank))?;
+        verdict.map_err(|denial| IngestError::Forbidden(info.name, denial))
+    }
+
+    /// Commits signed records through the peers' admission path, and offers them to connected peers.
+    pub fn admit(&self, bank: BankId, items: Vec<Incoming>) -> Result<Vec<Admission>> {
+        let commit = Replica::new(&self.store, &self.catalogue).commit_remote(bank, items);
+        self.store.writable()?;
+        self.metrics.admitted(&commit.outcome);
+        self.metrics.usage.received(bank, &commit);
+        let records = commit.records.into_iter().filter_map(|(record, body)| match record.claim().body() {
+            Some(id) if self.store.is_forgotten(&id) => Some((record, None)),
+            // Left for anti-entropy, which fetches it again with its body.
+            Some(id) if !self.store.has_lesson(&id) && self.catalogue.teaches(&bank, &id) => None,
+            _ => Some((record, body)),
+        });
+        self.engine.event_blocking(engine::published(bank, records))?;
+        Ok(commit.outcome)
+    }
+
+    /// Commits claims that have no lesson body.
+    pub fn claim(&self, bank: &BankId, claims: Vec<Claim>) -> Result<()> {
+        if claims.is_empty() {
+            return Ok(());
+        }
+        let claims = claims.into_iter().map(|claim| (claim, None)).collect();
+        self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
+    }
+
+    /// Commits settings atomically, together with nothing else of `bank`.
+    pub fn write_settings(&self, bank: &BankId, settings: &Settings) -> Result<()> {
+        self.store.write_with(*bank, &self.key, self.now_ms(), Batch::default(), settings)?;
+        Ok(())
+    }
+
+    /// Commits a batch, settings and the end of a run atomically. Durable on return.
+    pub(super) fn commit(
+        &self,
+        bank: &BankId,
+        batch: Batch,
+        settings: &Settings,
+        end: Option<&Ending>,
+    ) -> Result<Written> {
+        self.commit_at(bank, batch, settings, end, None, &[])
+    }
+
+    /// Like [`Self::commit`]. `stamp_ms` is the timestamp of the import that the batch belongs to, and `analyses`
+    /// are those that it prepared.
+    pub(super) fn commit_at(
+        &self,
+        bank: &BankId,
+        batch: Batch,
+        settings: &Settings,
+        end: Option<&Ending>,
+        stamp_ms: Option<u64>,
+        analyses: &[Analysis],
+    ) -> Result<Written> {
+        // The policy may have changed since the request began, and records that peers reject never converge.
+        if let Some((claim, _)) = batch.claims.first() {
+            self.check(bank, self.catalogue.check_claim(bank, claim), claim.is_control())?;
+        }
+        let write = |store: &Store, batch| -> Result<Written> {
+            let at_ms = stamp_ms.unwrap_or_else(|| self.imports.ordinary_stamp(self.now_ms()));
+            Ok(match end {
+                Some(ending) => store.end_run_with(&self.key, at_ms, batch, settings, ending)?,
+                None => store.write_with(*bank, &self.key, at_ms, batch, settings)?,
+            })
+        };
+        let replica = Replica::new(&self.store, &self.catalogue).with_analyses(analyses);
+        let commit = replica.commit_local(bank, batch, write)?;
+        if !commit.records.is_empty() {
+            self.metrics.committed();
+            self.metrics.usage.committed(*bank, &commit.records, self.is_import);
+            self.engine.event_blocking(engine::published(*bank, commit.records))?;
+        }
+        Ok(commit.outcome)
+    }
+}

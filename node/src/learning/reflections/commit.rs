@@ -1,0 +1,247 @@
+//! Connects the model worker to the bank: loads a job's digest, and commits the model's operations.
+//!
+//! The operations are committed before the job is removed. Each can be repeated without counting twice.
+
+use std::collections::BTreeSet;
+
+use folklore_fixes::{
+    Analysis,
+    tags::{DECISION, TEMPORARY},
+};
+use folklore_protocol::{Evidence, LessonId, LessonKind, Outcome};
+use folklore_store::jobs::{JobId, Settings};
+
+use super::{
+    Reflections,
+    ledger::{self, Ledger},
+};
+use crate::{
+    api::{Answer, ErrorCode},
+    config::private_files as files,
+    learning::{
+        episodes::{Episode, ProjectLesson, State},
+        induction::{
+            Subject,
+            reflection::{Digest, Note, NoteKind, Operation, Reflection, Source, Transcript},
+            worker::{Completion, ReflectionOutput},
+        },
+        ingest::Reflected,
+    },
+    privacy::{
+        readers::PRIVATE_TAG,
+        sanitize::{GATEWAY_AGENT, Supplied},
+    },
+};
+
+/// The lessons that a new one may turn out to repeat.
+const MAX_COMPARED: usize = 24;
+const MAX_ERROR_TAGS: usize = 3;
+
+impl Reflections {
+    /// What a job reflects on. `None` for an episode that is gone or was answered meanwhile.
+    pub fn load(&self, subject: &Subject) -> Answer<Option<Reflection>> {
+        let digest = match subject {
+            Subject::Digest(id) => Some(self.read(id)?),
+            Subject::Episode(id) => self.open_episode(id)?.map(digest_of_episode),
+        };
+        Ok(digest.map(|digest| self.prepare(digest)))
+    }
+
+    /// Commits nothing if the job was dropped while the model was answering.
+    pub fn complete(&self, job: &JobId, output: &ReflectionOutput) -> Answer<Completion> {
+        // An undo must find either the job or its lessons.
+        let _running = self.ingest.imports.running.read();
+        let commit = |mut settings: Settings| -> Answer<()> {
+            let written = output.digest.as_ref().map_or(Ok(Vec::new()), |digest| self.apply(digest, output))?;
+            if let Subject::Episode(id) = &output.subject
+                && let Some(episode) = self.open_episode(id)?
+            {
+                self.episodes.close(episode, written.first().copied())?;
+            }
+            settings.push(self.induction.spending());
+            self.write(output.bank, &settings)
+        };
+        match self.induction.jobs.done(job, commit) {
+            Err(error) if matches!(error.code, ErrorCode::BadRequest | ErrorCode::Refused) => {
+                return Ok(Completion::Fail(error.message));
+            }
+            committed => committed?,
+        };
+        if let Subject::Digest(id) = &output.subject {
+            files::remove(&self.path(id))?;
+        }
+        Ok(Completion::Done)
+    }
+
+    /// Returns the lessons that were written.
+    fn apply(&self, digest: &Digest, output: &ReflectionOutput) -> Answer<Vec<LessonId>> {
+        let mut written = Vec::new();
+        for operation in &output.operations {
+            match operation {
+                Operation::Confirm(id) => self.confirm(&digest.source, id)?,
+                Operation::Add(note) => written.extend(self.teach(digest, output, note, None)?),
+                Operation::Replace(old, note) => written.extend(self.teach(digest, output, note, Some(*old))?),
+            }
+        }
+        Ok(written)
+    }
+
+    fn confirm(&self, source: &Source, id: &LessonId) -> Answer<()> {
+        if self.has_counted(source, id) {
+            return Ok(());
+        }
+        match self.episodes.confirm(&source.bank, id) {
+            // It was replaced while the model was answering.
+            Err(error) if error.code == ErrorCode::NotFound => Ok(()),
+            confirmed => confirmed.and_then(|()| self.record(source, vec![(counted(source, id), 1)])),
+        }
+    }
+
+    /// Whether the conversation has confirmed a lesson before, or is the one that it was learned from.
+    fn has_counted(&self, source: &Source, id: &LessonId) -> bool {
+        let ledger = Ledger::new(self.ingest.store());
+        if ledger.get(&counted(source, id)) != 0 {
+            return true;
+        }
+        // The agent and the rules do not say which conversation they taught in.
+        let is_reflected = ledger.get(&ledger::dated(&source.bank, id)) != 0;
+        !is_reflected && self.first_taught(&source.bank, id).is_some_and(|it| it.is_own && it.at_ms >= source.began_ms)
+    }
+
+    /// Returns the lesson, unless it only confirmed a known one.
+    fn teach(
+        &self,
+        digest: &Digest,
+        output: &ReflectionOutput,
+        note: &Note,
+        replaced: Option<LessonId>,
+    ) -> Answer<Option<LessonId>> {
+        let source = &digest.source;
+        let mut lesson = project_lesson(digest, note, &output.author);
+        lesson.fields.tags.extend(self.episodes.link_tag_after(
+            &note.text,
+            &digest.transcript.task,
+            &digest.transcript.steps,
+        ));
+        lesson.supersedes = replaced.map(|old| (old, source.bank));
+        let similar = self.episodes.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
+        lesson.counted =
+            similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(source, id)).collect();
+        let taught = self.episodes.teach_project(lesson)?.taught;
+        let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>() else { return Ok(None) };
+        let mut entries = vec![(counted(source, &id), 1)];
+        // An earlier attempt at this commit may have stored it.
+        let is_new = taught.new
+            || self.first_taught(&source.bank, &id).is_some_and(|it| it.is_own && it.at_ms >= output.answered_ms);
+        if is_new {
+            entries.push((ledger::dated(&source.bank, &id), source.ended_ms));
+            if let Some(stamp_ms) = source.import_stamp_ms {
+                self.import_history().note(stamp_ms, &Reflected::Lesson { id, replaced })?;
+            } else if !source.is_unattended {
+                self.episodes.unannounced().insert(&id)?;
+            }
+        }
+        self.record(source, entries)?;
+        Ok(is_new.then_some(id))
+    }
+
+    /// Writes entries to the ledger. For an import, their earlier values are saved first, so that an undo can restore them.
+    fn record(&self, source: &Source, entries: Vec<(ledger::Key, u64)>) -> Answer<()> {
+        if let Some(stamp_ms) = source.import_stamp_ms {
+            let ledger = Ledger::new(self.ingest.store());
+            for (key, _) in &entries {
+                self.import_history().note(stamp_ms, &Reflected::Ledger { key: *key, before: ledger.get(key) })?;
+            }
+        }
+        self.update(source.bank, entries)
+    }
+
+    fn open_episode(&self, id: &str) -> Answer<Option<Episode>> {
+        match self.episodes.find(id) {
+            Err(error) if error.code == ErrorCode::NotFound => Ok(None),
+            found => Ok(Some(found?).filter(|episode| episode.state == State::Open)),
+        }
+    }
+}
+
+fn counted(source: &Source, lesson: &LessonId) -> ledger::Key {
+    ledger::counted(&source.bank, &source.session, lesson)
+}
+
+fn project_lesson(Digest { source, transcript }: &Digest, note: &Note, author: &str) -> ProjectLesson {
+    let evidence = Evidence {
+        judged_by: "a reflection on the conversation".into(),
+        agent: source.agent.clone(),
+        attempts: 1,
+        ..Evidence::told(author)
+    };
+    let mut lesson = ProjectLesson::new(source.bank, source.projects.clone(), &note.text, evidence);
+    if note.kind == NoteKind::Pitfall {
+        lesson.fields.kind = LessonKind::Pitfall;
+    }
+    // Strategies and pitfalls compete for the briefing. What the user said about one subject comes with that subject.
+    let is_about_one_subject = match note.kind {
+        NoteKind::Decision => !note.always,
+        NoteKind::Convention => !note.always && !note.when.is_empty(),
+        NoteKind::Strategy | NoteKind::Pitfall => false,
+    };
+    for (tag, applies) in [(DECISION, is_about_one_subject), (TEMPORARY, note.temporary), ("risky", note.risky)] {
+        if applies {
+            lesson.fields.tags.push(tag.into());
+        }
+    }
+    if source.is_private {
+        lesson.fields.tags.push(PRIVATE_TAG.into());
+    }
+    // An error that is hashed with a caller's data could be guessed, and would not occur again.
+    if note.kind == NoteKind::Pitfall && !note.temporary && !source.serves_callers {
+        lesson.fields.tags.extend(error_tags(transcript, &note.when));
+    }
+    lesson.when = note.when.clone();
+    lesson.supplied = if source.serves_callers {
+        Supplied::of_agent(GATEWAY_AGENT, &transcript.task, &transcript.steps)
+    } else {
+        Supplied::of(&transcript.task, &transcript.steps)
+    };
+    lesson
+}
+
+/// The tags of the errors whose lines have one of the phrases. `scan` and `cure` know an error only by its tag.
+fn error_tags(transcript: &Transcript, phrases: &[String]) -> Vec<String> {
+    let mut tags = BTreeSet::new();
+    for step in &transcript.steps {
+        let is_named = |line: &&str| phrases.iter().any(|phrase| line.contains(phrase.as_str()));
+        let lines: Vec<&str> = step.observation.lines().filter(is_named).collect();
+        if lines.is_empty() {
+            continue;
+        }
+        for cause in Analysis::of(&step.action, &step.observation).causes {
+            if lines.iter().any(|line| line.contains(&cause.line)) {
+                tags.insert(cause.exact_tag);
+            }
+        }
+    }
+    tags.into_iter().take(MAX_ERROR_TAGS).collect()
+}
+
+/// Earlier releases queued a job for each episode. Such a job reflects on the episode's steps.
+fn digest_of_episode(episode: Episode) -> Digest {
+    let source = Source {
+        session: episode.conversation.clone(),
+        conversation: episode.conversation,
+        serves_callers: episode.agent == GATEWAY_AGENT,
+        agent: episode.agent,
+        bank: episode.bank,
+        projects: episode.projects,
+        // An episode does not say who its user was.
+        is_unattended: true,
+        is_control: false,
+        is_private: false,
+        began_ms: episode.at_ms,
+        ended_ms: episode.at_ms,
+        outcome: Outcome::Unknown,
+        instructions: String::new(),
+        import_stamp_ms: None,
+    };
+    Digest { source, transcript: Transcript { steps: episode.steps, ..Transcript::default() } }
+}

@@ -1,0 +1,128 @@
+//! Chooses the existing lessons that a reflection is shown, and what it may do to each.
+
+use std::cmp::Reverse;
+
+use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
+use folklore_protocol::{BankId, Claim, LessonId};
+
+use super::{
+    Reflections,
+    ledger::{self, Ledger},
+};
+use crate::{
+    api::OtherBanks,
+    banks::engine::local_bank,
+    learning::induction::reflection::{Digest, KnownLesson, Reflection, Replaceable, Source},
+    privacy::{
+        readers::{self, Readers},
+        sanitize::is_automatic,
+    },
+    recall::{Audience, Candidate, redacted, support},
+};
+
+const MAX_QUERIES: usize = 24;
+const MAX_QUERY_BYTES: usize = 1_000;
+const NEAREST_PER_QUERY: usize = 4;
+const MAX_NEAREST: usize = 12;
+const MAX_CONFIRMED: usize = 8;
+
+/// When a lesson was first taught, by its author's clock, and whether this node did that.
+pub(super) struct FirstTaught {
+    pub at_ms: u64,
+    pub is_own: bool,
+}
+
+impl Reflections {
+    /// Adds the nearest and the most confirmed lessons. They are all of the digest's bank, so that no text of another
+    /// bank can reach this one's readers.
+    pub fn prepare(&self, digest: Digest) -> Reflection {
+        let source = &digest.source;
+        let mut shown: Vec<Candidate> = Vec::new();
+        let mut show = |candidates: Vec<Candidate>, limit: usize| {
+            let limit = shown.len() + limit;
+            for candidate in candidates.into_iter().filter(|candidate| self.may_show(source, candidate)) {
+                if shown.len() < limit && shown.iter().all(|other| other.lesson.id() != candidate.lesson.id()) {
+                    shown.push(candidate);
+                }
+            }
+        };
+        show(self.nearest(&digest), MAX_NEAREST);
+        show(self.most_confirmed(source), MAX_CONFIRMED);
+        let describe = |candidate: &Candidate| KnownLesson {
+            id: candidate.lesson.id(),
+            content: redacted(&candidate.lesson).content,
+            replaceable: self.replaceable(source, candidate),
+        };
+        let known = shown.iter().map(describe).collect();
+        Reflection { digest, known }
+    }
+
+    /// The local bank also has personal notes and the lessons of other projects and forks. A model could repeat them in
+    /// a lesson that the project's team gets later.
+    fn may_show(&self, source: &Source, candidate: &Candidate) -> bool {
+        let is_local =
+            self.ingest.store().banks().iter().any(|bank| bank.id == source.bank && local_bank::is_local(bank));
+        let origin = readers::Source::of_stored(&candidate.lesson.tags, &Readers::ThisNode);
+        let is_projects = Readers::Team(vec![source.projects.clone()]).admit(&origin).is_ok();
+        candidate.bank == source.bank && (is_projects || source.is_private || !is_local)
+    }
+
+    /// The best match of each query, then the second best of each, and so on.
+    fn nearest(&self, digest: &Digest) -> Vec<Candidate> {
+        let Source { bank, projects, .. } = &digest.source;
+        let mut ranked = Vec::new();
+        for query in digest.transcript.queries().iter().take(MAX_QUERIES) {
+            let query = folklore_protocol::canonical::shorten(query, MAX_QUERY_BYTES);
+            ranked.extend(self.episodes.closest(bank, projects, &query, NEAREST_PER_QUERY).into_iter().enumerate());
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.into_iter().map(|(_, candidate)| candidate).collect()
+    }
+
+    fn most_confirmed(&self, source: &Source) -> Vec<Candidate> {
+        let projects = source.projects.clone();
+        let selector =
+            self.episodes.selector(Audience { projects, ..Audience::new(Some(source.bank), OtherBanks::None) });
+        let mut found: Vec<Candidate> =
+            [FACT, DECISION, CORRECTION].iter().flat_map(|tag| selector.in_project(tag)).collect();
+        found.sort_by_key(|candidate| Reverse(support(&candidate.standing)));
+        found
+    }
+
+    fn replaceable(&self, source: &Source, Candidate { lesson, standing, bank }: &Candidate) -> Replaceable {
+        let shares_project = lesson.tags.projects().any(|project| source.projects.contains(project));
+        let has_same_scope = shares_project || (!lesson.tags.has_project() && source.projects.is_empty());
+        // An undo could not take back what an import did to another member's lesson.
+        let is_irreversible = source.import_stamp_ms.is_some() && standing.authors != [self.ingest.author()];
+        if !has_same_scope || is_irreversible {
+            return Replaceable::No;
+        }
+        if self.is_newer(bank, &lesson.id(), source) {
+            return Replaceable::Newer;
+        }
+        let is_users = lesson.tags.is_users_word() || !standing.evidence.iter().all(is_automatic);
+        // A control conversation was given no lesson, so it cannot show that one is wrong.
+        match (is_users || source.is_control, source.is_unattended) {
+            (false, _) => Replaceable::Yes,
+            (true, false) => Replaceable::ByUser,
+            (true, true) => Replaceable::No,
+        }
+    }
+
+    /// Jobs do not run in the order of their conversations, and an old transcript must not undo a later decision.
+    fn is_newer(&self, bank: &BankId, lesson: &LessonId, source: &Source) -> bool {
+        let dated_ms = match Ledger::new(self.ingest.store()).get(&ledger::dated(bank, lesson)) {
+            0 => self.first_taught(bank, lesson).map_or(0, |first| first.at_ms),
+            dated_ms => dated_ms,
+        };
+        // A date in the future comes from a wrong clock, and must not protect a lesson.
+        dated_ms > source.ended_ms && dated_ms <= self.ingest.now_ms()
+    }
+
+    pub(super) fn first_taught(&self, bank: &BankId, lesson: &LessonId) -> Option<FirstTaught> {
+        let records = self.ingest.catalogue().claims(bank, lesson).ok()?;
+        let teachings = records.iter().filter(|record| matches!(record.claim(), Claim::Taught { .. }));
+        let first = teachings.min_by_key(|record| record.fields().at_ms)?;
+        Some(FirstTaught { at_ms: first.fields().at_ms, is_own: first.author() == self.ingest.author() })
+    }
+}

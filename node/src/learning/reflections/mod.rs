@@ -1,0 +1,245 @@
+//! The reflection service: turns finished conversations into model jobs, and their answers into lessons.
+//!
+//! A job names a digest, which is a private file until the job is done or dropped. Like conversations, digests are
+//! outside the store, where no peer can reach. The prompt is in [`super::induction::reflection`]. All calls block.
+
+mod commit;
+mod known;
+mod ledger;
+mod runs;
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use folklore_protocol::BankId;
+use folklore_store::jobs::{JobId, Settings};
+use parking_lot::Mutex;
+
+use self::ledger::Ledger;
+pub(crate) use self::runs::{imported_conversation, is_unattended, transcript_of};
+use super::{
+    episodes::Episodes,
+    induction::{
+        Ask, Induction, Plan, Subject, Work,
+        reflection::{Digest, Source},
+    },
+    ingest::{ImportHistory, Ingest, IngestError, Reflected},
+};
+use crate::{
+    api::{Answer, ApiError},
+    config::private_files as files,
+    privacy::sanitize::GATEWAY_AGENT,
+};
+
+/// The directory in a home.
+const DIR: &str = "episodes/digests";
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Reflections {
+    home: PathBuf,
+    ingest: Ingest,
+    induction: Arc<Induction>,
+    episodes: Episodes,
+    plan: Option<Plan>,
+    /// Held while the ledger is changed, and from a digest's creation until its job is queued.
+    updating: Arc<Mutex<()>>,
+}
+
+/// A conversation as far as it has got.
+pub(crate) struct Conversation {
+    /// Stays the same while steps are added, and differs for any other sequence of steps.
+    pub identity: String,
+    /// The number of its steps. Last words that no step follows do not count.
+    pub steps: usize,
+    pub digest: Digest,
+}
+
+impl Reflections {
+    pub fn open(home: &Path, ingest: Ingest, induction: Arc<Induction>, episodes: Episodes) -> Self {
+        let plan = induction.reflection_wait().and_then(|_| Plan::of(&induction.configured).ok());
+        Self { home: home.to_owned(), ingest, induction, episodes, plan, updating: Arc::default() }
+    }
+
+    /// The model for the conversations and runs of this node. `None` unless the user has turned reflection on.
+    pub fn plan(&self) -> Option<&Plan> {
+        self.plan.as_ref()
+    }
+
+    /// How long an unanswered episode is left to its agent. `None` if reflection is off.
+    pub fn episode_wait(&self) -> Option<Duration> {
+        self.induction.reflection_wait()
+    }
+
+    /// Durably queues what is new and not trivial in each conversation. Returns the number of jobs.
+    pub fn queue(&self, plan: &Plan, bank: BankId, conversations: Vec<Conversation>) -> Answer<u64> {
+        let _updating = self.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        let mut jobs = Vec::new();
+        for conversation in conversations {
+            let key = ledger::covered(&bank, &conversation.identity);
+            let before = ledger.get(&key);
+            let digests = new_parts(&ledger, plan, &conversation);
+            if digests.is_empty() {
+                continue;
+            }
+            let source = &conversation.digest.source;
+            match source.import_stamp_ms {
+                Some(stamp_ms) => self.import_history().note(stamp_ms, &Reflected::Ledger { key, before })?,
+                None => ledger.set(&ledger::followed(&bank, &source.session), 1),
+            }
+            ledger.set(&key, conversation.steps.max(1) as u64);
+            for digest in digests {
+                let id = digest_id(plan, &conversation.identity, &digest);
+                let path = self.path(&id);
+                files::replace(&path, &files::at(&path, || Ok(serde_json::to_vec(&digest)?))?)?;
+                jobs.push(plan.work(bank, Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Digest(id)));
+            }
+        }
+        let count = jobs.len() as u64;
+        if count > 0 {
+            self.queue_jobs(bank, jobs, ledger.into_settings())?;
+        }
+        Ok(count)
+    }
+
+    /// The digests that [`Self::queue`] would queue.
+    pub fn pending(&self, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
+        new_parts(&Ledger::new(self.ingest.store()), plan, conversation)
+    }
+
+    /// Adds jobs to the queue, atomically with `settings`.
+    pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, mut settings: Settings) -> Answer<()> {
+        let queued = self.induction.jobs.queue(jobs, self.ingest.now_ms()).map_err(IngestError::from)?;
+        settings.extend(queued.settings());
+        self.write(bank, &settings)?;
+        queued.keep();
+        self.induction.wake();
+        Ok(())
+    }
+
+    /// Whether [`Self::note_hastened`] was called for an episode.
+    pub fn was_hastened(&self, episode: &str) -> bool {
+        Ledger::new(self.ingest.store()).get(&ledger::hastened(episode)) != 0
+    }
+
+    /// Notes that an episode's conversation was queued before its end.
+    pub fn note_hastened(&self, bank: BankId, episode: &str) -> Answer<()> {
+        self.update(bank, [(ledger::hastened(episode), 1)])
+    }
+
+    /// Drops the jobs of an import, and lets a later import reflect on its runs again. Returns the number of jobs.
+    pub fn forget_import(&self, bank: BankId, stamp_ms: u64) -> Answer<u64> {
+        let is_of_import = |id: &str| self.read(id).is_ok_and(|digest| digest.source.import_stamp_ms == Some(stamp_ms));
+        let dropped = self.drop_digests(is_of_import)?;
+        let changes = self.import_history().reflected(stamp_ms)?.into_iter().rev().filter_map(|entry| match entry {
+            Reflected::Ledger { key, before } => Some((key, before)),
+            Reflected::Lesson { .. } => None,
+        });
+        self.update(bank, changes).map(|()| dropped)
+    }
+
+    /// Deletes a conversation's waiting digests and their jobs.
+    pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
+        let name = short_hash(conversation);
+        self.drop_digests(|id| id.split('-').nth(1) == Some(&name)).map(drop)
+    }
+
+    /// Deletes the digests that no job names, after a drop or a crash.
+    pub fn sweep(&self) -> Answer<()> {
+        let _updating = self.updating.lock();
+        let stored = files::list(&self.home.join(DIR))?;
+        if stored.is_empty() {
+            return Ok(());
+        }
+        // A job that is requeued under another id is listed before its predecessor goes.
+        let named: BTreeSet<String> = self.digest_jobs().into_iter().map(|(_, id)| id).collect();
+        for id in stored.iter().filter_map(|name| name.strip_suffix(".json")).filter(|id| !named.contains(*id)) {
+            files::remove(&self.path(id))?;
+        }
+        Ok(())
+    }
+
+    fn drop_digests(&self, is_unwanted: impl Fn(&str) -> bool) -> Answer<u64> {
+        let mut dropped = 0;
+        for (job, id) in self.digest_jobs().into_iter().filter(|(_, id)| is_unwanted(id)) {
+            dropped += u64::from(self.induction.jobs.drop_job(&job)?);
+            files::remove(&self.path(&id))?;
+        }
+        Ok(dropped)
+    }
+
+    fn digest_jobs(&self) -> Vec<(JobId, String)> {
+        let jobs = self.induction.jobs.list().into_iter();
+        jobs.filter_map(|(job, _)| match Work::subject(&job.work)? {
+            Subject::Digest(id) => Some((job.id(), id)),
+            Subject::Episode(_) => None,
+        })
+        .collect()
+    }
+
+    fn read(&self, id: &str) -> Answer<Digest> {
+        let path = self.path(id);
+        let read = files::at(&path, || Ok(serde_json::from_slice(&fs::read(&path)?)?));
+        read.map_err(|error| ApiError::failed(format!("the conversation's digest is lost, so drop this job: {error}")))
+    }
+
+    fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> Answer<()> {
+        let _updating = self.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        for (key, value) in changes {
+            ledger.set(&key, value);
+        }
+        let settings = ledger.into_settings();
+        if settings.is_empty() { Ok(()) } else { self.write(bank, &settings) }
+    }
+
+    fn write(&self, bank: BankId, settings: &Settings) -> Answer<()> {
+        Ok(self.ingest.write_settings(&bank, settings)?)
+    }
+
+    fn import_history(&self) -> ImportHistory<'_> {
+        ImportHistory::new(&self.ingest, &self.home)
+    }
+
+    fn path(&self, id: &str) -> PathBuf {
+        self.home.join(DIR).join(format!("{id}.json"))
+    }
+}
+
+/// A trivial remainder stays uncovered, and is part of the digest if the conversation goes on.
+fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &Conversation) -> Vec<Digest> {
+    let Digest { source, transcript } = &conversation.digest;
+    let covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) as usize;
+    let is_followed =
+        source.import_stamp_ms.is_some() && ledger.get(&ledger::followed(&source.bank, &source.session)) != 0;
+    if is_followed || covered >= conversation.steps.max(1) {
+        return Vec::new();
+    }
+    let mut new = transcript.clone().after(covered);
+    if new.is_trivial(source.is_unattended) && !(source.agent == GATEWAY_AGENT && new.may_have_unmarked_failure()) {
+        return Vec::new();
+    }
+    // All of a caller's data is needed to keep it out of the lessons.
+    if !source.serves_callers {
+        new.shorten_outputs();
+    }
+    new.parts(plan.prompt_bytes).into_iter().map(|transcript| Digest { source: source.clone(), transcript }).collect()
+}
+
+/// The project, the conversation and the part. The worker runs one job of a project at a time.
+fn digest_id(plan: &Plan, identity: &str, digest: &Digest) -> String {
+    let Source { bank, projects, conversation, .. } = &digest.source;
+    let project = format!("{bank} {}", projects.first().map_or("", String::as_str));
+    let part = format!("{identity} {} {}", digest.transcript.earlier_steps, plan.target.describe());
+    [&project, conversation, &part].map(|text| short_hash(text)).join("-")
+}
+
+fn short_hash(text: &str) -> String {
+    blake3::hash(text.as_bytes()).to_hex()[..16].to_owned()
+}

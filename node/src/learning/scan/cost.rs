@@ -1,0 +1,34 @@
+//! Estimates the model calls that reflection on scanned conversations would make.
+
+use folklore_store::run::Run;
+use serde::Serialize;
+
+use crate::{
+    config::induction::DEFAULT_PROMPT_BYTES,
+    learning::reflections::{is_unattended, transcript_of},
+};
+
+/// What reflection is estimated to use.
+#[derive(Clone, Copy, Default, Serialize)]
+pub(crate) struct Cost {
+    pub calls: u64,
+    /// The tokens of the prompts.
+    pub tokens: u64,
+}
+
+impl Cost {
+    pub(super) fn of(run: &Run) -> Self {
+        let transcript = transcript_of(run);
+        if transcript.is_trivial(is_unattended(run)) {
+            return Self::default();
+        }
+        let parts = transcript.parts(DEFAULT_PROMPT_BYTES);
+        parts.iter().map(|part| Self { calls: 1, tokens: part.estimated_tokens(DEFAULT_PROMPT_BYTES) }).sum()
+    }
+}
+
+impl std::iter::Sum for Cost {
+    fn sum<I: Iterator<Item = Self>>(costs: I) -> Self {
+        costs.fold(Self::default(), |sum, it| Self { calls: sum.calls + it.calls, tokens: sum.tokens + it.tokens })
+    }
+}

@@ -1,0 +1,160 @@
+//! `name=value` and `name: value` in commands, settings files, JSON, headers and connection strings.
+
+use super::judge::Scan;
+use crate::privacy::sanitize::{
+    names::Role,
+    shape::Shape,
+    span::Reason,
+    text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, tail, trim_punctuation},
+    words::{among, is_digits, is_listed},
+};
+
+const MAX_NAME_BYTES: usize = 80;
+/// The most signs of further assignments in a value.
+const MAX_NESTED: usize = 8;
+
+impl<'t> Scan<'t> {
+    pub(super) fn assignments(&mut self) {
+        let text = self.text;
+        for (at, sign) in text.match_indices(['=', ':', '@', '>']) {
+            let before = &text[..at];
+            let after = head(&text[at + 1..], MAX_VALUE_BYTES);
+            match sign {
+                "@" => self.user_info(tail(before, MAX_VALUE_BYTES), after),
+                ">" => self.element(tail(before, MAX_NAME_BYTES), after),
+                // `==`, `::` and `://` assign nothing.
+                _ if after.starts_with(sign) || after.starts_with("//") => {}
+                _ => self.assignment(tail(before, MAX_NAME_BYTES), sign, after.trim_start_matches(['=', '>'])),
+            }
+        }
+    }
+
+    fn assignment(&mut self, before: &'t str, sign: &str, after: &'t str) {
+        let name_end = before.trim_end_matches(' ').trim_end_matches(['"', '\'', ']']);
+        let lead = name_end.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || "_-.".contains(c));
+        let name = &name_end[lead.len()..];
+        // In an environment or an option, the value follows at once and is taken literally.
+        let is_tight = sign == "=" && name_end.len() == before.len();
+        if !name.contains(char::is_alphabetic) || lead.ends_with('[') && name == "REDACTED" {
+            return;
+        }
+        let role = Role::of(name);
+        let after = if is_tight { after } else { after.trim_start_matches(' ') };
+        if after.starts_with('`') && is_tight {
+            return;
+        }
+        let quoted = quotation(after.strip_prefix('$').unwrap_or(after)).map(|(value, _)| value);
+        let mut value = quoted.unwrap_or_else(|| bare_value(after, role));
+        // Minified text is all assignments, and each is judged at its own sign.
+        if role != Role::Credential && value.bytes().filter(|byte| b"=:".contains(byte)).count() > MAX_NESTED {
+            return;
+        }
+        let starts_line = lead.rsplit('\n').next().is_some_and(|it| it.trim_matches([' ', '+', '-']).is_empty());
+        if role == Role::Credential {
+            let line = quoted.unwrap_or(after).split(['\n', '`', '"', '\'']).next().unwrap_or_default().trim_end();
+            match line.split_once(' ') {
+                Some((scheme, rest)) if among(scheme, "bearer basic token digest bot apikey") => {
+                    value = bare_value(rest, role);
+                }
+                // A passphrase without quotes, in a settings file.
+                Some(_) if quoted.is_none() && starts_line && is_passphrase(line) => value = line,
+                _ => {}
+            }
+        }
+        let is_shell_word = is_tight && !lead.ends_with('(') && !lead.ends_with(", ");
+        if quoted.is_none() && !is_shell_word && is_expression(value) {
+            return;
+        }
+        let is_argument = lead.ends_with('(') || lead.ends_with(", ") && !is_variable_name(name);
+        let is_literal = is_tight && !is_argument || is_variable_name(name) && (quoted.is_some() || sign == "=");
+        match (role, Shape::of(value)) {
+            // A line of a file, or a port.
+            (_, Shape::Number(_)) if sign == ":" && name.contains('.') => {}
+            (_, Shape::Opaque) if sign == "=" || quoted.is_some() => self.judge(value, name, role),
+            _ if is_literal => self.judge(value, name, role),
+            // "Wrong password: try again", or a type in a declaration.
+            (Role::Credential, Shape::Common) if quoted.is_none() => {}
+            (Role::Credential, _) => self.judge(value, name, role),
+            _ if self.is_wary && (quoted.is_some() || starts_line) && !value.contains(' ') => {
+                self.judge(value, name, role);
+            }
+            _ => {}
+        }
+    }
+
+    /// `<name>value</name>`.
+    fn element(&mut self, before: &str, after: &'t str) {
+        if let Some((_, name)) = before.rsplit_once('<')
+            && let Some((value, _)) = after.split_once("</")
+            && !value.contains(['<', '\n'])
+            && !name.contains(' ')
+            && Role::of(name) == Role::Credential
+        {
+            self.judge(value, name, Role::Credential);
+        }
+    }
+
+    /// The password in `scheme://user:password@host`, also without the scheme, and in `user/password@service`.
+    fn user_info(&mut self, before: &'t str, host: &str) {
+        let word = before.rsplit(|c: char| c.is_whitespace() || "\"'`".contains(c)).next().unwrap_or_default();
+        let has_scheme = word.contains("://");
+        let info = match word.split_once("://") {
+            Some((_, info)) => info,
+            None => word.split_once('=').filter(|(name, _)| !name.contains(':')).map_or(word, |(_, value)| value),
+        };
+        let info = ["jdbc:oracle:thin:", "jdbc:"].iter().find_map(|it| info.strip_prefix(it)).unwrap_or(info);
+        let is_release = host.starts_with(['^', '~', '*'])
+            || ["sha256", "latest", "next", "main", "master"].iter().any(|it| host.starts_with(it))
+            || host.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()) && !has_scheme;
+        let separator = if has_scheme || info.contains(':') { ':' } else { '/' };
+        let Some((user, password)) = info.split_once(separator) else {
+            // A token may stand in the place of the user.
+            if has_scheme {
+                self.judge(info, "user", Role::Unknown);
+            }
+            return;
+        };
+        let is_path = user.contains(['/', '['])
+            || password.split_once('/').is_some_and(|(port, _)| is_digits(port) || !has_scheme);
+        let is_package = !has_scheme && (user.contains(['.', '@']) || among(user, "npm mailto workspace jsr actions"));
+        let is_pair = separator == ':' || Shape::of(password) != Shape::Common;
+        if is_pair && !is_release && !is_path && !is_package && Shape::of(password) != Shape::Inert {
+            self.add(password, "password", Reason::Credential);
+            self.judge(user, "user", Role::Unknown);
+        }
+    }
+}
+
+/// The unquoted value that `text` starts with. A credential may contain the signs that end other values.
+fn bare_value(text: &str, role: Role) -> &str {
+    for (open, close) in [("<", ">"), ("{{", "}}"), ("${", "}"), ("$(", ")")] {
+        if text.starts_with(open) {
+            return text.find(close).map_or(text, |at| &text[..at + close.len()]);
+        }
+    }
+    let ends_here = |&(at, c): &(usize, char)| {
+        let rest = &text[at + c.len_utf8()..];
+        let starts_pair = || rest.trim_start_matches(|c: char| c.is_alphabetic() || "_ ".contains(c)).starts_with('=');
+        let is_inside = role == Role::Credential && rest.starts_with(|c: char| c.is_alphanumeric()) && !starts_pair();
+        c.is_whitespace() && !text[..at].ends_with('\\')
+            || "\"'`，。、；）".contains(c)
+            || ";&|<>".contains(c) && !is_inside
+            || c == ',' && starts_pair()
+    };
+    trim_punctuation(&text[..text.char_indices().find(ends_here).map_or(text.len(), |(at, _)| at)])
+}
+
+/// Whether an unquoted value is source code that refers to a value, such as `form.password` or `read(path)`.
+fn is_expression(value: &str) -> bool {
+    let callee = value.split(['(', '[']).next().unwrap_or_default();
+    let is_identifier = callee.bytes().all(|b| b.is_ascii_alphabetic() || b"_.:".contains(&b));
+    let is_known = |part: &str| is_listed(&part.to_lowercase());
+    is_identifier
+        && !callee.is_empty()
+        && (callee.len() < value.len() || value.contains(['.', '_']) && value.split(['.', '_']).any(is_known))
+}
+
+fn is_passphrase(line: &str) -> bool {
+    let is_uncommon = |word: &&str| Shape::of(word) != Shape::Common;
+    line.chars().all(|c| c.is_alphanumeric() || c == ' ') && line.split(' ').filter(is_uncommon).count() >= 2
+}

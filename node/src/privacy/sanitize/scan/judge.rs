@@ -1,0 +1,94 @@
+//! The state of a scan, and the decision whether a value that a rule proposes is private.
+
+use crate::privacy::sanitize::{
+    marker,
+    names::Role,
+    shape::Shape,
+    span::{Reason, Span},
+    text::range_in,
+    words::{among, is_listed, pieces},
+};
+
+/// How deep quotations inside quotations are read.
+pub(super) const MAX_DEPTH: usize = 3;
+
+pub(super) struct Scan<'t> {
+    pub text: &'t str,
+    /// Whether the text is known to be about a credential, which makes every unknown name suspect.
+    pub is_wary: bool,
+    pub found: Vec<Span>,
+}
+
+impl<'t> Scan<'t> {
+    /// The text before `part`, which must be a slice of the text.
+    pub fn before(&self, part: &str) -> &'t str {
+        &self.text[..range_in(self.text, part).start]
+    }
+
+    /// Adds `value`, which must be a slice of the text.
+    pub fn add(&mut self, value: &'t str, name: &str, reason: Reason) {
+        self.found.push(Span::new(range_in(self.text, value), name, reason));
+    }
+
+    /// Adds `value` unless it is plainly harmless for a name with this role.
+    pub fn judge(&mut self, value: &'t str, name: &str, role: Role) {
+        let role = if role == Role::Unknown && self.is_wary { Role::Ambiguous } else { role };
+        // The other rules judge the parts of a script, a list of options or a connection string.
+        let is_compound = value.starts_with(['-', '{', '[']) && value.contains([' ', '"'])
+            || value.trim_end_matches('=').contains('=')
+            || value.contains("[REDACTED:")
+            || value.starts_with('-') && role != Role::Credential;
+        let reason = match (role, Shape::of(value)) {
+            (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
+            (Role::Credential, _) if is_mode(name, value) => return,
+            (Role::Credential, _) => Reason::Credential,
+            _ if is_compound => return,
+            (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
+            (Role::Ambiguous, Shape::Number(4..)) | (Role::Unknown, Shape::Number(6..)) => Reason::Unfamiliar,
+            (Role::Ambiguous | Role::Unknown, Shape::Opaque) if value.matches(' ').count() < 4 => Reason::Unfamiliar,
+            (Role::Ambiguous | Role::Unknown, Shape::Uncommon)
+                if !is_qualified_name(value, role) && !is_constant(value) =>
+            {
+                Reason::Unfamiliar
+            }
+            _ => return,
+        };
+        // The password of `user:password` may be repeated without its user.
+        if reason == Reason::Credential
+            && let Some((user, password)) = value.split_once(':')
+            && !user.is_empty()
+            && password.len() > 3
+            && !value.contains([' ', '['])
+        {
+            self.add(user, name, reason);
+            self.add(password, name, reason);
+        } else {
+            self.add(value, name, reason);
+        }
+    }
+}
+
+/// Whether a setting says how credentials are used, as `credentials: 'same-origin'` and `id-token: write` do.
+fn is_mode(name: &str, value: &str) -> bool {
+    let is_word = |word: &str| word.bytes().all(|b| b.is_ascii_lowercase()) && is_listed(word);
+    pieces(name).last().is_some_and(|last| among(last, "credentials auth token"))
+        && value.split('-').count() <= 2
+        && value.split('-').all(is_word)
+}
+
+/// Whether a value is written as the member of an enumeration, such as `LOCAL_QUORUM`.
+fn is_constant(value: &str) -> bool {
+    value.contains('_')
+        && value.bytes().all(|b| b.is_ascii_uppercase() || b == b'_')
+        && pieces(value).any(|word| is_listed(&word.to_lowercase()))
+}
+
+/// Whether a value is a relative path or a name with several levels, such as a module or a host.
+fn is_qualified_name(value: &str, role: Role) -> bool {
+    let parts = || value.split(['.', '/', ':']).filter(|part| !part.is_empty());
+    let common = parts().filter(|part| Shape::of(part) == Shape::Common).count();
+    // Words that are joined by dots may be a passphrase.
+    let has_common_part = if value.contains('/') { common > 0 } else { common * 2 >= parts().count() };
+    let has_levels = value.contains('/') || role == Role::Unknown && (value.contains('.') || value.contains("::"));
+    has_levels && has_common_part && !value.contains([' ', '@'])
+}

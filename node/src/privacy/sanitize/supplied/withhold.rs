@@ -1,0 +1,160 @@
+//! Replaces the supplied values in a lesson by placeholders.
+
+use folklore_fixes::{
+    causes_in,
+    lesson_text::{FixAdvice, FixCondition},
+    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX},
+};
+use folklore_protocol::{
+    Evidence, LessonDraft,
+    canonical::{Lines, normalise, shorten},
+    claim,
+    lesson::{
+        MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TASK_BYTES, MAX_TITLE_BYTES,
+    },
+};
+
+use super::Supplied;
+use crate::privacy::sanitize::{
+    marker::{self, Fingerprint},
+    names::mentions_credential,
+    render,
+    scan::{Syntax, is_labelled_id, scan},
+    span::{Reason, Span, disjoint},
+};
+
+impl Supplied {
+    /// Replaces these values, and those that the draft itself supplies, by placeholders such as `[REDACTED:db-pw]`.
+    /// Returns the number of replacements.
+    pub(in crate::privacy::sanitize) fn withhold(&self, draft: &mut LessonDraft, evidence: &mut Evidence) -> u64 {
+        quote_normalised_error(draft);
+        let fix_before = fix_clause(&draft.content).to_owned();
+        let is_wary = texts(draft).iter().any(|(text, _)| mentions_credential(text));
+        for (text, _) in texts(draft) {
+            // An invisible character could hide a value.
+            *text = normalise(text, Lines::Many);
+        }
+        let mut all = self.with_values_of(draft, is_wary);
+        // The rules label nothing: they quote commands, whose ids belong to one task.
+        let ids = if is_by_rules(draft) { Vec::new() } else { all.labelled_ids(&draft.content, is_wary) };
+        for id in &ids {
+            all.forget(id);
+        }
+        let mut count = 0;
+        for (text, limit) in texts(draft) {
+            let own = self.private_spans(text, &ids, is_wary);
+            count += all.replace(text, own, limit);
+        }
+        count += all.withhold_from_label(&mut draft.domain, MAX_DOMAIN_BYTES);
+        count += all.withhold_from_label(&mut evidence.judged_by, claim::MAX_NAME_BYTES);
+        count += all.withhold_from_label(&mut evidence.agent, claim::MAX_NAME_BYTES);
+        // A tag is compared whole, so one with a placeholder would be useless.
+        let is_structural = |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX].iter().any(|it| tag.starts_with(it));
+        draft.tags.retain(|tag| is_structural(tag) || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0);
+        // The hash of the original fix would let a reader test guesses, and would differ with each user's value.
+        let fix = fix_clause(&draft.content);
+        if fix != fix_before {
+            for tag in draft.tags.iter_mut().filter(|tag| tag.starts_with(FIX_PREFIX)) {
+                *tag = format!("{FIX_PREFIX}{}", &blake3::hash(fix.as_bytes()).to_hex()[..16]);
+            }
+        }
+        count
+    }
+
+    /// These values, and those that the draft itself supplies.
+    fn with_values_of(&self, draft: &mut LessonDraft, is_wary: bool) -> Self {
+        let mut all = self.clone();
+        for (text, _) in texts(draft) {
+            all.note(text, Syntax::Prose, is_wary, Reason::Unfamiliar);
+            // A title may be cut in the middle of a value of which only the marker was known.
+            let repeated = all.repetitions(text);
+            all.texts.extend(repeated.iter().map(|span| span.value(text).to_owned()));
+        }
+        // The lesson's own tag has the project's name, so repeating that name reveals nothing.
+        let projects = draft.tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX));
+        for name in projects.flat_map(|project| project.split('/')) {
+            all.forget(name);
+        }
+        all
+    }
+
+    fn forget(&mut self, value: &str) {
+        self.names.remove(&Fingerprint::of(value));
+        self.texts.remove(value);
+    }
+
+    /// The values that an author's `text` calls ids or checksums, and that nothing shows to be credentials.
+    fn labelled_ids(&self, text: &str, is_wary: bool) -> Vec<String> {
+        let parts = [scan(text, Syntax::Prose, is_wary), self.repetitions(text)].concat();
+        let is_credential = |part: &&Span| self.credentials.contains(&Fingerprint::of(part.value(text)));
+        let credentials: Vec<usize> = parts.iter().filter(is_credential).map(|part| part.range.start).collect();
+        let is_id = |span: &Span| {
+            !credentials.iter().any(|start| span.range.contains(start))
+                && is_labelled_id(&text[..span.range.start], span.value(text))
+        };
+        disjoint(parts).into_iter().filter(is_id).map(|span| span.value(text).to_owned()).collect()
+    }
+
+    /// The private values of one field, except for the labelled `ids` and values that the work shows to be harmless.
+    fn private_spans(&self, text: &str, ids: &[String], is_wary: bool) -> Vec<Span> {
+        let mut spans = scan(text, Syntax::Prose, is_wary);
+        spans.retain(|span| {
+            let value = span.value(text);
+            let is_id = span.reason != Reason::Credential && ids.iter().any(|id| id.contains(value));
+            marker::is_marker(value) || !is_id && !self.is_harmless(value, span.reason)
+        });
+        spans.extend(self.caller.find(text));
+        spans
+    }
+
+    /// Names of models and hashes look opaque, so a label loses only what is known or stated to be private.
+    fn withhold_from_label(&self, label: &mut String, limit: usize) -> u64 {
+        let mut spans = scan(label, Syntax::Prose, false);
+        spans.retain(|span| span.reason == Reason::Credential || marker::find(span.value(label)).next().is_some());
+        spans.extend(self.caller.repeated_in(label));
+        self.replace(label, spans, limit)
+    }
+
+    /// Replaces `spans` and every repetition of a known value. A text that fitted `limit` still does.
+    fn replace(&self, text: &mut String, mut spans: Vec<Span>, limit: usize) -> u64 {
+        spans.extend(self.repetitions(text));
+        let spans = disjoint(spans);
+        let replaced = render::placeholders(text, &spans);
+        *text = if text.len() <= limit { shorten(&replaced, limit) } else { replaced };
+        spans.len() as u64
+    }
+}
+
+/// The fields of a lesson that hold sentences, each with its size limit.
+fn texts(draft: &mut LessonDraft) -> [(&mut String, usize); 5] {
+    let LessonDraft { kind: _, title, applies_when, not_when, content, task, domain: _, tags: _ } = draft;
+    [
+        (content, MAX_CONTENT_BYTES),
+        (title, MAX_TITLE_BYTES),
+        (applies_when, MAX_CONDITION_BYTES),
+        (not_when, MAX_CONDITION_BYTES),
+        (task, MAX_TASK_BYTES),
+    ]
+}
+
+fn is_by_rules(draft: &LessonDraft) -> bool {
+    draft.tags.iter().any(|tag| tag.starts_with(FIX_PREFIX))
+}
+
+/// Normalises the error in a recovery's condition. The rules quote the raw line, with the paths and ids of one run.
+fn quote_normalised_error(draft: &mut LessonDraft) {
+    if is_by_rules(draft)
+        && let Some(condition) = FixCondition::parse(&draft.applies_when)
+    {
+        // The task is normalised too, but may leave out names that help to find the lesson.
+        let error =
+            causes_in(condition.error).into_iter().find(|cause| cause.line == condition.error).map(|cause| cause.text);
+        let condition = condition.with_error(error.as_ref().unwrap_or(&draft.task));
+        draft.applies_when = shorten(&condition, MAX_CONDITION_BYTES);
+    }
+}
+
+/// The advice of a recovery without the error that it quotes.
+fn fix_clause(content: &str) -> &str {
+    FixAdvice::parse(content).map_or(content, |advice| advice.remedy)
+}

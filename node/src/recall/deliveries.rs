@@ -1,0 +1,83 @@
+//! Tracks the lessons delivered to each open run. An agent that resumes a run has not seen the earlier ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{Event, LessonId};
+use folklore_store::{
+    bank::Store,
+    catalogue::Recalled,
+    runs::log::{Lease, MAX_OPEN_RUNS},
+};
+use parking_lot::Mutex;
+
+use crate::{api::Answer, banks::engine::EngineHandle};
+
+/// Near-duplicates folded into a hit that also count as delivered.
+const MAX_FOLDED: usize = 3;
+
+pub(crate) struct Deliveries {
+    store: Store,
+    engine: EngineHandle,
+    /// By run name: the current lease number and its lessons. Not persisted: a restart at worst repeats a lesson.
+    by_run: Mutex<BTreeMap<String, (u64, BTreeSet<LessonId>)>>,
+}
+
+impl Deliveries {
+    pub fn new(store: Store, engine: EngineHandle) -> Self {
+        Self { store, engine, by_run: Mutex::default() }
+    }
+
+    /// Durably records the hits of a recall before the agent sees them.
+    pub fn record(&self, lease: &Lease, recalled: &Recalled) -> Answer<()> {
+        let ids: Vec<LessonId> = recalled
+            .hits
+            .iter()
+            .flat_map(|hit| std::iter::once(hit.lesson.id()).chain(hit.also.iter().copied().take(MAX_FOLDED)))
+            .collect();
+        self.record_ids(lease, &ids)
+    }
+
+    pub fn record_ids(&self, lease: &Lease, ids: &[LessonId]) -> Answer<()> {
+        let changed = self.store.note_given(lease, ids)?;
+        self.add(lease, ids);
+        // A peer that takes over the run needs the list, to avoid relearning these lessons.
+        if changed { self.announce(&lease.name) } else { Ok(()) }
+    }
+
+    /// Remembers lessons for a lease, discarding those of earlier leases.
+    pub fn add(&self, lease: &Lease, lessons: &[LessonId]) {
+        let mut runs = self.by_run.lock();
+        if !runs.contains_key(&lease.name) && runs.len() >= MAX_OPEN_RUNS {
+            // Eviction at worst repeats a lesson.
+            runs.pop_first();
+        }
+        let current = runs.entry(lease.name.clone()).or_default();
+        if current.0 < lease.number {
+            *current = (lease.number, BTreeSet::new());
+        }
+        if current.0 == lease.number {
+            current.1.extend(lessons);
+        }
+    }
+
+    /// The lessons delivered under a lease. Fails if the lease is no longer current.
+    pub fn delivered(&self, lease: &Lease) -> Answer<Vec<LessonId>> {
+        self.store.note_given(lease, &[])?;
+        let runs = self.by_run.lock();
+        let current = runs.get(&lease.name).filter(|(number, _)| *number == lease.number);
+        Ok(current.map(|(_, lessons)| lessons.iter().copied().collect()).unwrap_or_default())
+    }
+
+    /// Discards the state of an ended run.
+    pub fn forget(&self, name: &str) {
+        self.by_run.lock().remove(name);
+    }
+
+    /// Announces a run's progress to the readers of its bank, if the run is shared.
+    pub fn announce(&self, name: &str) -> Answer<()> {
+        if let Some((bank, head, about)) = self.store.told_run(name) {
+            self.engine.event_blocking(Event::RunShared { bank, head, about })?;
+        }
+        Ok(())
+    }
+}

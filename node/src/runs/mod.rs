@@ -1,3 +1,0 @@
-//! Stored runs.
-
-pub(crate) mod archive;

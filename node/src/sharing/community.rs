@@ -1,0 +1,180 @@
+//! The community service: public banks in a git repository, and contributions to them.
+
+use std::sync::Arc;
+
+use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
+use folklore_protocol::{BankId, Claim, Evidence, LessonDraft, LessonId, State};
+use folklore_store::bank::BankInfo;
+
+use super::{
+    joining::Joining,
+    mailbox::{Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
+    teams::describe,
+    transfer::{bundle, cannot, contribution::SignedLesson},
+};
+use crate::{
+    api::{self, Answer, ApiError, CONTRIBUTION_TAG, CommunityRequest, ErrorCode},
+    banks::{service::Banks, views::to_view},
+    learning::ingest::{Ingest, IngestError},
+    privacy::{
+        readers::{Readers, Source, public},
+        sanitize::Redactions,
+    },
+    workspace::{notes::NAME_PREFIX, project::remote},
+};
+
+pub(crate) struct Community {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) joining: Arc<Joining>,
+    pub(crate) mailboxes: Arc<Mailboxes>,
+    pub(crate) ingest: Ingest,
+}
+
+impl Community {
+    /// Joins the public bank that a repository holds.
+    pub fn follow(&self, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+        let _changing = self.mailboxes.changing.lock();
+        let (location, published) = self.look_up(request)?;
+        let Some(bank) = published else {
+            self.mailboxes.remove_unused_copies();
+            let remedy = "to join a team, run 'folklore team join' in a clone";
+            return Err(ApiError::not_found(format!("{} holds no public bank; {remedy}", location.url)));
+        };
+        self.joining.join_mailbox(&bank)?;
+        self.attach(&bank, location, request)
+    }
+
+    /// Keeps a public bank in a repository from now on, and writes its page.
+    pub fn publish(&self, request: &CommunityRequest) -> Answer<api::PublishedBank> {
+        let (_changing, bank) = (self.mailboxes.changing.lock(), self.public_bank(request.bank.as_deref())?);
+        if !self.banks.roster(&bank).role(&self.banks.me).curator {
+            return Err(ApiError::refused("only the bank's owner or a curator can publish it"));
+        }
+        match self.look_up(request)? {
+            (location, Some(other)) if other != bank => {
+                self.mailboxes.remove_unused_copies();
+                let message = format!("{} already holds another public bank: use another repository", location.url);
+                Err(ApiError::new(ErrorCode::Conflict, message))
+            }
+            (location, _) => self.add_page(&bank, self.attach(&bank, location, request)?, request),
+        }
+    }
+
+    /// A page invites followers, so it waits until the mailbox works.
+    fn add_page(
+        &self,
+        bank: &BankInfo,
+        mut mailbox: api::MailboxStatus,
+        request: &CommunityRequest,
+    ) -> Answer<api::PublishedBank> {
+        let mut page_branch = None;
+        if let Some(link) = self.mailboxes.of_bank(&bank.id).filter(|_| mailbox.problem.is_none()) {
+            match self.mailboxes.publish_page(&link, bank, request.page, &request.environment)? {
+                PageState::Absent | PageState::Deferred => {}
+                PageState::Current => page_branch = Some(PageState::BRANCH.to_owned()),
+                PageState::Troubled(reason) => {
+                    mailbox.warnings.retain(|warning| *warning != reason);
+                    if request.page == Some(true) {
+                        mailbox.problem = Some(reason);
+                    } else {
+                        mailbox.warnings.push(reason);
+                    }
+                }
+            }
+        }
+        Ok(api::PublishedBank { mailbox, page_branch })
+    }
+
+    fn look_up(&self, request: &CommunityRequest) -> Answer<(Location, Option<BankInfo>)> {
+        if !std::path::Path::new(request.remote.trim_start_matches("file://")).is_absolute() {
+            remote::check_shared(&request.remote).map_err(ApiError::bad_request)?;
+        }
+        let location = Location { url: request.remote.clone(), slot: PUBLIC_SLOT.into(), checkout: None };
+        let tickets = self.mailboxes.look_up(&location, &request.environment, false);
+        let tickets = tickets.inspect_err(|_| self.mailboxes.remove_unused_copies())?.unwrap_or_default();
+        Ok((location, tickets.iter().map(|ticket| ticket.bank()).find(BankInfo::is_public)))
+    }
+
+    fn attach(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+        let (id, branch) = (bank.id.to_string(), request.branch);
+        let settings =
+            Settings { bank: id, location, projects: Vec::new(), name: None, ci: false, branch, predecessor: None };
+        let link = self.mailboxes.attach(settings, &request.environment)?;
+        link.sync();
+        describe(&self.banks, &link, bank)
+    }
+
+    /// Shows the public copy of a lesson, and writes it if the request confirms that very copy.
+    pub fn share(&self, id: &LessonId, request: &api::ShareRequest) -> Answer<api::Contribution> {
+        let (source, bank) = (self.banks.of_lesson(id, None)?, self.public_bank(request.bank.as_deref())?);
+        let state = self.banks.catalogue.standing(id, Some(&source.id)).map(|(_, state, _)| state);
+        let original =
+            self.banks.catalogue.lesson(id)?.filter(|_| !matches!(state, Some(State::Withdrawn | State::Quarantined)));
+        let original =
+            original.ok_or_else(|| ApiError::refused("a withdrawn or quarantined lesson cannot be shared"))?;
+        if let Err(reason) = Readers::Public.admit(&Source::of_stored(&original.tags, &self.mailboxes.readers(&source)))
+        {
+            let remedy = "to publish its advice, write it anew with 'folklore teach --bank'";
+            return Err(ApiError::refused(format!(
+                "the lesson stays private, because it comes from {reason}: {remedy}"
+            )));
+        }
+        self.ingest.check_may_write(&bank.id)?;
+        let draft = public_copy(original.fields().clone(), request.project.as_deref());
+        let copy = Redactions::default().lesson(draft).map_err(IngestError::from)?;
+        let (lesson, shared) = (to_view(&copy), request.confirm.is_some());
+        if request.confirm.as_ref().is_some_and(|confirmed| *confirmed != lesson.id) {
+            return Err(ApiError::new(
+                ErrorCode::Conflict,
+                "the copy is not the one that was confirmed: review it again",
+            ));
+        }
+        let mut text = None;
+        if shared {
+            let id = copy.id();
+            self.ingest.teach_stored(&bank.id, vec![(copy, Evidence::told("person"))])?;
+            text = Some(self.contribution_text(&bank.id, &id)?);
+        }
+        let remote = self.mailboxes.of_bank(&bank.id).map(|link| link.settings.location.url.clone());
+        Ok(api::Contribution { bank: (&bank).into(), lesson, shared, text, remote })
+    }
+
+    /// The text that carries this node's latest teaching of a lesson.
+    fn contribution_text(&self, bank: &BankId, id: &LessonId) -> Answer<String> {
+        let catalogue = &self.banks.catalogue;
+        if !catalogue.may_share(bank, id) {
+            return Err(ApiError::refused("the bank's curators have withdrawn this lesson"));
+        }
+        let claims = catalogue.claims(bank, id)?;
+        let own = claims.iter().rfind(|it| it.author() == self.banks.me && matches!(it.claim(), Claim::Taught { .. }));
+        let own = own.ok_or_else(|| ApiError::failed("the lesson's record cannot be read: run 'folklore doctor'"))?;
+        let failed = cannot("write the contribution");
+        let mut bytes = Vec::new();
+        bundle::write_records(&self.ingest, bank, &[own.id()], &mut bytes).map_err(&failed)?;
+        Ok(SignedLesson::from_bundle(bytes).map_err(&failed)?.to_text())
+    }
+
+    /// The named bank if it is public, or else the only public one.
+    fn public_bank(&self, name: Option<&str>) -> Answer<BankInfo> {
+        let mut banks =
+            name.map_or_else(|| Ok(self.banks.all()), |name| self.banks.resolve(Some(name)).map(|it| vec![it]))?;
+        banks.retain(BankInfo::is_public);
+        match (banks.pop(), name) {
+            (Some(only), _) if banks.is_empty() => Ok(only),
+            (Some(_), _) => Err(ApiError::bad_request("this node has several public banks: give --bank")),
+            (None, Some(_)) => {
+                Err(ApiError::refused("that bank is private; a team shares through 'folklore team init'"))
+            }
+            (None, None) => Err(ApiError::not_found("this node has no public bank: run 'folklore bank join GIT_URL'")),
+        }
+    }
+}
+
+/// A lesson without its projects' names, and without the tags that refer to a project's files or lessons.
+fn public_copy(draft: LessonDraft, project: Option<&str>) -> LessonDraft {
+    let mut draft = public::without_project(draft, project);
+    draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));
+    draft.tags.truncate(folklore_protocol::lesson::MAX_TAGS - 1);
+    draft.tags.push(CONTRIBUTION_TAG.into());
+    draft
+}

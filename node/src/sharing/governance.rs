@@ -1,0 +1,230 @@
+//! The owner's decisions about a bank: its policy, removals, admissions and revocations.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use folklore_protocol::{
+    AuthorId, Change, Claim, InvitationId, LessonId, Policy, Statement,
+    bank::{Access, MAX_POLICY_KEYS},
+};
+use folklore_store::bank::BankInfo;
+use parking_lot::Mutex;
+
+use super::invitations::OPEN_BANK_WARNING;
+use crate::{
+    api::{self, Answer, ApiError, BankChange, PolicyUpdate, ticket::Ticket},
+    banks::{
+        engine::local_bank,
+        members::{Members, ids},
+        peers::parse_node_id,
+        service::Banks,
+    },
+    learning::ingest::Ingest,
+    privacy::sanitize::brief,
+};
+
+pub(crate) struct Governance {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) ingest: Ingest,
+    /// Each decision reads the roster and then writes, so they run one at a time.
+    pub(crate) deciding: Arc<Mutex<()>>,
+}
+
+impl Governance {
+    pub fn members(&self, request: &api::BankRequest) -> Answer<Members> {
+        Members::of(&self.banks, self.banks.resolve(request.bank.as_deref())?)
+    }
+
+    pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
+        let _deciding = self.deciding.lock();
+        let members = self.owned(update.bank.as_deref())?;
+        let (roster, policy) = (&members.roster, updated(members.roster.policy(), update)?);
+        let mut change = if update.closed == Some(true) { roster.close(&members.keys()) } else { Change::default() };
+        if update.closed == Some(false) && roster.is_closed() {
+            change.claims.push(Statement::Opened.to_claim());
+        }
+        change.claims.extend(update.unvouched_quota.map(|records| Statement::UnvouchedQuota(records).to_claim()));
+        change.claims.extend((policy != *roster.policy()).then_some(Claim::Policy(policy)));
+        let mut result = self.commit(&members, change)?;
+
+        let after = self.banks.roster(&members.bank);
+        let dropped = ids(members.authors.keys().filter(|key| roster.may_write(key) && !after.may_write(key)));
+        if !dropped.is_empty() {
+            let dropped = dropped.join(", ");
+            result
+                .warnings
+                .push(format!("all lessons of these nodes are hidden while they are not writers: {dropped}"));
+        }
+        let cut_off = ids(members.peers.outdated.iter().filter(|key| roster.may_read(key) && !after.may_read(key)));
+        if !cut_off.is_empty() {
+            let cut_off = cut_off.join(", ");
+            result
+                .warnings
+                .push(format!("these protocol 6 peers lose access, but serve their copy to anyone: {cut_off}"));
+        }
+        Ok(result)
+    }
+
+    pub fn remove(&self, request: &api::RemoveRequest) -> Answer<BankChange> {
+        let (_deciding, node) = (self.deciding.lock(), parse_node_id(&request.node)?);
+        let members = self.find_owned(request.bank.as_deref(), "that node", |it| it.keys().contains(&node))?;
+        if members.roster.role(&node).current_key == self.banks.me {
+            return Err(ApiError::refused("the owner cannot be removed"));
+        }
+        let member = members.roster.role(&node).current_key;
+        if members.roster.owners().iter().take_while(|owner| **owner != self.banks.me).any(|owner| *owner == member) {
+            return Err(ApiError::refused(
+                "an owner cannot remove a more senior one: ask that owner to hand over, or start a new team with \
+                 'folklore team init --new --share-existing'",
+            ));
+        }
+        let keep_through = |key: &AuthorId| match members.authors.get(key) {
+            Some(usage) if !request.purge => usage.highest_seq,
+            _ => 0,
+        };
+        let known = (!members.bank.is_public()).then(|| members.keys());
+        let mut result = self.commit(&members, members.roster.remove(&node, "", keep_through, known.as_deref()))?;
+        if !result.policy.closed {
+            result.warnings.push("the bank is public, so the node can return as a guest under a new key".into());
+        }
+        Ok(result)
+    }
+
+    pub fn admit(&self, request: &api::AdmitRequest) -> Answer<BankChange> {
+        let (_deciding, node) = (self.deciding.lock(), parse_node_id(&request.node)?);
+        let members = self.find_owned(request.bank.as_deref(), "that node", |_| true)?;
+        let mut result = self.commit(&members, members.roster.admit(&node))?;
+        if !self.banks.roster(&members.bank).may_read(&node) {
+            result.warnings.push("the node is not among the readers: add it with 'folklore bank policy'".into());
+        }
+        Ok(result)
+    }
+
+    /// With `resigns`, this node stops being an owner in the same commit.
+    pub fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> Answer<()> {
+        let _deciding = self.deciding.lock();
+        let members = self.owned(Some(&bank.id.to_string()))?;
+        let mut change = members.roster.name_owners(keys);
+        if resigns {
+            change.claims.push(Statement::Resigned.to_claim());
+        }
+        self.commit(&members, change).map(drop)
+    }
+
+    pub fn revoke(&self, request: &api::RevokeRequest) -> Answer<BankChange> {
+        let _deciding = self.deciding.lock();
+        let name = match request.invitation.parse::<Ticket>().as_ref().map(Ticket::credential) {
+            Ok(Some(credential)) => credential.terms.id.to_string(),
+            Ok(None) => {
+                let remedy = "to end them all, run 'folklore bank policy BANK --close'";
+                return Err(ApiError::bad_request(format!("a bank's plain tickets are all alike: {remedy}")));
+            }
+            Err(_) => request.invitation.clone(),
+        };
+        let members = self.find_owned(request.bank.as_deref(), "that invitation", |it| find(it, &name).is_some())?;
+        let unknown = || ApiError::not_found("the bank has no such invitation: see 'folklore bank members'");
+        let change = members.roster.revoke_invitation(&find(&members, &name).ok_or_else(unknown)?);
+        let mut result = self.commit(&members, change)?;
+        result.warnings.extend((!result.policy.closed).then(|| OPEN_BANK_WARNING.to_owned()));
+        Ok(result)
+    }
+
+    fn commit(&self, before: &Members, mut change: Change) -> Answer<BankChange> {
+        if !change.claims.is_empty() {
+            change.claims.splice(..0, before.roster.next_round());
+        }
+        let (catalogue, bank) = (&self.banks.catalogue, &before.bank.id);
+        let awaited = catalogue.awaited_bodies(bank);
+        self.ingest.claim(bank, change.claims)?;
+        let mut revived = catalogue.awaited_bodies(bank);
+        revived.retain(|id| awaited.binary_search(id).is_err());
+        let after = Members::of(&self.banks, before.bank.clone())?;
+        let warnings = after.outdated_warning().into_iter().chain(revived_warning(&revived)).collect();
+        Ok(BankChange { policy: after.policy(), tickets_closed: change.closes, kept: ids(&change.kept), warnings })
+    }
+
+    fn owned(&self, name: Option<&str>) -> Answer<Members> {
+        let bank = self.banks.resolve(name)?;
+        local_bank::check_shareable(&bank)?;
+        if !self.banks.owns(&bank) {
+            let remedy = self.way_to_an_owner(&bank);
+            return Err(ApiError::refused(format!("only the owner of bank '{}' can do that: {remedy}", bank.name)));
+        }
+        Members::of(&self.banks, bank)
+    }
+
+    fn way_to_an_owner(&self, bank: &BankInfo) -> String {
+        let (roster, me) = (self.banks.roster(bank), &self.banks.me);
+        let is_person_an_owner = roster.owners().iter().any(|owner| roster.share_name(owner, me));
+        match (roster.name(me), roster.name(&roster.owner())) {
+            (Some(name), _) if is_person_an_owner => {
+                format!("run 'folklore team owner \"{}\"' once on your other machine", brief(name))
+            }
+            (_, Some(owner)) => format!(
+                "ask {}. If no owner is left, 'folklore team init --new --share-existing' carries on with the lessons",
+                brief(owner)
+            ),
+            _ => format!("ask {}", roster.owner()),
+        }
+    }
+
+    /// The named bank, or else the only one of this node's that `has` the request's `subject`.
+    fn find_owned(&self, name: Option<&str>, subject: &str, has: impl Fn(&Members) -> bool) -> Answer<Members> {
+        if name.is_some() {
+            return self.owned(name);
+        }
+        let shared = self.banks.all().into_iter().filter(|bank| !local_bank::is_local(bank));
+        let all = shared.map(|bank| Members::of(&self.banks, bank)).collect::<Answer<Vec<_>>>()?;
+        let (owned, joined): (Vec<_>, Vec<_>) =
+            all.iter().filter(|it| has(it)).partition(|it| self.banks.owns(&it.bank));
+        match (&owned[..], &joined[..]) {
+            ([], []) => Err(ApiError::not_found(format!("no bank has {subject}: see 'folklore bank members'"))),
+            ([only], _) | ([], [only, ..]) => self.owned(Some(&only.bank.id.to_string())),
+            _ => {
+                let names: Vec<&str> = owned.iter().map(|it| it.bank.name.as_str()).collect();
+                Err(ApiError::bad_request(format!("give --bank with one of: {}", names.join(", "))))
+            }
+        }
+    }
+}
+
+/// A curator's withdrawals and erasures end with its role.
+fn revived_warning(lessons: &[LessonId]) -> Option<String> {
+    let lessons: Vec<String> = lessons.iter().map(ToString::to_string).collect();
+    (!lessons.is_empty()).then(|| {
+        format!(
+            "these lessons are no longer withdrawn or erased, and return if any member still has their text; \
+             'folklore forget --everywhere ID' prevents that: {}",
+            lessons.join(", ")
+        )
+    })
+}
+
+fn find(members: &Members, name: &str) -> Option<InvitationId> {
+    let mut all = members.roster.invitations().map(|state| &state.terms).filter(|_| !name.is_empty());
+    let found =
+        all.find(|it| it.name == name || (name.len() >= api::MIN_ID_PREFIX && it.id.to_string().starts_with(name)));
+    found.map(|terms| terms.id)
+}
+
+fn updated(policy: &Policy, update: &PolicyUpdate) -> Answer<Policy> {
+    let keys =
+        |list: &[String]| list.iter().map(|id| parse_node_id(id)).collect::<Answer<BTreeSet<_>>>().map(Vec::from_iter);
+    let access = |list: &Option<Vec<String>>, current: &Access| match list {
+        None => Ok(current.clone()),
+        Some(list) if *list == [api::ANYONE] => Ok(Access::Anyone),
+        Some(list) => keys(list).map(Access::Listed),
+    };
+    let policy = Policy {
+        readers: access(&update.readers, &policy.readers)?,
+        writers: access(&update.writers, &policy.writers)?,
+        curators: update.curators.as_deref().map_or_else(|| Ok(policy.curators.clone()), keys)?,
+        principals: policy.principals.clone(),
+        records_per_author: update.author_quota.unwrap_or(policy.records_per_author),
+        endorsed_only: update.review.unwrap_or(policy.endorsed_only),
+    };
+    let len = |access: &Access| if let Access::Listed(keys) = access { keys.len() } else { 0 };
+    if len(&policy.readers) + len(&policy.writers) + policy.curators.len() > MAX_POLICY_KEYS {
+        return Err(ApiError::bad_request(format!("a policy lists at most {MAX_POLICY_KEYS} keys: use invitations")));
+    }
+    Ok(policy)
+}

@@ -1,0 +1,128 @@
+//! Creates tickets and invitations.
+
+use std::sync::Arc;
+
+use folklore_protocol::{
+    Invitation, Statement,
+    bank::Access,
+    canonical::{Lines, normalise},
+};
+use libp2p::Multiaddr;
+
+use super::rotation::generate_key;
+use crate::{
+    api::{
+        self, Answer, ApiError, ErrorCode, InviteRequest, TimeMs,
+        ticket::{Credential, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket, TicketError},
+    },
+    banks::{blocking::wait, engine::local_bank, members::Members, service::Banks},
+    config::home::refuse_secret,
+    learning::ingest::Ingest,
+    network::{NetworkHandle, with_peer},
+};
+
+/// An invitation lists this many other members, with this many addresses each, for when the owner is offline.
+const LISTED_MEMBERS: usize = 4;
+const ADDRESSES_PER_MEMBER: usize = 2;
+
+pub(crate) const OPEN_BANK_WARNING: &str = "the bank is open, and every ticket reveals its id, so a modified client \
+    can ignore an invitation's limits. To enforce them, run 'folklore bank policy BANK --close'";
+
+pub(crate) struct Invitations {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) network: NetworkHandle,
+    pub(crate) ingest: Ingest,
+}
+
+impl Invitations {
+    pub fn invite(&self, request: &InviteRequest) -> Answer<api::Invited> {
+        let own = self.banks.view.bank.unwrap_or(self.banks.home.bank()?.id).to_string();
+        let members = Members::of(&self.banks, self.banks.resolve(Some(request.bank.as_ref().unwrap_or(&own)))?)?;
+        let Members { bank, roster, .. } = &members;
+        local_bank::check_shareable(bank)?;
+        let is_plain = !request.has_terms() && !roster.is_closed();
+        // A plain ticket would let an invited member shed the limits of its invitation.
+        let may_share = is_plain && (bank.is_public() || roster.role(&self.banks.me).invitation.is_none());
+        if !may_share && !self.banks.owns(bank) {
+            return Err(ApiError::refused(format!("only the bank's owner can invite: ask {}", roster.owner())));
+        }
+        let failed = |error: TicketError| ApiError::failed(format!("cannot create the ticket: {error}"));
+        let addresses = if self.banks.catalogue.query_only(&bank.id).is_some() {
+            let holders = Some(self.member_addresses(&members)?).filter(|holders| !holders.is_empty());
+            holders.ok_or_else(|| ApiError::failed("this query-only member knows no holder: ask a full member"))?
+        } else {
+            self.addresses(if is_plain { Vec::new() } else { self.member_addresses(&members)? })?
+        };
+        let mut ticket = Ticket::new(bank.owner, bank.salt, &bank.name, addresses).map_err(failed)?;
+        if !is_plain {
+            ticket = ticket.with_credential(self.issue(&members, request)?).map_err(failed)?;
+        }
+        Ok(api::Invited {
+            invitation: ticket.credential().map(|credential| credential.terms.id.to_string()),
+            ticket: api::BankInviteResponse { ticket: ticket.to_string(), bank: bank.id.to_string() },
+            warnings: warnings(&members, request),
+        })
+    }
+
+    /// Publishes a new invitation.
+    fn issue(&self, members: &Members, request: &InviteRequest) -> Answer<Credential> {
+        let (secret, name) = (generate_key()?, normalise(request.name.as_deref().unwrap_or_default(), Lines::One));
+        let mut terms = Invitation::new(&secret, &name);
+        if terms.name != name {
+            return Err(ApiError::bad_request("an invitation's name has at most 64 bytes"));
+        }
+        refuse_secret("invitation", &name)?;
+        if !name.is_empty() && members.roster.invitations().any(|other| other.terms.name == name) {
+            let message = format!("an invitation called '{name}' exists: choose another name");
+            return Err(ApiError::new(ErrorCode::Conflict, message));
+        }
+        terms.read_only = request.read_only;
+        terms.max_uses = request.max_uses.map(Into::into);
+        let lifetime_ms = request.expires_in_seconds.map(|seconds| seconds.get().saturating_mul(1000));
+        terms.expires_at_ms = lifetime_ms.map(|ms| TimeMs::now().0.saturating_add(ms));
+        self.ingest.claim(&members.bank.id, vec![Statement::Invited(terms.clone()).to_claim()])?;
+        let records = self.banks.roster(&members.bank).invitation_records(&terms.id);
+        Ok(Credential { seed: secret.seed(), records, terms })
+    }
+
+    /// This node's addresses, followed by `others`.
+    fn addresses(&self, others: Vec<Multiaddr>) -> Answer<Vec<Multiaddr>> {
+        let announced = self.network.announced();
+        let own = announced.iter().filter_map(|address| full_address(address, &self.banks.me.0));
+        let addresses: Vec<_> = own.take(MAX_ADDRESSES - others.len()).chain(others).collect();
+        if addresses.is_empty() {
+            return Err(ApiError::failed(
+                "this node has no listening address for peers to join: start it with 'folklore up --listen ADDR'",
+            ));
+        }
+        Ok(addresses)
+    }
+
+    /// Addresses of members that can admit a newcomer, connected ones first.
+    fn member_addresses(&self, Members { roster, peers, .. }: &Members) -> Answer<Vec<Multiaddr>> {
+        let mut known = wait(self.banks.engine.snapshot())?.peers;
+        known.retain(|peer| peers.sharing.contains(&peer.id) && !peers.outdated.contains(&peer.id));
+        known.retain(|peer| roster.may_read(&peer.id) && !roster.role(&peer.id).left && !peer.addresses.is_empty());
+        known.sort_by_key(|peer| !peer.connected);
+        let addresses = known.iter().take(LISTED_MEMBERS).flat_map(|peer| {
+            peer.addresses.iter().filter_map(|address| full_address(address, &peer.id.0)).take(ADDRESSES_PER_MEMBER)
+        });
+        Ok(addresses.collect())
+    }
+}
+
+fn full_address(address: &str, node: &[u8; 32]) -> Option<Multiaddr> {
+    with_peer(address, node).ok().filter(|text| text.len() <= MAX_ADDRESS_BYTES)?.parse().ok()
+}
+
+fn warnings(members: &Members, request: &InviteRequest) -> Vec<String> {
+    let (policy, mut warnings) = (members.roster.policy(), Vec::new());
+    if request.has_limits() {
+        warnings.extend((!members.roster.is_closed()).then(|| OPEN_BANK_WARNING.to_owned()));
+        warnings.extend(members.outdated_warning());
+    }
+    if policy.readers != Access::Anyone || (policy.writers != Access::Anyone && !request.read_only) {
+        warnings.push("the bank lists its readers or writers: add the new node with 'folklore bank policy'".into());
+    }
+    warnings
+}

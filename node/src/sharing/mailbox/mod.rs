@@ -1,0 +1,260 @@
+//! A git remote as a mailbox, for members that are never online together. See `docs/guides/team.md`.
+//!
+//! The mailbox is a ref whose files are bundles of the bank's signed records. A node admits them like a peer's, and
+//! pushes those that the mailbox lacks. It keeps no cursor: what to push follows from comparing the store with the
+//! mailbox, so any member repairs any loss.
+//!
+//! [`Mailboxes`] has a [`Link`] for each bank, which decides when to sync. One sync is an `exchange`, which compares
+//! the store with the mailbox's `contents`. Those are read from a local `repository` by running `git`.
+
+mod addresses;
+mod batch;
+mod cause;
+mod contents;
+mod context;
+mod drift;
+mod error;
+mod exchange;
+mod git;
+mod link;
+mod location;
+mod notices;
+mod page;
+mod project_names;
+mod publisher;
+mod repository;
+mod schedule;
+mod settings;
+mod warning;
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use folklore_protocol::BankId;
+use folklore_store::bank::BankInfo;
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use self::{contents::Contents, context::Context, git::config_value, schedule::PushLog};
+pub(crate) use self::{
+    drift::Drift,
+    link::Link,
+    location::{Location, PUBLIC_SLOT},
+    notices::Invitation,
+    page::PageState,
+    settings::{Settings, team_bank},
+};
+use crate::{
+    activity::Pacer,
+    api::{Answer, GitEnvironment, ticket::Ticket},
+    banks::engine::local_bank,
+    config::home::Home,
+    learning::ingest::Ingest,
+    network::NetworkHandle,
+    privacy::readers::Readers,
+    recall::Approvals,
+    workspace::project::{ProjectHistory, TeamFile},
+};
+
+/// The directory in a home with the copies of its mailboxes.
+const DIR: &str = "mailboxes";
+/// How soon new records or a new conversation affect the time of the next sync.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Timers stand still while a laptop is suspended, so the wall clock is read at least this often.
+const MAX_SLEEP: Duration = Duration::from_secs(30);
+
+/// A node's mailboxes. Unless they are `async`, its methods block.
+pub(crate) struct Mailboxes {
+    home: Home,
+    context: Arc<Context>,
+    links: Mutex<Vec<Arc<Link>>>,
+    /// Held while a mailbox is looked for, added or removed.
+    pub changing: Mutex<()>,
+}
+
+impl Mailboxes {
+    pub fn new(home: &Home, ingest: Ingest, approvals: Approvals, network: NetworkHandle) -> Self {
+        let dir = std::path::absolute(home.dir()).unwrap_or_else(|_| home.dir().to_owned()).join(DIR);
+        let context = Arc::new(Context {
+            dir,
+            approvals,
+            ingest,
+            network,
+            options: home.config().mailbox.clone(),
+            pushes: PushLog::default(),
+            history: ProjectHistory::new(home.dir()),
+            stop: CancellationToken::new(),
+        });
+        Self { home: home.clone(), context, links: Mutex::default(), changing: Mutex::default() }
+    }
+
+    /// Reads the home's settings. Call it before any hook event is handled.
+    pub fn load(&self) -> Answer<()> {
+        let saved = Settings::load(&self.home)?.into_iter();
+        *self.links.lock() = saved.map(|settings| Arc::new(Link::new(self.context.clone(), settings))).collect();
+        Ok(())
+    }
+
+    pub fn all(&self) -> Vec<Arc<Link>> {
+        self.links.lock().clone()
+    }
+
+    pub fn of_bank(&self, bank: &BankId) -> Option<Arc<Link>> {
+        let id = bank.to_string();
+        self.all().into_iter().find(|link| link.settings.bank == id)
+    }
+
+    /// Who reads a bank. Does not block.
+    pub fn readers(&self, bank: &BankInfo) -> Readers {
+        if local_bank::is_local(bank) {
+            Readers::ThisNode
+        } else if bank.is_public() {
+            Readers::Public
+        } else {
+            self.of_bank(&bank.id).map_or(Readers::Members, |link| self.with_team_names(link.settings.readers()))
+        }
+    }
+
+    /// A team may get the revision of a lesson that it has under another of the project's names.
+    fn with_team_names(&self, readers: Readers) -> Readers {
+        let Readers::Team(mut projects) = readers else { return readers };
+        let names = projects.iter().filter_map(|tags| self.history().team_names(tags)).flatten();
+        projects.extend(names.map(|tag| vec![tag]).collect::<Vec<_>>());
+        Readers::Team(projects)
+    }
+
+    pub fn history(&self) -> &ProjectHistory {
+        &self.context.history
+    }
+
+    /// The mailbox of the team that gets the lessons of a project with these tags. Does not block.
+    pub fn of_project(&self, tags: &[String]) -> Option<Arc<Link>> {
+        self.all().into_iter().find(|link| link.settings.covers(tags))
+    }
+
+    /// A checkout's `user.name`, and the places of the mailbox `slot` in its remotes.
+    pub fn inspect(
+        &self,
+        checkout: &Path,
+        slot: &str,
+        environment: &GitEnvironment,
+    ) -> Answer<(Option<String>, Vec<Location>)> {
+        let config = self.context.git(environment, false)?.config(checkout)?;
+        let user_name = config_value(&config, "user.name").map(Into::into);
+        Ok((user_name, Location::in_remotes(checkout, &config, slot)))
+    }
+
+    /// Fetches a mailbox and returns the banks that it names, or `None` if the repository has no such mailbox.
+    pub fn look_up(
+        &self,
+        location: &Location,
+        environment: &GitEnvironment,
+        is_ci: bool,
+    ) -> Answer<Option<Vec<Ticket>>> {
+        let links = self.all();
+        let sharing = links.iter().find(|link| link.settings.location.key() == location.key());
+        let _paused = sharing.map(|link| link.pause());
+        let repository = self.context.open(location, environment, is_ci)?;
+        let is_first_fetch = repository.tips()?.is_empty();
+        let mut contents = Contents::default();
+        contents.list(&repository, repository.fetch(is_first_fetch)?)?;
+        Ok((!contents.tips.is_empty()).then_some(contents.tickets))
+    }
+
+    /// The ids of the teams that have a mailbox in the repository of `location`, whose slot must be unused.
+    pub fn teams_at(&self, location: &Location, environment: &GitEnvironment, is_ci: bool) -> Answer<Vec<String>> {
+        let slots = self.context.open(location, environment, is_ci)?.slots()?;
+        Ok(slots.into_iter().filter(|slot| TeamFile::is_id(slot)).collect())
+    }
+
+    /// Writes a public bank's page. `create` is the user's choice whether a missing page is created.
+    pub fn publish_page(
+        &self,
+        link: &Link,
+        bank: &BankInfo,
+        create: Option<bool>,
+        environment: &GitEnvironment,
+    ) -> Answer<PageState> {
+        let _paused = link.pause();
+        let repository = self.context.open(&link.settings.location, environment, false)?;
+        Ok(page::publish(&self.context, &repository, bank, create)?)
+    }
+
+    /// Starts syncing a bank with a mailbox, in place of any earlier one. A project belongs to one team only.
+    pub fn attach(&self, settings: Settings, environment: &GitEnvironment) -> Answer<Arc<Link>> {
+        let link = Arc::new(Link::new(self.context.clone(), settings));
+        link.use_environment(environment);
+        let mut links = vec![link.clone()];
+        for other in self.all().into_iter().filter(|other| other.settings.bank != link.settings.bank) {
+            let mut settings = other.settings.clone();
+            settings.projects.retain(|tags| !link.settings.covers(tags));
+            links.push(if settings == other.settings {
+                other
+            } else {
+                Arc::new(Link::new(self.context.clone(), settings))
+            });
+        }
+        self.replace(links)?;
+        Ok(link)
+    }
+
+    /// Stops syncing a bank, after a last attempt to deliver its records. Returns why that failed, if it did.
+    pub fn detach(&self, bank: &str) -> Answer<Option<String>> {
+        let _changing = self.changing.lock();
+        let (leaving, staying): (Vec<_>, Vec<_>) = self.all().into_iter().partition(|link| link.settings.bank == bank);
+        let Some(link) = leaving.first() else { return Ok(None) };
+        link.sync();
+        if link.settings.is_team()
+            && let Err(error) = Invitation::new(self.home.dir(), bank).dismiss()
+        {
+            tracing::warn!(%error, "conversations may invite the user to the team again");
+        }
+        self.replace(staying)?;
+        Ok(link.report().problem)
+    }
+
+    fn replace(&self, links: Vec<Arc<Link>>) -> Answer<()> {
+        Settings::save(&self.home, &links.iter().map(|link| link.settings.clone()).collect::<Vec<_>>())?;
+        for old in self.all().iter().filter(|old| !links.iter().any(|link| Arc::ptr_eq(link, old))) {
+            old.close();
+        }
+        *self.links.lock() = links;
+        self.remove_unused_copies();
+        Ok(())
+    }
+
+    pub fn remove_unused_copies(&self) {
+        let used: Vec<String> = self.all().iter().map(|link| link.settings.location.key()).collect();
+        for entry in std::fs::read_dir(&self.context.dir).into_iter().flatten().flatten() {
+            if !used.iter().any(|key| entry.file_name() == **key)
+                && let Err(error) = std::fs::remove_dir_all(entry.path())
+            {
+                tracing::debug!(%error, "cannot delete the copy of a former mailbox");
+            }
+        }
+    }
+
+    /// Syncs each mailbox when it is due, until `stop`.
+    pub async fn maintain(self: Arc<Self>, stop: CancellationToken) {
+        let mut running = JoinSet::new();
+        let mut pacer = Pacer::new(CHECK_INTERVAL);
+        loop {
+            let mut max_sleep = MAX_SLEEP;
+            for link in self.all() {
+                if link.take_turn() {
+                    running.spawn_blocking(move || link.sync_in_background());
+                } else if let Some(time_left) = link.time_left() {
+                    max_sleep = max_sleep.min(time_left);
+                }
+            }
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => break,
+                Some(_) = running.join_next() => {}
+                () = pacer.next_round(max_sleep) => {}
+            }
+        }
+        self.context.stop.cancel();
+        while running.join_next().await.is_some() {}
+    }
+}

@@ -1,0 +1,69 @@
+//! `mailboxes.json`: the mailboxes that a home syncs with, and the projects whose lessons go to their banks.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::location::Location;
+use crate::{
+    config::home::{Home, HomeError},
+    privacy::readers::Readers,
+    workspace::project::Project,
+};
+
+const FILE: &str = "mailboxes.json";
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Settings {
+    /// The bank's id in hex.
+    pub bank: String,
+    #[serde(flatten)]
+    pub location: Location,
+    /// The tags of each of the team's projects. A community has none.
+    pub projects: Vec<Vec<String>>,
+    /// The name that this node enrols under, in a team.
+    pub name: Option<String>,
+    /// The node runs in a CI job, and so is short-lived.
+    pub ci: bool,
+    /// The node may create a branch if the host refuses other refs.
+    pub branch: bool,
+    /// The id of the team bank that this one replaced for a project.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub predecessor: Option<String>,
+}
+
+impl Settings {
+    pub fn load(home: &Home) -> Result<Vec<Self>, HomeError> {
+        Ok(home.read_json(FILE, "remove it, and run 'folklore team join' in each checkout")?.unwrap_or_default())
+    }
+
+    pub(super) fn save(home: &Home, all: &[Self]) -> Result<(), HomeError> {
+        home.write_json(FILE, &all)
+    }
+
+    /// A team's members have names, and a community's do not.
+    pub(super) fn is_team(&self) -> bool {
+        self.name.is_some()
+    }
+
+    /// Who reads the bank.
+    pub fn readers(&self) -> Readers {
+        if self.is_team() { Readers::Team(self.projects.clone()) } else { Readers::Public }
+    }
+
+    /// Whether the bank gets the lessons of a project with these tags. All must agree, because a private fork shares
+    /// its main tag with the original.
+    pub fn covers(&self, tags: &[String]) -> bool {
+        self.projects.iter().any(|project| project == tags)
+    }
+}
+
+/// The id of the team bank that the home has joined for `project`. For the daemon's clients.
+pub(crate) fn team_bank(home: &Path, project: &Project) -> Option<String> {
+    let tags = project.tags();
+    Settings::load(&Home::at(home))
+        .ok()?
+        .into_iter()
+        .find(|settings| settings.covers(&tags))
+        .map(|settings| settings.bank)
+}

@@ -1,0 +1,104 @@
+//! Streams lessons as JSON Lines, oldest first.
+
+use std::io::{self, Write};
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_store::bank::BankInfo;
+
+use super::cannot;
+use crate::{
+    api::{Answer, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
+    banks::engine::local_bank,
+    learning::ingest::Ingest,
+    privacy::{
+        readers::{Readers, Source},
+        sanitize::{Redactions, redacted},
+    },
+    recall::{Approvals, Audience, Selector},
+};
+
+pub(crate) struct Export<'a> {
+    pub ingest: &'a Ingest,
+    pub approvals: &'a Approvals,
+    pub request: &'a ExportRequest,
+    /// All tags of the request's project, if it has one.
+    pub project: Option<Vec<String>>,
+    /// The banks to export.
+    pub banks: Vec<BankInfo>,
+    /// The bank whose members agents trust.
+    pub trusted: BankId,
+}
+
+impl Export<'_> {
+    pub fn write(&self, out: &mut dyn Write) -> Answer<()> {
+        for id in self.ingest.store().lesson_ids() {
+            let Some(line) = self.line(id)? else { continue };
+            let written = serde_json::to_writer(&mut *out, &line).map_err(io::Error::from);
+            written.and_then(|()| out.write_all(b"\n")).map_err(cannot("write the export"))?;
+        }
+        Ok(())
+    }
+
+    /// `None` for a lesson that `list` would not show, or that the request excludes.
+    fn line(&self, id: LessonId) -> Answer<Option<ExportLine>> {
+        let catalogue = self.ingest.catalogue();
+        let mut visible = None;
+        for bank in &self.banks {
+            match catalogue.standing(&id, Some(&bank.id)) {
+                Some((_, State::Withdrawn | State::Quarantined, _)) => {}
+                Some((_, state, standing)) => {
+                    visible = Some((bank, state, standing));
+                    break;
+                }
+                // The bank has no record of the lesson, unless reading one fails.
+                None => drop(catalogue.claims(&bank.id, &id)?),
+            }
+        }
+        let Some((bank, state, standing)) = visible.filter(|_| catalogue.kept_back_by(&id).is_none()) else {
+            return Ok(None);
+        };
+        let Some(lesson) = self.ingest.store().lesson(&id)?.filter(|lesson| self.is_wanted(lesson)) else {
+            return Ok(None);
+        };
+        // Files for agents get committed. Naming the bank asks for its private lessons too.
+        if self.request.for_agents && self.request.bank.is_none() {
+            let stored_for = if local_bank::is_local(bank) { Readers::ThisNode } else { Readers::Members };
+            if Readers::Members.admit(&Source::of_stored(&lesson.tags, &stored_for)).is_err() {
+                return Ok(Some(ExportLine::Held { held: id.to_string() }));
+            }
+        }
+        // A peer's lesson may hold identity data. Redacting it gives a lesson with another id.
+        let shown = Redactions::default().lesson(lesson.fields().clone()).ok();
+        let Some(shown) = shown.filter(|_| !self.request.for_agents || self.is_injectable(id)) else {
+            return Ok(Some(ExportLine::Held { held: id.to_string() }));
+        };
+        let evidence = standing.evidence.first().map(|evidence| LineEvidence {
+            outcome: Some(evidence.outcome),
+            reward_milli: evidence.reward_milli,
+            attempts: Some(evidence.attempts),
+            agent: redacted(&evidence.agent),
+            judged_by: redacted(&evidence.judged_by),
+        });
+        Ok(Some(ExportLine::Lesson(Box::new(LessonLine {
+            id: Some(shown.id().to_string()),
+            fields: shown.fields().clone(),
+            evidence,
+            bank: Some(bank.name.clone()),
+            state: Some(state.as_str().into()),
+        }))))
+    }
+
+    fn is_wanted(&self, lesson: &Lesson) -> bool {
+        let is_general = !lesson.tags.has_project();
+        self.request.kind.is_none_or(|kind| kind == lesson.kind)
+            && self.project.as_ref().is_none_or(|tags| is_general || tags.iter().any(|tag| lesson.tags.contains(tag)))
+    }
+
+    /// Asks the hooks' own selector, so that the two cannot disagree.
+    fn is_injectable(&self, id: LessonId) -> bool {
+        let other_banks = if self.banks.len() > 1 { OtherBanks::Own } else { OtherBanks::None };
+        let audience = Audience::new(Some(self.trusted), other_banks);
+        !Selector::new(self.ingest.library(), self.approvals, audience).among([id].into_iter()).injected.is_empty()
+    }
+}

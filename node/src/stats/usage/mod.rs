@@ -1,0 +1,265 @@
+//! The counters behind `folklore stats` and the dashboard. See `docs/guides/dashboard.md`.
+//!
+//! Events update a bounded `Ledger` in memory, which is saved in the background. Counting therefore never waits for
+//! the disk, and reporting never scans a bank.
+
+mod attribution;
+mod control;
+mod days;
+mod failure;
+mod fix_cache;
+mod given;
+mod ledger;
+mod occurrences;
+mod report;
+
+use std::{
+    borrow::Borrow,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use folklore_fixes::{Analysis, ErrorSignature};
+use folklore_formats::{EXPORTED, IMPORTED, session_id};
+use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, Verdict};
+use folklore_store::{replica::Commit, run::Run};
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::{
+    control::{ControlGroup, ConversationCounts, Row},
+    failure::{independent, tool_name},
+    occurrences::{CountedError, Source},
+};
+use self::{failure::Failure, fix_cache::FixCache, ledger::Ledger, occurrences::Place};
+use crate::{
+    activity::{self, Pacer},
+    api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
+    config::home::{Home, HomeError},
+    privacy::sanitize::redacted,
+};
+
+const FILE: &str = "stats.json";
+/// A crash loses the counts of at most this period.
+const SAVE_INTERVAL: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+/// An idle daemon drops the counts of old days this often.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
+const MAX_TAG_BYTES: usize = 64;
+const BYTES_PER_TOKEN: usize = 4;
+/// Only the end of a longer output is searched for an error.
+const MAX_SCANNED_BYTES: usize = 64 * 1024;
+
+#[derive(Default)]
+pub(crate) struct Usage {
+    ledger: Mutex<Ledger>,
+    unsaved: AtomicBool,
+    /// Orders writes of the file.
+    saving: Mutex<()>,
+    pub fixes: FixCache,
+    /// Set by [`Self::load`].
+    control: OnceLock<ControlGroup>,
+}
+
+impl Usage {
+    /// Statistics are not worth a failed start, so an unreadable file restarts them from zero.
+    pub fn load(&self, home: &Home) {
+        match home.read_json(FILE, "the statistics restart from zero") {
+            Ok(ledger) => *self.ledger.lock() = ledger.unwrap_or_default(),
+            Err(error) => tracing::warn!(%error, "cannot read the usage statistics"),
+        }
+        self.ledger.lock().errors.upgrade();
+        // Opening the hook service reports damaged settings.
+        let share = home.config().hooks.as_ref().map_or(0.0, |hooks| hooks.control_share);
+        self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
+    }
+
+    pub fn control(&self) -> Option<&ControlGroup> {
+        self.control.get()
+    }
+
+    /// Saves changes until `stop`.
+    pub async fn maintain(self: Arc<Self>, home: Home, stop: CancellationToken) {
+        let mut pacer = Pacer::new(SAVE_INTERVAL);
+        let save = async {
+            loop {
+                pacer.next_round(EXPIRY_INTERVAL).await;
+                while !self.clone().flush(home.clone()).await {
+                    tokio::time::sleep(RETRY_INTERVAL).await;
+                }
+            }
+        };
+        stop.run_until_cancelled(save).await;
+    }
+
+    /// Saves changes now, and returns whether that succeeded.
+    pub async fn flush(self: Arc<Self>, home: Home) -> bool {
+        let save = move || self.save(&home).inspect_err(|error| tracing::warn!(%error, "cannot save usage statistics"));
+        matches!(tokio::task::spawn_blocking(save).await, Ok(Ok(())))
+    }
+
+    fn save(&self, home: &Home) -> Result<(), HomeError> {
+        let _saving = self.saving.lock();
+        let expired = self.ledger.lock().expire(TimeMs::now());
+        if !self.unsaved.swap(false, Ordering::SeqCst) && !expired {
+            return Ok(());
+        }
+        let ledger = self.ledger.lock().clone();
+        home.write_compact_json(FILE, &ledger).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
+    }
+
+    /// Counts this node's new lessons and ratings.
+    pub fn committed(&self, bank: BankId, records: &[(Record, Option<Lesson>)], is_import: bool) {
+        let mut counts = UsageCounts::default();
+        for (record, _) in records {
+            match record.claim() {
+                Claim::Taught { .. } if is_import => counts.imported += 1,
+                Claim::Taught { .. } => counts.learned += 1,
+                Claim::Rated { verdict: Verdict::Helped, .. } => counts.helped += 1,
+                Claim::Rated { verdict: Verdict::Hurt, .. } => counts.hurt += 1,
+                _ => {}
+            }
+        }
+        self.fixes.invalidate();
+        self.add(bank, counts);
+    }
+
+    /// Counts the new lessons among other nodes' records.
+    pub fn received(&self, bank: BankId, commit: &Commit<Vec<Admission>>) {
+        let indexed = commit.outcome.iter().filter(|result| matches!(result, Admission::Stored | Admission::Known));
+        let stored = indexed.zip(&commit.records).filter(|(result, _)| **result == Admission::Stored);
+        let mut counts = UsageCounts::default();
+        for (_, (record, _)) in stored {
+            if let Claim::Taught { evidence, .. } = record.claim() {
+                counts.received += 1;
+                counts.received_imports += u64::from([IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()));
+            }
+        }
+        self.fixes.invalidate();
+        self.add(bank, counts);
+    }
+
+    /// Counts a prompt block. Its lessons share its size equally.
+    pub fn gave_block(&self, lessons: &[(BankId, LessonId)], block: &str) {
+        for (bank, id) in lessons {
+            self.gave(*bank, &id.to_string(), block.len() / lessons.len());
+        }
+    }
+
+    /// Counts a lesson that the caller formats itself.
+    pub fn gave_lesson(&self, bank: BankId, LessonView { id, fields: lesson }: &LessonView) {
+        self.gave(
+            bank,
+            id,
+            lesson.title.len() + lesson.applies_when.len() + lesson.not_when.len() + lesson.content.len(),
+        );
+    }
+
+    /// How often this node gave a lesson to an agent.
+    pub fn times_given(&self, id: &LessonId) -> u64 {
+        self.ledger.lock().given.get(&id.to_string())
+    }
+
+    fn gave(&self, bank: BankId, id: &str, bytes: usize) {
+        self.update(|ledger| ledger.given.add(id));
+        self.add(bank, UsageCounts { given: 1, tokens: bytes.div_ceil(BYTES_PER_TOKEN) as u64, ..Default::default() });
+    }
+
+    /// Counts the error of a step, if it failed.
+    pub fn stepped(&self, bank: BankId, source: Source, task_key: &str, action: &str, observation: &str) {
+        if let Some(error) = redacted_error(observation, |output| folklore_fixes::failure(action, output)) {
+            self.failed(&Place { bank, source, project: "", task_key }, vec![Failure::of_signature(&error)]);
+        }
+    }
+
+    /// Counts the errors of a conversation's tool call, which is already masked. `command` is kept as an example.
+    pub fn called(&self, bank: BankId, project: &str, session: &str, command: Option<&str>, analysis: &Analysis) {
+        let mut failures = Failure::of_step(analysis);
+        if let Some(command) = command {
+            for failure in &mut failures {
+                failure.example = failure.example.clone().with_command(command);
+            }
+        }
+        self.failed(&Place { bank, source: Source::Conversation, project, task_key: session }, failures);
+    }
+
+    /// Counts the error in a query, for agents that record no steps.
+    pub fn asked(&self, bank: BankId, query: &str) {
+        if let Some(error) = redacted_error(query, ErrorSignature::of) {
+            let place = Place { bank, source: Source::Query, project: "", task_key: "" };
+            self.failed(&place, vec![Failure::of_signature(&error)]);
+        }
+    }
+
+    fn failed(&self, place: &Place<'_>, failures: Vec<Failure>) {
+        if !failures.is_empty() {
+            self.update(|ledger| ledger.add_errors(TimeMs::now(), place, failures));
+        }
+    }
+
+    /// Durably records the errors that a scan found in a project. They come with the most frequent first.
+    pub fn scanned(&self, home: &Home, bank: BankId, project: &str, errors: Vec<ScannedError>) -> Answer<()> {
+        let is_valid = |error: &ScannedError| {
+            error.tag.len().max(error.example.tag.len()) <= MAX_TAG_BYTES
+                && error.conversations.iter().all(|conversation| !conversation.sessions.is_empty())
+        };
+        if errors.len() > MAX_TOP_ERRORS || !errors.iter().all(is_valid) {
+            return Err(ApiError::bad_request(format!(
+                "give up to {MAX_TOP_ERRORS} errors, with tags of up to {MAX_TAG_BYTES} bytes and a session for each \
+                 conversation"
+            )));
+        }
+        // Among errors of equal count, the one that is recorded last is reported first.
+        for error in errors.into_iter().rev() {
+            let error = ScannedError { example: error.example.sanitized(), ..error };
+            self.update(|ledger| ledger.errors.add_scanned(TimeMs::now(), bank, project, error));
+        }
+        Ok(self.save(home)?)
+    }
+
+    /// Durably removes the error lines that were taken from runs of a task. Returns a warning if they stay on disk.
+    pub fn erase_errors(&self, home: &Home, task_key: &str) -> Option<String> {
+        self.update(|ledger| ledger.errors.erase(task_key, None));
+        self.save_erasure(home)
+    }
+
+    /// Like [`Self::erase_errors`] for finished runs, which also takes back what a scan counted in them.
+    pub fn erase_runs(&self, home: &Home, runs: impl IntoIterator<Item = impl Borrow<Run>>) -> Option<String> {
+        for run in runs {
+            let run = run.borrow();
+            self.update(|ledger| ledger.errors.erase(&run.task_key, session_id(run)));
+        }
+        self.save_erasure(home)
+    }
+
+    fn save_erasure(&self, home: &Home) -> Option<String> {
+        self.save(home).err().map(|error| format!("its error lines stay in {FILE} until the next save: {error}"))
+    }
+
+    pub fn add(&self, bank: BankId, counts: UsageCounts) {
+        if counts != UsageCounts::default() {
+            self.update(|ledger| ledger.add(TimeMs::now(), bank, counts));
+        }
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Ledger)) {
+        change(&mut self.ledger.lock());
+        self.unsaved.store(true, Ordering::SeqCst);
+        activity::note();
+    }
+}
+
+/// The signature of the redacted output, which is the one that lessons carry.
+fn redacted_error(output: &str, detect: impl Fn(&str) -> Option<ErrorSignature>) -> Option<ErrorSignature> {
+    let output = match output.len().checked_sub(MAX_SCANNED_BYTES) {
+        // Cut between lines: half a secret would not be recognised.
+        Some(cut) => &output[cut + output.as_bytes()[cut..].iter().position(|byte| *byte == b'\n')?..],
+        None => output,
+    };
+    let error = detect(output)?;
+    let clean = redacted(&folklore_store::run::clean(output));
+    if clean == output { Some(error) } else { detect(&clean) }
+}
