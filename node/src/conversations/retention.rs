@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use super::journal::JournalFile;
-use crate::config::home::{Home, HomeError};
-pub(super) use crate::config::settings::HookSettings as Retention;
+use crate::config::{
+    home::{Home, HomeError},
+    settings::HookSettings,
+};
 
 /// Every file counts at least one disk block, so the size limit also bounds the number of runs.
 const MIN_FILE_BYTES: u64 = 4096;
@@ -15,7 +17,7 @@ pub(super) enum Expiry {
     Delete,
 }
 
-impl Retention {
+impl HookSettings {
     pub(super) fn load(home: &Home) -> Result<Self, HomeError> {
         Ok(home.config().hooks.clone()?)
     }
@@ -46,8 +48,13 @@ impl Retention {
 mod tests {
     use super::*;
 
-    const RETENTION: Retention =
-        Retention { ask: true, control_share: 0.0, idle_seconds: 10, keep_seconds: 100, max_bytes: 2 * MIN_FILE_BYTES };
+    const SETTINGS: HookSettings = HookSettings {
+        ask: true,
+        control_share: 0.0,
+        idle_seconds: 10,
+        keep_seconds: 100,
+        max_bytes: 2 * MIN_FILE_BYTES,
+    };
 
     fn file(id: &str, ended: bool, idle_seconds: u64) -> JournalFile {
         JournalFile { id: id.into(), ended, bytes: 1, idle: Duration::from_secs(idle_seconds) }
@@ -62,7 +69,7 @@ mod tests {
             (true, 99, None),
             (true, 100, Some(Expiry::Delete)),
         ] {
-            let expiry = RETENTION.expired(vec![file("id", ended, idle_seconds)]).pop().map(|(_, expiry)| expiry);
+            let expiry = SETTINGS.expired(vec![file("id", ended, idle_seconds)]).pop().map(|(_, expiry)| expiry);
             assert_eq!(expiry, expected, "{ended}, {idle_seconds}");
         }
     }
@@ -70,6 +77,6 @@ mod tests {
     #[test]
     fn the_oldest_ended_conversation_makes_room_first() {
         let files = vec![file("old", true, 2), file("recent", true, 1), file("open", false, 3)];
-        assert_eq!(RETENTION.expired(files), [("old".to_owned(), Expiry::Delete)]);
+        assert_eq!(SETTINGS.expired(files), [("old".to_owned(), Expiry::Delete)]);
     }
 }

@@ -30,14 +30,17 @@ use super::{
     journal::{Journal, JournalFile, Journals},
     outages::{HealthSource, Outages},
     receipts::ReceiptLog,
-    retention::{Expiry, Retention},
+    retention::Expiry,
     session::{Entry, Session},
     spool::{Spool, Spooled},
 };
 use crate::{
     api::{Answer, ApiError, OtherBanks, short_id},
     banks::engine::local_bank,
-    config::home::{Home, HomeError},
+    config::{
+        home::{Home, HomeError},
+        settings::HookSettings,
+    },
     learning::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
@@ -66,7 +69,7 @@ pub(crate) struct Conversations {
     spool: Spool,
     /// The spool's files that are recorded, and wait for their journal's sync.
     replaying: Mutex<HashSet<PathBuf>>,
-    retention: Retention,
+    settings: HookSettings,
     outages: Outages,
     approvals: Approvals,
     episodes: Episodes,
@@ -85,18 +88,18 @@ impl Conversations {
         health: HealthSource,
     ) -> Result<Self, HomeError> {
         let unused_local_bank = local_bank::info(&home.keypair()?).id;
-        let retention = Retention::load(home)?;
+        let settings = HookSettings::load(home)?;
         let home = home.dir();
         let dir = home.join(HOOKS_DIR);
         Ok(Self {
             journals: Journals::new(dir.join("runs")),
-            receipts: ReceiptLog::new(dir.join("receipts"), retention.max_bytes),
+            receipts: ReceiptLog::new(dir.join("receipts"), settings.max_bytes),
             backlog: Backlog::new(),
             summaries: Mutex::default(),
             replaying: Mutex::default(),
             unused_local_bank,
             spool: Spool::new(home),
-            retention,
+            settings,
             outages: Outages::new(health),
             approvals: episodes.approvals().clone(),
             episodes,
@@ -393,7 +396,7 @@ impl Conversations {
     }
 
     fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
-        for (id, expiry) in self.retention.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
+        for (id, expiry) in self.settings.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.journals.learning(id, || self.expire(id, *expiry)));
         }
         logged("apply retention to receipts", self.sweep_receipts());

@@ -27,6 +27,9 @@ const MAX_PHRASE_BYTES: usize = 200;
 const MIN_PHRASE_BYTES: usize = 3;
 
 /// Adds an author's phrases to a lesson. Returns those that were left out because they are too general.
+///
+/// A phrase that breaks a limit refuses the whole lesson, with a reason, so that its author can try again. A reflection
+/// cannot try again, so its check drops such phrases first.
 pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> Answer<Vec<String>> {
     if given.len() > MAX_PHRASES {
         return Err(ApiError::bad_request(format!("a lesson takes at most {MAX_PHRASES} phrases")));

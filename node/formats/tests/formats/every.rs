@@ -22,7 +22,7 @@ fn every_format_is_told_from_its_content_and_gives_what_is_in_it() {
         for lesson in &out.lessons {
             assert_eq!(lesson.evidence.induced_by, formats::IMPORTED, "{format}");
         }
-        // Insisting on the right format changes nothing; on any other ends in words.
+        // Naming the right format changes nothing. If naming another one fails, the error names the file.
         for known in formats::formats() {
             let options = ReadOptions { format: Some(known), ..ReadOptions::default() };
             let out = out_of(text, &options);

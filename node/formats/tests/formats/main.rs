@@ -212,7 +212,8 @@ fn every_kind_of_wrong_file_gives_one_line_that_names_it() {
     }
 }
 
-/// The source line of a run begins with its format, and by that line a run is told that never leaves its node.
+/// An imported run's source begins with its format's name. Private runs are recognised by their source too, so the
+/// two must not look alike.
 #[test]
 fn no_format_is_called_like_runs_that_are_recorded_here() {
     for format in formats::formats() {

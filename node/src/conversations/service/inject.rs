@@ -69,7 +69,7 @@ impl Conversations {
             draft.say(note);
             draft.entries.push(Entry::RequestDelivered { event: event.id.clone() });
         }
-        if self.retention.ask
+        if self.settings.ask
             && let Some(text) = invitation::due(session, event)
         {
             draft.say(&format!("{INVITATION_START} {text}"));

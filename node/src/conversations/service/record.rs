@@ -116,7 +116,7 @@ impl Conversations {
     ) -> Vec<Entry> {
         let subagent = event.subagent.as_deref();
         let conversation = event.origin.run_id();
-        let bar = bar_to_asking(self.retention.ask, session);
+        let bar = bar_to_asking(self.settings.ask, session);
         // The prompt of a subagent is another model's, not the user's.
         let is_subagents_prompt = subagent.is_some() && matches!(event.kind, Kind::Prompt { .. });
         let mut entries = Vec::new();

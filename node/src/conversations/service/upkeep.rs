@@ -1,4 +1,4 @@
-//! When the hook service replays the spool, looks for outages and unanswered episodes, and applies retention.
+//! When the daemon replays the spool, looks for outages and unanswered episodes, and applies retention.
 
 use std::{
     sync::Arc,
@@ -74,7 +74,7 @@ impl Conversations {
         }
         if Instant::now() >= due.sweep {
             logged("apply retention", self.sweep(stop));
-            due.sweep = Instant::now() + self.retention.check_interval();
+            due.sweep = Instant::now() + self.settings.check_interval();
         }
         due
     }

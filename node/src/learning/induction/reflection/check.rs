@@ -15,11 +15,11 @@ use crate::{
 
 /// Well above the 50 words that are asked for.
 pub(super) const MAX_TEXT_CHARS: usize = 600;
-pub(super) const MAX_PHRASES: usize = 4;
+pub(super) const MAX_REFLECTED_PHRASES: usize = 4;
 /// The letters and digits without which a quotation proves nothing.
 const MIN_QUOTE_CHARS: usize = 6;
 /// Four such phrases fit a lesson's condition.
-const MAX_PHRASE_BYTES: usize = 120;
+const MAX_REFLECTED_PHRASE_BYTES: usize = 120;
 
 /// What stands for a secret in a prompt. Its number depends on how much of the conversation was shown.
 static REDACTED: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]").expect("the pattern is valid"));
@@ -64,7 +64,7 @@ struct Written {
 
 struct Checker<'a> {
     reflection: &'a Reflection,
-    /// The conversation as the model saw it, in [`comparable`] form.
+    /// The conversation as the model saw it, in [`masked_line`] form.
     texts: Vec<(Voice, String)>,
 }
 
@@ -75,7 +75,7 @@ impl Reflection {
             Err(problem) => return Checked { operations: Vec::new(), problems: vec![problem] },
         };
         let sent = |text: &str| Prompt { system: String::new(), user: text.to_owned() }.outgoing().user;
-        let texts = self.digest.transcript.texts().into_iter().map(|(voice, text)| (voice, comparable(&sent(text))));
+        let texts = self.digest.transcript.texts().into_iter().map(|(voice, text)| (voice, masked_line(&sent(text))));
         let checker = Checker { reflection: self, texts: texts.collect() };
         let mut checked = Checked::default();
         for (value, number) in operations.iter().take(MAX_OPERATIONS).zip(1..) {
@@ -121,7 +121,7 @@ impl Checker<'_> {
     /// Who said the quoted words. An ellipsis may stand for a part that is left out.
     fn voices_of(&self, quote: &str) -> Result<Vec<Voice>, String> {
         let lines: Vec<&str> = quote.lines().map(|line| line.trim_start_matches(QUOTE)).collect();
-        let quote = comparable(&lines.join(" ")).replace("[…]", "…").replace("...", "…");
+        let quote = masked_line(&lines.join(" ")).replace("[…]", "…").replace("...", "…");
         if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
             return Err("the quote is too short to prove anything".into());
         }
@@ -139,12 +139,12 @@ impl Checker<'_> {
 
     fn note(&self, value: &Value, voices: &[Voice], old: Option<&KnownLesson>) -> Result<Note, String> {
         let written = Written::deserialize(value).map_err(|error| error.to_string())?;
-        let text = comparable(&written.text);
+        let text = masked_line(&written.text);
         if text.is_empty() || text.chars().count() > MAX_TEXT_CHARS {
             return Err("the text must have 1 to 50 words".into());
         }
         self.check_authority(written.kind, voices)?;
-        let old_text = old.map(|old| comparable(&old.content));
+        let old_text = old.map(|old| masked_line(&old.content));
         let sources: Vec<&str> = self.texts.iter().map(|(_, text)| text).chain(&old_text).map(String::as_str).collect();
         let is_shown = |quote: &str| sources.iter().any(|source| occurs(quote, source));
         if let Some(invented) = quotations(&text).into_iter().find(|quote| !is_shown(quote)) {
@@ -159,9 +159,9 @@ impl Checker<'_> {
         // A bad phrase is not worth a second call.
         let searched = [sources.as_slice(), &[text.as_str()]].concat().join("\n").to_lowercase();
         let mut when = written.when.unwrap_or_default();
-        when.retain(|phrase| !phrase.trim().is_empty() && phrase.len() <= MAX_PHRASE_BYTES);
-        when.retain(|phrase| !REDACTED.is_match(phrase) && searched.contains(&comparable(phrase).to_lowercase()));
-        when.truncate(MAX_PHRASES);
+        when.retain(|phrase| !phrase.trim().is_empty() && phrase.len() <= MAX_REFLECTED_PHRASE_BYTES);
+        when.retain(|phrase| !REDACTED.is_match(phrase) && searched.contains(&masked_line(phrase).to_lowercase()));
+        when.truncate(MAX_REFLECTED_PHRASES);
         Ok(Note {
             kind: written.kind,
             text,
@@ -196,7 +196,7 @@ fn overlap(one: &Operation, other: &Operation) -> bool {
 }
 
 /// A text on one line, with the same placeholder for every secret.
-fn comparable(text: &str) -> String {
+fn masked_line(text: &str) -> String {
     single_spaced(&REDACTED.replace_all(text, "<redacted>"))
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     MAX_OPERATIONS, Reflection, Replaceable, Transcript,
-    check::{MAX_PHRASES, MAX_TEXT_CHARS},
+    check::{MAX_REFLECTED_PHRASES, MAX_TEXT_CHARS},
     digest::{DETAILS, shortened},
 };
 use crate::{
@@ -115,7 +115,7 @@ pub(in crate::learning::induction) fn schemas() -> Schemas {
     let fields = &mut operations["items"]["properties"];
     fields["quote"]["maxLength"] = json!(MAX_TEXT_CHARS);
     fields["text"]["maxLength"] = json!(MAX_TEXT_CHARS);
-    fields["when"]["maxItems"] = json!(MAX_PHRASES);
+    fields["when"]["maxItems"] = json!(MAX_REFLECTED_PHRASES);
     Schemas { constrained, portable }
 }
 
