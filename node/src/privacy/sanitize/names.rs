@@ -4,7 +4,7 @@
 
 use std::sync::LazyLock;
 
-use super::words::{among, pieces, segments};
+use super::words::{WordList, among, pieces, segments};
 
 /// Parts of names of credentials.
 const CREDENTIAL_STEMS: &str = "pass pwd secret token cred apikey accesskey privkey licensekey mnemonic";
@@ -26,7 +26,8 @@ pub(super) const ATTRIBUTES: &str = "file path dir directory folder mode type me
 /// First words of options that take no value.
 const SWITCHES: &str = "no skip ask with without use enable disable allow ignore require show";
 /// Last words of settings whose values are a project's own names for things, and of switches that precede such names.
-pub(super) const SETTINGS: &str = "all app arch bin branch browser cache cask cc channel chart class cluster color command \
+pub(super) const SETTINGS: WordList = WordList::new(
+    "all app arch bin branch browser cache cask cc channel chart class cluster color command \
     compiler component conf config configuration container context crate cwd cxx database db define deps dev dialect \
     display driver edition editor encoding engine entry environment example exclude extra extras feature features \
     filter flags flavor force framework from generator global goal grep group home ignore image import include index \
@@ -35,7 +36,8 @@ pub(super) const SETTINGS: &str = "all app arch bin branch browser cache cask cc
     preset profile project property queue quiet recommends recursive registry release remote repo reporter require \
     rm root rule run runner runtime save schema scheme sdk select selector service settings shell skip stack stage \
     suite table tag tags target task template term test tests theme timezone to tool toolchain topic tz update \
-    upgrade upstream variant verbose when workdir workspace yes zone";
+    upgrade upstream variant verbose when workdir workspace yes zone",
+);
 /// Endings of names that are written as one word, such as `PYTHONPATH`.
 const SETTING_ENDINGS: [&str; 8] = ["path", "flags", "home", "dir", "file", "opts", "arch", "root"];
 /// Words for what a person chooses and types, in lower case. They also match at the end of a compound.
@@ -44,8 +46,10 @@ const PASSWORDS: &str = "password passwd passphrase passcode passwort kennwort c
     パスワード 暗証番号 비밀번호 암호 รหัสผ่าน पासवर्ड סיסמ المرور khẩu sandi";
 const SHORT_PASSWORDS: &str = "pw pwd pin passe clave phrase mnemonic";
 /// Words that may announce a credential in a sentence but often mean something else, and words for logging in.
-const OTHER_CUES: &str = "pass key token secret credential credentials creds code otp login log sign auth authenticate \
-    sudo bearer license licence combination unlock unlocks unlocked locked logs signs opens decrypt decrypts encrypted schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰";
+const OTHER_CUES: WordList = WordList::new(
+    "pass key token secret credential credentials creds code otp login log sign auth authenticate \
+    sudo bearer license licence combination unlock unlocks unlocked locked logs signs opens decrypt decrypts encrypted schlüssel clé jeton chave chiave ключ токен 密钥 令牌 トークン キー 토큰",
+);
 
 /// What the name of a variable, an option or a field says about its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +75,7 @@ impl Role {
             Self::Credential
         } else if among(last, AMBIGUOUS) || last.ends_with("key") {
             Self::Ambiguous
-        } else if among(last, SETTINGS) || SETTING_ENDINGS.iter().any(|ending| last.ends_with(ending)) {
+        } else if SETTINGS.contains(last) || SETTING_ENDINGS.iter().any(|ending| last.ends_with(ending)) {
             Self::Setting
         } else {
             Self::Unknown
@@ -106,15 +110,17 @@ pub(super) fn is_password_word(word: &str) -> bool {
 /// Whether a word of a sentence is one of the weaker cues for a credential.
 pub(super) fn is_other_cue(word: &str) -> bool {
     let is_inside = |cue: &str| !cue.is_ascii() && word.to_lowercase().contains(cue);
-    among(word, OTHER_CUES) || !word.is_ascii() && OTHER_CUES.split(' ').any(is_inside)
+    OTHER_CUES.contains(word) || !word.is_ascii() && OTHER_CUES.iter().any(is_inside)
 }
 
 /// Whether a sentence is about a credential.
 pub(super) fn mentions_credential(text: &str) -> bool {
-    const WORDS: &str = "token secret credential credentials login auth authenticate authentication unauthorized \
-        unauthenticated license licence unlock locked decrypt encrypted authorization 401 407";
+    const WORDS: WordList = WordList::new(
+        "token secret credential credentials login auth authenticate authentication unauthorized \
+        unauthenticated license licence unlock locked decrypt encrypted authorization 401 407",
+    );
     // In lower case, "pin" is mostly about a version.
-    segments(text).any(|word| among(word, WORDS) || is_password_word(word) && !["pin", "Pin"].contains(&word))
+    segments(text).any(|word| WORDS.contains(word) || is_password_word(word) && !["pin", "Pin"].contains(&word))
 }
 
 /// Whether a program, a subcommand or an option is named after logging in or after a credential.

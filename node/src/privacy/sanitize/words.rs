@@ -88,6 +88,10 @@ impl WordList {
         let hash = filter_hash(word.as_bytes());
         self.filter[hash / 64] & (1 << (hash % 64)) != 0 && among(word, self.words)
     }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &'static str> {
+        self.words.split(' ')
+    }
 }
 
 /// A number below 256 that does not depend on the case of `word`.

@@ -315,7 +315,7 @@ fn is_verb(cue: &str, before: &[Word<'_>], after: &[Word<'_>]) -> bool {
 /// Whether the preceding words show a word to be the name of a package, a target or the like.
 fn is_named_thing(before: &[Word<'_>]) -> bool {
     before.iter().any(|it| among(it.text, "install add"))
-        || before.last().is_some_and(|it| among(it.text, SETTINGS) && !is_function_word(it.text))
+        || before.last().is_some_and(|it| SETTINGS.contains(it.text) && !is_function_word(it.text))
 }
 
 /// Whether a word is a PIN that the sentence says to type.
