@@ -69,7 +69,8 @@ fn many(node: &Node, runs: u64) -> PathBuf {
 
 #[test]
 fn an_import_that_is_cut_short_in_the_middle_of_a_file_is_repeated_to_the_end() {
-    const RUNS: u64 = 2000;
+    // Over 3 MiB, and progress is reported after each MiB. A larger file only makes a debug build slower.
+    const RUNS: u64 = 800;
     let node = Node::started("a");
     let path = many(&node, RUNS);
     let mut events = node.door().import(&json!({"paths": [path]}));
