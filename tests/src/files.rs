@@ -47,13 +47,19 @@ pub fn assert_mode(path: &Path, mode: u32) {
 }
 
 /// Every file below a path (itself, if it is one).
+///
+/// A running daemon may rename or delete an entry meanwhile. Its directory is then listed again, so that a renamed
+/// file is not missed.
 pub fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
     if !fs::symlink_metadata(path)?.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let mut found = Vec::new();
     for entry in fs::read_dir(path)? {
-        found.extend(files(&entry?.path())?);
+        match files(&entry?.path()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return files(path),
+            below => found.extend(below?),
+        }
     }
     Ok(found)
 }
@@ -97,6 +103,29 @@ mod tests {
             assert!(whole.contains(&base64_cores(b"secret")[at]), "{whole}");
         }
         assert_eq!(base64_cores(b"secret")[0], "c2VjcmV0");
+    }
+
+    #[test]
+    fn a_directory_is_listed_while_its_entries_are_renamed() {
+        let dir = tempfile::tempdir().unwrap();
+        let [stable, old, new] = ["stable", "old", "new"].map(|name| dir.path().join(name));
+        fs::write(&stable, "").unwrap();
+        fs::create_dir(&old).unwrap();
+        std::thread::scope(|scope| {
+            let renamer = scope.spawn(|| {
+                for _ in 0..2000 {
+                    fs::rename(&old, &new).unwrap();
+                    fs::rename(&new, &old).unwrap();
+                }
+            });
+            loop {
+                assert_eq!(files(dir.path()).unwrap(), [stable.as_path()]);
+                if renamer.is_finished() {
+                    break;
+                }
+            }
+        });
+        assert_eq!(files(&new).unwrap_err().kind(), io::ErrorKind::NotFound);
     }
 
     #[test]
