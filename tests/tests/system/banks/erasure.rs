@@ -14,8 +14,7 @@ const CONTENT: &str = "Sign in to staging as vermilion.";
 
 /// Whether a file below `path` has the lesson's rarest word, in its body or as an index term.
 fn has_word(path: &Path) -> bool {
-    // Listing fails if a compaction renames a directory meanwhile.
-    let all = until("a listing", PATIENCE, || files(path).ok());
+    let all = files(path).expect("a listing");
     all.iter().any(|file| fs::read(file).is_ok_and(|bytes| find(&bytes, WORD.as_bytes()).is_some()))
 }
 
