@@ -1,7 +1,7 @@
 //! Writes a fix as advice.
 
 use crate::action::Action;
-use crate::fix::{Instruction, Repair};
+use crate::fix::{Instruction, Repair, first_code, wording};
 use crate::input::TaskInput;
 use crate::lesson_text::{FixAdvice, FixCondition};
 use crate::shell::is_interpreter;
@@ -37,10 +37,7 @@ pub struct Recovery {
 impl Recovery {
     pub(crate) fn new(repair: &Repair<'_>, fix: &[Instruction]) -> Self {
         let signature = repair.error;
-        let clauses = fix.iter().map(|part| part.text.as_str()).collect::<Vec<_>>().join(" and ");
-        let clauses = format!("{clauses}{}", condition::of(repair, fix, &clauses));
-        let clauses = relative_to_directory(repair, clauses);
-        let clauses = regex!(r"/(home|Users)/\[REDACTED:home-directory\]").replace_all(&clauses, "$$HOME").into_owned();
+        let clauses = portable(repair, wording(fix) + &condition::of(repair, fix));
         let diff: Vec<&str> = fix.iter().flat_map(|part| &part.diff).map(String::as_str).collect();
         let steps = if diff.is_empty() { format!("{clauses}.") } else { format!("{clauses}:\n{}", diff.join("\n")) };
         let subject_of_error = signature.parameters().next();
@@ -49,7 +46,7 @@ impl Recovery {
         let error = signature.display(|name| is_general && Some(name) == subject_of_error);
         // A fix that the tool itself spells out holds for whatever the tool is given.
         let input = match TaskInput::of(repair) {
-            Some(operand) if diff.is_empty() && is_dictated(repair, &clauses) => Some(operand),
+            Some(operand) if diff.is_empty() && is_dictated(repair, fix) => Some(operand),
             _ => TaskInput::of_call(repair, fix),
         };
         let input_tag = input.and_then(|input| signature.tag_without(input.0));
@@ -78,19 +75,22 @@ impl Recovery {
     }
 }
 
-/// Makes paths below the retry's directory relative, so that they hold in another checkout.
-fn relative_to_directory(repair: &Repair<'_>, clauses: String) -> String {
+/// Rewrites the paths in code spans so that they hold in another checkout, and for another user.
+fn portable(repair: &Repair<'_>, mut text: String) -> String {
     let change = repair.commands(repair.retry).iter().rfind(|c| c.program() == "cd");
-    match change.and_then(|command| command.operands().next()).map(|path| path.trim_end_matches('/')) {
-        Some(directory) if directory.starts_with('/') => clauses.replace(&format!("`{directory}/"), "`./"),
-        _ => clauses,
+    if let Some(directory) = change.and_then(|command| command.operands().next()).map(|path| path.trim_end_matches('/'))
+        && directory.starts_with('/')
+    {
+        text = text.replace(&format!("`{directory}/"), "`./");
     }
+    regex!(r"/(home|Users)/\[REDACTED:home-directory\]").replace_all(&text, "$$HOME").into_owned()
 }
 
 /// Whether the failed step's output recommends every word that the fix introduces.
-fn is_dictated(repair: &Repair<'_>, fix: &str) -> bool {
+fn is_dictated(repair: &Repair<'_>, fix: &[Instruction]) -> bool {
     let is_new = |word: &&str| *word != "…" && repair.failed.command.is_some_and(|old| !old.argv().any(|w| w == *word));
-    let mut new = fix.split('`').nth(1).unwrap_or_default().split(' ').filter(is_new).peekable();
+    let span = portable(repair, format!("`{}`", first_code(fix).unwrap_or_default()));
+    let mut new = span.trim_matches('`').split(' ').filter(is_new).peekable();
     let is_correction = regex!("(?i)did you mean|similar").is_match(repair.output());
     !is_correction && new.peek().is_some() && new.all(|word| repair.suggests(word))
 }

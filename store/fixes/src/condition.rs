@@ -2,19 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::caveat;
+use crate::caveat::{self, Caveat};
 use crate::fix::{Instruction, Kind, Repair};
 use crate::outcome::{is_summary, is_unresolved, is_usage_error};
 use crate::signature::ErrorSignature;
 use crate::text::{clip, stems};
 
-/// A clause to follow `clauses`, which state the `fix`. Empty if the fix needs none.
-pub(crate) fn of(repair: &Repair<'_>, fix: &[Instruction], clauses: &str) -> String {
-    let warning = caveat::of(repair, fix, clauses).unwrap_or_default();
-    match cause(repair, fix) {
-        Some(cause) => cause + &warning.replacen(", but", ", and", 1),
-        None => warning,
-    }
+/// The conditions and warnings that follow the wording of `fix`. Empty if it needs none.
+pub(crate) fn of(repair: &Repair<'_>, fix: &[Instruction]) -> String {
+    caveat::render([cause(repair, fix), caveat::of(repair, fix)].into_iter().flatten())
 }
 
 /// Whether the fix is for one of the many causes of a summary, and nothing in the output tells when it applies.
@@ -27,13 +23,13 @@ pub(crate) fn is_unknown(repair: &Repair<'_>, fix: &[Instruction]) -> bool {
 }
 
 /// The line that explains the fix, where the error is only a summary or does not show its subject.
-pub(crate) fn cause(repair: &Repair<'_>, fix: &[Instruction]) -> Option<String> {
+pub(crate) fn cause(repair: &Repair<'_>, fix: &[Instruction]) -> Option<Caveat> {
     let is_unspecific = is_summary(repair.error) || repair.error.hides_subject() && !is_usage_error(repair.error);
     if !is_unspecific {
         return None;
     }
     let line = explaining_line(repair, &unexplained_words(repair, fix)?)?;
-    Some(format!(", but only if the output also says \"{}\"", clip(&line.display(|_| false), 100)))
+    Some(Caveat::Only(format!("if the output also says \"{}\"", clip(&line.display(|_| false), 100))))
 }
 
 /// The stems that a fix introduces, if the error has none of them.

@@ -30,7 +30,8 @@ impl<'a> TaskInput<'a> {
     /// An argument that the error repeats, if the whole fix is to call other tools on it first.
     pub fn of_call(repair: &Repair<'a>, fix: &[Instruction]) -> Option<Self> {
         let steps = &repair.trace.steps[repair.failed.at..=repair.retry.at];
-        let (Action::Call(failed), [Instruction { calls, text, .. }]) = (&steps[0].action, fix) else { return None };
+        let (Action::Call(failed), [Instruction { calls, clause, .. }]) = (&steps[0].action, fix) else { return None };
+        let text = &clause.to_string();
         let gets = |tool: &String, value: &str| {
             steps[1..].iter().any(|step| {
                 matches!(&step.action, Action::Call(call) if call.name == *tool && call.arguments.values().any(|it| it == value))

@@ -75,7 +75,7 @@ fn recovery(trace: &Trace<'_>, at: usize) -> Option<Recovery> {
 fn recovery_by(repair: &Repair<'_>, fix: &[Instruction]) -> Option<Recovery> {
     let holds = !fix.is_empty() && is_proven(repair, fix) && repeats_culprit(repair);
     // Advice cannot be followed once a part of it has been redacted. A home directory is restored as `$HOME`.
-    let is_redacted = fix.iter().any(|part| part.text.replace("[REDACTED:home-directory]", "").contains("REDACTED"));
+    let is_redacted = fix::wording(fix).replace("[REDACTED:home-directory]", "").contains("REDACTED");
     if !holds || is_redacted || condition::is_unknown(repair, fix) {
         return None;
     }

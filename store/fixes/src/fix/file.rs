@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::diff::{Hunk, hunks, imported_names, is_import};
 use super::transfer::{can_teach, is_blamed, resolves_name};
-use super::{Basis, Instruction, Kind, Repair, remedy};
+use super::{Basis, Clause, Instruction, Kind, Repair, Verb, remedy};
 use crate::edit::{Change, Edit, is_config};
 use crate::outcome::{Outcome, is_encoding_error, is_unresolved};
 use crate::text::{among, clip, identifiers, mentions, stems};
@@ -91,7 +91,8 @@ fn added_import(repair: &Repair<'_>) -> Option<Instruction> {
 }
 
 fn edit(diff: Vec<String>, key: String, basis: Basis) -> Instruction {
-    Instruction { diff, key, kind: Kind::Edit, basis, ..Instruction::new("change the code like this".to_owned()) }
+    let clause = Clause::Prose("change the code like this".to_owned());
+    Instruction { diff, key, kind: Kind::Edit, basis, ..Instruction::new(clause) }
 }
 
 /// The fix for an import that failed because it ran before the code that it depends on.
@@ -106,13 +107,15 @@ fn moved_import(repair: &Repair<'_>, changed: &[Hunk]) -> Option<Instruction> {
     let statements = regex!(r"(?m)^ {0,4}([a-z_]\w*\.[\w.]+)\((\))?").captures_iter(is_above);
     let calls: Vec<String> = statements
         .filter(|call| !was_above.contains(&call[1]) && old.contains(&call[1]))
-        .map(|call| format!("`{}({})`", &call[1], if call.get(2).is_some() { "" } else { "…" }))
+        .map(|call| format!("{}({})", &call[1], if call.get(2).is_some() { "" } else { "…" }))
         .collect();
-    let key = calls.join(" and ");
-    let text = format!("run {key} before imports such as `{}`", clip(import, 80));
+    let (first, others) = calls.split_first()?;
+    let others: String = others.iter().map(|call| format!(" and `{call}`")).collect();
+    let key = format!("`{first}`{others}");
+    let clause = Clause::new(Verb::Run, first, format!("{others} before imports such as `{}`", clip(import, 80)));
     let instruction =
-        Instruction { key, generalises: true, kind: Kind::Edit, basis: Basis::Evident, ..Instruction::new(text) };
-    (1..=3).contains(&calls.len()).then_some(instruction)
+        Instruction { key, generalises: true, kind: Kind::Edit, basis: Basis::Evident, ..Instruction::new(clause) };
+    (calls.len() <= 3).then_some(instruction)
 }
 
 /// How strongly the error, its traceback and the agent's reasoning point at a hunk. Reasoning alone counts for little.

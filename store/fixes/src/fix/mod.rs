@@ -1,6 +1,7 @@
 //! Reduces what changed between a failure and a later attempt to the smallest fix.
 
 mod call;
+mod clause;
 mod command;
 mod confounder;
 mod diff;
@@ -9,6 +10,7 @@ mod remedy;
 mod setup;
 mod transfer;
 
+pub(crate) use clause::{Clause, Verb};
 pub(crate) use diff::is_import;
 pub(crate) use setup::install;
 
@@ -133,8 +135,7 @@ pub(crate) enum Basis {
 /// One change that is part of a fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Instruction {
-    /// An imperative clause, with code in backticks.
-    pub text: String,
+    pub clause: Clause,
     /// Diff lines that follow the clause.
     pub diff: Vec<String>,
     /// The normal form, equal for two occurrences of one fix.
@@ -155,15 +156,15 @@ impl Instruction {
         self.kind != Kind::Edit && self.basis >= Basis::Requested
     }
 
-    /// The first code in the text: what to run, add or use.
+    /// What to run, add or use.
     pub fn code(&self) -> Option<&str> {
-        self.text.split('`').nth(1)
+        self.clause.code()
     }
 
-    fn new(text: String) -> Self {
+    pub fn new(clause: Clause) -> Self {
         Self {
-            key: text.clone(),
-            text,
+            key: clause.to_string(),
+            clause,
             diff: Vec::new(),
             generalises: false,
             kind: Kind::Invocation,
@@ -172,6 +173,16 @@ impl Instruction {
             calls: Vec::new(),
         }
     }
+}
+
+/// The clauses of a fix, joined into one.
+pub(crate) fn wording(fix: &[Instruction]) -> String {
+    fix.iter().map(|part| part.clause.to_string()).collect::<Vec<_>>().join(" and ")
+}
+
+/// The first code that a fix says to run, add or use.
+pub(crate) fn first_code(fix: &[Instruction]) -> Option<&str> {
+    fix.iter().find_map(Instruction::code)
 }
 
 /// The fix that the repair shows. Empty if nothing changed, or if the change would not help on another task.

@@ -54,9 +54,10 @@ pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(
     let record = trace.record_of(call);
     let state = required_state(trace, call);
     // If an old and a new id seem to come from one list, the lookup that tells them apart is unknown.
-    let places: Vec<_> = sources.iter().filter_map(|phrase| Some(phrase.split_once(" from ")?.1)).collect();
-    let is_ambiguous =
-        places.iter().enumerate().any(|(at, place)| place.contains("field") && places[..at].contains(place));
+    let is_ambiguous = sources
+        .iter()
+        .enumerate()
+        .any(|(at, source)| source.is_field && sources[..at].iter().any(|earlier| earlier.places == source.places));
     if is_ambiguous || sources.is_empty() && state.is_none() {
         return None;
     }
@@ -75,7 +76,8 @@ pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(
     chain.sort_by_key(|lookup| trace.calls.iter().position(|call| call.tool == lookup.tool));
     let mut line = format!("Before `{}`, call {}.", call.tool, listed(chain.iter().map(|call| call.tool), ", then "));
     if !sources.is_empty() {
-        line += &format!(" Unless the user specifies otherwise, take {}.", sources.join("; "));
+        let phrases: Vec<_> = sources.iter().map(|it| format!("`{}` from {}", it.argument, it.places)).collect();
+        line += &format!(" Unless the user specifies otherwise, take {}.", phrases.join("; "));
     }
     if let Some((name, value)) = state {
         line += &format!(" Check the record's `{name}`: the call works when it is `{value}`.");
@@ -83,15 +85,28 @@ pub(super) fn preparation<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> Option<(
     Some((line, chain))
 }
 
-/// A phrase for each argument whose ids came from lookups, and those lookups.
-fn argument_sources<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> (Vec<String>, Vec<&'t Call<'t>>) {
-    let mut phrases = Vec::new();
+/// Where the ids in one argument came from.
+struct ArgumentSource {
+    argument: String,
+    /// The lookups, as a lesson words them.
+    places: String,
+    /// Whether an id was a field of a result, and not the whole result.
+    is_field: bool,
+}
+
+/// The source of each argument whose ids came from lookups, and those lookups.
+fn argument_sources<'t>(trace: &'t Trace<'t>, call: &Call<'_>) -> (Vec<ArgumentSource>, Vec<&'t Call<'t>>) {
+    let mut sources = Vec::new();
     let mut lookups = Vec::new();
     for (name, origins) in argument_origins(trace, call) {
-        phrases.push(format!("`{name}` from {}", distinct(origins.iter().map(Origin::describe)).join(" or ")));
+        sources.push(ArgumentSource {
+            argument: name.to_owned(),
+            places: distinct(origins.iter().map(Origin::describe)).join(" or "),
+            is_field: origins.iter().any(|origin| !origin.path.is_empty()),
+        });
         lookups.extend(origins.iter().map(|origin| origin.call));
     }
-    (phrases, lookups)
+    (sources, lookups)
 }
 
 /// The arguments whose ids came from lookups, each with the places where they were found.

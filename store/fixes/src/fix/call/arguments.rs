@@ -2,13 +2,13 @@
 
 use serde_json::{Map, Value};
 
-use crate::fix::Basis;
+use crate::fix::{Basis, Clause, Verb};
 use crate::text::{is_typo, mentions, stems};
 
 pub(super) struct ArgumentChange {
     pub name: String,
     /// `None` for another value, which says nothing about other tasks, and for advice that would only name an argument.
-    pub advice: Option<String>,
+    pub advice: Option<Clause>,
     pub basis: Basis,
 }
 
@@ -34,7 +34,7 @@ pub(super) fn compare(old: &Map<String, Value>, new: &Map<String, Value>, error:
                 .map(|at| removed.remove(at).0)
             {
                 Some(before) => {
-                    let advice = (!is_typo(before, key)).then(|| format!("pass `{key}` instead of `{before}`"));
+                    let advice = (!is_typo(before, key)).then(|| Clause::instead_of(Verb::Pass, key, before));
                     (advice, if_named(&[key, before]))
                 }
                 None => (added_argument(key, value, error), if_named(&[key])),
@@ -65,17 +65,17 @@ fn value_basis(key: &str, old: &Value, new: &Value, error: &str) -> Basis {
 }
 
 /// Advice for an argument that only the retry has.
-fn added_argument(key: &str, value: &Value, error: &str) -> Option<String> {
+fn added_argument(key: &str, value: &Value, error: &str) -> Option<Clause> {
     // The value of a required argument, and any proper name, was this task's choice.
     let is_choice = regex!(r#"^"[A-Z][a-z]"#).is_match(&value.to_string())
         || mentions(error, key) && regex!("(?i)required|missing").is_match(error);
     let is_dictated = value.as_str().is_none_or(|text| mentions(error, text));
-    (is_option(key, value) && (is_dictated || !is_choice)).then(|| format!("pass `\"{key}\": {value}`"))
+    (is_option(key, value) && (is_dictated || !is_choice)).then(|| pass(key, value, None))
 }
 
-fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<String> {
+fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<Clause> {
     if type_name(old) != type_name(new) {
-        return Some(format!("pass `{key}` as {}, not as {}", type_name(new), type_name(old)));
+        return Some(Clause::new(Verb::Pass, key, format!(" as {}, not as {}", type_name(new), type_name(old))));
     }
     let quotes = |value: &Value| mentions(error, value.to_string().trim_matches('"'));
     let is_about_value = regex!(r"(?i)invalid|unsupported|must|allowed|exceed|too (large|many|long)|not found|format");
@@ -83,38 +83,49 @@ fn changed_value(key: &str, old: &Value, new: &Value, error: &str) -> Option<Str
         return None;
     }
     match (old, new) {
-        (Value::Number(before), Value::Number(after)) => {
-            let is_setting = regex!(r"(?i)limit|size|timeout|max|per_?page|depth|version|port").is_match(key);
-            let is_rounded = before.is_f64() && !after.is_f64() && regex!("(?i)integer|whole").is_match(error);
-            let setting = is_setting.then(|| {
-                match key.contains("limit") && !mentions(error, &after.to_string()) && after.as_f64() < before.as_f64()
-                {
-                    true => format!("pass a smaller `{key}`"),
-                    false => format!("pass `\"{key}\": {after}` instead of {before}"),
-                }
-            });
-            setting.or_else(|| is_rounded.then(|| format!("pass `{key}` as an integer")))
-        }
+        (Value::Number(_), Value::Number(_)) => changed_number(key, old, new, error),
         (Value::String(before), Value::String(after)) => {
             if is_option(key, new) && (before.len() <= 24 || mentions(&error.replace(before, ""), after)) {
                 let is_other_subject = regex!("(?i)not found|not exist").is_match(error) && !mentions(error, after);
                 let is_slip = is_typo(before, after) && !before.eq_ignore_ascii_case(after);
-                (!is_other_subject && !is_slip).then(|| format!("pass `\"{key}\": {new}` instead of {old}"))
+                (!is_other_subject && !is_slip).then(|| pass(key, new, Some(old)))
             } else {
-                let form = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "N");
-                let digits = regex!("[0-9]+").find_iter(before).map(|run| run.as_str()).max_by_key(|run| run.len());
-                let is_same_value = digits.is_some_and(|digits| after.contains(digits)) || mentions(error, "format");
-                let is_formatted = after.len() <= 32
-                    && !regex!(r"^\s|[{};=]").is_match(after)
-                    && after.chars().filter(|c| c.is_alphabetic()).count() <= 4;
-                let outline = |text: &str| regex!(r"[0-9]+").replace_all(text, "0").into_owned();
-                let differs = outline(before) != outline(after) || mentions(error, "format");
-                (is_same_value && is_formatted && differs && form(before) != form(after) && form(after) != *after)
-                    .then(|| format!("write `{key}` in the form {} (N is a digit)", form(after)))
+                changed_format(key, before, after, error)
             }
         }
-        _ => is_option(key, new).then(|| format!("pass `\"{key}\": {new}`")),
+        _ => is_option(key, new).then(|| pass(key, new, None)),
     }
+}
+
+fn changed_number(key: &str, old: &Value, new: &Value, error: &str) -> Option<Clause> {
+    if key.contains("limit") && !mentions(error, &new.to_string()) && new.as_f64() < old.as_f64() {
+        Some(Clause::new(Verb::PassSmaller, key, ""))
+    } else if regex!(r"(?i)limit|size|timeout|max|per_?page|depth|version|port").is_match(key) {
+        Some(pass(key, new, Some(old)))
+    } else if old.is_f64() && !new.is_f64() && regex!("(?i)integer|whole").is_match(error) {
+        Some(Clause::new(Verb::Pass, key, " as an integer"))
+    } else {
+        None
+    }
+}
+
+/// Advice for the same value in another notation, such as a date.
+fn changed_format(key: &str, before: &str, after: &str, error: &str) -> Option<Clause> {
+    let form = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "N");
+    let digits = regex!("[0-9]+").find_iter(before).map(|run| run.as_str()).max_by_key(|run| run.len());
+    let is_same_value = digits.is_some_and(|digits| after.contains(digits)) || mentions(error, "format");
+    let is_formatted = after.len() <= 32
+        && !regex!(r"^\s|[{};=]").is_match(after)
+        && after.chars().filter(|c| c.is_alphabetic()).count() <= 4;
+    let outline = |text: &str| regex!(r"[0-9]+").replace_all(text, "0").into_owned();
+    let differs = outline(before) != outline(after) || mentions(error, "format");
+    (is_same_value && is_formatted && differs && form(before) != form(after) && form(after) != after)
+        .then(|| Clause::new(Verb::Write, key, format!(" in the form {} (N is a digit)", form(after))))
+}
+
+fn pass(key: &str, value: &Value, instead_of: Option<&Value>) -> Clause {
+    let rest = instead_of.map(|old| format!(" instead of {old}")).unwrap_or_default();
+    Clause::new(Verb::Pass, format!("\"{key}\": {value}"), rest)
 }
 
 fn type_name(value: &Value) -> &'static str {

@@ -6,7 +6,7 @@ mod arguments;
 mod prerequisite;
 
 use self::arguments::ArgumentChange;
-use super::{Basis, Instruction, Repair, confounder, setup};
+use super::{Basis, Clause, Instruction, Repair, Verb, confounder, setup};
 use crate::action::{Call, ToolKind};
 use crate::outcome::is_transient;
 use crate::text::{is_typo, mentions, stems};
@@ -37,9 +37,9 @@ pub(super) fn fix(repair: &Repair<'_>, failed: &Call, retry: &Call) -> Vec<Instr
         return Vec::new();
     }
     if failed.name != retry.name {
-        let text = format!("call `{}` instead", retry.name);
+        let clause = Clause::new(Verb::Call, &retry.name, " instead");
         let is_slip = is_typo(&failed.name, &retry.name) && !repair.error.line().contains("deprecated");
-        return if is_slip { Vec::new() } else { vec![Instruction::new(text)] };
+        return if is_slip { Vec::new() } else { vec![Instruction::new(clause)] };
     }
     same_tool_fix(repair, failed, retry)
 }
@@ -97,13 +97,13 @@ fn same_tool_fix(repair: &Repair<'_>, failed: &Call, retry: &Call) -> Vec<Instru
         Some(weakest) if !is_other_request => weakest,
         _ => Basis::Doubtful,
     };
-    let advice: Option<Vec<String>> = changes.into_iter().map(|change| change.advice).collect();
+    let advice: Option<Vec<Clause>> = changes.into_iter().map(|change| change.advice).collect();
     let mut advice = advice.unwrap_or_default();
     advice.dedup();
     if advice.len() > MAX_CHANGES {
         Vec::new()
     } else {
-        advice.into_iter().map(|text| Instruction { basis, ..Instruction::new(text) }).collect()
+        advice.into_iter().map(|clause| Instruction { basis, ..Instruction::new(clause) }).collect()
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::arguments::is_option;
 use super::{MAX_DISTANCE, asks_for_order};
 use crate::action::{Action, Call, ToolKind};
-use crate::fix::{Basis, Instruction, Kind, Repair, confounder};
+use crate::fix::{Basis, Clause, Instruction, Kind, Repair, Verb, confounder};
 use crate::outcome::{Outcome, is_transient};
 use crate::text::stems;
 
@@ -69,10 +69,16 @@ pub(super) fn find(repair: &Repair<'_>, failed: &Call) -> Option<Instruction> {
     calls.reverse();
     calls.dedup_by(|a, b| a.name == b.name);
     calls.reverse();
-    let texts: Vec<String> = calls.iter().map(|call| describe(call, failed)).collect();
-    let text = format!("first call {}", texts.join(", then "));
-    let calls: Vec<String> = calls.iter().map(|call| call.name.clone()).collect();
-    (1..=2).contains(&calls.len()).then(|| Instruction { kind: Kind::Setup, basis, calls, ..Instruction::new(text) })
+    let rest = match calls[..] {
+        [only] => with_options(only, failed),
+        [first, second] => {
+            format!("{}, then `{}`{}", with_options(first, failed), second.name, with_options(second, failed))
+        }
+        _ => return None,
+    };
+    let clause = Clause::new(Verb::FirstCall, &calls[0].name, rest);
+    let calls = calls.iter().map(|call| call.name.clone()).collect();
+    Some(Instruction { kind: Kind::Setup, basis, calls, ..Instruction::new(clause) })
 }
 
 /// Whether a call's effect lies in a document that it is given, which advice cannot repeat.
@@ -81,11 +87,12 @@ fn carries_document(call: &Call) -> bool {
     call.arguments.values().any(|value| value.is_object() || holds_object(value))
 }
 
-fn describe(call: &Call, failed: &Call) -> String {
+/// The words that follow the name of `call` in advice. Empty if it has no option of its own.
+fn with_options(call: &Call, failed: &Call) -> String {
     let is_own = |value: &Value| !failed.arguments.values().any(|subject| subject == value);
     let only_looks = matches!(ToolKind::of_tool(&call.name), ToolKind::Read | ToolKind::Search);
     let options = call.arguments.iter().filter(|(key, value)| !only_looks && is_option(key, value) && is_own(value));
     let mut options: Vec<String> = options.take(2).map(|(key, value)| format!("`\"{key}\": {value}`")).collect();
     options.dedup();
-    format!("`{}`{}{}", call.name, if options.is_empty() { "" } else { " with " }, options.join(", "))
+    if options.is_empty() { String::new() } else { format!(" with {}", options.join(", ")) }
 }

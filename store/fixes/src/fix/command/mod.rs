@@ -2,7 +2,7 @@
 
 mod basis;
 
-use super::{Instruction, Repair, setup};
+use super::{Clause, Instruction, Repair, Verb, setup};
 use crate::action::ToolKind;
 use crate::goal::{INSTALL_VERBS, essence, installs, is_offered_replacement, is_respelling, runs_tests, skips_check};
 use crate::outcome::{
@@ -58,7 +58,7 @@ pub(super) fn fix(repair: &Repair<'_>) -> Option<Vec<Instruction>> {
         let removed = old.iter().copied().filter(|word| !new.contains(word)).collect();
         let added = new.iter().copied().filter(|word| !old.contains(word)).collect();
         let change = WordChange { repair, failed, old, new, removed, added };
-        let instruction = change.instruction().filter(|instruction| instruction.text.len() <= MAX_CHANGE_BYTES)?;
+        let instruction = change.instruction().filter(|it| it.clause.to_string().len() <= MAX_CHANGE_BYTES)?;
         fix.push(Instruction { basis: basis::of(&change)?, ..instruction });
     }
     Some(fix)
@@ -78,8 +78,8 @@ impl WordChange<'_> {
     fn instruction(&self) -> Option<Instruction> {
         let Self { repair, new, removed, added, .. } = self;
         if self.quotes_pattern() {
-            let text = "put quotes around arguments that contain *, ? or [".to_owned();
-            return is_wrong_pattern(repair.error).then(|| Instruction::new(text));
+            let clause = Clause::Prose("put quotes around arguments that contain *, ? or [".to_owned());
+            return is_wrong_pattern(repair.error).then(|| Instruction::new(clause));
         }
         if let ([old], [new]) = (&removed[..], &added[..])
             && self.keeps_program()
@@ -89,13 +89,13 @@ impl WordChange<'_> {
             if let Some(case) =
                 [("upper", old.to_uppercase()), ("lower", old.to_lowercase())].iter().find(|c| c.1 == *new)
             {
-                let instruction = Instruction::new(format!("write the argument in {} case", case.0));
+                let instruction = Instruction::new(Clause::Prose(format!("write the argument in {} case", case.0)));
                 return Some(Instruction { generalises: true, ..instruction });
             }
             // A number or path is one task's value, whatever form the tool wants it in.
             let is_value = old.contains(|c: char| c.is_ascii_digit() || c == '/');
-            let text = format!("use `{new}` instead of `{old}`");
-            return Some(Instruction::new(if is_value { text.replace(unquote(old), "<value>") } else { text }));
+            let shown = |word: &str| if is_value { word.replace(unquote(old), "<value>") } else { word.to_owned() };
+            return Some(Instruction::new(Clause::instead_of(Verb::Use, &shown(new), &shown(old))));
         }
         if repair.is_controlled(2) && is_offered_replacement(self.failed, repair.retry.command?, repair.error.line()) {
             return replacement(new, &self.old).map(Instruction::new);
@@ -207,7 +207,7 @@ impl WordChange<'_> {
             || runs_tests(self.failed) && self.keeps_program() && narrows && self.blamed_option().is_none()
     }
 
-    fn other_arguments(&self) -> Option<String> {
+    fn other_arguments(&self) -> Option<Clause> {
         let Self { old, new, removed, added, .. } = self;
         let options = |words: &[&str]| words.iter().filter(|word| word.starts_with('-')).count();
         if let Some(option) = self.blamed_option() {
@@ -216,7 +216,7 @@ impl WordChange<'_> {
             let is_alike = self.repair.suggests(successor) || strsim::jaro(successor, option) > 0.75;
             let is_swap = options(removed) == 1 && options(added) == 1 && added.contains(successor);
             return (is_swap && is_alike && successor.starts_with('-'))
-                .then(|| format!("use `{successor}` instead of `{option}`"));
+                .then(|| Clause::instead_of(Verb::Use, successor, option));
         }
         if removed.is_empty() {
             return self.added_options();
@@ -228,7 +228,7 @@ impl WordChange<'_> {
             && let (Some((before, old_value)), Some((after, value))) = (before.split_once('='), after.split_once('='))
             && old_value == value
         {
-            return Some(format!("use `{after}` instead of `{before}`"));
+            return Some(Clause::instead_of(Verb::Use, after, before));
         }
         if old.len() <= 4 {
             return replacement(new, old);
@@ -243,7 +243,7 @@ impl WordChange<'_> {
     }
 
     /// Advice to add the options that only the retry has, with an ellipsis for each value that is this task's.
-    fn added_options(&self) -> Option<String> {
+    fn added_options(&self) -> Option<Clause> {
         let Self { old, new, added, .. } = self;
         let part = changed_part(new, old);
         let is_subject = |at: usize| {
@@ -284,7 +284,7 @@ impl WordChange<'_> {
             && !added.iter().any(|word| word.contains('{'));
         let is_contiguous = part.len() <= added.len() + 1;
         (is_option && !is_blank && is_contiguous && is_plain)
-            .then(|| format!("add `{}` to the command", shown.join(" ")))
+            .then(|| Clause::new(Verb::Add, shown.join(" "), " to the command"))
     }
 
     /// Whether the new words do what the old ones were meant to. Any other script would succeed too.
@@ -321,7 +321,7 @@ impl WordChange<'_> {
     fn other_program(&self) -> Option<Instruction> {
         let (old, new) = (&self.old[..], &self.new[..]);
         if old.strip_prefix(&["sudo"]) == Some(new) && is_missing_program(self.repair.error) {
-            return Some(Instruction::new("run it without `sudo`".to_owned()));
+            return Some(Instruction::new(Clause::new(Verb::RunWithout, "sudo", "")));
         }
         // What is searched for is this task's choice.
         if ToolKind::of_command(self.failed) == ToolKind::Search {
@@ -373,11 +373,11 @@ impl WordChange<'_> {
     }
 }
 
-fn replacement(new: &[&str], old: &[&str]) -> Option<String> {
+fn replacement(new: &[&str], old: &[&str]) -> Option<Clause> {
     let (new, old) = (without_targets(new, old), without_targets(old, new));
     let is_only_wrapper = among(&new, "sudo env time timeout nohup xargs npx");
     (new != old && !is_only_wrapper && !new.starts_with('…') && !old.starts_with(&format!("{new} ")))
-        .then(|| format!("use `{new}` instead of `{old}`"))
+        .then(|| Clause::instead_of(Verb::Use, &new, &old))
 }
 
 /// Whether the error accounts for the change. Otherwise the agent probably went on to something else.

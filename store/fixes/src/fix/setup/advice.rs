@@ -1,9 +1,8 @@
 //! States set-up commands as advice for another task.
 
 use super::{basis, install, is_context, is_file_operation, is_hidden_path};
-use crate::fix::{Instruction, Kind, Repair};
+use crate::fix::{Clause, Instruction, Kind, Repair, Verb};
 use crate::goal::installs;
-use crate::lesson_text::set_up;
 use crate::shell::{Command, is_assignment};
 use crate::text::{basename, is_id, mentions};
 
@@ -42,7 +41,7 @@ fn instruction(repair: &Repair<'_>, chosen: &[&Command]) -> Option<Instruction> 
         key: regex!(r#" (-[pqy]|--quiet|--yes)\b|python3? -m |['"]"#).replace_all(&script, "").into_owned(),
         kind: Kind::Setup,
         generalises: !chosen.iter().any(|command| installs(command)),
-        ..Instruction::new(set_up(&script) + &place)
+        ..Instruction::new(Clause::new(Verb::FirstRun, &script, place))
     })
 }
 
@@ -64,7 +63,7 @@ pub(in crate::fix) fn set_variables(assignments: &[&str]) -> Instruction {
         regex!(r#"(?i)\b(\w*(key|token|secret|password|email|(author|committer)_name))=("[^"$]+"|[^\s"$]+)"#)
             .replace_all(&assignments, "$1=<yours>");
     let assignments = regex!(r"(/private)?/tmp/[^/\s]+").replace_all(&assignments, "<tmpdir>");
-    Instruction::new(format!("set `{assignments}` in its environment"))
+    Instruction::new(Clause::new(Verb::Set, assignments, " in its environment"))
 }
 
 /// A command without one task's files. `None` if it needs one task's ids or scratch files, or one checkout's location.
