@@ -59,7 +59,7 @@ pub use self::{
     erasure::TracesLeft,
     indexing::Analysis,
     lifecycle::{Opening, Preparation},
-    name_match::Failure,
+    name_match::{NameMatcher, NameMatcher as Failure},
     query::Query,
     remote::{
         merge::{RemoteHits, RemoteLesson},

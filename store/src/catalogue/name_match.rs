@@ -108,11 +108,12 @@ static DENIED_LINT: LazyLock<Regex> = LazyLock::new(|| pattern(r"#!?\[(?:deny|fo
 /// The lessons that were compared last, by the hash of their text. Each failure of a conversation meets the same ones.
 static NOTES: LazyLock<Memo<blake3::Hash, Arc<Note>>> = LazyLock::new(|| Memo::new(256));
 
-/// A failed command and its output, prepared for comparison with lessons that are written in prose.
+/// Compares one failed command and its output with lessons that are written in prose.
 ///
 /// It holds the weighted words and vectors of causes that the caller has found. It does not look for errors itself.
+/// `Failure` is another name for this type.
 #[derive(Debug, Clone)]
-pub struct Failure {
+pub struct NameMatcher {
     findings: Vec<Finding>,
     /// The command and the ends of the output.
     surroundings: String,
@@ -148,14 +149,14 @@ struct Note {
     chance: f32,
 }
 
-/// How many lessons have each term of a [`Failure`]. The default knows no bank.
+/// How many lessons have each term of a [`NameMatcher`]. The default knows no bank.
 #[derive(Default)]
 pub(super) struct Frequencies<'a> {
     by_term: HashMap<&'a str, usize>,
     lessons: usize,
 }
 
-impl Failure {
+impl NameMatcher {
     /// `command` may be empty.
     pub fn new(command: &str, output: &str, causes: &[Cause]) -> Self {
         let command = shorten(command, COMMAND_BYTES);

@@ -9,7 +9,7 @@ use folklore_protocol::{
     message::MAX_QUERY_BYTES,
 };
 
-use super::{Failure, Wish, excluded_tasks};
+use super::{NameMatcher, Wish, excluded_tasks};
 use crate::{
     redact::{Classes, redact},
     run::clean,
@@ -59,7 +59,7 @@ pub struct Query {
     /// The redacted output and its causes, if the query reports a failure.
     output: Option<(String, Vec<Cause>)>,
     command: String,
-    failure: OnceLock<Failure>,
+    matcher: OnceLock<NameMatcher>,
     /// The lessons that the caller knows to answer it.
     pub(super) answers: Vec<LessonId>,
     pub(super) is_strict: bool,
@@ -97,17 +97,24 @@ impl Query {
         // Lessons are extracted from redacted runs, so their signatures are those of redacted output.
         let visible = clean(raw);
         let redacted = redact(&visible, Classes::ALL).text;
-        let (errors, causes) = parsed.filter(|_| redacted == raw).unzip();
-        let errors = errors.map_or_else(|| ErrorSignature::all(&redacted), <[_]>::to_vec);
+        let (errors, known_causes) = match parsed {
+            Some((errors, causes)) if redacted == raw => (errors.to_vec(), Some(causes)),
+            _ => (ErrorSignature::all(&redacted), None),
+        };
         let is_output = is_output(&errors);
         let mut by_error = errors.iter().map(ErrorSignature::tags);
         let mut tags = by_error.next().unwrap_or_else(|| lookup_tags(&redacted));
         let main_tags = (!errors.is_empty()).then_some(tags.len());
         tags.extend(by_error.flatten());
-        let causes =
-            (is_output || !errors.is_empty()).then(|| causes.map_or_else(|| causes_in(&redacted), <[_]>::to_vec));
+        let causes = match known_causes {
+            _ if !is_output && errors.is_empty() => None,
+            Some(causes) => Some(causes.to_vec()),
+            None => Some(causes_in(&redacted)),
+        };
         for tag in causes.iter().flatten().flat_map(Cause::tags) {
-            tags.extend((!tags.iter().any(|known| known == tag)).then(|| tag.to_owned()));
+            if !tags.iter().any(|known| known == tag) {
+                tags.push(tag.to_owned());
+            }
         }
         let error = errors.into_iter().next();
         let bounded = |text: &str| shorten(&normalise(text, Lines::Many), MAX_SIMILARITY_BYTES);
@@ -117,14 +124,24 @@ impl Query {
             _ => Passages::split_redacted(&bounded(&visible), &bounded(&redacted)),
         };
         let output = causes.map(|causes| (redacted.into_owned(), causes));
-        let (command, failure, answers) = Default::default();
-        Self { passages, error, tags, main_tags, is_output, output, command, failure, answers, is_strict: false }
+        Self {
+            passages,
+            error,
+            tags,
+            main_tags,
+            is_output,
+            output,
+            command: String::new(),
+            matcher: OnceLock::new(),
+            answers: Vec::new(),
+            is_strict: false,
+        }
     }
 
     /// Adds the command that failed. It helps to find lessons in prose, and is never sent to other nodes.
     #[must_use]
     pub fn with_command(self, command: &str) -> Self {
-        Self { command: command.to_owned(), failure: OnceLock::new(), ..self }
+        Self { command: command.to_owned(), matcher: OnceLock::new(), ..self }
     }
 
     /// Adds stored lessons that are known to answer an error of the query, although they lack its tag.
@@ -139,10 +156,10 @@ impl Query {
         Self { is_strict, ..self }
     }
 
-    /// The failure that the query reports, if any.
-    pub fn failure(&self) -> Option<&Failure> {
+    /// The matcher for the failure that the query reports, if any.
+    pub fn failure(&self) -> Option<&NameMatcher> {
         let (output, causes) = self.output.as_ref().filter(|(_, causes)| !causes.is_empty())?;
-        Some(self.failure.get_or_init(|| Failure::new(&self.command, output, causes)))
+        Some(self.matcher.get_or_init(|| NameMatcher::new(&self.command, output, causes)))
     }
 
     /// The `error:` tags of the query's errors.
@@ -186,7 +203,8 @@ impl Query {
 
     /// A peer's query. Its tags were computed from the whole output, of which only a line is sent.
     pub(super) fn from_search(search: &Search) -> Self {
-        let (error, is_output) = (search.error.as_deref().and_then(ErrorSignature::of), search.is_output);
+        let error = search.error.as_deref().and_then(ErrorSignature::of);
+        let is_output = search.is_output;
         let split = if is_output && search.error.is_some() { Passages::whole } else { Passages::split };
         Self {
             passages: split(&normalise(&search.text, Lines::Many)),
@@ -200,7 +218,7 @@ impl Query {
                 .or(is_output.then_some(&search.text))
                 .map(|text| (text.clone(), causes_in(text))),
             command: String::new(),
-            failure: OnceLock::new(),
+            matcher: OnceLock::new(),
             answers: Vec::new(),
             is_strict: false,
         }
@@ -223,7 +241,7 @@ impl Query {
 
     /// The main error, if the query is tool output.
     pub(super) fn output_error(&self) -> Option<&ErrorSignature> {
-        self.error.as_ref().filter(|_| self.is_output)
+        if self.is_output { self.error.as_ref() } else { None }
     }
 
     /// Whether the query contains an error, or looks like output that may contain an unrecognised one.

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use folklore_fixes::{Analysis, CauseKind, ToolKind, applies_fix, same_goal, tags::Tags};
 use folklore_protocol::{Lesson, LessonDraft, Verdict};
-use folklore_store::catalogue::Failure;
+use folklore_store::catalogue::NameMatcher;
 use serde::{Deserialize, Serialize};
 
 use super::Episodes;
@@ -20,16 +20,16 @@ pub(crate) struct ToolCall<'a> {
     pub action: &'a str,
     pub observation: &'a str,
     pub analysis: Analysis,
-    failure: OnceLock<Failure>,
+    matcher: OnceLock<NameMatcher>,
 }
 
 impl<'a> ToolCall<'a> {
     pub fn new(action: &'a str, observation: &'a str) -> Self {
-        Self { action, observation, analysis: Analysis::of(action, observation), failure: OnceLock::new() }
+        Self { action, observation, analysis: Analysis::of(action, observation), matcher: OnceLock::new() }
     }
 
-    fn failure(&self) -> &Failure {
-        self.failure.get_or_init(|| Failure::new(self.action, self.observation, &self.analysis.causes))
+    fn matcher(&self) -> &NameMatcher {
+        self.matcher.get_or_init(|| NameMatcher::new(self.action, self.observation, &self.analysis.causes))
     }
 
     /// The tag of the error that a lesson is about by its tag, by a quotation or by a phrase.
@@ -41,7 +41,7 @@ impl<'a> ToolCall<'a> {
     /// The tag of the error that a lesson describes without quoting it. It covers the same error about other files and
     /// symbols, unless the lesson names one.
     fn described_error(&self, lesson: &LessonDraft) -> Option<String> {
-        let cause = self.failure().closest_cause(lesson)?;
+        let cause = self.matcher().closest_cause(lesson)?;
         let is_named = |name: &String| words(&lesson.content).any(|word| word == name);
         let general = cause.general.as_ref().filter(|general| !general.names.iter().any(is_named));
         Some(general.map_or(&cause.exact_tag, |general| &general.tag).clone())
@@ -97,7 +97,7 @@ impl Trial {
             Self::Failed(open) if n.saturating_sub(open.step) <= MAX_TRIAL_STEPS => open.advance(lesson, call),
             Self::Waiting | Self::Failed(_) => {
                 let is_described =
-                    || call.analysis.has_failed() && is_prose(lesson) && call.failure().is_described_by(lesson);
+                    || call.analysis.has_failed() && is_prose(lesson) && call.matcher().is_described_by(lesson);
                 (call.named_error(lesson).is_some() || is_described()).then(|| Self::start(lesson, n, call))
             }
         }

@@ -85,7 +85,7 @@ impl Description {
     }
 }
 
-pub(super) struct Failure {
+pub(super) struct FailedCall {
     /// The position in its run's `calls`.
     pub call: usize,
     /// The hash of the error's tag.
@@ -100,7 +100,7 @@ pub(super) struct RunFailures {
     pub session: String,
     /// A hash for each tool call, which is the same in every copy of the conversation.
     pub calls: Vec<u64>,
-    pub failures: Vec<Failure>,
+    pub failures: Vec<FailedCall>,
     /// The estimated cost of reflecting on the run.
     pub cost: Cost,
 }
@@ -132,7 +132,7 @@ impl FileFailures {
         steps.retain(Step::is_call);
         let calls = call_hashes(conversation, &steps);
         let mut tracker = EpisodeTracker::default();
-        let mut failures: Vec<Failure> = Vec::new();
+        let mut failures: Vec<FailedCall> = Vec::new();
         let mut open: Vec<OpenFailure> = Vec::new();
         for at in 0..steps.len() {
             let analysis = analyse(&mut steps[at]);
@@ -165,7 +165,7 @@ impl FileFailures {
             let first = failures.len();
             for cause in independent(&progress.causes) {
                 let Some(error) = self.note(cause) else { continue };
-                failures.push(Failure { call: at, error, steps: 1 });
+                failures.push(FailedCall { call: at, error, steps: 1 });
                 if let Some((_, description)) = self.errors.get_mut(&error)
                     && matches!(cause.kind, CauseKind::Pitfall | CauseKind::LintRule)
                 {
