@@ -113,6 +113,17 @@ pub(super) const EXAMPLE_WORDS: &[&str] = &["kiln", "damper", "vent", "e41"];
 /// The prompt for one run, or for several of one task, within `max` bytes of material.
 #[must_use]
 pub fn of(ask: Ask, runs: &[&Run], max: usize) -> Prompt {
+    with_steps(ask, runs, max).prompt
+}
+
+/// A prompt about runs.
+pub(super) struct RunPrompt {
+    pub prompt: Prompt,
+    /// The step that each line of the user's message shows.
+    pub line_steps: Vec<Option<render::StepNumber>>,
+}
+
+fn with_steps(ask: Ask, runs: &[&Run], max: usize) -> RunPrompt {
     let runs = &runs[..runs.len().min(if ask == Ask::Judge { 1 } else { MAX_GROUP })];
     let status = runs.first().map(|run| run.outcome.status).unwrap_or_default();
     let rules = |example: &str| format!("{RULES} At most {} lessons.\n\n{example}", ask.most());
@@ -127,16 +138,22 @@ pub fn of(ask: Ask, runs: &[&Run], max: usize) -> Prompt {
         (Ask::Lessons, _) => (rules(LESSON_EXAMPLE), FAILURE),
     };
     let each = max / runs.len().max(1);
-    let shown: Vec<String> = runs.iter().enumerate().map(|(at, run)| render::run(run, at + 1, each)).collect();
-    Prompt { system, user: format!("{}\n{question} Reply in JSON.", shown.join("\n")) }
+    let mut excerpt = render::Excerpt::default();
+    for (run, number) in runs.iter().zip(1..) {
+        excerpt.push_run(run, number, each);
+        excerpt.push_text("\n");
+    }
+    excerpt.push_text(&format!("{question} Reply in JSON."));
+    RunPrompt { prompt: Prompt { system, user: excerpt.text }, line_steps: excerpt.line_steps }
 }
 
 /// Like [`of`], with the runs shortened until the prompt has at most `tokens`. `None` if that is impossible.
-pub(super) fn fitted(ask: Ask, runs: &[&Run], mut max: usize, tokens: u64) -> Option<Prompt> {
+pub(super) fn fitted(ask: Ask, runs: &[&Run], mut max: usize, tokens: u64) -> Option<RunPrompt> {
     while max > 0 {
-        let prompt = of(ask, runs, max);
+        let shown = with_steps(ask, runs, max);
+        let prompt = &shown.prompt;
         if prompt.tokens() <= tokens {
-            return Some(prompt);
+            return Some(shown);
         }
         let percent = (tokens * 100 / prompt.tokens()).min(90) as usize;
         max = max.min(prompt.user.len()) * percent / 100;

@@ -5,7 +5,7 @@
 //! omission.
 
 use folklore_store::run::{Run, Step};
-use std::fmt::Write as _;
+use std::{fmt::Write as _, ops::Range};
 
 /// The prefix of each quoted line.
 pub const QUOTE: &str = "> ";
@@ -22,25 +22,73 @@ const MIN_TEXT_BYTES: usize = 96;
 /// The length of the marker that stands for a secret in a conversation.
 const MARKER_BYTES: usize = 21;
 
+/// A step of a prompt, by the numbers that the prompt gives it. Both start at 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct StepNumber {
+    pub run: usize,
+    pub step: usize,
+}
+
+/// Rendered runs, with the step that each line shows.
+#[derive(Default)]
+pub(super) struct Excerpt {
+    pub text: String,
+    /// One entry for each line of `text`. `None` for a line outside the steps.
+    pub line_steps: Vec<Option<StepNumber>>,
+}
+
+impl Excerpt {
+    /// Appends whole lines that belong to no step.
+    pub fn push_text(&mut self, lines: &str) {
+        self.push(lines, None);
+    }
+
+    /// Appends what [`run`] returns.
+    pub fn push_run(&mut self, run: &Run, number: usize, max: usize) {
+        let head = head(run, number, (max / 4).max(MIN_TEXT_BYTES));
+        self.push_text(&head);
+        let (steps, omitted) = fitted_steps(run, max.saturating_sub(head.len()));
+        for (at, text) in steps.iter().enumerate() {
+            let step = at + 1;
+            if !omitted.contains(&at) {
+                self.push(text, Some(StepNumber { run: number, step }));
+            } else if at == omitted.start {
+                self.push_text(&format!("[steps {step} to {}: {} steps left out here]\n", omitted.end, omitted.len()));
+            }
+        }
+    }
+
+    fn push(&mut self, lines: &str, step: Option<StepNumber>) {
+        self.text.push_str(lines);
+        self.line_steps.extend(lines.lines().map(|_| step));
+    }
+}
+
 /// Renders a run in `max` bytes, unless its first and last step alone need more. `number` names it in the prompt.
 #[must_use]
 pub fn run(run: &Run, number: usize, max: usize) -> String {
-    let head = head(run, number, (max / 4).max(MIN_TEXT_BYTES));
-    let room = max.saturating_sub(head.len());
+    let mut excerpt = Excerpt::default();
+    excerpt.push_run(run, number, max);
+    excerpt.text
+}
+
+/// The text of every step, and the steps that must be left out for the rest to fit in `room` bytes.
+fn fitted_steps(run: &Run, room: usize) -> (Vec<String>, Range<usize>) {
     let steps_within =
         |limit| -> Vec<String> { run.steps.iter().zip(1..).map(|(one, number)| step(one, number, limit)).collect() };
     for limit in TEXT_BYTES {
-        let steps = steps_within(limit).concat();
-        if steps.len() <= room {
-            return head + &steps;
+        let steps = steps_within(limit);
+        if steps.iter().map(String::len).sum::<usize>() <= room {
+            return (steps, 0..0);
         }
     }
-    let limit = (room / 8).clamp(MIN_TEXT_BYTES, 2 * MIN_TEXT_BYTES);
-    head + &both_ends(&steps_within(limit), room)
+    let steps = steps_within((room / 8).clamp(MIN_TEXT_BYTES, 2 * MIN_TEXT_BYTES));
+    let omitted = middle(&steps, room);
+    (steps, omitted)
 }
 
-/// As many steps from either end as fit, and a line that says how many are missing between them.
-fn both_ends(steps: &[String], room: usize) -> String {
+/// The steps that remain after taking as many from either end as fit.
+fn middle(steps: &[String], room: usize) -> Range<usize> {
     let mut first = 0;
     let mut last = 0;
     let mut used = OMISSION_BYTES;
@@ -58,13 +106,7 @@ fn both_ends(steps: &[String], room: usize) -> String {
             first += 1;
         }
     }
-    let gone = steps.len() - first - last;
-    let mut out = steps.iter().take(first).map(String::as_str).collect::<String>();
-    if gone > 0 {
-        let _ = writeln!(out, "[steps {} to {}: {gone} steps left out here]", first + 1, first + gone);
-    }
-    out.extend(steps.iter().skip(first + gone).map(String::as_str));
-    out
+    first..steps.len() - last
 }
 
 /// The task and outcome, with at most `limit` bytes of each text.
@@ -98,23 +140,6 @@ fn step(step: &Step, number: usize, limit: usize) -> String {
         }
     }
     out
-}
-
-/// The quoted lines of the steps in `rendered` runs, each with the numbers of its run and step.
-pub(super) fn step_lines(rendered: &str) -> impl Iterator<Item = ((usize, usize), &str)> {
-    let mut run = 0;
-    let mut step = None;
-    rendered.lines().filter_map(move |line| {
-        match line.split_once(' ')? {
-            ("RUN", number) => {
-                run = number.parse().ok()?;
-                step = None;
-            }
-            ("step", number) => step = number.parse().ok(),
-            _ => {}
-        }
-        Some(((run, step?), line.strip_prefix(QUOTE)?))
-    })
 }
 
 /// Prefixes each line with [`QUOTE`]. If the text exceeds `max` bytes, a marker replaces its middle.
@@ -186,6 +211,22 @@ mod tests {
         assert!(shown.len() <= 8_192, "{}", shown.len());
         assert!(shown.starts_with("RUN 2\n") && shown.contains("step 1\n") && shown.contains("step 1000\n"));
         assert!(shown.contains("steps left out here]"));
+    }
+
+    #[test]
+    fn each_line_is_attributed_to_its_run_and_step() {
+        let mut excerpt = Excerpt::default();
+        excerpt.push_run(&long(1_000, 400), 1, 8_192);
+        excerpt.push_text("\n");
+        excerpt.push_run(&long(2, 10), 2, 8_192);
+        assert_eq!(excerpt.text.lines().count(), excerpt.line_steps.len());
+        let steps_of = |wanted: &str| -> Vec<_> {
+            let lines = excerpt.text.lines().zip(&excerpt.line_steps).filter(|(line, _)| *line == wanted);
+            lines.map(|(_, step)| step.map(|it| (it.run, it.step))).collect()
+        };
+        assert_eq!(steps_of("> find it"), [None, None]);
+        assert_eq!(steps_of("> look 2"), [Some((1, 2)), Some((2, 2))]);
+        assert_eq!(steps_of("> look 1000"), [Some((1, 1_000))]);
     }
 
     proptest! {

@@ -10,24 +10,25 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Ask,
+    prompt::RunPrompt,
     quotation::{self, single_spaced},
-    render,
+    render::{QUOTE, StepNumber},
     trace::{self, succeeded},
 };
-use crate::service::chat::{Prompt, Schemas};
+use crate::service::chat::Schemas;
 
 /// With more quotations than this the grammar is slow, so quoting is left free.
 const MAX_LISTED_QUOTES: usize = 400;
 const MAX_QUOTE_CHARS: usize = 100;
 
 /// The schemas for the answer to `prompt`, which shows `runs`.
-pub(super) fn of(ask: Ask, prompt: &Prompt, runs: &[&Run]) -> Schemas {
+pub(super) fn of(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Schemas {
     if trace::is_decomposition(ask, runs) {
         return Schemas { constrained: answer(ask, Value::Null, true), portable: answer(ask, Value::Null, false) };
     }
     let free = citation(ask, json!({"type": "string"}), json!({"type": "integer"}), json!({"type": "integer"}));
     let free = json!({"type": "array", "items": free});
-    let mut evidence = listed_evidence(ask, &prompt.outgoing().user, runs).unwrap_or_else(|| free.clone());
+    let mut evidence = listed_evidence(ask, prompt, runs).unwrap_or_else(|| free.clone());
     evidence["minItems"] = json!(if ask == Ask::Contrast || evidence.get("prefixItems").is_some() { 2 } else { 1 });
     evidence["maxItems"] = json!(2);
     Schemas { constrained: answer(ask, evidence, true), portable: answer(ask, free, false) }
@@ -59,23 +60,18 @@ fn answer(ask: Ask, evidence: Value, bounded: bool) -> Value {
     object([("lessons", bound(json!({"type": "array", "items": lesson}), "maxItems", ask.most()))])
 }
 
-/// Evidence limited to the lines that `rendered` shows. A contrast cites a failure and then a success. A lesson from a
+/// Evidence limited to the lines that `prompt` shows. A contrast cites a failure and then a success. A lesson from a
 /// success cites an obstacle and then an action, or a small model would make up its own remedy.
-fn listed_evidence(ask: Ask, rendered: &str, runs: &[&Run]) -> Option<Value> {
-    let pieces = render::step_lines(rendered).flat_map(|(at, line)| pieces(line).map(move |piece| (at, piece)));
-    let pieces: Vec<_> = pieces.collect();
-    if pieces.len() > MAX_LISTED_QUOTES {
-        return None;
-    }
-    let mut quotes: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
+fn listed_evidence(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Option<Value> {
+    let mut quotes: BTreeMap<StepNumber, Vec<String>> = BTreeMap::new();
     let numbered = |number: usize| runs.get(number.checked_sub(1)?);
-    for ((run, step), piece) in pieces {
-        if let Ok(quote) = quotation::verify(piece, step, numbered(run)?) {
-            quotes.entry((run, step)).or_default().push(quote);
+    for (at, piece) in quotable_pieces(prompt)? {
+        if let Ok(quote) = quotation::verify(&piece, at.step, numbered(at.run)?) {
+            quotes.entry(at).or_default().push(quote);
         }
     }
     let any_of = |wanted: &dyn Fn(&Run, usize, &str) -> bool| {
-        let choices = quotes.iter().filter_map(|((number, step), lines)| {
+        let choices = quotes.iter().filter_map(|(StepNumber { run: number, step }, lines)| {
             let run = numbered(*number)?;
             let lines: Vec<&String> = lines.iter().filter(|line| wanted(run, *step, line)).collect();
             (!lines.is_empty()).then(|| citation(ask, one_of(&lines), one_of(&[number]), one_of(&[step])))
@@ -95,6 +91,24 @@ fn listed_evidence(ask: Ask, rendered: &str, runs: &[&Run]) -> Option<Value> {
         Some((first, second)) => json!({"type": "array", "prefixItems": [first, second]}),
         None => json!({"type": "array", "items": any_of(&|_, _, _| true)?}),
     })
+}
+
+/// The pieces of the steps in a prompt. They go to the provider too, so they are cut from the redacted text.
+///
+/// `None` if there are too many, or if redaction has joined lines, whose steps are then unknown.
+fn quotable_pieces(RunPrompt { prompt, line_steps }: &RunPrompt) -> Option<Vec<(StepNumber, String)>> {
+    let sent = prompt.outgoing().user;
+    if sent.lines().count() != line_steps.len() {
+        tracing::debug!("redaction joined lines of the prompt; leaving quotations unconstrained");
+        return None;
+    }
+    let mut found = Vec::new();
+    for (line, step) in sent.lines().zip(line_steps) {
+        if let Some((step, quoted)) = step.zip(line.strip_prefix(QUOTE)) {
+            found.extend(pieces(quoted).map(|piece| (step, piece.to_owned())));
+        }
+    }
+    (found.len() <= MAX_LISTED_QUOTES).then_some(found)
 }
 
 /// Whether a verified quotation of a step comes from its action.

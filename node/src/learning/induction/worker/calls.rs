@@ -130,9 +130,9 @@ impl ModelCalls<'_> {
 
     async fn ask(&self, ask: Ask, runs: &[&Run], replies: &[Reply<'_>]) -> Result<String, ModelError> {
         let fit = |room| {
-            let prompt = prompt::fitted(ask, runs, self.work.prompt_bytes as usize, room)?;
-            let schemas = schema::of(ask, &prompt, runs);
-            Some((prompt, schemas))
+            let shown = prompt::fitted(ask, runs, self.work.prompt_bytes as usize, room)?;
+            let schemas = schema::of(ask, &shown, runs);
+            Some((shown.prompt, schemas))
         };
         self.ask_fitted(fit, replies).await
     }
