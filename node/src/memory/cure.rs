@@ -16,7 +16,7 @@ use crate::{
     api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
     conversations::Conversations,
     recall::{Audience, Candidate, Selector},
-    stats::usage::{CountedError, Source},
+    stats::errors::{CountedError, Source},
     workspace::project,
 };
 

@@ -31,7 +31,7 @@ use crate::{
     learning::{ingest::Ingest, reflections::Reflections},
     privacy::sanitize::{Redactions, redacted},
     recall::deliveries::Deliveries,
-    stats::usage::Source,
+    stats::errors::Source,
 };
 
 /// Earlier lessons that `resume` delivers again.

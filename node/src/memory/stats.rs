@@ -9,7 +9,7 @@ use crate::{
     api::{Answer, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
     privacy::sanitize::redacted,
     recall::Approvals,
-    stats::usage::Source,
+    stats::errors::Source,
 };
 
 const CANDIDATES: usize = 3;

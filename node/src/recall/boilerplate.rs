@@ -7,8 +7,10 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::counts_file::{CountsFile, short_hash};
-use crate::config::private_files::FileError;
+use crate::{
+    config::private_files::FileError,
+    stats::counts_file::{CountsFile, short_hash},
+};
 
 /// A sentence is boilerplate once this many other prompts have had it.
 const OTHER_PROMPTS: usize = 2;

@@ -11,7 +11,8 @@ use folklore_fixes::{
 };
 use folklore_protocol::{Lesson, LessonKind};
 
-use super::{Candidate, Place, Selector, compact, error_history::ErrorHistory, support, tag_cache::CANDIDATES};
+use super::{Candidate, Place, Selector, compact, support, tag_cache::CANDIDATES};
+use crate::stats::errors::ErrorHistory;
 
 /// The size of a briefing's lessons in characters. With its frame, that is about 400 tokens.
 const BRIEFING_CHARS: usize = 1_450;

@@ -8,11 +8,12 @@ use std::{collections::BTreeMap, path::PathBuf};
 use folklore_protocol::{LessonId, Standing};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Candidate,
-    counts_file::{CountsFile, short_hash},
+use super::Candidate;
+use crate::{
+    api::short_id,
+    config::private_files::FileError,
+    stats::counts_file::{CountsFile, short_hash},
 };
-use crate::{api::short_id, config::private_files::FileError};
 
 const MAX_LESSONS: usize = 8_192;
 /// A phrase stops after it has brought its lesson to this many conversations in a row that did not use it.

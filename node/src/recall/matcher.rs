@@ -26,13 +26,13 @@ use folklore_store::catalogue::{Query, Wish};
 pub(crate) use self::phrases::Place;
 use self::search::Matches;
 use super::{
-    error_history::ErrorHistory,
     network_recall::{Plan, Policy},
     selection::{Candidate, Selection},
     selector::Selector,
     tag_cache::CANDIDATES,
     triggers,
 };
+use crate::stats::errors::ErrorHistory;
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;

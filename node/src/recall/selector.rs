@@ -15,14 +15,13 @@ use folklore_store::{
 use super::{
     approval::Approvals,
     audience::{Audience, Seen},
-    error_history::ErrorHistory,
     lesson_use::Counts,
     library::Library,
     selection::{Candidate, Selection},
     state::SelectionState,
     tag_cache,
 };
-use crate::{api::OtherBanks, workspace::project::ProjectHistory};
+use crate::{api::OtherBanks, stats::errors::ErrorHistory, workspace::project::ProjectHistory};
 
 /// Builds one [`Selection`] for one [`Audience`].
 pub(crate) struct Selector<'a> {

@@ -37,7 +37,7 @@ use crate::{
         Authorized, Caller,
     },
     memory::retention::Retention,
-    stats::{metrics::to_prometheus_text, usage::Source},
+    stats::{errors::Source, metrics::to_prometheus_text},
     workspace::project,
 };
 

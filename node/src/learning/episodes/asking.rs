@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{Answer, Reason},
-    recall::error_history::Recurrence,
+    stats::errors::Recurrence,
 };
 
 /// The conversations that make an error a recurring one.

@@ -46,9 +46,9 @@ use crate::{
     config::private_files::{self, HOOKS_DIR, LessonSet},
     recall::{
         Approvals, Audience, LessonUse, SelectionState, Selector,
-        error_history::ErrorHistory,
         ran::{self, RecentCommands},
     },
+    stats::errors::{ErrorHistory, learnable_tags},
     workspace::project::ProjectHistory,
 };
 
@@ -175,14 +175,14 @@ impl Episodes {
     /// Call it before [`Self::stepped`], which notes the error.
     pub fn is_repeat(&self, projects: &[String], conversation: &str, progress: &Progress) -> bool {
         let project = projects.first().map_or("", String::as_str);
-        counted_errors(progress).any(|tag| self.0.history.get(project, tag).is_repeated_by(conversation))
+        learnable_tags(&progress.causes).any(|tag| self.0.history.get(project, tag).is_repeated_by(conversation))
     }
 
     fn count(&self, scene: &Scene<'_>, progress: &Progress) -> Answer<()> {
         let project = scene.project();
         let now_ms = self.0.ingest.now_ms();
         let is_repeat = self.is_repeat(&scene.audience.projects, scene.conversation, progress);
-        for tag in counted_errors(progress) {
+        for tag in learnable_tags(&progress.causes) {
             let new_total = self.0.history.update(project, tag, |seen| seen.occur(scene.conversation, now_ms));
             if let Some(conversations @ 2..) = new_total {
                 self.report_cost(scene, tag, conversations)?;
@@ -332,10 +332,4 @@ impl<'a> Scene<'a> {
             verdicts: Vec::new(),
         }
     }
-}
-
-/// The tags of a step's errors, apart from slips and failing tests.
-fn counted_errors(progress: &Progress) -> impl Iterator<Item = &str> {
-    let causes = progress.causes.iter().filter(|it| Dismissal::of_kind(it.kind).is_none());
-    causes.flat_map(|cause| cause.tags())
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::{
     api::ErrorExample,
     privacy::sanitize::{redact_step, without_markers},
-    stats::usage::tool_name,
+    stats::errors::tool_name,
     workspace::project::touches_excluded_folder,
 };
 

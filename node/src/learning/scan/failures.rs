@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     privacy::sanitize::{redacted, strip_injected, without_markers},
-    stats::usage::independent,
+    stats::errors::independent,
     workspace::coding_agents::fingerprint,
 };
 

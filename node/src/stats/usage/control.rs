@@ -18,10 +18,10 @@ use parking_lot::Mutex;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
-use super::days::first_ms;
 use crate::{
     api::{ControlComparison, MAX_STATS_DAYS, TimeMs},
     config::private_files::{self as files, FileError, HOOKS_DIR},
+    stats::days::first_ms,
 };
 
 const FILE: &str = "control.jsonl";

@@ -5,24 +5,25 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 use folklore_protocol::BankId;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    days::{DAY_MS, Day, day_of, period},
-    failure::Failure,
-    given::GivenCounts,
-    occurrences::{ErrorOccurrences, Place},
+use super::given::GivenCounts;
+use crate::{
+    api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageCounts},
+    stats::{
+        days::{DAY_MS, Day, day_of, period},
+        errors::{ErrorOccurrences, Occurrence, Place},
+    },
 };
-use crate::api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageCounts};
 
 /// Pairs of a day and a bank: the whole period for 30 banks that are used every day.
 const MAX_ROWS: usize = 2_700;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct Ledger {
+pub(in crate::stats) struct Ledger {
     /// By day and bank id.
     pub days: BTreeMap<Day, BTreeMap<String, UsageCounts>>,
     pub errors: ErrorOccurrences,
     #[serde(default)]
-    pub given: GivenCounts,
+    pub(super) given: GivenCounts,
 }
 
 impl Ledger {
@@ -35,8 +36,8 @@ impl Ledger {
     }
 
     /// Counts the errors of one failed step or query. The day's total counts the step once.
-    pub fn add_errors(&mut self, now: TimeMs, place: &Place<'_>, failures: Vec<Failure>) {
-        if self.errors.add(now, place, failures) {
+    pub fn add_errors(&mut self, now: TimeMs, place: &Place<'_>, occurrences: Vec<Occurrence>) {
+        if self.errors.add(now, place, occurrences) {
             self.add(now, place.bank, UsageCounts { errors: 1, ..UsageCounts::default() });
         }
     }

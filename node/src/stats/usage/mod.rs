@@ -3,14 +3,10 @@
 //! Events update a bounded `Ledger` in memory, which is saved in the background. Counting therefore never waits for
 //! the disk, and reporting never scans a bank.
 
-mod attribution;
 mod control;
-mod days;
-mod failure;
 mod fix_cache;
 mod given;
-mod ledger;
-mod occurrences;
+pub(super) mod ledger;
 mod report;
 
 use std::{
@@ -29,12 +25,9 @@ use folklore_store::{replica::Commit, run::Run};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::{
-    control::{ControlGroup, ConversationCounts, Row},
-    failure::{independent, tool_name},
-    occurrences::{CountedError, Source},
-};
-use self::{failure::Failure, fix_cache::FixCache, ledger::Ledger, occurrences::Place};
+pub(crate) use self::control::{ControlGroup, ConversationCounts, Row};
+use self::{fix_cache::FixCache, ledger::Ledger};
+use super::errors::{Occurrence, Place, Source};
 use crate::{
     activity::{self, Pacer},
     api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
@@ -171,32 +164,32 @@ impl Usage {
     /// Counts the error of a step, if it failed.
     pub fn stepped(&self, bank: BankId, source: Source, task_key: &str, action: &str, observation: &str) {
         if let Some(error) = redacted_error(observation, |output| folklore_fixes::failure(action, output)) {
-            self.failed(&Place { bank, source, project: "", task_key }, vec![Failure::of_signature(&error)]);
+            self.failed(&Place { bank, source, project: "", task_key }, vec![Occurrence::of_signature(&error)]);
         }
     }
 
     /// Counts the errors of a conversation's tool call, which is already masked. `command` is kept as an example.
     pub fn called(&self, bank: BankId, project: &str, session: &str, command: Option<&str>, analysis: &Analysis) {
-        let mut failures = Failure::of_step(analysis);
+        let mut occurrences = Occurrence::of_step(analysis);
         if let Some(command) = command {
-            for failure in &mut failures {
-                failure.example = failure.example.clone().with_command(command);
+            for occurrence in &mut occurrences {
+                occurrence.example = occurrence.example.clone().with_command(command);
             }
         }
-        self.failed(&Place { bank, source: Source::Conversation, project, task_key: session }, failures);
+        self.failed(&Place { bank, source: Source::Conversation, project, task_key: session }, occurrences);
     }
 
     /// Counts the error in a query, for agents that record no steps.
     pub fn asked(&self, bank: BankId, query: &str) {
         if let Some(error) = redacted_error(query, ErrorSignature::of) {
             let place = Place { bank, source: Source::Query, project: "", task_key: "" };
-            self.failed(&place, vec![Failure::of_signature(&error)]);
+            self.failed(&place, vec![Occurrence::of_signature(&error)]);
         }
     }
 
-    fn failed(&self, place: &Place<'_>, failures: Vec<Failure>) {
-        if !failures.is_empty() {
-            self.update(|ledger| ledger.add_errors(TimeMs::now(), place, failures));
+    fn failed(&self, place: &Place<'_>, occurrences: Vec<Occurrence>) {
+        if !occurrences.is_empty() {
+            self.update(|ledger| ledger.add_errors(TimeMs::now(), place, occurrences));
         }
     }
 

@@ -2,8 +2,14 @@
 
 use folklore_protocol::BankId;
 
-use super::{CountedError, Source, Usage, days::period, occurrences::Scope};
-use crate::api::{Answer, ApiError, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts};
+use super::Usage;
+use crate::{
+    api::{Answer, ApiError, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts},
+    stats::{
+        days::period,
+        errors::{CountedError, Scope, Source},
+    },
+};
 
 impl Usage {
     /// The errors of the default period, the most frequent first. `projects` has one project's tags, or none for all.

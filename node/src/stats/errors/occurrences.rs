@@ -1,8 +1,7 @@
 //! Counts how often each error occurred, for `stats` and `cure`. An error is identified by its project and its cause.
 //!
 //! Every occurrence counts, for at most 90 days. A row quotes its error, so it is kept apart by bank and source, and is
-//! erased with its run. Learning uses [`crate::recall::error_history`] instead, which counts conversations and holds no
-//! text.
+//! erased with its run.
 
 use std::{
     cmp::Reverse,
@@ -15,11 +14,16 @@ use folklore_protocol::BankId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    attribution::{LiveCounts, ScannedCount, missed_by_hooks, session_hash},
-    days::{Day, day_of},
-    failure::{Failure, cause_of},
+    attribution::{LiveCounts, ScannedCount, missed_by_hooks},
+    counted::{Occurrence, cause_of},
 };
-use crate::api::{ErrorExample, MAX_SCANNED_SESSIONS, RepeatedError, ScannedError, TimeMs};
+use crate::{
+    api::{ErrorExample, MAX_SCANNED_SESSIONS, RepeatedError, ScannedError, TimeMs},
+    stats::{
+        counts_file::short_hash,
+        days::{Day, day_of},
+    },
+};
 
 const MAX_ERRORS: usize = 256;
 /// A query this soon after a step with the same error is about that step.
@@ -36,13 +40,13 @@ pub(crate) enum Source {
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(super) struct ErrorOccurrences {
+pub(in crate::stats) struct ErrorOccurrences {
     /// Least recently seen first.
     rows: Vec<TrackedError>,
 }
 
 /// Where a failure occurred.
-pub(super) struct Place<'a> {
+pub(in crate::stats) struct Place<'a> {
     pub bank: BankId,
     pub source: Source,
     /// The project's tag. Empty if it is not known.
@@ -52,7 +56,7 @@ pub(super) struct Place<'a> {
 }
 
 /// The errors that a report covers.
-pub(super) struct Scope<'a> {
+pub(in crate::stats) struct Scope<'a> {
     pub period: RangeInclusive<Day>,
     pub banks: &'a [String],
     pub sources: &'a [Source],
@@ -166,29 +170,29 @@ impl ErrorOccurrences {
     }
 
     /// Counts the errors of one failed step or query. Returns whether any of them was counted.
-    pub fn add(&mut self, now: TimeMs, place: &Place<'_>, mut failures: Vec<Failure>) -> bool {
-        failures.retain(|failure| !self.is_lookup(now, place, failure));
-        let is_counted = !failures.is_empty();
-        for failure in failures {
-            self.add_error(now, place, failure);
+    pub fn add(&mut self, now: TimeMs, place: &Place<'_>, mut occurrences: Vec<Occurrence>) -> bool {
+        occurrences.retain(|occurrence| !self.is_lookup(now, place, occurrence));
+        let is_counted = !occurrences.is_empty();
+        for occurrence in occurrences {
+            self.add_error(now, place, occurrence);
         }
         is_counted
     }
 
     /// Whether a query is about a step that has been counted.
-    fn is_lookup(&self, now: TimeMs, place: &Place<'_>, failure: &Failure) -> bool {
+    fn is_lookup(&self, now: TimeMs, place: &Place<'_>, occurrence: &Occurrence) -> bool {
         let is_step = |it: &TrackedError| match it.source {
             Source::Query => false,
             Source::Run => it.bank == place.bank.to_string(),
             // An agent's hooks and its queries often use different banks.
             Source::Conversation => !it.is_scanned(),
         };
-        let is_same = |it: &TrackedError| it.cause == failure.cause || it.example.tag == failure.example.tag;
+        let is_same = |it: &TrackedError| it.cause == occurrence.cause || it.example.tag == occurrence.example.tag;
         let is_recent = |it: &TrackedError| now.0.abs_diff(it.last_seen.0) < LOOKUP_MS;
         place.source == Source::Query && self.rows.iter().any(|it| is_same(it) && is_recent(it) && is_step(it))
     }
 
-    fn add_error(&mut self, now: TimeMs, place: &Place<'_>, Failure { cause, example }: Failure) {
+    fn add_error(&mut self, now: TimeMs, place: &Place<'_>, Occurrence { cause, example }: Occurrence) {
         let bank = place.bank.to_string();
         let is_same = |it: &TrackedError| {
             it.bank == bank && it.project == place.project && it.source == place.source && it.cause == cause
@@ -266,7 +270,7 @@ impl ErrorOccurrences {
 
     /// Removes the errors whose texts came from a task, and what scans counted in `session`.
     pub fn erase(&mut self, task_key: &str, session: Option<&str>) {
-        if let Some(hash) = session.map(session_hash) {
+        if let Some(hash) = session.map(short_hash) {
             for error in &mut self.rows {
                 error.scanned.retain(|it| !it.sessions.contains(&hash));
             }
@@ -308,10 +312,10 @@ mod tests {
     use super::*;
     use crate::{
         api::{MAX_STATS_DAYS, ScannedConversation},
-        stats::usage::{
-            attribution::MAX_LIVE_SESSIONS,
+        stats::{
             days::{DAY_MS, period},
-            ledger::Ledger,
+            errors::attribution::MAX_LIVE_SESSIONS,
+            usage::ledger::Ledger,
         },
     };
 
@@ -322,10 +326,10 @@ mod tests {
     }
 
     /// Signatures ignore numbers, so the module's name is spelt in letters.
-    fn missing_module(number: usize) -> Failure {
+    fn missing_module(number: usize) -> Occurrence {
         let name: String = number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'k')).collect();
         let error = ErrorSignature::of(&format!("ModuleNotFoundError: No module named 'lib{name}'")).unwrap();
-        Failure::of_signature(&error)
+        Occurrence::of_signature(&error)
     }
 
     fn place(source: Source, task_key: &str) -> Place<'_> {
@@ -334,7 +338,7 @@ mod tests {
 
     /// An error that occurred once in each of the first `sessions` sessions.
     fn scanned(number: usize, sessions: usize) -> ScannedError {
-        let Failure { cause, example } = missing_module(number);
+        let Occurrence { cause, example } = missing_module(number);
         let conversation = |n: usize| ScannedConversation { sessions: vec![n.to_string()], count: 1 };
         let conversations = (0..sessions).map(conversation).collect();
         ScannedError { tag: cause, example, task_key: "task".into(), last_seen: day(0), conversations }

@@ -13,7 +13,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::config::private_files::{self as files, FileError};
 
-pub(super) struct CountsFile<T> {
+pub(crate) struct CountsFile<T> {
     path: PathBuf,
     counts: Mutex<T>,
     unsaved: AtomicBool,
@@ -24,7 +24,14 @@ pub(super) struct CountsFile<T> {
 impl<T: Clone + Default + Serialize + DeserializeOwned> CountsFile<T> {
     /// An unreadable file restarts the counts from zero.
     pub fn open(path: PathBuf) -> Self {
-        let counts = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
+        let read = || match files::optional(fs::read(&path))? {
+            Some(bytes) => Ok(serde_json::from_slice(&bytes)?),
+            None => Ok(T::default()),
+        };
+        let counts = files::at(&path, read).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read a file of counts; they restart from zero");
+            T::default()
+        });
         Self { path, counts: Mutex::new(counts), unsaved: AtomicBool::new(false), saving: Mutex::default() }
     }
 
@@ -51,6 +58,6 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> CountsFile<T> {
 }
 
 /// 32 bits of the hash of `text`, in hex. It stands for a text in a file that must hold none.
-pub(super) fn short_hash(text: &str) -> String {
+pub(crate) fn short_hash(text: &str) -> String {
     blake3::hash(text.as_bytes()).to_hex()[..8].to_owned()
 }

@@ -1,6 +1,6 @@
-//! Decides which errors of a failed step are counted, and under which key. `scan` and the statistics agree on both.
+//! The example that the statistics keep of an error: redacted, and within size limits.
 
-use folklore_fixes::{Analysis, Cause, CauseKind, ErrorSignature, ToolKind, causes_in};
+use folklore_fixes::{Cause, CauseKind, ToolKind};
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::clean;
 
@@ -14,50 +14,13 @@ const MAX_COMMAND_BYTES: usize = 200;
 /// A longer fix is left out, because part of one would mislead.
 const MAX_FIX_BYTES: usize = 300;
 
-/// One occurrence of an error. Its texts are redacted.
-pub(super) struct Failure {
-    /// The [`Cause::id`] under which it is counted.
-    pub cause: String,
-    pub example: ErrorExample,
-}
-
-impl Failure {
-    /// An error of which only the line is known.
-    pub fn of_signature(error: &ErrorSignature) -> Self {
-        let example = ErrorExample::new(error.tag(), error.line());
-        Self { cause: cause_of(&example), example }
-    }
-
-    /// The errors of a step. A failing test is known by its line, and a slip counts only if it has an error line.
-    pub fn of_step(analysis: &Analysis) -> Vec<Self> {
-        let is_counted = |cause: &&Cause| match cause.kind {
-            CauseKind::FailedCheck => false,
-            CauseKind::Slip => analysis.error.is_some(),
-            _ => true,
-        };
-        let of_cause = |cause: &Cause| Self { cause: cause.id().to_owned(), example: ErrorExample::of(cause) };
-        let failures: Vec<_> = independent(&analysis.causes).filter(is_counted).map(of_cause).collect();
-        if failures.is_empty() { analysis.error.iter().map(Self::of_signature).collect() } else { failures }
-    }
-}
-
-/// The first cause and all lint rules. Further error lines mostly follow from the first.
-pub(crate) fn independent(causes: &[Cause]) -> impl Iterator<Item = &Cause> {
-    causes.iter().enumerate().filter(|(n, cause)| *n == 0 || cause.kind == CauseKind::LintRule).map(|(_, cause)| cause)
-}
-
-/// The key of an error whose step is not known.
-pub(super) fn cause_of(example: &ErrorExample) -> String {
-    causes_in(&example.line).first().map_or(example.tag.as_str(), Cause::id).to_owned()
-}
-
 /// The tool that an action calls. `None` for a shell command.
 pub(crate) fn tool_name(action: &str) -> Option<&str> {
     action.split_once(' ').filter(|(_, arguments)| arguments.starts_with("{\"")).map(|(tool, _)| tool)
 }
 
 impl ErrorExample {
-    pub(super) fn new(tag: String, line: &str) -> Self {
+    pub(in crate::stats) fn new(tag: String, line: &str) -> Self {
         Self { tag, line: shorten(line, MAX_LINE_BYTES), command: None, fix: None }
     }
 
@@ -84,7 +47,7 @@ impl ErrorExample {
     }
 
     /// An example from a client, redacted and within the limits.
-    pub(super) fn sanitized(self) -> Self {
+    pub(in crate::stats) fn sanitized(self) -> Self {
         let sanitize = |text: &str| redacted(&clean(text));
         let mut example = Self::new(self.tag, &sanitize(&self.line));
         if let Some(command) = self.command {

@@ -7,13 +7,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::days::Day;
-use crate::api::ScannedConversation;
+use crate::{
+    api::ScannedConversation,
+    stats::{counts_file::short_hash, days::Day},
+};
 
 /// The sessions that are remembered for one error. The occurrences in further ones are counted without attribution.
 pub(super) const MAX_LIVE_SESSIONS: usize = 64;
 
-/// The occurrences that hooks have counted, by [`session_hash`].
+/// The occurrences that hooks have counted, by [`short_hash`].
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct LiveCounts(BTreeMap<String, u32>);
 
@@ -23,7 +25,7 @@ impl LiveCounts {
     }
 
     pub fn add(&mut self, session: &str) {
-        let hash = session_hash(session);
+        let hash = short_hash(session);
         if self.0.len() < MAX_LIVE_SESSIONS || self.0.contains_key(&hash) {
             let count = self.0.entry(hash).or_default();
             *count = count.saturating_add(1);
@@ -42,7 +44,7 @@ impl LiveCounts {
 /// The occurrences that a scan found in one conversation.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct ScannedCount {
-    /// The [`session_hash`] of the original session, and of those that resume or fork it.
+    /// The [`short_hash`] of the original session, and of those that resume or fork it.
     pub sessions: Vec<String>,
     pub count: u32,
     /// The day of the latest scan. Transcripts do not reliably date their steps.
@@ -51,7 +53,7 @@ pub(super) struct ScannedCount {
 
 impl ScannedCount {
     pub fn new(conversation: &ScannedConversation, day: Day) -> Self {
-        let sessions = conversation.sessions.iter().map(|session| session_hash(session)).collect();
+        let sessions = conversation.sessions.iter().map(|session| short_hash(session)).collect();
         Self { sessions, count: conversation.count, day }
     }
 }
@@ -70,8 +72,4 @@ pub(super) fn missed_by_hooks<'a>(
     });
     let attributed = live.iter().map(|counts| counts.total()).sum();
     missed.sum::<u64>().saturating_sub(live_total.saturating_sub(attributed))
-}
-
-pub(super) fn session_hash(session: &str) -> String {
-    blake3::hash(session.as_bytes()).to_hex()[..8].to_owned()
 }

@@ -1,8 +1,5 @@
 //! Counts, per project, the conversations in which each error occurred, and the requests for a lesson about it.
 //!
-//! This is the count that learning and ranking go by. The occurrences that `stats` shows are counted apart from it,
-//! because they expire and are erased with their runs.
-//!
 //! It also binds an error to a lesson that has helped with it but lacks its tag. The file holds tags, ids and numbers
 //! but no text, and later conversations restore what it loses, so it is saved in the background.
 
@@ -11,8 +8,10 @@ use std::{cmp::Reverse, collections::BTreeMap, path::PathBuf};
 use folklore_protocol::LessonId;
 use serde::{Deserialize, Serialize};
 
-use super::counts_file::{CountsFile, short_hash};
-use crate::config::private_files::FileError;
+use crate::{
+    config::private_files::FileError,
+    stats::counts_file::{CountsFile, short_hash},
+};
 
 const MAX_ERRORS: usize = 8_192;
 /// Conversations that are remembered per error, so that interleaved ones count once each.
