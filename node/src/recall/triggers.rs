@@ -20,7 +20,10 @@ use folklore_store::{
 };
 
 pub(crate) use self::index::{Trigger, TriggerIndex};
-use crate::api::{Answer, ApiError};
+use crate::{
+    api::{Answer, ApiError},
+    privacy::sanitize::placeholder,
+};
 
 const MAX_PHRASE_BYTES: usize = 200;
 /// A shorter phrase occurs by chance. Two Chinese or Japanese characters have six bytes.
@@ -80,11 +83,7 @@ pub(crate) fn is_too_general(phrase: &str) -> bool {
 
 /// The parts of a phrase between the placeholders that redaction left in it.
 fn literal_parts(phrase: &str) -> impl Iterator<Item = &str> {
-    let mut parts: Vec<&str> = phrase.split("[REDACTED").collect();
-    for part in parts.iter_mut().skip(1) {
-        *part = part.split_once(']').map_or("", |(_, after)| after);
-    }
-    parts.into_iter().map(str::trim).filter(|part| !part.is_empty())
+    placeholder::split(phrase).map(str::trim).filter(|part| !part.is_empty())
 }
 
 /// The longest of the [`literal_parts`], which is the one that is searched for.

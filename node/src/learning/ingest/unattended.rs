@@ -9,7 +9,10 @@ use folklore_store::{
 
 use crate::{
     learning::induction::reflection::is_bare_message,
-    privacy::sanitize::words::{is_function_word, pieces},
+    privacy::sanitize::{
+        placeholder,
+        words::{is_function_word, pieces},
+    },
     recall::triggers::set_phrases,
 };
 
@@ -26,7 +29,7 @@ pub(super) fn as_observation(lesson: &Lesson) -> Option<Lesson> {
     let mut fields = LessonDraft { content: format!("{}\n{CAVEAT}", lesson.content), ..lesson.fields().clone() };
     if fields.tags.iter().any(|tag| tag == UNMARKED_ERROR) {
         // A placeholder in a phrase stands for any text.
-        let phrase = fields.task.replace('…', "[REDACTED:value]");
+        let phrase = fields.task.replace('…', &placeholder::of_kind(placeholder::UNNAMED));
         if let Err(error) = set_phrases(&mut fields, &[phrase]) {
             tracing::debug!(%error, "only the briefing will give a fix");
         }

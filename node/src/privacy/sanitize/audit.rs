@@ -1,12 +1,10 @@
 //! Finds the private values that a stored lesson still contains, for `doctor --secrets` and for holding the lesson.
 
-use std::sync::LazyLock;
-
 use folklore_fixes::tags::{CORRECTION, RECOVERY};
 use folklore_protocol::{Evidence, LessonDraft};
-use regex::Regex;
 
 use super::{
+    placeholder,
     scan::{Syntax, is_labelled_id, scan},
     span::{Reason, Span},
 };
@@ -35,9 +33,7 @@ pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool
 
 /// The reason for each private value in one field of a lesson. The lesson's `content` may label a value as an id.
 fn private_values(text: &str, content: &str) -> Vec<Reason> {
-    static PLACEHOLDER: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
-    let text = PLACEHOLDER.replace_all(text, "<>");
+    let text = placeholder::replace_all(text, "<>");
     let is_supplied = |span: &Span| {
         let value = span.value(&text);
         // An id in a quoted error is opaque too, but it is not a supplied value.

@@ -20,7 +20,7 @@ use folklore_store::{
 
 use super::{
     marker::{self, Fingerprint},
-    render,
+    placeholder, render,
     scan::{Syntax, credential_patterns, scan},
     shape::Shape,
     span::{Reason, Span, disjoint},
@@ -83,7 +83,7 @@ fn mark_credentials(text: &mut String, output: &mut String) {
     let spans = credential_patterns(text);
     if !spans.is_empty() {
         *text = render::replace(text, &spans, |span| {
-            mark_credential(span.value(text), output).unwrap_or_else(|| format!("[REDACTED:{}]", span.name))
+            mark_credential(span.value(text), output).unwrap_or_else(|| placeholder::of_kind(&span.name))
         });
     }
 }
@@ -92,7 +92,7 @@ fn mark_credentials(text: &mut String, output: &mut String) {
 ///
 /// With a placeholder instead, a lesson could repeat the value without that context, and no rule would recognise it.
 fn mark_credential(value: &str, output: &mut String) -> Option<String> {
-    let is_single_value = !value.is_empty() && !value.contains("[REDACTED:") && !value.contains('\n');
+    let is_single_value = !value.is_empty() && !placeholder::occurs_in(value) && !value.contains('\n');
     if !is_single_value || fires(value, Classes::CREDENTIAL).is_some() {
         return None;
     }

@@ -13,6 +13,7 @@ mod conversation;
 mod injected;
 mod marker;
 mod names;
+pub(crate) mod placeholder;
 mod redactions;
 mod render;
 mod scan;

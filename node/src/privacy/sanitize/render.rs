@@ -2,6 +2,7 @@
 
 use super::{
     marker::{self, Fingerprint},
+    placeholder,
     shape::Shape,
     span::{Reason, Span},
     text::unescape,
@@ -21,7 +22,7 @@ pub(super) fn markers(text: &str, spans: &[Span]) -> String {
 
 /// Replaces each span by a placeholder with its name, such as `[REDACTED:db-pw]`, for a lesson.
 pub(super) fn placeholders(text: &str, spans: &[Span]) -> String {
-    replace(text, spans, |span| placeholder(&span.name))
+    replace(text, spans, |span| placeholder_for(&span.name))
 }
 
 /// Replaces markers by placeholders, for text that a model or a person will read.
@@ -41,11 +42,11 @@ pub(super) fn replace(text: &str, spans: &[Span], mut with: impl FnMut(&Span) ->
     out + &text[copied..]
 }
 
-fn placeholder(name: &str) -> String {
+fn placeholder_for(name: &str) -> String {
     let words: Vec<&str> = pieces(name).filter(|word| word.is_ascii()).collect();
     let mut kind = words.join("-").to_lowercase();
     kind.truncate(MAX_NAME_BYTES);
     // A name that looks generated may itself be a secret.
     let is_usable = kind.len() >= 2 && Shape::of(name) != Shape::Opaque;
-    format!("[REDACTED:{}]", if is_usable { kind.trim_end_matches('-') } else { "value" })
+    placeholder::of_kind(if is_usable { kind.trim_end_matches('-') } else { placeholder::UNNAMED })
 }

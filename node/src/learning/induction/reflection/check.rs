@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{KnownLesson, MAX_OPERATIONS, Note, NoteKind, Operation, Reflection, Replaceable, digest::Voice};
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
-    privacy::sanitize::brief,
+    privacy::sanitize::{brief, placeholder},
     service::chat::Prompt,
 };
 
@@ -20,9 +20,6 @@ pub(super) const MAX_REFLECTED_PHRASES: usize = 4;
 const MIN_QUOTE_CHARS: usize = 6;
 /// Four such phrases fit a lesson's condition.
 const MAX_REFLECTED_PHRASE_BYTES: usize = 120;
-
-/// What stands for a secret in a prompt. Its number depends on how much of the conversation was shown.
-static REDACTED: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]").expect("the pattern is valid"));
 
 /// The usable operations of an answer, and what is wrong with the others.
 #[derive(Debug, Default)]
@@ -160,7 +157,7 @@ impl Checker<'_> {
         let searched = [sources.as_slice(), &[text.as_str()]].concat().join("\n").to_lowercase();
         let mut when = written.when.unwrap_or_default();
         when.retain(|phrase| !phrase.trim().is_empty() && phrase.len() <= MAX_REFLECTED_PHRASE_BYTES);
-        when.retain(|phrase| !REDACTED.is_match(phrase) && searched.contains(&masked_line(phrase).to_lowercase()));
+        when.retain(|phrase| !placeholder::occurs_in(phrase) && searched.contains(&masked_line(phrase).to_lowercase()));
         when.truncate(MAX_REFLECTED_PHRASES);
         Ok(Note {
             kind: written.kind,
@@ -195,9 +192,9 @@ fn overlap(one: &Operation, other: &Operation) -> bool {
     one == other || subject(one).is_some() && subject(one) == subject(other)
 }
 
-/// A text on one line, with the same placeholder for every secret.
+/// A text on one line, with the same placeholder for every secret. Their numbers depend on how much was shown.
 fn masked_line(text: &str) -> String {
-    single_spaced(&REDACTED.replace_all(text, "<redacted>"))
+    single_spaced(&placeholder::replace_all(text, "<redacted>"))
 }
 
 fn numbers(text: &str) -> impl Iterator<Item = &str> {
