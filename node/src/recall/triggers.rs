@@ -28,11 +28,13 @@ use crate::{
 const MAX_PHRASE_BYTES: usize = 200;
 /// A shorter phrase occurs by chance. Two Chinese or Japanese characters have six bytes.
 const MIN_PHRASE_BYTES: usize = 3;
+/// A reflection's limits are lower, so that any phrases within them fit a lesson's condition together.
+pub(crate) const MAX_REFLECTED_PHRASES: usize = 4;
+const MAX_REFLECTED_PHRASE_BYTES: usize = 120;
 
 /// Adds an author's phrases to a lesson. Returns those that were left out because they are too general.
 ///
-/// A phrase that breaks a limit refuses the whole lesson, with a reason, so that its author can try again. A reflection
-/// cannot try again, so its check drops such phrases first.
+/// A phrase that breaks a limit refuses the whole lesson, with a reason, so that its author can try again.
 pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> Answer<Vec<String>> {
     if given.len() > MAX_PHRASES {
         return Err(ApiError::bad_request(format!("a lesson takes at most {MAX_PHRASES} phrases")));
@@ -56,6 +58,15 @@ pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> Answer<
         }
     }
     Ok(too_general)
+}
+
+/// The phrases of a reflection that [`set_phrases`] will not refuse. A reflection cannot try again.
+pub(crate) fn reflected_phrases(mut phrases: Vec<String>) -> Vec<String> {
+    phrases.retain(|phrase| {
+        !phrase.trim().is_empty() && phrase.len() <= MAX_REFLECTED_PHRASE_BYTES && !placeholder::occurs_in(phrase)
+    });
+    phrases.truncate(MAX_REFLECTED_PHRASES);
+    phrases
 }
 
 /// Gives a replacement the phrases of the lesson that it replaces, as far as they fit. A task that still uses the old
@@ -109,6 +120,26 @@ mod tests {
         for phrase in ["tsc", "E0463", "changelog", "release notes", "go test", "--update", "部署"] {
             assert!(!is_too_general(phrase), "{phrase}");
         }
+    }
+
+    #[test]
+    fn the_phrases_of_a_reflection_are_never_refused() {
+        let longest =
+            ["p", "q", "r", "s", "t"].map(|letter| format!("--{}", letter.repeat(MAX_REFLECTED_PHRASE_BYTES - 2)));
+        let unusable = [" ".to_owned(), "x".repeat(MAX_PHRASE_BYTES + 1), "log in as [REDACTED:email]".to_owned()];
+        let kept = reflected_phrases([&unusable[..], &longest].concat());
+        let mut lesson = LessonDraft {
+            kind: folklore_protocol::LessonKind::Strategy,
+            title: String::new(),
+            applies_when: String::new(),
+            not_when: String::new(),
+            content: String::new(),
+            task: String::new(),
+            domain: String::new(),
+            tags: Vec::new(),
+        };
+        assert!(set_phrases(&mut lesson, &kept).unwrap().is_empty());
+        assert_eq!(phrases(&lesson).collect::<Vec<_>>(), longest[..MAX_REFLECTED_PHRASES]);
     }
 
     #[test]

@@ -10,16 +10,14 @@ use super::{KnownLesson, MAX_OPERATIONS, Note, NoteKind, Operation, Reflection, 
 use crate::{
     learning::induction::{answer, quotation::single_spaced, render::QUOTE},
     privacy::sanitize::{brief, placeholder},
+    recall::triggers::reflected_phrases,
     service::chat::Prompt,
 };
 
 /// Well above the 50 words that are asked for.
 pub(super) const MAX_TEXT_CHARS: usize = 600;
-pub(super) const MAX_REFLECTED_PHRASES: usize = 4;
 /// The letters and digits without which a quotation proves nothing.
 const MIN_QUOTE_CHARS: usize = 6;
-/// Four such phrases fit a lesson's condition.
-const MAX_REFLECTED_PHRASE_BYTES: usize = 120;
 
 /// The usable operations of an answer, and what is wrong with the others.
 #[derive(Debug, Default)]
@@ -156,13 +154,11 @@ impl Checker<'_> {
         // A bad phrase is not worth a second call.
         let searched = [sources.as_slice(), &[text.as_str()]].concat().join("\n").to_lowercase();
         let mut when = written.when.unwrap_or_default();
-        when.retain(|phrase| !phrase.trim().is_empty() && phrase.len() <= MAX_REFLECTED_PHRASE_BYTES);
-        when.retain(|phrase| !placeholder::occurs_in(phrase) && searched.contains(&masked_line(phrase).to_lowercase()));
-        when.truncate(MAX_REFLECTED_PHRASES);
+        when.retain(|phrase| searched.contains(&masked_line(phrase).to_lowercase()));
         Ok(Note {
             kind: written.kind,
             text,
-            when,
+            when: reflected_phrases(when),
             always: written.always.unwrap_or_default(),
             temporary: written.temporary.unwrap_or_default(),
             risky: written.risky.unwrap_or_default(),

@@ -5,11 +5,12 @@ use serde_json::{Value, json};
 
 use super::{
     MAX_OPERATIONS, Reflection, Replaceable, Transcript,
-    check::{MAX_REFLECTED_PHRASES, MAX_TEXT_CHARS},
+    check::MAX_TEXT_CHARS,
     digest::{DETAILS, shortened},
 };
 use crate::{
     learning::induction::render::quoted,
+    recall::triggers::MAX_REFLECTED_PHRASES,
     service::chat::{Prompt, Schemas, estimate_tokens},
 };
 
