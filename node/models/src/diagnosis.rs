@@ -39,23 +39,35 @@ pub enum Cause {
     CutOff,
 }
 
-/// Lowercase phrases; the first match wins.
+/// The causes of Folklore's own messages. The released [`CallError`](crate::CallError) has no field for a cause, so each
+/// constant serves as a code, whatever its wording.
+const OWN_MESSAGES: [(&str, Cause); 6] = [
+    (OVERFLOW, Cause::Overflow),
+    (FILTERED, Cause::Filtered),
+    (LOOPING, Cause::Looping),
+    (GREEDY_LOOP, Cause::Setting),
+    (SUSPENDED, Cause::Account),
+    (CUT_OFF, Cause::CutOff),
+];
+
+/// Providers' phrases, in lower case. The first match wins.
 const PHRASES: &[(Cause, &[&str])] = &[
-    (Cause::Filtered, &[FILTERED, "content_filter", "content filter", "content management policy", "usage policy"]),
-    (Cause::Account, &["api key", "api_key", "credit balance", "usage limits", "failed_precondition", SUSPENDED]),
+    (Cause::Filtered, &["content_filter", "content filter", "content management policy", "usage policy"]),
+    (Cause::Account, &["api key", "api_key", "credit balance", "usage limits", "failed_precondition"]),
     (Cause::Overflow, &["context length", "context_length", "context size", "context window", "context limit"]),
     (Cause::Overflow, &["is too long", "too large to process", "request too large", "input token count"]),
     (Cause::Overflow, &["maximum input length", "maximum model length"]),
     (Cause::Setting, &["temperature", "effort", "thinking"]),
     (Cause::Schema, &["schema", "grammar", "response_format", "response format", "json mode", "structured output"]),
     (Cause::Schema, &["output_config", "output format"]),
-    (Cause::Looping, &[LOOPING]),
-    (Cause::CutOff, &[CUT_OFF]),
 ];
 
 impl Cause {
     /// Classifies an error message by its wording.
     pub fn of(message: &str) -> Option<Self> {
+        if let Some((_, cause)) = OWN_MESSAGES.iter().find(|(own, _)| message.contains(own)) {
+            return Some(*cause);
+        }
         let message = message.to_lowercase();
         let found = PHRASES.iter().find(|(_, phrases)| phrases.iter().any(|phrase| message.contains(phrase)));
         found.map(|(cause, _)| *cause)
