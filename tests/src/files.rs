@@ -64,6 +64,26 @@ pub fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
+/// Every file below a path, with its bytes. If one is renamed or deleted before it is read, all are read again.
+pub fn contents(path: &Path) -> io::Result<Vec<(PathBuf, Vec<u8>)>> {
+    let mut all = Vec::new();
+    for file in files(path)? {
+        match fs::read(&file) {
+            Ok(bytes) => all.push((file, bytes)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !file.is_symlink() => return contents(path),
+            // A socket or a dangling link has no bytes, and Windows lets nobody read a locked file.
+            Err(_) if !file.is_file() || cfg!(windows) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(all)
+}
+
+/// Whether a file below a path contains `text`.
+pub fn contains(path: &Path, text: &str) -> bool {
+    contents(path).expect("the files can be read").iter().any(|(_, bytes)| find(bytes, text.as_bytes()).is_some())
+}
+
 /// Where `needle` stands in `hay`, if anywhere.
 pub fn find(hay: &[u8], needle: &[u8]) -> Option<usize> {
     let first = *needle.first()?;

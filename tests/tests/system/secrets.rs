@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 
 use folklore_tests::{
     Node, PATIENCE,
-    files::{files, find},
+    files::{contains, contents, find},
     inputs::{Dice, hotel_file, hotel_run, lesson, write},
     model::Model,
     node::{join, same_root, text},
@@ -87,8 +87,7 @@ fn trajectory_with(secret: &Secret, n: usize) -> Value {
 #[track_caller]
 fn nowhere_in(path: &Path, secrets: &[Secret]) -> (usize, u64) {
     let (mut searched, mut bytes) = (0, 0);
-    for file in files(path).expect("the directory can be read") {
-        let Ok(content) = fs::read(&file) else { continue };
+    for (file, content) in contents(path).expect("the directory can be read") {
         assert_eq!(found_in(&content, secrets), None, "in {}", file.display());
         searched += 1;
         bytes += content.len() as u64;
@@ -301,8 +300,7 @@ fn planted_secrets_are_neither_on_disk_nor_at_a_model_nor_in_logs_nor_in_answers
     assert!(lessons > secrets.len(), "{lessons}");
     // What stood around the secrets is there, or searching for them would show nothing.
     for (node, around) in [(&a, "boiler login --step 2"), (&b, "used")] {
-        let mut stored = files(node.data()).expect("a home").into_iter().filter_map(|file| fs::read(file).ok());
-        assert!(stored.any(|content| find(&content, around.as_bytes()).is_some()), "{around}");
+        assert!(contains(node.data(), around), "{around}");
     }
 
     // The texts of the bank, and what was asked at B, which looks for lessons when a run is resumed.
@@ -327,9 +325,9 @@ fn planted_secrets_are_neither_on_disk_nor_at_a_model_nor_in_logs_nor_in_answers
     let forgotten = b.teach(&lesson("forgotten"));
     assert_eq!(b.json(["forget", &forgotten])["erased"], true);
     let on_disk = [&secrets[..], &ended].concat();
-    let b_has = files(b.data()).expect("a home").into_iter().filter_map(|file| fs::read(file).ok());
+    let b_has = contents(b.data()).expect("a home");
     assert!(
-        b_has.into_iter().any(|content| found_in(&content, &open).is_some()),
+        b_has.into_iter().any(|(_, content)| found_in(&content, &open).is_some()),
         "what is open is found by this search"
     );
     let mut all = (0, 0);

@@ -1,11 +1,8 @@
 //! Withdrawn and erased lessons, checked in the files of each member's home.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
-use folklore_tests::{
-    Link,
-    files::{files, find},
-};
+use folklore_tests::{Link, files};
 
 use super::*;
 
@@ -14,8 +11,7 @@ const CONTENT: &str = "Sign in to staging as vermilion.";
 
 /// Whether a file below `path` has the lesson's rarest word, in its body or as an index term.
 fn has_word(path: &Path) -> bool {
-    let all = files(path).expect("a listing");
-    all.iter().any(|file| fs::read(file).is_ok_and(|bytes| find(&bytes, WORD.as_bytes()).is_some()))
+    files::contains(path, WORD)
 }
 
 /// Checks that `node` has no trace of the text once it has synced, and misses nothing.

@@ -5,9 +5,11 @@ mod bundle;
 mod erasure;
 mod export;
 
-use std::{fs, path::Path};
-
-use folklore_tests::{Node, files, node::text};
+use folklore_tests::{
+    Node,
+    files::{self, contains},
+    node::text,
+};
 use serde_json::{Value, json};
 
 fn path(node: &Node, name: &str) -> String {
@@ -46,10 +48,6 @@ fn run_names(node: &Node) -> Vec<String> {
     let mut names: Vec<_> = runs["runs"].as_array().unwrap().iter().map(|run| text(&run["name"])).collect();
     names.sort();
     names
-}
-
-fn contains(dir: &Path, needle: &str) -> bool {
-    files::files(dir).unwrap().iter().any(|file| files::find(&fs::read(file).unwrap(), needle.as_bytes()).is_some())
 }
 
 /// Truncated, extended and altered versions of a bundle or backup, each with the error that it must give.

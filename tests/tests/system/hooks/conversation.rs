@@ -211,6 +211,5 @@ impl<'a> Conversation<'a> {
 
 /// Whether any file in a node's home contains `text`.
 pub fn home_contains(node: &Node, text: &str) -> bool {
-    let files = folklore_tests::files::files(node.data()).unwrap();
-    files.iter().flat_map(fs::read).any(|bytes| folklore_tests::files::find(&bytes, text.as_bytes()).is_some())
+    folklore_tests::files::contains(node.data(), text)
 }
