@@ -9,7 +9,9 @@ mod teach;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_protocol::{BankId, Claim, LessonDraft, LessonId, LessonKind, canonical::Lines, claim::MAX_REASON_BYTES};
+use folklore_protocol::{
+    BankId, Claim, LessonDraft, LessonId, LessonKind, RunDigest, canonical::Lines, claim::MAX_REASON_BYTES,
+};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{FindError, Listed, Wish},
@@ -60,7 +62,8 @@ impl Lessons {
 
     /// Resolves a prefix that is ambiguous among all banks within one of them.
     fn resolve_in(&self, bank: BankId, prefix: &str) -> Answer<LessonId> {
-        let (options, mut found) = (Wish { bank: Some(bank), ..Wish::default() }, Vec::new());
+        let options = Wish { bank: Some(bank), ..Wish::default() };
+        let mut found = Vec::new();
         for offset in (0..).step_by(api::MAX_LIST_LIMIT) {
             let (page, total) = self.banks.catalogue.list(&options, offset, api::MAX_LIST_LIMIT)?;
             found.extend(page.iter().map(|item| item.lesson.id()).filter(|id| id.to_string().starts_with(prefix)));
@@ -77,23 +80,19 @@ impl Lessons {
 
     pub fn rate(&self, ForBank { request, bank }: ForBank<api::RateRequest>) -> Answer<NewStanding> {
         let id = self.resolve(&request.id)?;
-        let run =
-            match &request.run {
-                None => None,
-                Some(text) => Some(archive::parse_digest(text).ok_or_else(|| {
-                    ApiError::bad_request(format!("'{text}' is not a run digest: it has 64 hex digits"))
-                })?),
-            };
+        let run = request.run.as_deref().map(parse_run_digest).transpose()?;
         let bank = self.banks.of_lesson(&id, bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
         let rating = Claim::Rated { lesson_id: id, verdict: request.verdict, run };
-        if run.is_none() || self.last_own_claim(&bank.id, &id)?.as_ref() != Some(&rating) {
+        // A retry that goes unnoticed costs a record, but does not change the standing.
+        let is_retry = run.is_some() && self.last_own_claim(&bank.id, &id)?.as_ref() == Some(&rating);
+        if !is_retry {
             self.ingest.claim(&bank.id, vec![rating])?;
         }
         self.standing_of(id, &bank)
     }
 
-    /// Recognises the retry of a run's rating. A missed retry costs a record, but does not change the standing.
+    /// This node's latest claim among a lesson's last [`RECENT_CLAIMS`].
     fn last_own_claim(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Claim>> {
         let (_, total) = self.banks.catalogue.claims_page(bank, id, 0, 0)?;
         let (records, _) =
@@ -113,7 +112,7 @@ impl Lessons {
         let is_curator = roster.role(&self.banks.me).curator;
         let allowed = retracted || is_author || is_curator || self.is_from_other_machine(&id, &bank, &standing);
         if standing.withdrawn && !is_author && !retracted {
-            // A former writer's lesson only looks withdrawn, and returns with the right to write.
+            // The lessons of a node that lost the right to write only look withdrawn: they return with that right.
             self.ingest.check_may_write(&bank.id)?;
             return self.standing_of(id, &bank); // Already withdrawn.
         }
@@ -212,17 +211,23 @@ impl Lessons {
     pub fn show(&self, request: api::DetailedShowRequest) -> Answer<api::DetailedShow> {
         let api::DetailedShowRequest { request, bank, why } = request;
         let shown = self.read(&request, bank.as_deref())?;
-        let (id, bank) = (self.resolve(&shown.lesson.id)?, self.banks.resolve(Some(&shown.bank))?);
+        let id = self.resolve(&shown.lesson.id)?;
+        let bank = self.banks.resolve(Some(&shown.bank))?;
         let replaced_by = self.replaced_by(bank.id, id);
-        let mut why = why.then(|| self.review.explain(&id, &shown.bank, request.limit)).transpose()?;
-        if let Some(why) = &mut why {
-            why.injectable &= replaced_by.is_none();
-        }
+        let why = if why {
+            let mut explanation = self.review.explain(&id, &shown.bank, request.limit)?;
+            explanation.injectable &= replaced_by.is_none();
+            Some(explanation)
+        } else {
+            None
+        };
         let roster = self.banks.roster(&bank);
         let keys: BTreeSet<_> = shown.authors.iter().chain(shown.claims.iter().map(|claim| &claim.author)).collect();
         let members = keys.iter().filter_map(|key| Some(to_author(&roster, &key.parse().ok()?, &self.banks.me)));
-        let lesson = self.banks.catalogue.lesson(&id)?;
-        let held = lesson.filter(|_| shown.standing.state != api::LessonState::Withdrawn).and_then(|it| self.held(&it));
+        let held = match self.banks.catalogue.lesson(&id)? {
+            Some(lesson) if shown.standing.state != api::LessonState::Withdrawn => self.held(&lesson),
+            _ => None,
+        };
         Ok(api::DetailedShow { members: members.collect(), held, replaced_by, shown, why })
     }
 
@@ -233,19 +238,7 @@ impl Lessons {
         }
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, bank)?;
-        if let Some(rule) = self.banks.catalogue.kept_back_by(&id) {
-            return Err(ApiError::refused(format!(
-                "lesson {id} is quarantined: part of it looks like a secret ({rule}). Its author can withdraw it"
-            )));
-        }
-        if self.banks.store.is_erased(&id) && !self.banks.catalogue.teaches(&bank.id, &id) {
-            return Err(ApiError::not_found(format!("lesson {id} was withdrawn, and its text is erased")));
-        }
-        if self.banks.store.is_forgotten(&id) && !self.banks.store.is_erased(&id) {
-            return Err(ApiError::not_found(format!(
-                "lesson {id} was forgotten here; 'folklore teach' would bring it back"
-            )));
-        }
+        self.check_readable(id, &bank)?;
         let (_, state, standing) = self
             .banks
             .catalogue
@@ -271,6 +264,24 @@ impl Lessons {
             next: (end < total && !claims.is_empty()).then_some(end),
             bank: bank.id.to_string(),
         })
+    }
+
+    /// Fails if the lesson is quarantined, erased or forgotten.
+    fn check_readable(&self, id: LessonId, bank: &BankInfo) -> Answer<()> {
+        if let Some(rule) = self.banks.catalogue.kept_back_by(&id) {
+            return Err(ApiError::refused(format!(
+                "lesson {id} is quarantined: part of it looks like a secret ({rule}). Its author can withdraw it"
+            )));
+        }
+        if self.banks.store.is_erased(&id) && !self.banks.catalogue.teaches(&bank.id, &id) {
+            return Err(ApiError::not_found(format!("lesson {id} was withdrawn, and its text is erased")));
+        }
+        if self.banks.store.is_forgotten(&id) && !self.banks.store.is_erased(&id) {
+            return Err(ApiError::not_found(format!(
+                "lesson {id} was forgotten here; 'folklore teach' would bring it back"
+            )));
+        }
+        Ok(())
     }
 
     pub fn list(&self, request: api::ListRequest) -> Answer<api::ListResponse> {
@@ -299,9 +310,15 @@ impl Lessons {
     }
 }
 
+fn parse_run_digest(text: &str) -> Answer<RunDigest> {
+    archive::parse_digest(text)
+        .ok_or_else(|| ApiError::bad_request(format!("'{text}' is not a run digest: it has 64 hex digits")))
+}
+
 /// Redacts the reason for a claim, and checks its length.
 fn checked_reason(reason: Option<String>) -> Answer<(String, Redactions)> {
-    let (mut reason, mut redactions) = (reason.unwrap_or_default(), Redactions::default());
+    let mut reason = reason.unwrap_or_default();
+    let mut redactions = Redactions::default();
     redactions.sanitize(&mut reason, Lines::Many);
     if reason.len() > MAX_REASON_BYTES {
         let length = reason.len();
@@ -311,8 +328,10 @@ fn checked_reason(reason: Option<String>) -> Answer<(String, Redactions)> {
 }
 
 fn check_not_erasure(claim: &Claim) -> Answer<()> {
-    let reserved = || ApiError::bad_request("that reason is reserved for 'folklore forget --everywhere'");
-    if claim.is_erasure() { Err(reserved()) } else { Ok(()) }
+    if claim.is_erasure() {
+        return Err(ApiError::bad_request("that reason is reserved for 'folklore forget --everywhere'"));
+    }
+    Ok(())
 }
 
 /// Stands in for a withdrawn lesson whose text this node never received, so that its claims can still be shown.

@@ -15,11 +15,11 @@ const COMPARED_TEACHINGS: usize = 50_000;
 /// The stored lessons that repeat one lesson, in any state.
 #[derive(Default)]
 pub(super) struct Copies {
-    /// Those that `list` folds into its row, or would if they were not withdrawn or quarantined.
+    /// Copies that `list` folds into the lesson's row, or would if they were not withdrawn or quarantined.
     pub folded: BTreeSet<LessonId>,
-    /// The withdrawn lessons that it or one of those has replaced.
+    /// The withdrawn lessons that the lesson or a folded copy has replaced.
     pub earlier_wordings: BTreeSet<LessonId>,
-    /// Those with the same advice for another project, or on the other side of private and public.
+    /// Copies for another project, public copies of a private lesson, and private copies of a public one.
     pub elsewhere: BTreeSet<LessonId>,
 }
 
@@ -43,12 +43,12 @@ impl Lessons {
         let has = |bank: &BankInfo, id: &LessonId| catalogue.standing(id, Some(&bank.id)).is_some();
         let mut replaced = BTreeMap::<LessonId, Vec<LessonId>>::new();
         for bank in &banks {
-            let is_same_side = banks.iter().any(|own| has(own, id) && own.is_public() == bank.is_public());
+            let is_equally_public = banks.iter().any(|own| has(own, id) && own.is_public() == bank.is_public());
             let survey = self.survey(bank, &lesson)?;
             for candidate in survey.candidates.iter().filter(|other| *other != id && has(bank, other)) {
                 let Some(other) = catalogue.lesson(candidate)? else { continue };
                 let other_advice = Advice::of(&other);
-                if other_advice == advice && is_same_side && share_project(&lesson, &other) {
+                if other_advice == advice && is_equally_public && share_project(&lesson, &other) {
                     copies.folded.insert(*candidate);
                 } else if other_advice == advice || other_advice == public_advice {
                     copies.elsewhere.insert(*candidate);
@@ -100,6 +100,9 @@ impl Lessons {
 
 /// A line of a response's `left` about lessons that were not erased. `None` if there are none.
 pub(super) fn remaining(what: &str, ids: &BTreeSet<LessonId>) -> Option<String> {
+    if ids.is_empty() {
+        return None;
+    }
     let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
-    (!ids.is_empty()).then(|| format!("{what} remain, to forget by their ids: {}", ids.join(", ")))
+    Some(format!("{what} remain, to forget by their ids: {}", ids.join(", ")))
 }

@@ -52,7 +52,8 @@ impl Lessons {
     fn plan_erasure(&self, id: &LessonId) -> Answer<Vec<(BankInfo, Option<String>)>> {
         let mut plan = Vec::new();
         for bank in self.banks.all() {
-            if self.banks.catalogue.claims_page(&bank.id, id, 0, 0)?.1 == 0 {
+            let (_, total_claims) = self.banks.catalogue.claims_page(&bank.id, id, 0, 0)?;
+            if total_claims == 0 {
                 continue;
             }
             let is_author = self.own_claims(&bank, id)?.iter().any(|record| record.claim().body().is_some());
@@ -100,7 +101,10 @@ impl Lessons {
     fn report_erasure(&self, bank: BankInfo, id: &LessonId, refusal: Option<String>) -> Answer<api::BankErasure> {
         let assessment = self.banks.catalogue.assess(&bank.id, id);
         let in_force = assessment.as_ref().is_some_and(|it| it.disclosure == Disclosure::Erased);
-        let taught_by = assessment.filter(|_| !in_force).map(|it| ids(&it.standing.authors)).unwrap_or_default();
+        let taught_by = match assessment {
+            Some(assessment) if !in_force => ids(&assessment.standing.authors),
+            _ => Vec::new(),
+        };
         let problem = refusal.or_else(|| self.banks.engine.refusal(&self.banks.catalogue, &bank.id));
         let members = Members::of(&self.banks, bank)?;
         let Members { roster, peers, .. } = &members;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{AuthorId, BankId, Claim, Lesson, LessonId, Record, State};
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, State};
 use folklore_store::{
     bank::BankInfo,
     catalogue::{Listed, Wish},
@@ -37,13 +37,34 @@ struct Row<'a> {
     author: api::Author,
 }
 
+/// The rows that were read for a query.
+struct Rows<'a> {
+    rows: Vec<Row<'a>>,
+    /// Set if `rows` is already the requested page: the number of lessons on all pages.
+    total: Option<usize>,
+    /// The number of lessons that are older than the window.
+    unsearched: usize,
+}
+
+/// How a query selects lessons by project.
+enum ProjectFilter {
+    /// The tags of the project that has exactly the given name.
+    Tags(Vec<String>),
+    /// A part of a name, in lower case. If empty, it selects the lessons without a project.
+    NamePart(String),
+}
+
 impl Lessons {
     pub fn browse(&self, query: &LessonQuery) -> Answer<api::LessonPage> {
         if !(1..=api::MAX_LIST_LIMIT).contains(&query.limit) {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }
         let banks = self.banks.preferred(query.bank.as_deref())?;
-        let (mut rows, total, unsearched) = self.read_rows(query, &banks)?;
+        let options = Wish { kinds: query.kind.into_iter().collect(), domain: query.domain.clone(), ..Wish::default() };
+        let Rows { mut rows, total, unsearched } = match query.sort {
+            LessonOrder::Id => self.rows_by_id(query, options, &banks)?,
+            _ => self.rows_in_window(query, &options, &banks)?,
+        };
         let projects: BTreeSet<_> = rows.iter().flat_map(|row| projects(&row.listed.lesson)).collect();
         let projects = projects.into_iter().take(MAX_FILTER_VALUES).map(redacted).collect();
         let authors: BTreeSet<_> = rows.iter().map(|row| &row.author).collect();
@@ -51,8 +72,10 @@ impl Lessons {
         let (page, total): (Vec<_>, _) = match total {
             Some(total) => (rows.into_iter().map(|row| vec![row]).collect(), total),
             None => {
-                let project =
-                    query.project.as_deref().map(|name| self.project_tags(name, &banks).ok_or(name.to_lowercase()));
+                let project = query.project.as_deref().map(|name| match self.project_tags(name, &banks) {
+                    Some(tags) => ProjectFilter::Tags(tags),
+                    None => ProjectFilter::NamePart(name.to_lowercase()),
+                });
                 rows.retain(|row| is_of_project(&row.listed.lesson, project.as_ref()) && self.passes(row, query));
                 let groups = self.sorted(self.fold(rows), query.sort);
                 let total = groups.len();
@@ -64,39 +87,41 @@ impl Lessons {
         Ok(api::LessonPage { lessons, total: total as u64, next, unsearched: unsearched as u64, projects, authors })
     }
 
-    /// The rows to search and the number left out. In id order, the rows are already a page, of the given total.
-    fn read_rows<'a>(
-        &self,
-        query: &LessonQuery,
-        banks: &'a [BankInfo],
-    ) -> Answer<(Vec<Row<'a>>, Option<usize>, usize)> {
-        let options = Wish { kinds: query.kind.into_iter().collect(), domain: query.domain.clone(), ..Wish::default() };
-        let (catalogue, mut rows, mut unsearched) = (&self.banks.catalogue, Vec::new(), 0);
-        if query.sort == LessonOrder::Id {
-            if query.needs_scan() {
-                return Err(ApiError::bad_request("lessons in id order can be filtered only by bank, kind and domain"));
-            }
-            let options = Wish { bank: self.banks.search_filter(query.bank.as_deref())?, ..options };
-            let (page, total) = catalogue.list(&options, query.offset, query.limit)?;
-            for listed in page {
-                let bank = banks.iter().find(|bank| catalogue.teaches(&bank.id, &listed.lesson.id()));
-                rows.extend(bank.map(|bank| self.row(listed, bank)).transpose()?.flatten());
-            }
-            return Ok((rows, Some(total), 0));
+    /// One page in id order, which the catalogue serves without a scan.
+    fn rows_by_id<'a>(&self, query: &LessonQuery, options: Wish, banks: &'a [BankInfo]) -> Answer<Rows<'a>> {
+        let catalogue = &self.banks.catalogue;
+        if query.needs_scan() {
+            return Err(ApiError::bad_request("lessons in id order can be filtered only by bank, kind and domain"));
         }
+        let options = Wish { bank: self.banks.search_filter(query.bank.as_deref())?, ..options };
+        let (page, total) = catalogue.list(&options, query.offset, query.limit)?;
+        let mut rows = Vec::new();
+        for listed in page {
+            let id = listed.lesson.id();
+            if let Some(bank) = banks.iter().find(|bank| catalogue.teaches(&bank.id, &id)) {
+                rows.extend(self.row(listed, bank)?);
+            }
+        }
+        Ok(Rows { rows, total: Some(total), unsearched: 0 })
+    }
+
+    /// The query's window of each bank, still to be filtered, folded and sorted.
+    fn rows_in_window<'a>(&self, query: &LessonQuery, options: &Wish, banks: &'a [BankInfo]) -> Answer<Rows<'a>> {
+        let mut rows = Vec::new();
+        let mut unsearched = 0;
         let tags = query.project.as_deref().and_then(|name| self.project_tags(name, banks));
         let tags = tags.map_or(vec![None], |tags| tags.into_iter().map(Some).collect());
         for bank in banks {
             let mut ids = BTreeSet::new();
             for tag in &tags {
-                let (found, older) = self.window(&bank.id, tag.as_deref(), &options, query.window)?;
+                let (found, older) = self.window(&bank.id, tag.as_deref(), options, query.window)?;
                 unsearched += older;
                 for listed in found.into_iter().filter(|it| ids.insert(it.lesson.id())) {
                     rows.extend(self.row(listed, bank)?);
                 }
             }
         }
-        Ok((rows, None, unsearched))
+        Ok(Rows { rows, total: None, unsearched })
     }
 
     /// The tags of the project that has or had exactly this name, if it has lessons in `banks`.
@@ -116,8 +141,10 @@ impl Lessons {
         options: &Wish,
         window: usize,
     ) -> Answer<(Vec<Listed>, usize)> {
-        let (catalogue, start, mut found) = (&self.banks.catalogue, window.saturating_mul(LESSON_WINDOW), Vec::new());
-        let (end, mut total) = (start.saturating_add(LESSON_WINDOW), usize::MAX);
+        let catalogue = &self.banks.catalogue;
+        let start = window.saturating_mul(LESSON_WINDOW);
+        let end = start.saturating_add(LESSON_WINDOW);
+        let mut found = Vec::new();
         if let Some(tag) = tag {
             let mut ids = catalogue.tagged_ids(&[tag]);
             ids.retain(|id| catalogue.teaches(bank, id));
@@ -131,14 +158,16 @@ impl Lessons {
             return Ok((found, ids.len().saturating_sub(end)));
         }
         let options = Wish { bank: Some(*bank), ..options.clone() };
+        let mut older = 0;
         for offset in (start..end).step_by(BATCH) {
-            if offset < total {
-                let (batch, all) = catalogue.newest(&options, offset, BATCH);
-                found.extend(batch);
-                total = all;
+            let (batch, total) = catalogue.newest(&options, offset, BATCH);
+            found.extend(batch);
+            older = total.saturating_sub(end);
+            if offset.saturating_add(BATCH) >= total {
+                break;
             }
         }
-        Ok((found, if start == end { 0 } else { total.saturating_sub(end) }))
+        Ok((found, older))
     }
 
     fn recallable(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Listed>> {
@@ -152,7 +181,9 @@ impl Lessons {
 
     /// Dates a lesson by the earliest teaching that its author has not taken back.
     fn row<'a>(&self, listed: Listed, bank: &'a BankInfo) -> Answer<Option<Row<'a>>> {
-        let (catalogue, id, roster) = (&self.banks.catalogue, listed.lesson.id(), self.banks.roster(bank));
+        let catalogue = &self.banks.catalogue;
+        let id = listed.lesson.id();
+        let roster = self.banks.roster(bank);
         let (records, _) = catalogue.claims_page(&bank.id, &id, 0, DATED_CLAIMS)?;
         let is_in_force = |taught: &&Record| {
             let takes_back = |later: &Record| {
@@ -180,22 +211,7 @@ impl Lessons {
     }
 
     fn passes(&self, row: &Row<'_>, query: &LessonQuery) -> bool {
-        let Listed { lesson, state, standing } = &row.listed;
-        let is_by = |wanted: &str| {
-            let roster = self.banks.roster(row.bank);
-            let me = &self.banks.me;
-            let is_author =
-                |(key, evidence): (&AuthorId, &folklore_protocol::Evidence)| match evidence.credited_author() {
-                    Some(name) => {
-                        is_called(&api::Author { name: Some(name.into()), node: String::new(), own: false }, wanted)
-                    }
-                    None => {
-                        let own = key == me || roster.share_name(key, me);
-                        is_called(&api::Author { own, ..to_author(&roster, key, me) }, wanted)
-                    }
-                };
-            standing.authors.iter().zip(&standing.evidence).any(is_author)
-        };
+        let Listed { lesson, state, .. } = &row.listed;
         let has_words = |words: &str| {
             let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.task];
             let text = redacted(&fields.map(String::as_str).join("\n")).to_lowercase();
@@ -204,9 +220,23 @@ impl Lessons {
         query.since.is_none_or(|since| row.date >= since)
             && query.until.is_none_or(|until| row.date < until)
             && query.state.is_none_or(|wanted| wanted == *state)
-            && query.author.as_deref().is_none_or(is_by)
+            && query.author.as_deref().is_none_or(|wanted| self.has_author(row, wanted))
             && query.text.as_deref().is_none_or(has_words)
             && query.held.is_none_or(|held| held == self.held(lesson).is_some())
+    }
+
+    /// Whether one of the lesson's authors is called `wanted`. A credited author takes the place of the signer.
+    fn has_author(&self, row: &Row<'_>, wanted: &str) -> bool {
+        let standing = &row.listed.standing;
+        let roster = self.banks.roster(row.bank);
+        let me = &self.banks.me;
+        standing.authors.iter().zip(&standing.evidence).any(|(key, evidence)| {
+            let author = match evidence.credited_author() {
+                Some(name) => api::Author { name: Some(name.into()), node: String::new(), own: false },
+                None => api::Author { own: key == me || roster.share_name(key, me), ..to_author(&roster, key, me) },
+            };
+            is_called(&author, wanted)
+        })
     }
 
     /// The danger for which a lesson waits for approval.
@@ -223,7 +253,8 @@ impl Lessons {
     /// Groups copies, newest group first. A group starts with the newest of the copies that agents can get.
     fn fold<'a>(&self, mut rows: Vec<Row<'a>>) -> Vec<Vec<Row<'a>>> {
         rows.sort_by_key(|row| Reverse(row.date));
-        let (mut groups, mut by_advice) = (Vec::<Vec<Row<'a>>>::new(), BTreeMap::<_, Vec<usize>>::new());
+        let mut groups = Vec::<Vec<Row<'a>>>::new();
+        let mut by_advice = BTreeMap::<_, Vec<usize>>::new();
         for row in rows {
             let known = by_advice.entry((Advice::of(&row.listed.lesson), row.bank.is_public())).or_default();
             match known.iter().find(|at| share_project(&groups[**at][0].listed.lesson, &row.listed.lesson)) {
@@ -271,7 +302,8 @@ impl Lessons {
     }
 
     fn describe(&self, group: &[Row<'_>]) -> api::ListedLesson {
-        let (Row { listed, bank, date, author }, (helped, hurt)) = (&group[0], ratings(group));
+        let Row { listed, bank, date, author } = &group[0];
+        let (helped, hurt) = ratings(group);
         api::ListedLesson {
             summary: to_summary(listed),
             bank: (*bank).into(),
@@ -308,21 +340,22 @@ pub(super) fn share_project(one: &Lesson, other: &Lesson) -> bool {
     projects(one).any(|name| projects(other).any(|it| it == name)) || projects(one).chain(projects(other)).count() == 0
 }
 
-/// `filter` is a project's tags, or else a part of a name.
-fn is_of_project(lesson: &Lesson, filter: Option<&Result<Vec<String>, String>>) -> bool {
+fn is_of_project(lesson: &Lesson, filter: Option<&ProjectFilter>) -> bool {
     match filter {
         None => true,
-        Some(Ok(tags)) => tags.iter().any(|tag| lesson.tags.contains(tag)),
-        Some(Err(part)) if part.is_empty() => projects(lesson).next().is_none(),
-        Some(Err(part)) => projects(lesson).any(|name| name.contains(part)),
+        Some(ProjectFilter::Tags(tags)) => tags.iter().any(|tag| lesson.tags.contains(tag)),
+        Some(ProjectFilter::NamePart(part)) if part.is_empty() => projects(lesson).next().is_none(),
+        Some(ProjectFilter::NamePart(part)) => projects(lesson).any(|name| name.contains(part)),
     }
 }
 
 /// Accepts what `list` prints for an author, and a first name.
 fn is_called(author: &api::Author, wanted: &str) -> bool {
-    let (lower, node) = (wanted.to_lowercase(), wanted.trim_start_matches('…'));
+    let lower = wanted.to_lowercase();
+    let node = wanted.trim_start_matches('…');
     let name = author.name.as_deref().map(str::to_lowercase);
-    name.is_some_and(|name| name == lower || name.split([' ', '@']).any(|part| part == lower))
-        || author.own && ["me", "you"].contains(&lower.as_str())
-        || node.len() >= MIN_NODE_CHARS && author.node.contains(node)
+    let is_name = name.is_some_and(|name| name == lower || name.split([' ', '@']).any(|part| part == lower));
+    let is_self = author.own && ["me", "you"].contains(&lower.as_str());
+    let is_node = node.len() >= MIN_NODE_CHARS && author.node.contains(node);
+    is_name || is_self || is_node
 }

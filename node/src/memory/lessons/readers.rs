@@ -29,8 +29,8 @@ impl Destination {
 impl Lessons {
     /// Decides whether `bank` may get a lesson with these trigger `phrases`, and adjusts the tags that record its source.
     ///
-    /// Clients pass the bank of a project or of their settings by its id. One that is called by its name was chosen for
-    /// this very lesson, and always gets it.
+    /// Clients pass a project's bank, or the one in their settings, by id. A bank that is given by name, except through
+    /// MCP, was chosen for this lesson and always gets it.
     pub(super) fn destination(
         &self,
         conversations: Option<&Conversations>,
@@ -45,8 +45,10 @@ impl Lessons {
         let is_confined = self.banks.view.bank.is_some();
         let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let mut source = None;
-        if let Some(conversations) =
-            conversations.filter(|_| !is_confined && (!is_chosen || readers == Readers::ThisNode))
+        let needs_source = !is_chosen || readers == Readers::ThisNode;
+        if let Some(conversations) = conversations
+            && needs_source
+            && !is_confined
         {
             let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when, &lesson.task];
             let text: Vec<_> = fields.into_iter().chain(phrases).map(String::as_str).collect();
@@ -58,7 +60,8 @@ impl Lessons {
         let verdict = readers.admit(&Source::of_tags(&lesson.tags));
         // A bank in a client's settings is the user's choice for all projects, but not for what is private.
         let is_for_all = lesson.bank.is_some() && Source::of_tags(&lesson.tags) != Source::Private;
-        if let Some(reason) = verdict.err().filter(|_| !is_chosen && !is_for_all && !is_confined) {
+        let may_divert = !is_chosen && !is_for_all && !is_confined;
+        if may_divert && let Err(reason) = verdict {
             let source = source.unwrap_or_else(|| reason.to_string());
             let diversion = format!(
                 "the lesson stays on this machine, because it may come from {source}; the user can share it with \

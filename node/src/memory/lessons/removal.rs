@@ -9,7 +9,7 @@ use folklore_fixes::{
 use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, Standing, lesson::MAX_TASK_BYTES};
 use folklore_store::{
     bank::BankInfo,
-    catalogue::Wish,
+    catalogue::{Listed, Wish},
     run::{one_line, shorten},
     sameness::Advice,
 };
@@ -26,6 +26,9 @@ use crate::{
     recall::supersedes_tag,
 };
 
+/// How many `supersedes` tags a new wording inherits from the old one.
+const INHERITED_PREDECESSORS: usize = 2;
+
 /// A lesson in one bank.
 struct Target {
     id: LessonId,
@@ -35,6 +38,9 @@ struct Target {
     standing: Standing,
     is_copy: bool,
 }
+
+/// By bank and project tag, the lessons whose copies are looked for there.
+type CopySearches = BTreeMap<(BankId, Option<String>), BTreeMap<Advice, Lesson>>;
 
 impl Lessons {
     /// Safe to repeat. `may_forget` is the caller's permission to erase a lesson from this node.
@@ -51,16 +57,16 @@ impl Lessons {
     /// The new wording is stored before the old one is removed, so an interruption loses neither.
     pub fn edit(&self, request: &api::EditLessonRequest, may_forget: Answer<()>) -> Answer<api::EditedLesson> {
         let targets = self.targets(std::slice::from_ref(&request.id), request.bank.as_deref(), true)?;
-        let (mut replaced, mut first) = (Vec::new(), None);
+        let mut replaced = Vec::new();
+        let mut first = None;
         for (target, effect) in self.plan(targets, false, may_forget)? {
-            let Some(old) = target.lesson.as_ref().filter(|_| effect != RemovalEffect::AlreadyRemoved) else {
-                if target.is_copy {
-                    continue;
+            let old = match &target.lesson {
+                Some(old) if effect != RemovalEffect::AlreadyRemoved => old,
+                _ if target.is_copy => continue,
+                _ => {
+                    let message = format!("lesson {} was removed or replaced: see 'folklore list'", target.id);
+                    return Err(ApiError::not_found(message));
                 }
-                return Err(ApiError::not_found(format!(
-                    "lesson {} was removed or replaced: see 'folklore list'",
-                    target.id
-                )));
             };
             if target.bank.is_public() && request.bank.is_none() {
                 return Err(supersede::implicit_public_bank(&target.bank.name));
@@ -71,18 +77,24 @@ impl Lessons {
                 lesson.tags.push(supersedes_tag(&target.id));
             }
             let is_same = lesson.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title);
-            if is_same && !target.is_copy {
+            if is_same {
+                if target.is_copy {
+                    continue;
+                }
                 return Err(ApiError::bad_request(format!("lesson {} already has that wording", target.id)));
             }
-            let taught = if is_same { None } else { Some(self.commit(&target.bank, lesson)?) };
-            let successor = taught.as_ref().and_then(|it| supersede::successor(it, &target.id.to_string()));
-            let reason = successor.map(superseded_by);
-            first = first.or(taught.map(|taught| (taught, target.bank.clone())));
-            replaced.extend(reason.map(|reason| (target, effect, reason)));
+            let taught = self.commit(&target.bank, lesson)?;
+            let reason = supersede::successor(&taught, &target.id.to_string()).map(superseded_by);
+            if first.is_none() {
+                first = Some((taught, target.bank.clone()));
+            }
+            if let Some(reason) = reason {
+                replaced.push((target, effect, reason));
+            }
         }
         let (taught, bank) = first.ok_or_else(|| ApiError::not_found("no such lesson"))?;
         let mut removed = Vec::new();
-        // Pins follow the reason, so each copy names its own successor.
+        // A pin moves to the successor that the withdrawal's reason names, so each copy needs its own reason.
         for (target, effect, reason) in replaced {
             removed.extend(self.carry_out(vec![(target, effect)], Some(reason))?);
         }
@@ -93,49 +105,89 @@ impl Lessons {
     ///
     /// An edit writes to the bank of each copy, so a copy in any other bank would publish the new wording there.
     fn targets(&self, ids: &[String], bank: Option<&str>, with_copies: bool) -> Answer<Vec<Target>> {
-        let (catalogue, banks) = (&self.banks.catalogue, self.banks.preferred(bank)?);
-        let (mut targets, mut known) = (Vec::new(), BTreeSet::new());
+        let banks = self.banks.preferred(bank)?;
+        let mut targets = self.named_targets(ids, &banks)?;
+        if with_copies {
+            let copies = self.copy_targets(&targets, &banks)?;
+            targets.extend(copies);
+        }
+        Ok(targets)
+    }
+
+    /// Each lesson in the best of the `banks` that have it: in force before withdrawn, then private before public.
+    fn named_targets(&self, ids: &[String], banks: &[BankInfo]) -> Answer<Vec<Target>> {
+        let catalogue = &self.banks.catalogue;
+        let mut targets = Vec::new();
+        let mut known = BTreeSet::new();
         for text in ids {
             let id = self.resolve(text)?;
-            let lesson = catalogue.lesson(&id)?.filter(|_| catalogue.kept_back_by(&id).is_none());
+            let lesson = match catalogue.lesson(&id)? {
+                Some(lesson) if catalogue.kept_back_by(&id).is_none() => Some(lesson),
+                _ => None,
+            };
             let in_bank = |bank: &BankInfo| Some((bank.clone(), catalogue.standing(&id, Some(&bank.id))?.2));
             let mut held: Vec<_> = banks.iter().filter_map(in_bank).collect();
             let rank = |(bank, standing): &(BankInfo, Standing)| (standing.withdrawn, bank.is_public());
             let best = held.iter().map(rank).min();
             let best = best.ok_or_else(|| ApiError::not_found(format!("that bank has no record of lesson {id}")))?;
-            held.retain(|it| rank(it) == best && known.insert((it.0.id, id)));
-            let target = |(bank, standing)| Target { id, lesson: lesson.clone(), bank, standing, is_copy: false };
-            targets.extend(held.into_iter().map(target));
-        }
-        let local = banks.iter().find(|bank| local_bank::is_local(bank));
-        // By bank and project.
-        let mut wanted = BTreeMap::<_, BTreeMap<Advice, Lesson>>::new();
-        for Target { lesson, bank, standing, .. } in targets.iter().filter(|_| with_copies) {
-            let Some(lesson) = lesson.as_ref().filter(|_| !standing.withdrawn) else { continue };
-            let mut tags: Vec<_> = projects(lesson)
-                .flat_map(|name| self.mailboxes.history().synonyms(&format!("{PROJECT_PREFIX}{name}")))
-                .map(Some)
-                .collect();
-            tags.resize(tags.len().max(1), None);
-            for searched in [bank].into_iter().chain(local.filter(|_| !bank.is_public())) {
-                for tag in &tags {
-                    wanted.entry((searched.id, tag.clone())).or_default().insert(Advice::of(lesson), lesson.clone());
-                }
-            }
-        }
-        for ((searched, tag), named) in &wanted {
-            for bank in banks.iter().filter(|bank| bank.id == *searched) {
-                for listed in self.window(&bank.id, tag.as_deref(), &Wish::default(), 0)?.0 {
-                    let (id, lesson, standing) = (listed.lesson.id(), listed.lesson, listed.standing);
-                    let is_copy =
-                        named.get(&Advice::of(&lesson)).is_some_and(|it| tag.is_some() || share_project(it, &lesson));
-                    if is_copy && known.insert((bank.id, id)) {
-                        targets.push(Target { id, lesson: Some(lesson), bank: bank.clone(), standing, is_copy });
-                    }
+            held.retain(|it| rank(it) == best);
+            for (bank, standing) in held {
+                if known.insert((bank.id, id)) {
+                    targets.push(Target { id, lesson: lesson.clone(), bank, standing, is_copy: false });
                 }
             }
         }
         Ok(targets)
+    }
+
+    /// The other lessons that have the advice and the project of a `named` one.
+    fn copy_targets(&self, named: &[Target], banks: &[BankInfo]) -> Answer<Vec<Target>> {
+        let mut known: BTreeSet<_> = named.iter().map(|target| (target.bank.id, target.id)).collect();
+        let mut copies = Vec::new();
+        for ((searched, tag), originals) in self.copy_searches(named, banks) {
+            let Some(bank) = banks.iter().find(|bank| bank.id == searched) else { continue };
+            let (candidates, _) = self.window(&bank.id, tag.as_deref(), &Wish::default(), 0)?;
+            for Listed { lesson, standing, .. } in candidates {
+                let Some(original) = originals.get(&Advice::of(&lesson)) else { continue };
+                let id = lesson.id();
+                let is_same_project = tag.is_some() || share_project(original, &lesson);
+                if is_same_project && known.insert((bank.id, id)) {
+                    copies.push(Target { id, lesson: Some(lesson), bank: bank.clone(), standing, is_copy: true });
+                }
+            }
+        }
+        Ok(copies)
+    }
+
+    /// Groups the `named` lessons by where their copies may be, so that each place is read once.
+    fn copy_searches(&self, named: &[Target], banks: &[BankInfo]) -> CopySearches {
+        let local = banks.iter().find(|bank| local_bank::is_local(bank));
+        let mut searches = CopySearches::new();
+        for Target { lesson, bank, standing, .. } in named {
+            let Some(lesson) = lesson else { continue };
+            if standing.withdrawn {
+                continue;
+            }
+            let mut tags: Vec<_> = projects(lesson)
+                .flat_map(|name| self.mailboxes.history().synonyms(&format!("{PROJECT_PREFIX}{name}")))
+                .map(Some)
+                .collect();
+            if tags.is_empty() {
+                tags.push(None);
+            }
+            let mut searched = vec![bank.id];
+            if let Some(local) = local
+                && !bank.is_public()
+            {
+                searched.push(local.id);
+            }
+            for bank_id in searched {
+                for tag in &tags {
+                    searches.entry((bank_id, tag.clone())).or_default().insert(Advice::of(lesson), lesson.clone());
+                }
+            }
+        }
+        searches
     }
 
     /// Chooses the strongest removal that this node may make, and fails before anything is written.
@@ -151,7 +203,8 @@ impl Lessons {
         let effect = |Target { id, bank, standing, .. }: &Target| {
             let withdrawal = Claim::Withdrawn { lesson_id: *id, reason: String::new() };
             let may_write = banks.catalogue.check_claim(&bank.id, &withdrawal).is_ok();
-            let (is_own, curates) = (standing.authors == [banks.me], banks.roster(bank).role(&banks.me).curator);
+            let is_own = standing.authors == [banks.me];
+            let curates = banks.roster(bank).role(&banks.me).curator;
             if standing.withdrawn {
                 RemovalEffect::AlreadyRemoved
             } else if only_own && !(is_own && may_write) {
@@ -176,7 +229,8 @@ impl Lessons {
 
     /// Whether only this person's other machines teach the lesson, so that a withdrawal by this node ends it.
     pub(super) fn is_from_other_machine(&self, id: &LessonId, bank: &BankInfo, standing: &Standing) -> bool {
-        let (roster, me) = (self.banks.roster(bank), &self.banks.me);
+        let roster = self.banks.roster(bank);
+        let me = &self.banks.me;
         let has_taught = || self.own_claims(bank, id).is_ok_and(|all| all.iter().any(|it| it.claim().body().is_some()));
         standing.authors.iter().all(|author| roster.share_name(author, me)) && !has_taught()
     }
@@ -185,13 +239,12 @@ impl Lessons {
     fn check_forgettable(&self, id: &LessonId, targets: &[Target]) -> Answer<()> {
         let is_target = |bank: &BankInfo| targets.iter().any(|it| it.id == *id && it.bank.id == bank.id);
         let mut others = self.banks.all().into_iter().filter(|bank| !is_target(bank));
-        others.find(|bank| self.banks.catalogue.teaches(&bank.id, id)).map_or(Ok(()), |bank| {
-            Err(ApiError::refused(format!(
-                "another member taught lesson {id}, and erasing it here would also take it from bank '{}': run \
-                 'folklore forget' to do that, or 'folklore dispute' with --bank",
-                bank.name
-            )))
-        })
+        let Some(bank) = others.find(|bank| self.banks.catalogue.teaches(&bank.id, id)) else { return Ok(()) };
+        Err(ApiError::refused(format!(
+            "another member taught lesson {id}, and erasing it here would also take it from bank '{}': run \
+             'folklore forget' to do that, or 'folklore dispute' with --bank",
+            bank.name
+        )))
     }
 
     /// Writes one commit for each bank.
@@ -201,16 +254,20 @@ impl Lessons {
         reason: Option<String>,
     ) -> Answer<Vec<api::RemovedLesson>> {
         let (reason, _) = super::checked_reason(reason)?;
-        let (me, mut claims, mut forgotten) = (self.banks.me, BTreeMap::<BankId, Vec<Claim>>::new(), Vec::new());
+        let mut claims = BTreeMap::<BankId, Vec<Claim>>::new();
+        let mut forgotten = Vec::new();
         for (Target { id, bank, standing, .. }, effect) in &planned {
-            let (lesson_id, claims) = (*id, claims.entry(bank.id).or_default());
+            let lesson_id = *id;
+            let claims = claims.entry(bank.id).or_default();
             let withdrawal = Claim::Withdrawn { lesson_id, reason: reason.clone() };
             super::check_not_erasure(&withdrawal)?;
             match effect {
                 RemovalEffect::Withdrawn => claims.push(withdrawal),
                 RemovalEffect::Forgotten => {
                     let may_withdraw = self.banks.catalogue.check_claim(&bank.id, &withdrawal).is_ok();
-                    claims.extend((may_withdraw && standing.authors.contains(&me)).then_some(withdrawal));
+                    if may_withdraw && standing.authors.contains(&self.banks.me) {
+                        claims.push(withdrawal);
+                    }
                     forgotten.push(lesson_id);
                 }
                 RemovalEffect::Kept | RemovalEffect::AlreadyRemoved => {}
@@ -219,29 +276,34 @@ impl Lessons {
         claims.into_iter().try_for_each(|(bank, claims)| self.ingest.claim(&bank, claims))?;
         if !forgotten.is_empty() {
             self.banks.store.forget(&forgotten)?;
-            // Traces on disk are retried at the next start, and recall no longer finds them.
+            // Even on failure, recall no longer finds the lessons, and the next start erases their traces on disk.
             self.banks.catalogue.forget(&forgotten).ok();
         }
-        let report = |(Target { id, lesson, bank, standing, is_copy }, effect): (Target, _)| {
-            let (roster, others) = (self.banks.roster(&bank), standing.authors.iter().filter(|key| **key != me));
-            api::RemovedLesson {
-                id: id.to_string(),
-                title: lesson.map(|lesson| redacted(&lesson.title)).unwrap_or_default(),
-                bank: (&bank).into(),
-                effect,
-                authors: others.map(|key| to_author(&roster, key, &me)).collect(),
-                copy: is_copy,
-            }
-        };
-        Ok(planned.into_iter().map(report).collect())
+        Ok(planned.into_iter().map(|(target, effect)| self.report_removal(target, effect)).collect())
+    }
+
+    fn report_removal(&self, target: Target, effect: RemovalEffect) -> api::RemovedLesson {
+        let Target { id, lesson, bank, standing, is_copy } = target;
+        let me = self.banks.me;
+        let roster = self.banks.roster(&bank);
+        let others = standing.authors.iter().filter(|key| **key != me);
+        api::RemovedLesson {
+            id: id.to_string(),
+            title: lesson.map(|lesson| redacted(&lesson.title)).unwrap_or_default(),
+            bank: (&bank).into(),
+            effect,
+            authors: others.map(|key| to_author(&roster, key, &me)).collect(),
+            copy: is_copy,
+        }
     }
 }
 
-/// The lesson with new advice. What says when it applies stays, and what repeats or hashes the old advice goes.
+/// The lesson with new advice. Keeps its conditions, and drops the fields and tags that derive from the old advice.
 fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> api::TeachRequest {
     let LessonDraft { kind, title, applies_when, not_when, content: old_content, task, domain, mut tags } =
         old.fields().clone();
-    let (content, old_text) = (request.content.trim().to_owned(), one_line(&old_content));
+    let content = request.content.trim().to_owned();
+    let old_text = one_line(&old_content);
     // A title or task that was derived from the advice is its beginning.
     let is_old_advice = |field: &str| !field.is_empty() && old_text.starts_with(field.trim_end_matches(['.', '…']));
     let task = if tags.iter().any(|tag| tag == CORRECTION) || is_old_advice(&task) {
@@ -254,8 +316,14 @@ fn reworded(old: &Lesson, request: &api::EditLessonRequest) -> api::TeachRequest
     };
     let is_needed = |need: &str| content.contains(need.trim_start_matches("script:"));
     tags.retain(|tag| !tag.starts_with(FIX_PREFIX) && tag.strip_prefix(NEEDS_PREFIX).is_none_or(is_needed));
-    let mut predecessors = 0..2;
-    tags.retain(|tag| !tag.starts_with(SUPERSEDES_PREFIX) || predecessors.next().is_some());
+    let mut predecessors = 0;
+    tags.retain(|tag| {
+        if !tag.starts_with(SUPERSEDES_PREFIX) {
+            return true;
+        }
+        predecessors += 1;
+        predecessors <= INHERITED_PREDECESSORS
+    });
     api::TeachRequest {
         kind,
         title: request.title.clone().unwrap_or_else(|| episodes::title(&content)),

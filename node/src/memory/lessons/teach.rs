@@ -1,7 +1,7 @@
 //! `teach`: stores a lesson or the answer to an episode, and retires the lesson that it replaces.
 
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, Tags};
-use folklore_protocol::{BankId, Evidence, LessonId, Outcome, Verdict};
+use folklore_protocol::{BankId, Evidence, Lesson, LessonId, Outcome, Verdict};
 use folklore_store::bank::BankInfo;
 
 use super::Lessons;
@@ -43,16 +43,27 @@ impl Lessons {
         if has_tag(FACT) || has_tag(DECISION) || is_agents_rule {
             return self.teach_project(conversations, request);
         }
-        let is_rule = has_tag(CORRECTION);
-        let SupersedeRequest { mut lesson, supersedes, when, .. } = request;
+        self.teach_plain(conversations, request)
+    }
+
+    /// Teaches what is neither the answer to an episode nor a [`ProjectLesson`].
+    fn teach_plain(
+        &self,
+        conversations: Option<&Conversations>,
+        request: SupersedeRequest,
+    ) -> Answer<SupersedeResponse> {
+        let SupersedeRequest { mut lesson, mut supersedes, when, .. } = request;
+        let is_rule = lesson.tags.iter().any(|tag| tag == CORRECTION);
         let bank = match (&lesson.bank, &supersedes) {
             (None, Some(old)) => self.banks.of_lesson(&self.resolve(old)?, None)?,
             (name, _) => self.banks.resolve(name.as_deref())?,
         };
         let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
-        // A lesson that its readers do not get must not take another from them.
-        let supersedes = supersedes.filter(|_| destination.diversion.is_none());
+        if destination.diversion.is_some() {
+            // The old lesson's readers will not get the new one, so they keep the old one.
+            supersedes = None;
+        }
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         add_expiry(&mut lesson.tags, self.ingest.now_ms());
         self.add_review_tags(&mut lesson);
@@ -69,7 +80,10 @@ impl Lessons {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         // A `hurt` rating cannot outvote the confirmations of a teammate's rule, but its successor's tag can.
-        if let Some(old) = old.as_ref().filter(|_| is_rule && !bank.is_public()) {
+        if let Some(old) = &old
+            && is_rule
+            && !bank.is_public()
+        {
             let old = self.resolve(old)?;
             let is_reworded = self.banks.catalogue.lesson(&old)?.is_some_and(|it| it.content != lesson.content);
             if is_reworded {
@@ -97,15 +111,14 @@ impl Lessons {
             }
             tags.extend(project::tags(name, &[]).into_iter().take(1));
         }
-        let old = request.supersedes.as_deref().map(|prefix| self.resolve(prefix)).transpose()?;
-        let old = old
-            .map(|id| self.banks.catalogue.lesson(&id))
-            .transpose()?
-            .flatten()
-            .filter(|old| old.tags.is_fact_or_decision());
+        let old = match &request.supersedes {
+            Some(prefix) => self.banks.catalogue.lesson(&self.resolve(prefix)?)?,
+            None => None,
+        };
+        let old = old.filter(|old| old.tags.is_fact_or_decision());
         if let Some(old) = &old {
-            // The correction of a fact or a decision is one too, in the same project. Plain text on the command line
-            // counts as a rule only by default, whereas an agent that says so means it.
+            // What replaces a fact or a decision is not a rule, and stays in the same project. The command line tags
+            // plain text as a rule by default, so those tags are dropped. An agent sets them on purpose.
             if !is_agent {
                 tags.retain(|tag| tag != CORRECTION && tag != ALL_PROJECTS);
             }
@@ -134,7 +147,7 @@ impl Lessons {
             Some(conversations) => conversations.latest_in_project(&projects, only)?,
             None => None,
         };
-        let supersedes = self.replaced(supersedes)?;
+        let mut supersedes = self.replaced(supersedes)?;
         let implied = match supersedes {
             Some((_, bank)) => Some(bank.to_string()),
             None if only.is_some() => None,
@@ -149,7 +162,9 @@ impl Lessons {
         }
         let destination = self.destination(conversations, bank, &mut lesson, &when)?;
         let bank = destination.bank.clone();
-        let supersedes = supersedes.filter(|_| destination.diversion.is_none());
+        if destination.diversion.is_some() {
+            supersedes = None;
+        }
         let _span = tracing::info_span!("teach", bank = %short_bank_id(&bank.id)).entered();
         self.add_review_tags(&mut lesson);
         let author = if is_by_agent(&lesson) { AGENT } else { PERSON };
@@ -178,18 +193,26 @@ impl Lessons {
         let catalogue = &self.banks.catalogue;
         let stored = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id).parse().ok();
         if let Some(lesson) = stored.map(|id| catalogue.lesson(&id)).transpose()?.flatten() {
-            let is_rule = lesson.tags.iter().any(|tag| tag == CORRECTION);
-            let project = lesson.tags.iter().find(|tag| is_rule && tag.starts_with(PROJECT_PREFIX));
-            let mut rules = project.map(|tag| catalogue.tagged_ids(&[tag, CORRECTION])).unwrap_or_default();
-            let is_given = |id: &LessonId| catalogue.assess(&bank.id, id).is_some_and(|it| it.injectable(false));
-            rules.retain(is_given);
-            self.episodes.enact_taught(&bank.id, &lesson.id())?;
-            let retired = rules.iter().filter(|id| !is_given(id)).filter_map(|id| catalogue.lesson(id).ok()?);
-            response.retired_rules = retired.map(|rule| redacted(&rule.title)).collect();
+            response.retired_rules = self.enact(&bank.id, &lesson)?;
             response.held = self.held(&lesson);
         }
         let warning = self.banks.engine.sharing_warning(&self.banks.catalogue, &bank);
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })
+    }
+
+    /// Puts a stored lesson into effect. Returns the titles of the project's rules that this retires.
+    fn enact(&self, bank: &BankId, lesson: &Lesson) -> Answer<Vec<String>> {
+        let catalogue = &self.banks.catalogue;
+        let is_rule = lesson.tags.iter().any(|tag| tag == CORRECTION);
+        let mut rules = match lesson.tags.iter().find(|tag| tag.starts_with(PROJECT_PREFIX)) {
+            Some(project) if is_rule => catalogue.tagged_ids(&[project.as_str(), CORRECTION]),
+            _ => Vec::new(),
+        };
+        let is_given = |id: &LessonId| catalogue.assess(bank, id).is_some_and(|it| it.injectable(false));
+        rules.retain(is_given);
+        self.episodes.enact_taught(bank, &lesson.id())?;
+        let retired = rules.iter().filter(|id| !is_given(id)).filter_map(|id| catalogue.lesson(id).ok()?);
+        Ok(retired.map(|rule| redacted(&rule.title)).collect())
     }
 
     /// Stores a lesson as it is given.
@@ -198,6 +221,7 @@ impl Lessons {
         Ok(self.ingest.teach(&bank.id, request.draft(), evidence(PERSON, request.evidence))?)
     }
 
+    /// Withdraws a replaced lesson. If that is refused or leaves it in force, rates it as harmful.
     fn retire(&self, id: &str, successor: &str) -> Answer<SupersedeEffect> {
         match self.withdraw(supersede::withdrawal(id, successor).into()) {
             Ok(it) if it.response.standing.state == LessonState::Withdrawn => Ok(SupersedeEffect::Withdrawn),
