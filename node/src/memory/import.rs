@@ -31,7 +31,7 @@ use crate::{
     formats::{self, FileError, Item, Outcomes, ReadOptions},
     learning::{
         induce::check_client,
-        induction::{Induction, budget::Amount, worker::OpenImport},
+        induction::{Induction, Plan, budget::Amount, worker::OpenImport},
         ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
     },
     privacy::{
@@ -56,7 +56,7 @@ pub(crate) struct ImportOptions {
     /// Added to each run's tags.
     pub tags: Vec<String>,
     pub shard: Option<api::Shard>,
-    /// Everything goes to the import's bank, also what its readers would be denied.
+    /// Sends everything to the import's bank, even what would otherwise be withheld from its readers.
     pub personal: bool,
     /// For an upload, where its notes came from, by staged path.
     pub uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
@@ -106,15 +106,7 @@ impl Importer {
         let outcomes = request.outcomes.as_deref().map(|path| Outcomes::read_with_notes(path, &mut notes)).transpose();
         let outcomes = outcomes.map_err(|error| ApiError::bad_request(error.to_string()))?;
         let (bound, _open_budget) = self.open_budget(&mut backend, request)?;
-        let plan = match &mut backend {
-            Backend::Model(plan) => {
-                // Judging whole transcripts would cost much of a subscription, and reflection needs no verdict.
-                let is_asked = request.model.judge.or(self.induction.configured.judge) == Some(true);
-                plan.judge &= plan.target.client().is_none() || is_asked;
-                Some(plan.clone())
-            }
-            _ => None,
-        };
+        let plan = self.model_plan(&mut backend, request);
 
         let _running = self.ingest.imports.running.read();
         let log = self.import_history().begin(bank, input_names(request, options), options.private);
@@ -159,13 +151,25 @@ impl Importer {
         self.import(&request.to_import(), &options, None)
     }
 
+    /// Decides whether a model backend judges runs, and returns a copy of its plan. `None` for any other backend.
+    fn model_plan(&self, backend: &mut Backend, request: &api::ImportRequest) -> Option<Plan> {
+        let Backend::Model(plan) = backend else { return None };
+        // Judging whole transcripts would cost much of a client's subscription, and reflection needs no verdict.
+        let is_judge_requested = request.model.judge.or(self.induction.configured.judge) == Some(true);
+        if plan.target.client().is_some() && !is_judge_requested {
+            plan.judge = false;
+        }
+        Some(plan.clone())
+    }
+
     /// Opens the import's own model budget, if the request sets one, and charges the backend's jobs to it.
     fn open_budget(
         &self,
         backend: &mut Backend,
         request: &api::ImportRequest,
     ) -> Answer<(Option<api::ImportBound>, Option<OpenImport>)> {
-        let (calls, tokens) = (request.max_calls, request.max_tokens);
+        let calls = request.max_calls;
+        let tokens = request.max_tokens;
         if calls.is_none() && tokens.is_none() {
             return Ok((None, None));
         }
@@ -193,7 +197,7 @@ impl Importer {
     }
 }
 
-/// What the journal says that an import read.
+/// The description of an import's input in the journal.
 fn input_names(request: &api::ImportRequest, options: &ImportOptions) -> String {
     if options.private {
         return "a client's transcripts".into();
@@ -250,7 +254,9 @@ impl Reader<'_> {
                 continue;
             }
             let mut file = ImportedFile { path: entry.path.display().to_string(), ..ImportedFile::default() };
-            self.read.position.inspect(|position| position.set(0));
+            if let Some(position) = self.read.position {
+                position.set(0);
+            }
             if self.progress(&file, 0).is_break() {
                 break;
             }
@@ -283,22 +289,29 @@ impl Reader<'_> {
             self.publish(file);
         }
         for dir in empty_dirs {
-            let file = formats::file_name(dir);
             let has_files = entries.iter().any(|entry| entry.walked && entry.path.starts_with(dir));
-            let error = match self.read.format.filter(|_| has_files) {
-                Some(format) => FileError::NothingRead { file, format: format.name },
-                None => FileError::NoFiles { file },
-            };
-            let mut report = ImportedFile { path: dir.display().to_string(), ..ImportedFile::default() };
-            skip(&mut report, None, error.to_string());
-            self.publish(report);
+            self.report_empty_dir(dir, has_files);
         }
         Ok(())
     }
 
+    /// Reports a directory from which nothing was read.
+    fn report_empty_dir(&mut self, dir: &Path, has_files: bool) {
+        let file = formats::file_name(dir);
+        let error = match self.read.format {
+            Some(format) if has_files => FileError::NothingRead { file, format: format.name },
+            _ => FileError::NoFiles { file },
+        };
+        let mut report = ImportedFile { path: dir.display().to_string(), ..ImportedFile::default() };
+        skip(&mut report, None, error.to_string());
+        self.publish(report);
+    }
+
     /// Returns the parse error that ended the file early, if any. Items before it are imported.
     fn read_file(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<Option<FileError>> {
-        let (read, mut flushed, mut reported) = (self.read, Ok(()), 0);
+        let read = self.read;
+        let mut flushed = Ok(());
+        let mut reported = 0;
         if let Some(conversations) = &mut self.conversations {
             conversations.begin_file(path);
         }
@@ -308,18 +321,9 @@ impl Reader<'_> {
             if !self.options.includes(&item) {
                 return ControlFlow::Continue(());
             }
-            let added = match (self.screen(&mut item, &workplace), item) {
-                (Err(reason), item) => self.withhold(item, reason, path),
-                (Ok(()), Item::Skipped { item, reason }) => Err(Rejected { source: item, reason }),
-                (Ok(()), Item::Lesson(mut lesson)) => {
-                    // A note in an archive.
-                    if lesson.source.split(' ').next() == Some(formats::markdown::NAME) {
-                        bulk.withhold(&mut lesson.fields, &mut lesson.evidence, &Supplied::default());
-                    }
-                    bulk.add_lesson(lesson.source, lesson.fields, lesson.evidence);
-                    Ok(())
-                }
-                (Ok(()), Item::Run(run)) => self.add_run(*run, bulk),
+            let added = match self.screen(&mut item, &workplace) {
+                Ok(()) => self.add_item(item, bulk),
+                Err(reason) => self.withhold(item, reason, path),
             };
             if let Err(rejected) = added {
                 // Earlier lessons first, so that items are reported in the file's order.
@@ -342,6 +346,21 @@ impl Reader<'_> {
         flushed?;
         self.flush(bulk, file)?;
         Ok(parsed.err())
+    }
+
+    fn add_item(&mut self, item: Item, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
+        match item {
+            Item::Skipped { item, reason } => Err(Rejected { source: item, reason }),
+            Item::Lesson(mut lesson) => {
+                let is_archived_note = lesson.source.split(' ').next() == Some(formats::markdown::NAME);
+                if is_archived_note {
+                    bulk.withhold(&mut lesson.fields, &mut lesson.evidence, &Supplied::default());
+                }
+                bulk.add_lesson(lesson.source, lesson.fields, lesson.evidence);
+                Ok(())
+            }
+            Item::Run(run) => self.add_run(*run, bulk),
+        }
     }
 
     fn add_run(&mut self, mut run: Run, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
@@ -400,10 +419,12 @@ impl Reader<'_> {
             )),
             other => other.into(),
         })?;
-        self.conversations.as_mut().map_or(Ok(()), ImportedConversations::flush).map_err(|error| {
-            let remedy = format!("The import stopped in {}: import the same again later to continue", file.path);
-            ApiError::new(error.code, format!("{error}. {remedy}"))
-        })?;
+        if let Some(conversations) = &mut self.conversations {
+            conversations.flush().map_err(|error| {
+                let remedy = format!("The import stopped in {}: import the same again later to continue", file.path);
+                ApiError::new(error.code, format!("{error}. {remedy}"))
+            })?;
+        }
         if file.lessons.len() >= EVENT_LESSONS && !report.lessons.is_empty() {
             let rest = ImportedFile { path: file.path.clone(), ..ImportedFile::default() };
             self.publish(std::mem::replace(file, rest));
@@ -424,14 +445,18 @@ impl Reader<'_> {
     }
 
     fn progress(&self, file: &ImportedFile, position: u64) -> ControlFlow<()> {
-        let (done_bytes, total_bytes) = (self.done_bytes + position, self.total_bytes);
-        self.send(ImportEvent::Progress { path: file.path.clone(), done_bytes, total_bytes })
+        let done_bytes = self.done_bytes + position;
+        self.send(ImportEvent::Progress { path: file.path.clone(), done_bytes, total_bytes: self.total_bytes })
     }
 
     /// Breaks if the client has disconnected.
     fn send(&self, event: ImportEvent) -> ControlFlow<()> {
-        let sent = self.events.map_or(Ok(()), |events| events.blocking_send(event).map_err(drop));
-        sent.map_or(ControlFlow::Break(()), ControlFlow::Continue)
+        if let Some(events) = self.events
+            && events.blocking_send(event).is_err()
+        {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
     }
 
     /// Adds a file's results to the totals and sends them to the client.

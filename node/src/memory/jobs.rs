@@ -132,13 +132,29 @@ impl Jobs {
         Ok(())
     }
 
+    /// The run for each digest, or `None` if this node does not store it.
+    fn stored_runs(&self, digests: &[RunDigest]) -> Answer<Vec<Option<Run>>> {
+        let mut runs = Vec::new();
+        for digest in digests {
+            if self.banks.store.run_outcome(digest).is_some() {
+                let (run, _) = archive::load(&self.banks.store, digest)?;
+                runs.push(Some(run));
+            } else {
+                runs.push(None);
+            }
+        }
+        Ok(runs)
+    }
+
     fn extract_by_rules(&self, work: &Work, runs: &[Run]) -> Answer<usize> {
         let relabelled = |(digest, run): (_, &Run)| {
             self.banks.store.run_outcome(digest).is_some_and(|now| now != run.outcome.status.into())
         };
         let mut pipeline = self.ingest.pipeline(work.bank);
+        if work.runs.iter().zip(runs).any(relabelled) {
+            return Ok(0);
+        }
         match work.ask {
-            _ if work.runs.iter().zip(runs).any(relabelled) => return Ok(0),
             Ask::Lessons => pipeline.extract(runs),
             Ask::Contrast => pipeline.contrast(runs),
             Ask::Procedures | Ask::Judge => return Ok(0),
@@ -164,16 +180,9 @@ impl JobHost for Arc<Jobs> {
     }
 
     async fn load_runs(&self, work: &Work) -> Answer<(Vec<Run>, bool)> {
-        let (bank, digests) = (work.bank, work.runs.clone());
-        let mut runs: Vec<Option<Run>> = self
-            .pool
-            .run(self, move |this| {
-                let load = |digest: &RunDigest| {
-                    this.banks.store.run_outcome(digest).map(|_| Ok(archive::load(&this.banks.store, digest)?.0))
-                };
-                digests.iter().map(|digest| load(digest).transpose()).collect()
-            })
-            .await?;
+        let bank = work.bank;
+        let digests = work.runs.clone();
+        let mut runs = self.pool.run(self, move |this| this.stored_runs(&digests)).await?;
         let any_remote = runs.contains(&None);
         if any_remote {
             let bank = self.pool.run(self, move |this| this.banks.resolve(Some(&bank.to_string()))).await?;

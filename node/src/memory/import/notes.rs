@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, path::Path};
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, lesson::MAX_TAG_BYTES};
-use folklore_store::sameness::wording_tag;
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, lesson::MAX_TAG_BYTES};
+use folklore_store::{bank::BankInfo, sameness::wording_tag};
 
 use super::{ImportOptions, Importer, Reader};
 use crate::{
@@ -71,6 +71,20 @@ impl<'a> Notes<'a> {
         self.current.extend(lessons);
     }
 
+    /// Remembers a file that was read to its end. `identities` has each set of tags that its lessons may carry.
+    fn add_file(&mut self, name: &str, origin: &NoteOrigin, identities: Vec<Vec<String>>) {
+        for tags in identities {
+            self.files.insert(ReadFile { tags, name: name.to_owned(), project: origin.project_tags() });
+        }
+        // The file's earlier lessons may be stored under a former name of its project.
+        if let [file, _] = &origin.file[..] {
+            for former in self.importer.mailboxes.history().former_tags(&origin.project_tags()) {
+                let tags = vec![file.clone(), former.clone()];
+                self.files.insert(ReadFile { tags, name: name.to_owned(), project: vec![former] });
+            }
+        }
+    }
+
     /// A part of the same import that goes to another bank.
     pub fn bulk(&self, bank: BankId, backend: Backend) -> Bulk<'a> {
         self.importer.ingest.bulk(bank, backend, self.dry_run, self.log)
@@ -83,37 +97,27 @@ impl<'a> Notes<'a> {
         if options.personal || local == Some(self.bank) {
             return Some(self.bank);
         }
-        // A dry run creates no bank.
-        let create = || banks.resolve(Some(local_bank::SELECTOR)).ok().map(|bank| bank.id);
-        local.or_else(|| if self.dry_run { Some(self.bank) } else { create() }).filter(|_| options.uploaded.is_none())
+        let bank = match local {
+            Some(local) => local,
+            // A dry run creates no bank.
+            None if self.dry_run => self.bank,
+            None => banks.resolve(Some(local_bank::SELECTOR)).ok()?.id,
+        };
+        if options.uploaded.is_some() { None } else { Some(bank) }
     }
 
     /// Withdraws the lessons that the files used to have, also in banks that only this node reads.
     pub fn withdraw_outdated(&self, notes: &mut ImportNotes) -> Answer<()> {
-        let (ingest, banks) = (&self.importer.ingest, &self.importer.jobs.banks);
-        for bank in banks.all().into_iter().filter(|_| !self.files.is_empty()) {
+        if self.files.is_empty() {
+            return Ok(());
+        }
+        let ingest = &self.importer.ingest;
+        let banks = &self.importer.jobs.banks;
+        for bank in banks.all() {
             if bank.id != self.bank && banks.is_shared(&bank)? {
                 continue;
             }
-            let is_curator = !bank.is_public() && banks.roster(&bank).role(&banks.me).curator;
-            let mut outdated = BTreeSet::new();
-            let readers = self.importer.mailboxes.readers(&bank);
-            for file @ ReadFile { tags, name, .. } in &self.files {
-                let earlier = banks.catalogue.tagged_ids(&tags.iter().map(String::as_str).collect::<Vec<_>>());
-                for id in earlier.into_iter().filter(|id| !self.current.contains(id)) {
-                    let standing = banks.catalogue.standing(&id, Some(&bank.id)).map(|(.., standing)| standing);
-                    // A person's edit of a lesson keeps its tags.
-                    let is_imported = |it: &Standing| it.evidence.iter().any(|it| it.induced_by == IMPORTED);
-                    let standing = standing.filter(|it| !it.withdrawn && is_imported(it) && !outdated.contains(&id));
-                    let Some(standing) = standing else { continue };
-                    if banks.catalogue.lesson(&id)?.is_some_and(|lesson| !file.had(&lesson, &readers)) {
-                        continue;
-                    }
-                    let is_final = is_curator || standing.authors == [banks.me];
-                    notes.add(NoteKind::Outdated, if is_final { WITHDRAWN } else { OF_OTHERS }, name);
-                    outdated.extend((is_curator || standing.authors.contains(&banks.me)).then_some(id));
-                }
-            }
+            let outdated = self.find_outdated(&bank, notes)?;
             if !outdated.is_empty() && !self.dry_run {
                 self.log.prepare(bank.id, Vec::new())?;
                 let claim = |lesson_id| (Claim::Withdrawn { lesson_id, reason: OUTDATED.into() }, None::<Lesson>);
@@ -121,6 +125,34 @@ impl<'a> Notes<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Reports the lessons in `bank` that the files no longer have, and returns those that this node can withdraw.
+    fn find_outdated(&self, bank: &BankInfo, notes: &mut ImportNotes) -> Answer<BTreeSet<LessonId>> {
+        let banks = &self.importer.jobs.banks;
+        let is_curator = !bank.is_public() && banks.roster(bank).role(&banks.me).curator;
+        let mut outdated = BTreeSet::new();
+        let readers = self.importer.mailboxes.readers(bank);
+        for file @ ReadFile { tags, name, .. } in &self.files {
+            let earlier = banks.catalogue.tagged_ids(&tags.iter().map(String::as_str).collect::<Vec<_>>());
+            for id in earlier.into_iter().filter(|id| !self.current.contains(id)) {
+                let Some((_, _, standing)) = banks.catalogue.standing(&id, Some(&bank.id)) else { continue };
+                // A lesson that a person has edited keeps the file's tags, but must not be withdrawn.
+                let is_imported = standing.evidence.iter().any(|evidence| evidence.induced_by == IMPORTED);
+                if standing.withdrawn || !is_imported || outdated.contains(&id) {
+                    continue;
+                }
+                if banks.catalogue.lesson(&id)?.is_some_and(|lesson| !file.had(&lesson, &readers)) {
+                    continue;
+                }
+                let is_final = is_curator || standing.authors == [banks.me];
+                notes.add(NoteKind::Outdated, if is_final { WITHDRAWN } else { OF_OTHERS }, name);
+                if is_curator || standing.authors.contains(&banks.me) {
+                    outdated.insert(id);
+                }
+            }
+        }
+        Ok(outdated)
     }
 }
 
@@ -147,29 +179,20 @@ impl<'a> Reader<'a> {
             Ok(lessons) => lessons,
             Err(error) => return Ok(NoteFile::Failed(error)),
         };
-        let (name, options) = (file_name(path), self.options);
+        let name = file_name(path);
+        let options = self.options;
         let mut origin = match &options.uploaded {
             Some(origins) => origins.get(path).cloned().unwrap_or_default(),
             None => NoteOrigin::of(path),
         };
-        let mut files = vec![origin.file.clone()];
+        let mut identities = vec![origin.file.clone()];
         if self.readers == Readers::Public {
             origin.hide_project();
-            files.push(origin.file.clone());
+            identities.push(origin.file.clone());
         }
         // A shard has only some of the file's lessons.
         if options.shard.is_none() && notes::is_note(&origin.file) {
-            let read = |tags| ReadFile { tags, name: name.clone(), project: origin.project_tags() };
-            self.note_files.files.extend(files.into_iter().map(read));
-            // The file's earlier lessons may be stored under a former name of its project.
-            if let [file, _] = &origin.file[..] {
-                let former = self.note_files.importer.mailboxes.history().former_tags(&origin.project_tags());
-                for tag in former {
-                    let earlier =
-                        ReadFile { tags: vec![file.clone(), tag.clone()], name: name.clone(), project: vec![tag] };
-                    self.note_files.files.insert(earlier);
-                }
-            }
+            self.note_files.add_file(&name, &origin, identities);
         }
         if lessons.is_empty() {
             self.notes.add(NoteKind::PassedOver, NO_ADVICE, &name);
@@ -179,13 +202,13 @@ impl<'a> Reader<'a> {
         let mut admitted = Vec::new();
         let mut withheld = Vec::new();
         for mut note in lessons {
-            // One of the tags is a hash of the text.
+            // This changes the text, so it must precede `add_tags`, which hashes the text.
             bulk.withhold(&mut note.fields, &mut note.evidence, &supplied);
             let source = source_of(&note, &origin, options.uploaded.is_none());
             let verdict = self.admit(&source);
             let readers = if verdict.is_ok() { &self.readers } else { &Readers::ThisNode };
             add_tags(&mut note, &origin, options.uploaded.is_none(), readers);
-            // The mark keeps it from a team later. For a team or the public, the user has decided already.
+            // The tag stops later sharing with a team. If a team or the public gets the note now, the user chose that.
             if source == Source::Private && matches!(readers, Readers::ThisNode | Readers::Members) {
                 note.fields.tags.push(PRIVATE_TAG.into());
             }
@@ -195,22 +218,32 @@ impl<'a> Reader<'a> {
             }
         }
         self.add_notes(admitted, bulk, file)?;
-        if withheld.is_empty() {
-            return Ok(NoteFile::Read);
+        if !withheld.is_empty() {
+            self.withhold_notes(withheld, &name, file)?;
         }
-        let bank = self.note_files.personal_bank(options);
+        Ok(NoteFile::Read)
+    }
+
+    /// Reports the notes that the import's bank may not get, and stores them in the personal bank if there is one.
+    fn withhold_notes(
+        &mut self,
+        withheld: Vec<(markdown::Note, Withheld)>,
+        name: &str,
+        file: &mut ImportedFile,
+    ) -> Answer<()> {
+        let bank = self.note_files.personal_bank(self.options);
         for (_, reason) in &withheld {
             match reason {
-                Withheld::Private if bank.is_some() => self.notes.add(NoteKind::Personal, KEPT_LOCAL, &name),
-                Withheld::Private => self.notes.add(NoteKind::Personal, LEFT_OUT, &name),
-                Withheld::OtherProject => self.note_withheld(*reason, bank.is_some(), &name),
+                Withheld::Private if bank.is_some() => self.notes.add(NoteKind::Personal, KEPT_LOCAL, name),
+                Withheld::Private => self.notes.add(NoteKind::Personal, LEFT_OUT, name),
+                Withheld::OtherProject => self.note_withheld(*reason, bank.is_some(), name),
             }
         }
         if let Some(bank) = bank {
             let mut local = self.note_files.bulk(bank, Backend::None);
             self.add_notes(withheld.into_iter().map(|(note, _)| note).collect(), &mut local, file)?;
         }
-        Ok(NoteFile::Read)
+        Ok(())
     }
 
     fn add_notes(&mut self, notes: Vec<markdown::Note>, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<()> {
@@ -235,7 +268,10 @@ fn project_tags(note: &markdown::Note, origin: &NoteOrigin, is_local: bool) -> V
 }
 
 fn named_project(note: &markdown::Note, is_local: bool) -> Option<Project> {
-    note.folder.as_deref().filter(|_| is_local).and_then(notes::project_of)
+    if !is_local {
+        return None;
+    }
+    note.folder.as_deref().and_then(notes::project_of)
 }
 
 /// A note is also private if it names a folder that is excluded, or that cannot be checked for that.
@@ -252,10 +288,16 @@ fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool, read
     let is_standing = note.is_rule && origin.subfolder.is_none();
     let fields = &mut note.fields;
     fields.tags.extend(origin.file.iter().cloned().chain(project));
-    fields.tags.extend(Some(origin.name.clone()).filter(|name| name.len() <= MAX_TAG_BYTES));
-    fields.tags.extend(is_standing.then(|| notes::STANDING.to_owned()));
+    if origin.name.len() <= MAX_TAG_BYTES {
+        fields.tags.push(origin.name.clone());
+    }
+    if is_standing {
+        fields.tags.push(notes::STANDING.to_owned());
+    }
     fields.tags.push(wording_tag(&fields.content));
-    if let Some(subfolder) = origin.subfolder.as_ref().filter(|_| fields.applies_when.is_empty()) {
+    if let Some(subfolder) = &origin.subfolder
+        && fields.applies_when.is_empty()
+    {
         fields.applies_when = format!("Working in {subfolder}/");
     }
 }

@@ -25,7 +25,7 @@ struct FileContext {
     /// Whether that project has turned Folklore off.
     opted_out: bool,
     instructions: String,
-    /// Runs have no times of their own.
+    /// The file's modification time, which dates its runs because they have no timestamps.
     modified_ms: u64,
 }
 
@@ -36,11 +36,12 @@ pub(super) struct ImportedConversations<'a> {
     plan: Plan,
     dry_run: bool,
     file: FileContext,
-    /// Those of the current batch.
+    /// The conversations that the next flush queues.
     batch: Vec<Conversation>,
     queued: u64,
-    /// The conversations that a dry run has counted, the tokens of their prompts, and the first of those.
+    /// The conversations that a dry run has counted.
     estimated: BTreeSet<String>,
+    /// The estimated tokens of their prompts.
     tokens: u64,
     first_prompt: Option<api::PromptView>,
 }
@@ -68,13 +69,16 @@ impl<'a> ImportedConversations<'a> {
         self.file = FileContext { modified_ms: self.jobs.ingest.now_ms().saturating_sub(age_ms), ..Default::default() };
         let is_below = |name: &str| path.ancestors().any(|dir| dir.ends_with(name));
         let is_gemini = is_below("chats");
+        let may_be_transcript = is_gemini || path.extension().is_some_and(|extension| extension == "jsonl");
         // The folders that an upload names are on another machine.
-        if is_below(upload::DIR) || !is_gemini && path.extension().is_none_or(|extension| extension != "jsonl") {
+        if is_below(upload::DIR) || !may_be_transcript {
             return;
         }
         let survey = Survey::of(path).unwrap_or_default();
         self.file.opted_out = survey.opted_out;
-        if let Some(folder) = survey.folder.filter(|_| !survey.opted_out) {
+        if !survey.opted_out
+            && let Some(folder) = survey.folder
+        {
             let project = Project::of(&folder);
             self.file.project = Some(project.tag());
             self.file.instructions = redacted(&notes::instructions(&project));
@@ -101,7 +105,7 @@ impl<'a> ImportedConversations<'a> {
 
     fn conversation(&self, run: &Run) -> Option<Conversation> {
         // The file's project is no part of the stored run, whose digest names the conversation.
-        let induction = Some(&self.plan).filter(|_| self.file.project.is_none());
+        let induction = if self.file.project.is_none() { Some(&self.plan) } else { None };
         let mut conversation = Conversation::of_run(self.bank, run, induction, self.file.modified_ms)?;
         let source = &mut conversation.digest.source;
         if source.projects.is_empty() {

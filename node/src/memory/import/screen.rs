@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// Finding a file's workplace takes another pass over it, which a file of lessons is spared.
+/// A file's workplace, found on first use. That takes another pass over the file, and only runs need it.
 pub(super) struct LazyWorkplace<'a> {
     /// `None` for an upload, whose folders are on another machine.
     path: Option<&'a Path>,
@@ -52,8 +52,8 @@ impl Workplace {
         let Survey { folder, opted_out, entered, .. } = Survey::of(path).ok()?;
         let folder = folder?;
         let project = Project::of(&folder);
-        let mut entered = entered.iter().filter(|_| project.is_checkout());
-        let entered = entered.find_map(|folder| project.other_entered(folder));
+        let entered =
+            if project.is_checkout() { entered.iter().find_map(|folder| project.other_entered(folder)) } else { None };
         Some(Self { folder, project, is_excluded: opted_out, entered })
     }
 
@@ -94,8 +94,8 @@ impl Reader<'_> {
             None => self.options.tags.clone(),
         };
         let verdict = self.admit(&Source::of_tags(&[&tags[..], &self.options.tags, &run.tags].concat()));
-        let is_teams = matches!(self.readers, Readers::Team(_)) && verdict.is_ok();
-        if verdict.is_err() || tags.len() > 1 && !is_teams {
+        let goes_to_team = matches!(self.readers, Readers::Team(_)) && verdict.is_ok();
+        if verdict.is_err() || (tags.len() > 1 && !goes_to_team) {
             // `tidy` drops excess tags from the end.
             run.tags.splice(0..0, tags);
             run.tidy();
@@ -103,7 +103,7 @@ impl Reader<'_> {
         verdict
     }
 
-    /// Adds an item to the local bank, unless that is not the caller's.
+    /// Adds an item to the local bank. An upload's item is left out, because that bank is not the caller's.
     pub(super) fn withhold(&mut self, item: Item, reason: Withheld, path: &Path) -> Result<(), Rejected> {
         let bank = self.note_files.personal_bank(self.options);
         self.note_withheld(reason, bank.is_some(), &file_name(path));

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use folklore_protocol::{BankId, Claim, Evidence, LessonId, RunDigest};
+use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest};
 use folklore_store::{bank::BankInfo, learn::digest_together, run::digest_hex};
 
 use super::Importer;
@@ -26,15 +26,23 @@ const MAX_WAIT: Duration = Duration::from_secs(15);
 /// Runs of a task that are paired to recognise a model's contrasts.
 const MAX_PAIRED_RUNS: usize = 256;
 
-/// What leads from an import's runs to the lessons that models wrote about them later.
+/// Identifies the lessons that models wrote about an import's runs after the import.
 #[derive(Default)]
 struct ModelWork {
     /// The digests that such lessons cite.
     cited: BTreeSet<RunDigest>,
-    /// Release 624cd1d had a model answer these.
+    /// The runs' episodes, which a model may have answered under an earlier release.
     episodes: Vec<Episode>,
     /// The lessons that reflection wrote, each with the one that it replaced.
     reflected: BTreeMap<LessonId, Option<LessonId>>,
+}
+
+/// What an import and its model jobs did to one bank.
+struct Changes {
+    /// The lessons that they taught.
+    added: BTreeSet<LessonId>,
+    /// The lessons that they withdrew.
+    outdated: BTreeSet<LessonId>,
 }
 
 impl Importer {
@@ -85,13 +93,14 @@ impl Importer {
             |episode: &Episode| entry.banks.contains(&episode.bank) && conversations.contains(&episode.conversation);
         done.jobs = self.drop_jobs(&runs, &self.jobs.episodes.matching(in_bank)?)?;
         done.jobs += self.jobs.reflections.forget_import(bank.id, entry.stamp_ms)?;
-        // Read again, because a job may have answered an episode meanwhile.
         let cited = if entry.has_jobs { self.cited(&runs) } else { BTreeSet::new() };
         let reflected = history.reflected(entry.stamp_ms)?.into_iter().filter_map(|done| match done {
             Reflected::Lesson { id, replaced } => Some((id, replaced)),
             Reflected::Ledger { .. } => None,
         });
-        let work = ModelWork { cited, episodes: self.jobs.episodes.matching(in_bank)?, reflected: reflected.collect() };
+        // Read again, because a job may have answered an episode meanwhile.
+        let episodes = self.jobs.episodes.matching(in_bank)?;
+        let work = ModelWork { cited, episodes, reflected: reflected.collect() };
         for bank in banks.all().iter().filter(|bank| entry.banks.contains(&bank.id)) {
             self.revert_records(&entry, bank, &work, &mut done)?;
             done.shared |= banks.is_shared(bank)?;
@@ -133,7 +142,8 @@ impl Importer {
     fn cited(&self, runs: &BTreeSet<RunDigest>) -> BTreeSet<RunDigest> {
         let store = self.ingest.store();
         let load = |key: &RunDigest| archive::load(store, key).ok();
-        let (mut cited, mut tasks) = (BTreeSet::new(), BTreeMap::new());
+        let mut cited = BTreeSet::new();
+        let mut tasks = BTreeMap::new();
         for (run, task) in runs.iter().filter_map(load) {
             let others: &Vec<RunDigest> = tasks.entry(task).or_insert_with_key(|task| {
                 let keys = store.run_digests_of_task(task);
@@ -153,7 +163,9 @@ impl Importer {
                 Some(Subject::Digest(_)) => false,
                 None => Work::from_bytes(&job.work).is_ok_and(|work| work.runs.iter().any(|run| runs.contains(run))),
             };
-            dropped += u64::from(is_ours && self.induction.jobs.drop_job(&job.id())?);
+            if is_ours && self.induction.jobs.drop_job(&job.id())? {
+                dropped += 1;
+            }
         }
         Ok(dropped)
     }
@@ -165,21 +177,60 @@ impl Importer {
         work: &ModelWork,
         done: &mut api::UndoneImport,
     ) -> Answer<()> {
-        let (banks, roster) = (&self.jobs.banks, self.jobs.banks.roster(bank));
-        let is_own = |author: &_| roster.role(author).current_key == banks.me;
+        let banks = &self.jobs.banks;
+        let roster = banks.roster(bank);
+        let is_own = |author: &AuthorId| roster.role(author).current_key == banks.me;
+        let Changes { mut added, outdated } = self.changes(entry, bank, work, is_own)?;
+        // Lessons that other members teach too are kept, because a curator's withdrawal would remove them for everyone.
+        added.retain(|id| {
+            let standing = banks.catalogue.standing(id, Some(&bank.id)).map(|(.., standing)| standing);
+            let Some(standing) = standing.filter(|standing| !standing.withdrawn) else { return false };
+            let is_only_ours = standing.authors.iter().all(is_own);
+            if is_only_ours {
+                done.withdrawn += 1;
+            } else {
+                done.kept += 1;
+            }
+            is_only_ours
+        });
+        let withdrawal = |lesson_id| (Claim::Withdrawn { lesson_id, reason: UNDONE.into() }, None);
+        self.ingest.claim_at(&bank.id, added.into_iter().map(withdrawal), None)?;
+        for id in outdated {
+            if self.restore(&bank.id, &id)? {
+                done.restored += 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Replays this node's records in `bank` to find the import's changes that are still in force.
+    fn changes(
+        &self,
+        entry: &Entry,
+        bank: &BankInfo,
+        work: &ModelWork,
+        is_own: impl Fn(&AuthorId) -> bool,
+    ) -> Answer<Changes> {
         let answers: BTreeSet<LessonId> =
             work.episodes.iter().filter_map(answer).chain(work.reflected.keys().copied()).collect();
-        let (mut added, mut outdated, mut earlier) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        banks.store.for_each_record(&bank.id, |record| {
-            let Some(id) = record.claim().lesson_id().filter(|_| is_own(&record.author())) else { return };
+        let mut added = BTreeSet::new();
+        let mut outdated = BTreeSet::new();
+        // Lessons that were taught before the import. They stay, even if a model wrote them again.
+        let mut earlier = BTreeSet::new();
+        self.jobs.banks.store.for_each_record(&bank.id, |record| {
+            let Some(id) = record.claim().lesson_id() else { return };
+            if !is_own(&record.author()) {
+                return;
+            }
             let at_ms = record.fields().at_ms;
             match record.claim() {
                 Claim::Taught { evidence, .. } => {
-                    let is_later_work =
+                    let is_model_work =
                         answers.contains(&id) || evidence.run_digest.is_some_and(|run| work.cited.contains(&run));
-                    if at_ms == entry.stamp_ms || (is_later_work && at_ms > entry.stamp_ms && !earlier.contains(&id)) {
+                    let is_new_since_import = at_ms > entry.stamp_ms && !earlier.contains(&id);
+                    if at_ms == entry.stamp_ms || (is_model_work && is_new_since_import) {
                         added.insert(id);
-                    } else if is_later_work {
+                    } else if is_model_work {
                         earlier.insert(id);
                     }
                     outdated.remove(&id);
@@ -188,32 +239,23 @@ impl Importer {
                     added.remove(&id);
                     earlier.remove(&id);
                     outdated.remove(&id);
-                    if !work.reflected.contains_key(&id) && work.reflected.values().any(|old| *old == Some(id)) {
-                        // Otherwise a person or a later lesson has withdrawn it.
+                    let was_replaced =
+                        !work.reflected.contains_key(&id) && work.reflected.values().any(|old| *old == Some(id));
+                    if was_replaced {
+                        // If the reason names none of these, a person or a later lesson made this withdrawal.
                         let mut successors = work.reflected.keys().filter(|new| added.contains(*new));
                         if successors.any(|new| reason.ends_with(&new.to_string())) {
                             outdated.insert(id);
                         }
                     }
-                    outdated.extend((at_ms == entry.stamp_ms && reason == OUTDATED).then_some(id));
+                    if at_ms == entry.stamp_ms && reason == OUTDATED {
+                        outdated.insert(id);
+                    }
                 }
                 _ => {}
             }
         })?;
-        // A curator's withdrawal would also remove what other members teach.
-        added.retain(|id| {
-            let standing = banks.catalogue.standing(id, Some(&bank.id)).map(|(.., standing)| standing);
-            let Some(standing) = standing.filter(|standing| !standing.withdrawn) else { return false };
-            let is_only_ours = standing.authors.iter().all(is_own);
-            *(if is_only_ours { &mut done.withdrawn } else { &mut done.kept }) += 1;
-            is_only_ours
-        });
-        let withdrawal = |lesson_id| (Claim::Withdrawn { lesson_id, reason: UNDONE.into() }, None);
-        self.ingest.claim_at(&bank.id, added.into_iter().map(withdrawal), None)?;
-        for id in outdated {
-            done.restored += u64::from(self.restore(&bank.id, &id)?);
-        }
-        Ok(())
+        Ok(Changes { added, outdated })
     }
 
     /// Teaches a lesson again with its earlier timestamp, so that it still belongs to the import that added it.
@@ -237,6 +279,11 @@ fn answer(episode: &Episode) -> Option<LessonId> {
 }
 
 fn describe(entry: &Entry, bank: &BankInfo) -> api::PastImport {
-    let (id, input, undone) = (entry.id, entry.input.clone(), entry.is_undone);
-    api::PastImport { id, at: TimeMs(entry.stamp_ms), bank: bank.into(), input, undone }
+    api::PastImport {
+        id: entry.id,
+        at: TimeMs(entry.stamp_ms),
+        bank: bank.into(),
+        input: entry.input.clone(),
+        undone: entry.is_undone,
+    }
 }

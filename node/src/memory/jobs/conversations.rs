@@ -25,7 +25,10 @@ impl Jobs {
         Ending { mut event, answer, judge }: Ending,
     ) -> Answer<Ended> {
         let has_judge = judge.is_some();
-        let backend = judge.map_or_else(|| Ok(Backend::for_ended_runs(&self.induction)), |it| self.backend_of(it))?;
+        let backend = match judge {
+            Some(judge) => self.backend_of(judge)?,
+            None => Backend::for_ended_runs(&self.induction),
+        };
         let judging = match &backend {
             Backend::Model(plan) if has_judge => Some(plan),
             _ => None,
@@ -33,8 +36,9 @@ impl Jobs {
         event.said.extend(answer.clone());
         let finished = conversations.finish(event, judging)?;
         let outcome = finished.as_ref().map_or(Outcome::Unknown, |it| it.run.outcome.status.into());
-        // A single answer without a label is not worth two more calls.
-        let is_wanted = |it: &Finished| outcome != Outcome::Unknown || has_judge && !it.run.steps.is_empty();
+        let is_labelled = outcome != Outcome::Unknown;
+        // An unlabelled conversation that has only an answer is not worth two more model calls.
+        let is_wanted = |it: &Finished| is_labelled || (has_judge && !it.run.steps.is_empty());
         let Some(Finished { bank, mut run }) = finished.filter(is_wanted) else {
             return Ok(Ended::default());
         };
@@ -47,11 +51,12 @@ impl Jobs {
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = archive::run_in_bank(&bank, &run.digest());
         let stored = self.banks.store.run_outcome(&digest);
-        if stored.is_none() || stored == Some(Outcome::Unknown) && outcome != Outcome::Unknown {
+        let gains_label = stored == Some(Outcome::Unknown) && is_labelled;
+        if stored.is_none() || gains_label {
             let mut pipeline = self.ingest.pipeline(bank);
             pipeline.add_row(archive::row(&bank, digest, &run));
             if let Backend::Model(plan) = &backend
-                && (plan.judge || outcome != Outcome::Unknown)
+                && (plan.judge || is_labelled)
             {
                 pipeline.add_job(plan.work(bank, Ask::Lessons, vec![digest]), &[]);
             }
@@ -67,12 +72,13 @@ impl Jobs {
         Ok(Ended { run: Some(digest_hex(&digest)) })
     }
 
-    /// A key goes only to a URL that is spelled as in the configuration, so another spelling is replaced by that one.
+    /// An API key is sent only to the exact configured or default URL, so that URL replaces an equivalent spelling.
     fn backend_of(&self, Judge { provider, url, model }: Judge) -> Answer<Backend> {
-        let (configured, api) = (&self.induction.configured, ChatProvider::named(&provider));
+        let configured = &self.induction.configured;
+        let api = ChatProvider::named(&provider);
         let address = |url: &str| Endpoint::parse(url).ok().map(|endpoint| endpoint.join("/v1/"));
-        let known =
-            [configured.url.as_deref().filter(|_| configured.provider == api), api.map(ChatProvider::default_url)];
+        let configured_url = if configured.provider == api { configured.url.as_deref() } else { None };
+        let known = [configured_url, api.map(ChatProvider::default_url)];
         let same = known.into_iter().flatten().find(|known| address(known) == address(&url));
         let base_url = Some(same.map_or(url.clone(), String::from));
         Backend::named(&provider, &ModelRequest { model: Some(model), base_url, ..ModelRequest::default() }, configured)
