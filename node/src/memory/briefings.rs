@@ -1,4 +1,4 @@
-//! The briefing service: previews what hooks give a project's next conversation, and pins lessons to that.
+//! The briefing service: previews what hooks give a project's next conversation, and pins lessons to its briefing.
 //!
 //! A preview records and counts nothing.
 
@@ -65,7 +65,7 @@ impl Briefings {
             .with_audience(self.next_conversation(conversations, name)?.origin, None, |audience| Ok(audience.bank))
     }
 
-    /// Idempotent.
+    /// Pins or unpins a lesson, and returns the resulting briefing. Idempotent.
     pub fn pin(
         &self,
         conversations: &Conversations,
@@ -76,15 +76,19 @@ impl Briefings {
         conversations.with_audience(next.origin, next.previous.as_deref(), |audience| {
             let selector = self.episodes.selector(audience.clone());
             // A pin can outlast its lesson, whose prefix then no longer resolves.
-            let id =
-                request.id.parse().ok().filter(|_| request.remove).map_or_else(|| lessons.resolve(&request.id), Ok)?;
+            let id = match request.id.parse::<LessonId>() {
+                Ok(id) if request.remove => id,
+                _ => lessons.resolve(&request.id)?,
+            };
             let id = selector.latest_version(id);
             self.approvals.pins().update(selector.projects(), |pins| {
                 let mut pins: Vec<_> = pins.into_iter().map(|pin| selector.latest_version(pin)).collect();
                 if request.remove {
                     pins.retain(|pin| *pin != id);
                 } else {
-                    pins.extend((!pins.contains(&id)).then_some(id));
+                    if !pins.contains(&id) {
+                        pins.push(id);
+                    }
                     self.check_pin(&audience, id, &pins)?;
                 }
                 Answer::Ok(pins)
@@ -119,16 +123,19 @@ impl Briefings {
         let text = selection.render(BUDGET).unwrap_or_default();
         let mut ids: Vec<_> = selection.injected.iter().map(|it| it.lesson.id()).collect();
         for id in pins.iter().copied().chain(selection.held_ids()) {
-            ids.extend((!ids.contains(&id)).then_some(id));
+            if !ids.contains(&id) {
+                ids.push(id);
+            }
         }
         let describe = |(position, id): (usize, &LessonId)| {
             let lesson = self.banks.catalogue.lesson(id)?;
+            let is_injected = position < selection.injected.len();
             Ok(api::BriefedLesson {
                 id: id.to_string(),
                 title: lesson.as_ref().map(|it| redacted(&it.title)).unwrap_or_default(),
                 pinned: pins.contains(id),
                 held: lesson.is_some_and(|it| self.approvals.holds(&it).is_some()),
-                left_out: (position >= selection.injected.len()).then(|| self.obstacle(id)).transpose()?,
+                left_out: if is_injected { None } else { Some(self.obstacle(id)?) },
             })
         };
         Ok(api::Briefing {
@@ -140,9 +147,10 @@ impl Briefings {
         })
     }
 
-    /// Why a lesson that was not selected was not.
+    /// Why a lesson is left out of a briefing.
     fn obstacle(&self, id: &LessonId) -> Answer<String> {
-        let (lesson, standing) = (self.banks.catalogue.lesson(id)?, self.banks.catalogue.standing(id, None));
+        let lesson = self.banks.catalogue.lesson(id)?;
+        let standing = self.banks.catalogue.standing(id, None);
         let danger = lesson.as_ref().and_then(|lesson| self.approvals.holds(lesson));
         Ok(match (lesson.and(standing).map(|(_, state, _)| state), danger) {
             (None | Some(State::Withdrawn), _) => "it was removed".into(),
@@ -160,7 +168,8 @@ impl Briefings {
         if name.trim().is_empty() {
             return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
         }
-        let (tag, mut earlier) = (project::tags(name, &[]).swap_remove(0), conversations.all(None)?);
+        let tag = project::tags(name, &[]).swap_remove(0);
+        let mut earlier = conversations.all(None)?;
         earlier.retain(|(origin, _)| main_tag(origin) == tag);
         if let Some((origin, run)) = earlier.into_iter().max_by_key(|(origin, run)| (!origin.confined, run.touched)) {
             return Ok(NextConversation { origin, previous: Some(run.id), bank_assumed: false });

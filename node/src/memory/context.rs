@@ -35,7 +35,7 @@ impl Contexts {
         let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
         let projects =
             request.project.as_ref().map(|name| project::tags(name, &request.project_aliases)).unwrap_or_default();
-        let team = self.mailboxes.of_project(&projects).filter(|_| self.banks.view.bank.is_none());
+        let team = if self.banks.view.bank.is_none() { self.mailboxes.of_project(&projects) } else { None };
         if let Some(team) = &team {
             team.note_activity();
         }
@@ -72,8 +72,9 @@ impl Contexts {
         if let Some(lease) = &lease {
             self.deliveries.record_ids(lease, &shown)?;
         }
-        // With a run, candidates declare lessons that the agent got, and that were counted, earlier.
-        if lease.is_none() || request.candidates.is_none() {
+        // With a run, the candidates are lessons that the agent got earlier.
+        let is_counted_already = lease.is_some() && request.candidates.is_some();
+        if !is_counted_already {
             self.ingest.usage().gave_block(&selection.ids(), &text);
         }
         if lease.is_none() {
@@ -91,7 +92,10 @@ impl Contexts {
     }
 
     fn find(&self, prefix: &str) -> Option<LessonId> {
-        (prefix.len() >= api::MIN_ID_PREFIX).then(|| self.ingest.catalogue().find(prefix).ok())?
+        if prefix.len() < api::MIN_ID_PREFIX {
+            return None;
+        }
+        self.ingest.catalogue().find(prefix).ok()
     }
 
     fn seen(&self, ids: &[String]) -> Answer<BTreeMap<String, Seen>> {

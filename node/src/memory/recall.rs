@@ -31,7 +31,7 @@ use crate::{
 
 /// Default diversity when recalling for several attempts.
 const ATTEMPTS_DIVERSITY: f32 = 0.5;
-/// Hits from which judging their danger is worth a second thread.
+/// With at least this many hits, a second thread helps to check them for danger.
 const CONCURRENT_HITS: usize = 6;
 
 /// A validated request.
@@ -57,13 +57,14 @@ pub(crate) struct Recall {
 impl Recall {
     /// Serves a `recall` request, and measures its latency.
     pub async fn answer(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
-        let (is_network, began) = (request.scope == api::Scope::Network, Instant::now());
+        let is_network = request.scope == api::Scope::Network;
+        let began = Instant::now();
         let response = self.deliver(request).await?;
         self.metrics.recalled(is_network || !response.peers.asked.is_empty(), began.elapsed());
         Ok(response)
     }
 
-    /// Recalls for an agent, and updates the usage statistics. A request for explanations comes from a person.
+    /// Recalls and updates the usage statistics. A request for explanations comes from a person, and is not counted.
     pub(super) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
         let response = self.recall(request.clone()).await?;
         if request.explain {
@@ -89,7 +90,9 @@ impl Recall {
         let responses = plan.ask(&self.banks.engine).await;
         let mut response = self.pool.run(self, move |this| this.rank(lookup, responses)).await?;
         let found = response.hits.len();
-        if let Some(attempts) = attempts.filter(|attempts| (1..*attempts).contains(&found)) {
+        if let Some(attempts) = attempts
+            && (1..attempts).contains(&found)
+        {
             let note = format!("{found} different lessons for {attempts} attempts: the others go without one");
             response.note.get_or_insert(note);
         }
@@ -120,7 +123,7 @@ impl Recall {
             (None, Some(run)) => Some(self.banks.of_run(run)?.id),
             (name, _) => self.banks.search_filter(name.as_deref())?,
         };
-        // These hints go to the peers of every bank.
+        // The peers of every bank see this hint, so a task that is meant for one bank is not sent.
         if bank.is_none() && self.banks.engine.shows_work() && self.banks.view.may_affect_node() {
             wait(self.banks.engine.working_on(outgoing(query.text(), MAX_NEAR_BYTES)))?;
         }
@@ -142,14 +145,16 @@ impl Recall {
     }
 
     fn plan(&self, Lookup { query, options, .. }: &Lookup, scope: api::Scope, within_ms: Option<u64>) -> Plan {
-        let (mut banks, policy) = (self.banks.all(), Policy::Explicit { scope, within_ms: deadline_ms(within_ms) });
+        let policy = Policy::Explicit { scope, within_ms: deadline_ms(within_ms) };
+        let mut banks = self.banks.all();
         banks.retain(|bank| options.bank.is_none_or(|only| only == bank.id));
         Plan::new(&self.banks.catalogue, banks, query, options, policy)
     }
 
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
     fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::DetailedRecall> {
-        let (Lookup { query, options, is_step, lease }, catalogue) = (lookup, &self.banks.catalogue);
+        let Lookup { query, options, is_step, lease } = lookup;
+        let catalogue = &self.banks.catalogue;
         let gathered = responses.judge(catalogue, &query);
         let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if is_step {
@@ -169,7 +174,8 @@ impl Recall {
         let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
         catalogue.cache_used(&gathered.hits, &ids);
         let dangers = self.dangers(&recalled.hits);
-        let (mut response, banks) = (self.to_response(recalled, &gathered, options.explain), catalogue.banks());
+        let mut response = self.to_response(recalled, &gathered, options.explain);
+        let banks = catalogue.banks();
         for ((hit, id), danger) in response.hits.iter_mut().zip(ids).zip(dangers) {
             hit.held = danger;
             hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
@@ -198,20 +204,7 @@ impl Recall {
     }
 
     fn to_response(&self, recalled: Recalled, gathered: &Gathered, explain: bool) -> api::DetailedRecall {
-        let query = &recalled.query;
-        let explanation = explain.then(|| api::RecallExplanation {
-            lessons: query.lessons as u64,
-            mass: query.mass,
-            best_bm25: query.best_bm25,
-            embedded: query.embedded,
-            nearest: recalled.nearest.as_ref().map(|(lesson, explained)| api::Nearest {
-                id: lesson.id().to_string(),
-                title: redacted(&lesson.title),
-                score: explained.scored.score,
-                lexical: explained.scored.lexical,
-                explain: to_explanation(explained),
-            }),
-        });
+        let explanation = if explain { Some(explain_query(&recalled)) } else { None };
         let hits = recalled.hits.into_iter().map(|hit| api::Hit {
             lesson: to_view(&hit.lesson),
             score: hit.score,
@@ -252,8 +245,26 @@ impl Recall {
     }
 }
 
+fn explain_query(recalled: &Recalled) -> api::RecallExplanation {
+    let query = &recalled.query;
+    api::RecallExplanation {
+        lessons: query.lessons as u64,
+        mass: query.mass,
+        best_bm25: query.best_bm25,
+        embedded: query.embedded,
+        nearest: recalled.nearest.as_ref().map(|(lesson, explained)| api::Nearest {
+            id: lesson.id().to_string(),
+            title: redacted(&lesson.title),
+            score: explained.scored.score,
+            lexical: explained.scored.lexical,
+            explain: to_explanation(explained),
+        }),
+    }
+}
+
 fn to_explanation(explained: &Explained) -> api::HitExplanation {
-    let (scored, keys) = (&explained.scored, &explained.keys);
+    let scored = &explained.scored;
+    let keys = &explained.keys;
     api::HitExplanation {
         task_cosine: keys.task_cosine,
         text_cosine: keys.text_cosine,

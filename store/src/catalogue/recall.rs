@@ -32,7 +32,7 @@ use crate::{
 
 /// The minimum number of similar lessons that are checked against an error line.
 const ERROR_CANDIDATES: usize = 16;
-/// The lessons with its rarest terms that are checked against each cause of a failure.
+/// How many lessons are checked against each cause of a failure. They are chosen by the cause's rarest terms.
 const NAME_CANDIDATES: usize = 8;
 /// A strict query needs this multiple of the relevance threshold, which rejects other topics but not near misses.
 const STRICT_FACTOR: f32 = 1.35;
@@ -81,7 +81,8 @@ fn recall_among(index: &Index, query: &Query, options: &[Wish], remote: &RemoteL
             recalled.reason = Some(EmptyReason::EmbedderUnavailable);
         }
         if options.explain {
-            explain(index, &mut recalled, query, remote, external.as_deref().filter(|_| prepared.is_some()));
+            let embedder = if prepared.is_some() { external.as_deref() } else { None };
+            explain(index, &mut recalled, query, remote, embedder);
         }
         recalled
     };
@@ -103,8 +104,10 @@ pub(super) fn search(
 pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> Vec<Lesson> {
     // Members of a public bank must not cause calls to a paid embedding service.
     let is_private = options.bank.and_then(|bank| index.is_public(&bank)) == Some(false);
-    let external = index.active_embedder().filter(|_| is_private);
-    let prepared = external.and_then(|embedder| prepare(&*embedder, &query.passages, &[]).ok());
+    let prepared = match index.active_embedder() {
+        Some(embedder) if is_private => prepare(&*embedder, &query.passages, &[]).ok(),
+        _ => None,
+    };
     let mut groups =
         if options.kinds.is_empty() { vec![TASK_KINDS, &[LessonKind::Procedure]] } else { vec![&options.kinds[..]] };
     groups.retain(|kinds| kinds.iter().any(|kind| index.read().has(*kind)));
@@ -155,7 +158,7 @@ fn answer(
     prepared: Option<&ExternalVectors>,
     scope: Scope,
 ) -> Recalled {
-    let required_error = query.output_error().filter(|_| is_gated(options.min_score));
+    let required_error = if is_gated(options.min_score) { query.output_error() } else { None };
     // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
     let widened =
         required_error.map(|_| Wish { k: options.k.max(ERROR_CANDIDATES), min_score: Some(0.0), ..options.clone() });
@@ -210,25 +213,38 @@ fn explain(
     }
 }
 
-/// Holders' unverified counts must not hide stored lessons. A `local` hit, found without those counts, goes before the
-/// first remote hit with a lower cosine, which no count can affect.
+/// The term statistics that peers send are unverified, and must not hide stored lessons. A `local` hit, found without
+/// them, goes before the first remote hit with a lower cosine, which no statistics can affect.
 fn restore_local(recalled: &mut Recalled, local: Vec<Hit>, k: usize) {
     for hit in local {
-        let (id, hits) = (hit.lesson.id(), &mut recalled.hits);
-        let is_weaker = |other: &Hit| other.peer.is_some() && other.dense.zip(hit.dense).is_some_and(|(a, b)| a < b);
-        if !hits.iter().any(|other| other.lesson.id() == id || other.also.contains(&id)) {
-            let at = hits.iter().position(is_weaker).filter(|_| hit.state != State::Disputed).unwrap_or(hits.len());
-            hits.insert(at, hit);
-            (recalled.reason, recalled.nearest) = (None, None);
+        let id = hit.lesson.id();
+        if includes(&recalled.hits, id) {
+            continue;
         }
+        let is_weaker = |other: &Hit| other.peer.is_some() && other.dense.zip(hit.dense).is_some_and(|(a, b)| a < b);
+        let at = match recalled.hits.iter().position(is_weaker) {
+            Some(at) if hit.state != State::Disputed => at,
+            _ => recalled.hits.len(),
+        };
+        recalled.hits.insert(at, hit);
+        recalled.reason = None;
+        recalled.nearest = None;
     }
     recalled.hits.truncate(k);
 }
 
+/// Whether a lesson is one of the hits, or is folded into one.
+fn includes(hits: &[Hit], id: LessonId) -> bool {
+    hits.iter().any(|hit| hit.lesson.id() == id || hit.also.contains(&id))
+}
+
 /// The result, if matches of the main signature fill it and need no similarity score.
 fn by_signature_alone(search: &Search<'_>) -> Option<Recalled> {
-    let tag =
-        search.query.tags().0.first().filter(|_| !search.options.explain && search.options.min_score.is_none())?;
+    if search.options.explain || search.options.min_score.is_some() {
+        return None;
+    }
+    let (main_tags, _) = search.query.tags();
+    let tag = main_tags.first()?;
     let hits = search.signature_hits(tag);
     // Beyond the per-author cap, similar lessons may displace signature matches.
     if search.options.k.max(1) > hits.len().min(MAX_HITS_PER_AUTHOR_SET) {
@@ -249,7 +265,8 @@ fn assemble(search: &Search<'_>, ranked: Ranked, required_error: Option<&ErrorSi
     let [main, others] = [main, others].map(|tags| tags.iter().flat_map(|tag| search.signature_hits(tag)));
     // Lazy, so that no similar lesson is read if signature matches fill the result.
     let similar = std::iter::once_with(|| {
-        let (known, named) = (known_hits(search, &ranked), hits_by_names(search, &ranked));
+        let known = known_hits(search, &ranked);
+        let named = hits_by_names(search, &ranked);
         match required_error {
             Some(error) => {
                 let [quoting, describing] = hits_about(search, &ranked, error);
@@ -268,11 +285,22 @@ fn assemble(search: &Search<'_>, ranked: Ranked, required_error: Option<&ErrorSi
     let mut hits = latest_first(search, hits, ranked.query.best_bm25);
     hits.truncate(search.options.k.max(1));
 
-    let nearest = ranked.nearest.or(ranked.hits.first().copied()).filter(|_| search.options.explain && hits.is_empty());
-    let nearest =
-        nearest.and_then(|scored| Some((search.lesson(scored.source)?, Explained { scored, keys: Keys::default() })));
-    let reason = hits.is_empty().then(|| empty_reason(search, ranked.reason.filter(|_| required_error.is_none())));
+    let mut nearest = None;
+    let mut reason = None;
+    if hits.is_empty() {
+        if search.options.explain {
+            nearest = nearest_miss(search, &ranked);
+        }
+        let from_ranking = if required_error.is_none() { ranked.reason } else { None };
+        reason = Some(empty_reason(search, from_ranking));
+    }
     Recalled { hits, reason, embedder_error: ranked.embedder_error, fallback: None, query: ranked.query, nearest }
+}
+
+/// For an empty result, the lesson that came closest to being a hit.
+fn nearest_miss(search: &Search<'_>, ranked: &Ranked) -> Option<(Lesson, Explained)> {
+    let scored = ranked.nearest.or(ranked.hits.first().copied())?;
+    Some((search.lesson(scored.source)?, Explained { scored, keys: Keys::default() }))
 }
 
 /// The relevant lessons, merged by score with the fixes for commands that the task names.
@@ -287,8 +315,7 @@ fn hits_for_task(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     let relevant = search.read_hits(ranked, is_wanted);
     let mut hits = search.take_best(relevant.map(|(hit, _)| hit));
     for fix in search.command_hits(ranked.query.best_bm25) {
-        let id = fix.lesson.id();
-        if !hits.iter().any(|hit| hit.lesson.id() == id || hit.also.contains(&id)) {
+        if !includes(&hits, fix.lesson.id()) {
             hits.insert(hits.iter().position(|hit| hit.score < fix.score).unwrap_or(hits.len()), fix);
         }
     }
@@ -306,7 +333,10 @@ fn known_hits(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
 /// The lessons that share enough rare names with the query's failure, best first.
 fn hits_by_names(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     let Search { inner, options, remote, query, .. } = search;
-    let Some(failure) = query.failure().filter(|_| is_gated(options.min_score)) else { return Vec::new() };
+    if !is_gated(options.min_score) {
+        return Vec::new();
+    }
+    let Some(failure) = query.failure() else { return Vec::new() };
     let eligible = inner.without_recoveries(inner.eligible(options, &search.excluded_tasks));
     let nearest = |text| inner.ranker.nearest_by_rare_words(text, NAME_CANDIDATES, Some(&eligible));
     let mut sources: BTreeSet<Source> = failure.probes().flat_map(nearest).map(Source::Slot).collect();
@@ -316,7 +346,7 @@ fn hits_by_names(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     let bank = failure.frequencies(inner.ranker.words(), remote.statistics.iter().map(|it| it.documents).sum());
     let threshold = if query.is_strict { STRICT_THRESHOLD } else { THRESHOLD };
     let hit = |source: Source| {
-        // One half at the threshold, like a fair similarity.
+        // Evidence of `THRESHOLD` scores 0.5, like a moderately similar lesson.
         let score = |evidence: f32| (evidence >= threshold).then(|| evidence / (evidence + THRESHOLD));
         let lesson = search.lesson(source)?;
         let hit = rescored(search, ranked, source, score(failure.evidence(&lesson, false, &bank))?)?;
@@ -327,10 +357,13 @@ fn hits_by_names(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     hits
 }
 
-/// The hit for a lesson that was not found by similarity, with `score` in its place.
+/// The hit for a lesson that was not found by similarity, with `score` in place of its similarity.
 fn rescored(search: &Search<'_>, ranked: &Ranked, source: Source, score: f32) -> Option<Hit> {
     let is_clean = source.slot().is_none_or(|slot| matching_rule(search.index, search.inner, slot).is_none());
-    let scored = search.score(source, ranked.query.best_bm25).filter(|_| is_clean)?;
+    if !is_clean {
+        return None;
+    }
+    let scored = search.score(source, ranked.query.best_bm25)?;
     let hit = search.hit(&Scored { fused: score, score: score * scored.weight, ..scored })?;
     search.options.min_score.is_none_or(|min| hit.score >= min).then_some(hit)
 }
@@ -342,7 +375,8 @@ fn is_extracted(hit: &Hit) -> bool {
 /// The ranked lessons that quote `error`, and those that describe it.
 fn hits_about(search: &Search<'_>, ranked: &Ranked, error: &ErrorSignature) -> [Vec<Hit>; 2] {
     let matcher = ErrorMatcher::new(error);
-    let (mut quoting, mut describing) = (Vec::new(), Vec::new());
+    let mut quoting = Vec::new();
+    let mut describing = Vec::new();
     // Most candidates fail on their text, and then their claims need not be read.
     let may_answer = |scored: &Scored| {
         let is_about_error = |lesson: Lesson| {

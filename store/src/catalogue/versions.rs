@@ -45,7 +45,8 @@ impl Version {
     fn stored(inner: &Inner, store: &Store, slot: u32, only: Option<u16>) -> Option<Self> {
         let entry = inner.entries.get(slot as usize)?;
         let state = entry.best_view(only)?.state;
-        let (mut seqs, mut taught_directly) = (BTreeMap::new(), false);
+        let mut seqs = BTreeMap::new();
+        let mut taught_directly = false;
         for view in entry.views().filter(|view| view.weight > 0.0 && only.is_none_or(|only| only == view.bank_number)) {
             let standing = inner.claim_summary(store, view.bank_number, &entry.id).standing?;
             taught_directly |= standing.evidence.iter().any(is_taught_directly);
@@ -54,7 +55,9 @@ impl Version {
                 let newest_first = claims.iter().rev().filter(|(prefix, ..)| *prefix == author_prefix(author));
                 let mut records = newest_first.filter_map(|(.., id)| store.record(id).ok().flatten());
                 let teaching = records.find(|r| r.author() == *author && matches!(r.claim(), Claim::Taught { .. }));
-                seqs.extend(teaching.map(|record| ((record.bank(), *author), record.seq())));
+                if let Some(record) = teaching {
+                    seqs.insert((record.bank(), *author), record.seq());
+                }
             }
         }
         Some(Self { id: entry.id, source: Source::Slot(slot), state, taught_directly, seqs })
@@ -70,13 +73,16 @@ impl Version {
         Self { id, source: Source::External(position), state, taught_directly, seqs }
     }
 
-    /// The sequence number at which this version replaced `earlier`, if it did. A disputed version replaces nothing,
-    /// and co-signing a trusted lesson does not entitle an unknown author to replace it.
+    /// The sequence number at which this version replaced `earlier`, if it did.
+    ///
+    /// A less trusted version must be undisputed and come from all authors of `earlier`. So co-signing a trusted lesson
+    /// does not entitle an unknown author to replace it.
     fn replaces(&self, earlier: &Self) -> Option<u64> {
         let later = earlier.seqs.iter().filter_map(|(author, seq)| self.seqs.get(author).filter(|later| *later > seq));
         let later: Vec<u64> = later.copied().collect();
         let unanimous = later.len() == earlier.seqs.len() && self.state != State::Disputed;
-        later.into_iter().max().filter(|_| unanimous || self.state <= earlier.state)
+        let is_as_trusted = self.state <= earlier.state;
+        if unanimous || is_as_trusted { later.into_iter().max() } else { None }
     }
 }
 
@@ -108,9 +114,16 @@ pub(super) fn latest_first(search: &Search<'_>, hits: Vec<Hit>, best_bm25: f32) 
             if emitted.contains(&version.id) {
                 continue;
             }
-            let ranked = hits.iter().find(|hit| hit.lesson.id() == version.id).cloned();
-            let found = ranked.or_else(|| (age == 0).then(|| unranked_hit(search, version, best_bm25)).flatten());
-            ordered.extend(found.filter(|_| emitted.insert(version.id)));
+            let is_latest = age == 0;
+            let found = match hits.iter().find(|hit| hit.lesson.id() == version.id) {
+                Some(ranked) => Some(ranked.clone()),
+                None if is_latest => unranked_hit(search, version, best_bm25),
+                None => None,
+            };
+            if let Some(found) = found {
+                emitted.insert(version.id);
+                ordered.push(found);
+            }
         }
         if emitted.insert(hit.lesson.id()) {
             ordered.push(hit.clone());
@@ -130,7 +143,8 @@ fn unranked_hit(search: &Search<'_>, version: &Version, best_bm25: f32) -> Optio
 
 /// The eligible lessons of a topic; empty if there is only one.
 fn versions_of(search: &Search<'_>, topic: Key, hits: &[Hit]) -> Vec<Version> {
-    let (inner, index) = (search.inner, search.index);
+    let inner = search.inner;
+    let index = search.index;
     let remote = search.remote.offers.iter().enumerate().filter(|(_, offer)| Key::topic(&offer.lesson) == topic);
     let remote = remote.filter(|(_, offer)| search.admits_remote(&offer.lesson, search.options));
     let mut versions: Vec<Version> = remote.map(|(at, offer)| Version::remote(search, at, offer.lesson.id())).collect();
