@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_fixes::lesson_text::successor_in;
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest};
 use folklore_store::{bank::BankInfo, learn::digest_together, run::digest_hex};
 
@@ -243,8 +244,8 @@ impl Importer {
                         !work.reflected.contains_key(&id) && work.reflected.values().any(|old| *old == Some(id));
                     if was_replaced {
                         // If the reason names none of these, a person or a later lesson made this withdrawal.
-                        let mut successors = work.reflected.keys().filter(|new| added.contains(*new));
-                        if successors.any(|new| reason.ends_with(&new.to_string())) {
+                        let successor = successor_in::<LessonId>(reason);
+                        if successor.is_some_and(|new| work.reflected.contains_key(&new) && added.contains(&new)) {
                             outdated.insert(id);
                         }
                     }
@@ -258,14 +259,18 @@ impl Importer {
         Ok(Changes { added, outdated })
     }
 
-    /// Teaches a lesson again with its earlier timestamp, so that it still belongs to the import that added it.
+    /// Teaches a lesson again with its earlier evidence and timestamp, so that it keeps its origin and its import.
     fn restore(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
         let banks = &self.jobs.banks;
         let Some(lesson) = banks.store.lesson(id)? else { return Ok(false) };
         let mut teachings = banks.catalogue.claims(bank, id)?;
         teachings.retain(|record| record.author() == banks.me && record.claim().body().is_some());
         let stamp_ms = teachings.last().map(|record| record.fields().at_ms);
-        let claim = Claim::Taught { lesson_id: *id, evidence: Evidence::told(IMPORTED) };
+        let evidence = match teachings.last().map(|record| record.claim()) {
+            Some(Claim::Taught { evidence, .. }) => evidence.clone(),
+            _ => Evidence::told(IMPORTED),
+        };
+        let claim = Claim::Taught { lesson_id: *id, evidence };
         self.ingest.claim_at(bank, [(claim, Some(lesson))].into_iter(), stamp_ms)?;
         Ok(true)
     }

@@ -93,6 +93,11 @@ fn only_a_later_transcript_replaces_a_decision_and_its_undo_restores_that() {
     };
     decide("middle", 14, "add", 20);
     site.reflected(1);
+    let evidence = || {
+        let claims = site.lessons()[0]["claims"].as_array().unwrap().clone();
+        claims.iter().map(|claim| claim["evidence"].clone()).filter(|it| !it.is_null()).collect::<Vec<_>>()
+    };
+    let original = evidence().remove(0);
     decide("late", 30, "replace", 10);
     site.reflected(2);
     assert_eq!(contents(&site), r#"["The refund window is 30 days."]"#);
@@ -104,6 +109,7 @@ fn only_a_later_transcript_replaces_a_decision_and_its_undo_restores_that() {
     assert_eq!(site.node.json(["import", "--undo"])["jobs"], 1);
     assert_eq!(site.node.json(["import", "--undo"])["restored"], 1);
     assert_eq!(contents(&site), r#"["The refund window is 14 days."]"#);
+    assert_eq!(evidence(), [original.clone(), original], "a restored lesson keeps its origin");
 }
 
 #[test]
