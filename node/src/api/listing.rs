@@ -176,6 +176,9 @@ pub(crate) struct RemoveLessonsRequest {
 pub(crate) struct RemovedLessons {
     /// One entry for each lesson and bank.
     pub removed: Vec<RemovedLesson>,
+    /// Where an erased text may remain on this node's disk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<String>,
 }
 
 /// What became of a lesson in one bank.
@@ -231,4 +234,7 @@ pub(crate) struct EditedLesson {
     pub taught: SupersedeResponse,
     /// The old lesson and its copies. Empty if nothing changed, or if the new lesson cannot be recalled.
     pub removed: Vec<RemovedLesson>,
+    /// Where an erased text may remain on this node's disk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<String>,
 }

@@ -81,7 +81,7 @@ fn in_editor(text: &str, context: &Context) -> Answer<String> {
     Ok(edited.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
 }
 
-fn shown(EditedLesson { taught, removed }: &EditedLesson) -> String {
+fn shown(EditedLesson { taught, removed, left }: &EditedLesson) -> String {
     let replaced = |old: &RemovedLesson| {
         let authors = old.authors.iter().map(author).collect::<Vec<_>>().join(" and ");
         let by = if authors.is_empty() { String::new() } else { format!(" by {authors}") };
@@ -93,5 +93,6 @@ fn shown(EditedLesson { taught, removed }: &EditedLesson) -> String {
     };
     let new = short_id(taught.taught.merged_into.as_ref().unwrap_or(&taught.taught.id));
     let first = if removed.is_empty() { format!("unchanged: {new}") } else { format!("edited: it is now {new}") };
-    with_lines(first + &teach::consequences(taught), removed.iter().map(replaced))
+    let warnings = left.iter().map(|left| format!("but {left}"));
+    with_lines(first + &teach::consequences(taught), removed.iter().map(replaced).chain(warnings))
 }

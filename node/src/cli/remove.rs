@@ -29,8 +29,12 @@ pub(super) struct RemoveArgs {
 pub(super) async fn run(args: RemoveArgs, context: &mut Context) -> Answer<u8> {
     let RemoveArgs { ids, reason, keep_copies, bank } = args;
     let request = RemoveLessonsRequest { ids, bank, reason, keep_copies, only_own: false };
-    let text = |response: &RemovedLessons| response.removed.iter().map(removal).collect::<Vec<_>>().join("\n");
-    context.post("lessons/remove", &request, text).await
+    context.post("lessons/remove", &request, shown).await
+}
+
+fn shown(RemovedLessons { removed, left }: &RemovedLessons) -> String {
+    let warnings = left.iter().map(|left| format!("but {left}"));
+    removed.iter().map(removal).chain(warnings).collect::<Vec<_>>().join("\n")
 }
 
 fn removal(lesson: &RemovedLesson) -> String {

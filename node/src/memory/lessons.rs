@@ -182,19 +182,25 @@ impl Lessons {
         let ids = [copies, &[id]].concat();
         let again = self.banks.store.is_forgotten(&id);
         let was_cached = self.banks.catalogue.lesson(&id).is_ok_and(|lesson| lesson.is_some());
-        let forgotten = self.banks.store.forget(&ids)?;
+        let (erased, left) = self.erase_texts(&ids)?;
+        Ok(api::ForgetResponse { id: id.to_string(), erased: was_cached || erased, again, left })
+    }
+
+    /// Returns whether the store had any of the texts, and a warning for each place where one may remain.
+    fn erase_texts(&self, ids: &[LessonId]) -> Answer<(bool, Vec<String>)> {
+        let forgotten = self.banks.store.forget(ids)?;
         let mut left = Vec::new();
         if let Some(error) = forgotten.not_rewritten {
             left.push(format!("the text stays in the database file until the next compaction: {error}"));
         }
-        if let Err(traces) = self.banks.catalogue.forget(&ids) {
+        if let Err(traces) = self.banks.catalogue.forget(ids) {
             left.extend(traces.lines());
         }
         let aside = |name: String| {
             format!("{name} in the store is left from a recovery or compaction and may contain the text: delete it")
         };
         left.extend(forgotten.copies.into_iter().map(aside));
-        Ok(api::ForgetResponse { id: id.to_string(), erased: was_cached || forgotten.erased > 0, again, left })
+        Ok((forgotten.erased > 0, left))
     }
 
     fn standing_of(&self, id: LessonId, bank: &BankInfo) -> Answer<NewStanding> {

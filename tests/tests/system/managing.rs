@@ -158,8 +158,14 @@ fn a_teammates_lessons_are_named_filtered_and_removed_without_harm_to_the_rest()
     let only_own = bob.door().post("lessons/remove", &json!({"ids": [lint], "only_own": true})).1;
     assert_eq!(only_own["removed"][0]["effect"], Value::from("kept"));
 
-    assert!(run(&bob, &["remove", &lint, &tabs]).ok().stdout.contains("taught by ann; erased from this machine only"));
-    run(&bob, &["edit", &deploy, "Deploy on Mondays."]).ok();
+    // A database that a recovery has set aside still has the erased texts.
+    std::fs::create_dir(bob.data().join("store/bank.damaged")).unwrap();
+    let removed = run(&bob, &["remove", &lint, &tabs]).ok().stdout;
+    assert!(removed.contains("taught by ann; erased from this machine only"), "{removed}");
+    let edited = run(&bob, &["edit", &deploy, "Deploy on Mondays."]).ok().stdout;
+    for said in [removed, edited] {
+        assert!(said.contains("but bank.damaged in the store is left"), "{said}");
+    }
     await_rows(&owner, &["mondays"], 1);
     await_rows(&owner, &["--author", "ann"], 4);
     let [bobs, owners] = [&bob, &owner]

@@ -282,7 +282,10 @@ export interface Routes {
     InBank<Page & LessonQuery>,
     { lessons: ListedLesson[]; total: number; unsearched: number; projects: string[]; authors: Author[] },
   ];
-  "lessons/remove": [InBank<{ ids: string[]; reason: string }>, { removed: { id: string; effect: RemovalEffect }[] }];
+  "lessons/remove": [
+    InBank<{ ids: string[]; reason: string }>,
+    { removed: { id: string; effect: RemovalEffect }[]; left?: string[] },
+  ];
   "show/sources": [{ id: string }, { runs: Run[]; episodes: Episode[] }];
   projects: [null, { projects: { name: string }[] }];
   briefing: [{ project: string; task: string }, Briefing];

@@ -58,13 +58,13 @@ export function RemoveButton({ lessons, onDone }: BulkProps) {
   const { bank } = useNode();
   const submit = async (field: (name: string) => string) => {
     const ids = lessons.map((lesson) => lesson.id);
-    const { removed } = await call("lessons/remove", { ids, bank, reason: field("reason") });
+    const { removed, left = [] } = await call("lessons/remove", { ids, bank, reason: field("reason") });
     onDone?.();
     const outcomes = Object.entries(REMOVALS).flatMap(([effect, text]) => {
       const count = new Set(removed.filter((it) => it.effect === effect).map((it) => it.id)).size;
       return count ? [`${plural(count, "lesson")} ${text}.`] : [];
     });
-    return outcomes.join(" ");
+    return [...outcomes, ...left.map((place) => `But ${place}.`)].join(" ");
   };
   const body = (
     <>

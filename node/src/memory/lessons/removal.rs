@@ -51,7 +51,7 @@ impl Lessons {
         }
         let targets = self.targets(&ids, bank.as_deref(), !keep_copies)?;
         let planned = self.plan(targets, only_own, may_forget)?;
-        Ok(api::RemovedLessons { removed: self.carry_out(planned, reason)? })
+        self.carry_out(planned, reason)
     }
 
     /// The new wording is stored before the old one is removed, so an interruption loses neither.
@@ -94,11 +94,15 @@ impl Lessons {
         }
         let (taught, bank) = first.ok_or_else(|| ApiError::not_found("no such lesson"))?;
         let mut removed = Vec::new();
+        let mut left = BTreeSet::new();
         // A pin moves to the successor that the withdrawal's reason names, so each copy needs its own reason.
         for (target, effect, reason) in replaced {
-            removed.extend(self.carry_out(vec![(target, effect)], Some(reason))?);
+            let done = self.carry_out(vec![(target, effect)], Some(reason))?;
+            removed.extend(done.removed);
+            left.extend(done.left);
         }
-        Ok(api::EditedLesson { taught: self.conclude(api::SupersedeResponse::of(taught), bank)?, removed })
+        let taught = self.conclude(api::SupersedeResponse::of(taught), bank)?;
+        Ok(api::EditedLesson { taught, removed, left: left.into_iter().collect() })
     }
 
     /// The named lessons, and then their copies in the same banks or the local one.
@@ -248,11 +252,7 @@ impl Lessons {
     }
 
     /// Writes one commit for each bank.
-    fn carry_out(
-        &self,
-        planned: Vec<(Target, RemovalEffect)>,
-        reason: Option<String>,
-    ) -> Answer<Vec<api::RemovedLesson>> {
+    fn carry_out(&self, planned: Vec<(Target, RemovalEffect)>, reason: Option<String>) -> Answer<api::RemovedLessons> {
         let (reason, _) = super::checked_reason(reason)?;
         let mut claims = BTreeMap::<BankId, Vec<Claim>>::new();
         let mut forgotten = Vec::new();
@@ -274,12 +274,9 @@ impl Lessons {
             }
         }
         claims.into_iter().try_for_each(|(bank, claims)| self.ingest.claim(&bank, claims))?;
-        if !forgotten.is_empty() {
-            self.banks.store.forget(&forgotten)?;
-            // Even on failure, recall no longer finds the lessons, and the next start erases their traces on disk.
-            self.banks.catalogue.forget(&forgotten).ok();
-        }
-        Ok(planned.into_iter().map(|(target, effect)| self.report_removal(target, effect)).collect())
+        let left = if forgotten.is_empty() { Vec::new() } else { self.erase_texts(&forgotten)?.1 };
+        let removed = planned.into_iter().map(|(target, effect)| self.report_removal(target, effect)).collect();
+        Ok(api::RemovedLessons { removed, left })
     }
 
     fn report_removal(&self, target: Target, effect: RemovalEffect) -> api::RemovedLesson {
