@@ -30,6 +30,7 @@ pub(crate) struct Spooled {
     pub reply_lost: bool,
 }
 
+#[derive(Clone)]
 pub(crate) struct Spool(PathBuf);
 
 impl Spool {

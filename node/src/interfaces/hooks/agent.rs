@@ -28,7 +28,7 @@ use crate::{
 pub(super) use report::Report;
 use state::StateFile;
 use translation::Translation;
-pub(super) use visits::Place;
+use visits::Place;
 
 /// A hook's input. Fields that no dialect reads, such as Cursor's `user_email`, go no further.
 pub(super) struct Input<'a> {

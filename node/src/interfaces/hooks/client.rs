@@ -10,11 +10,10 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    agent::{Input, Place, Report},
+    agent::{Input, Report},
     client_error::ClientError,
+    delivery::{Delivery, Sender},
     failures::FailureLog,
-    forward::Forwarder,
-    local, older_daemon,
 };
 use crate::{
     api::json::strip_bom,
@@ -23,6 +22,7 @@ use crate::{
     sharing::mailbox::{Drift, Invitation, team_bank},
     workspace::{
         coding_agents::Agent,
+        notes,
         project::{Project, ProjectHistory, TeamFile},
     },
 };
@@ -44,68 +44,93 @@ pub(crate) fn run(
     start: std::time::Instant,
 ) -> Result<Option<Value>, ClientError> {
     let deadline = Instant::from_std(start) + REPLY_TIMEOUT;
-    let text = String::from_utf8_lossy(strip_bom(input));
-    let json: Value = serde_json::from_str(&text).or_else(|_| serde_json::from_str(&without_surrogates(&text)))?;
+    let json = parse_json(input)?;
     if let Some(approval) = agent.approve(&json) {
         return Ok(Some(approval));
     }
     let Some(input) = agent.parse(&json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
-    let origin = |Place { project, visit }: &Place| Origin {
-        agent: agent.name().into(),
-        session: input.session.into(),
-        project: project.name.clone(),
-        aliases: project.aliases.clone(),
-        bank: bank.clone(),
-        visit: visit.clone(),
-        ..Origin::default()
-    };
+    let events = events(agent, bank.as_deref(), home, &input, &project)?;
+    if events.is_empty() {
+        return Ok(None);
+    }
+    let delivery = Delivery::new(Sender::Hook, home, remote)?;
+    let reply = reply_with_notices(&delivery, home, &project, events, deadline)?;
+    FailureLog::new(home, agent).clear();
+    Ok(input.output(&reply))
+}
+
+/// The events that `input` reports, each with the project that it happened in.
+fn events(
+    agent: Agent,
+    bank: Option<&str>,
+    home: &Path,
+    input: &Input<'_>,
+    project: &Project,
+) -> Result<Vec<(Event, Project)>, ClientError> {
     let mut events = Vec::new();
-    for (report, place) in input.reports(home, &project)? {
-        let mut event = Event::new(event_id(&report)?, origin(&place), report.kind);
+    for (report, place) in input.reports(home, project)? {
+        let origin = Origin {
+            agent: agent.name().into(),
+            session: input.session.into(),
+            project: place.project.name.clone(),
+            aliases: place.project.aliases.clone(),
+            bank: bank.map(str::to_owned),
+            visit: place.visit,
+            ..Origin::default()
+        };
+        let mut event = Event::new(event_id(&report)?, origin, report.kind);
         event.subagent = report.subagent;
         event.said = report.said;
         if event.subagent.is_none() && matches!(event.kind, Kind::Prompt { .. } | Kind::TurnEnd) {
-            event.instructions = crate::workspace::notes::instructions(&place.project);
+            event.instructions = notes::instructions(&place.project);
         }
         // Steps that are only noticed at a stop get no reply.
         event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
         // The end of a turn waits for the disk, and so acknowledges the turn's steps.
         event.urgent = input.takes_context();
         if !event.replayed && !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
-            event.loaded = crate::workspace::notes::loaded_by(agent, &project, input.folders.first());
+            event.loaded = notes::loaded_by(agent, project, input.folders.first());
         }
         event.bound();
         events.push((event, place.project));
     }
-    if events.is_empty() {
-        return Ok(None);
-    }
-    let opens_turn = events.iter().any(|(event, _)| matches!(event.kind, Kind::SessionStart | Kind::Prompt { .. }));
-    let renamed = if opens_turn && remote.is_none() { ProjectHistory::new(home).observe(&project) } else { None };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let deliver = |event: Event| {
-        if let Some(remote) = remote {
-            return runtime.block_on(Forwarder::new(remote, home)?.deliver(event, deadline));
-        }
-        let mut reply = runtime.block_on(local::deliver(home, &event, deadline));
-        older_daemon::handle_outdated(home, &event.kind, reply.as_mut().ok());
-        reply
-    };
+    Ok(events)
+}
+
+/// Delivers `events`, and adds this home's notices about `project` to the daemon's reply.
+fn reply_with_notices(
+    delivery: &Delivery,
+    home: &Path,
+    project: &Project,
+    events: Vec<(Event, Project)>,
+    deadline: Instant,
+) -> Result<Reply, ClientError> {
     let is_start = events.iter().any(|(event, _)| event.kind == Kind::SessionStart);
-    let reply = deliver_all(events, deliver);
+    let has_prompt = events.iter().any(|(event, _)| matches!(event.kind, Kind::Prompt { .. }));
+    let mut notices = Vec::new();
+    if delivery.is_local()
+        && (is_start || has_prompt)
+        && let Some(renamed) = ProjectHistory::new(home).observe(project)
+    {
+        notices.push(format!("Folklore: {renamed}"));
+    }
+
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let reply = deliver_all(events, |event| runtime.block_on(delivery.deliver(event, deadline)));
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();
-    let invitation = if is_start && remote.is_none() { team_invitation(home, &project) } else { None };
+
+    if delivery.is_local() && is_start {
+        notices.extend(team_invitation(home, project));
+    }
     // These notices need no daemon, so they are shown even while a new user's daemon is still starting.
     let mut reply = match reply {
-        Err(ClientError::Queued(_)) if invitation.is_some() || renamed.is_some() => Reply::default(),
+        Err(ClientError::Queued(_)) if !notices.is_empty() => Reply::default(),
         reply => reply?,
     };
-    reply.notices.extend(renamed.map(|notice| format!("Folklore: {notice}")));
-    reply.notices.extend(invitation);
-    FailureLog::new(home, agent).clear();
-    Ok(input.output(&reply))
+    reply.notices.extend(notices);
+    Ok(reply)
 }
 
 /// The notice that tells the user how to join the project's team, which cloning the repository does not do.
@@ -115,7 +140,7 @@ fn team_invitation(home: &Path, project: &Project) -> Option<String> {
     if let Some(drift) = Drift::of(home, project).filter(|drift| *drift != Drift::OtherRemote) {
         let subject = format!("{drift:?} {} {} {:?}", project.name, file.bank, file.remote);
         let is_due = Invitation::new(home, &blake3::hash(subject.as_bytes()).to_hex()).take();
-        return is_due.then(|| format!("Folklore: {drift}."));
+        return if is_due { Some(format!("Folklore: {drift}.")) } else { None };
     }
     let has_joined = team_bank(home, project).is_some_and(|bank| bank.starts_with(&file.bank));
     if has_joined || !Invitation::new(home, &file.bank).take() {
@@ -150,9 +175,10 @@ fn deliver_all(
             Err(error) => failure = Some(error),
         }
     }
+    let context = if contexts.is_empty() { None } else { Some(contexts.join("\n\n")) };
     match failure {
-        Some(error) if contexts.is_empty() => Err(error),
-        _ => Ok(Reply { context: (!contexts.is_empty()).then(|| contexts.join("\n\n")), notices, ..Reply::default() }),
+        Some(error) if context.is_none() => Err(error),
+        _ => Ok(Reply { context, notices, ..Reply::default() }),
     }
 }
 
@@ -166,6 +192,11 @@ pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {
     Ok(bytes)
 }
 
+fn parse_json(input: &[u8]) -> serde_json::Result<Value> {
+    let text = String::from_utf8_lossy(strip_bom(input));
+    serde_json::from_str(&text).or_else(|_| serde_json::from_str(&without_surrogates(&text)))
+}
+
 /// Agents written in JavaScript may cut output in the middle of a surrogate pair, which `serde_json` rejects.
 pub(crate) fn without_surrogates(json: &str) -> String {
     let escape = regex::Regex::new(r"(\\\\)|\\u[dD][89a-fA-F][[:xdigit:]]{2}").expect("a valid pattern");
@@ -177,7 +208,10 @@ fn project(input: &Input<'_>) -> io::Result<Option<Project>> {
     let project = Project::of(&input.folders.first().cloned().map_or_else(std::env::current_dir, Ok)?);
     let started_in = PROJECT_VARIABLES.iter().filter_map(std::env::var_os).map(PathBuf::from);
     let mut others = input.folders.iter().skip(1).cloned().chain(started_in);
-    Ok((!project.opted_out && !others.any(|folder| Project::of(&folder).opted_out)).then_some(project))
+    if project.opted_out || others.any(|folder| Project::of(&folder).opted_out) {
+        return Ok(None);
+    }
+    Ok(Some(project))
 }
 
 fn event_id(report: &Report) -> io::Result<String> {

@@ -1,17 +1,20 @@
 //! The hook process of a coding agent. See `docs/concepts/hooks.md`.
 //!
 //! `client` handles one hook call, and `agent` turns its JSON into the neutral events of [`crate::conversations`].
-//! `local` delivers them to the daemon of this home, and `forward` to a remote one. `relay` delivers the events of a
-//! long-running process, such as the gateway.
+//! `relay` takes the events of a long-running process, such as the gateway. Both hand them to `delivery`, which posts
+//! each to a local or remote daemon and, depending on the `outcome`, leaves it in a `queue`.
 
 mod agent;
+mod cached_client;
 pub(crate) mod client;
 mod client_error;
+mod delivery;
 mod failures;
-mod forward;
-mod local;
 mod older_daemon;
+mod outcome;
+mod queue;
 mod relay;
+mod throttle;
 
 pub(crate) use client_error::ClientError;
 pub(crate) use failures::FailureLog;

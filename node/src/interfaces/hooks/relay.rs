@@ -6,10 +6,9 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
-use parking_lot::Mutex;
 use reqwest::StatusCode;
 use serde::{
     Serialize,
@@ -17,19 +16,23 @@ use serde::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{client_error::ClientError, forward::Forwarder, local, older_daemon};
+use super::{
+    delivery::{Delivery, Sender},
+    older_daemon,
+    throttle::Throttle,
+};
 use crate::{
-    api::{Answer, ApiError, ErrorCode},
+    api::{Answer, ErrorCode},
     conversations::{
-        Ending, Event, Reply, Spooled,
+        Ending, Event, Reply,
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
-    interfaces::client::{CallError, Client, detach, remote::Remote},
+    interfaces::client::{CallError, remote::Remote},
 };
 
 /// After this time an event is spooled.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// The least time between two attempts to start the daemon, and between two warnings.
+/// The time between two attempts to end a run.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The end of a run has no spool, so it waits this long for a daemon that restarts.
 const END_PATIENCE: Duration = Duration::from_secs(60);
@@ -43,23 +46,16 @@ pub(crate) struct Context {
 }
 
 pub(crate) struct Relay {
-    home: PathBuf,
-    remote: Option<Remote>,
-    client: Mutex<Option<Client>>,
-    started: Mutex<Option<Instant>>,
-    warned: Mutex<Option<Instant>>,
+    delivery: Delivery,
+    warnings: Throttle,
     knows_daemon_is_older: AtomicBool,
 }
 
 impl Relay {
     pub fn new(home: PathBuf, remote: Option<Remote>) -> Answer<Self> {
-        let client = Mutex::new(remote.as_ref().map(Client::remote).transpose()?);
         Ok(Self {
-            home,
-            remote,
-            client,
-            started: Mutex::default(),
-            warned: Mutex::default(),
+            delivery: Delivery::new(Sender::Relay, &home, remote.as_ref())?,
+            warnings: Throttle::default(),
             knows_daemon_is_older: AtomicBool::new(false),
         })
     }
@@ -91,7 +87,7 @@ impl Relay {
 
     /// `None` if the daemon does not answer. A daemon that refuses the call, as an older one does, gives the default.
     async fn call<T: DeserializeOwned + Default>(&self, operation: &str, request: &impl Serialize) -> Option<T> {
-        let client = self.client()?;
+        let client = self.delivery.client()?;
         match timeout(CALL_TIMEOUT, client.try_post(operation, request)).await.ok()? {
             Ok(answer) => Some(answer),
             Err(error) if error.is_unknown_request() => {
@@ -111,45 +107,22 @@ impl Relay {
                 Some(T::default())
             }
             Err(error) => {
-                self.warn(&self.explain(&client, error));
+                self.warn(&self.delivery.handle_error(&client, error));
                 None
             }
         }
     }
 
     async fn deliver(&self, event: Event) -> Option<Reply> {
-        let result = match (&self.remote, self.client()) {
-            (Some(remote), Some(client)) => {
-                Forwarder::with_client(remote, client, &self.home).deliver(event, Instant::now() + CALL_TIMEOUT).await
-            }
-            (_, client) => self.deliver_locally(client, event).await,
-        };
+        let result = self.delivery.deliver(event, Instant::now() + CALL_TIMEOUT).await;
         result.inspect_err(|error| self.warn(error)).ok()
-    }
-
-    async fn deliver_locally(&self, client: Option<Client>, event: Event) -> Result<Reply, ClientError> {
-        let time = SystemTime::now();
-        let reason = match client {
-            None => "the daemon is not running".to_owned(),
-            Some(client) => match timeout(CALL_TIMEOUT, older_daemon::post(&client, &event)).await {
-                Ok(Ok(reply)) => return Ok(reply),
-                Ok(Err(error)) => self.explain(&client, error).message,
-                Err(_) => format!("{client} did not answer in time"),
-            },
-        };
-        let home = self.home.clone();
-        let spooled = Spooled { event, reply_lost: true };
-        tokio::task::spawn_blocking(move || local::spool(&home, spooled, time))
-            .await
-            .map_err(std::io::Error::other)??;
-        Err(ClientError::Queued(reason))
     }
 
     /// Returns whether the daemon has stored the end.
     pub async fn end(&self, mut ending: Ending) -> bool {
         let began = Instant::now();
         loop {
-            if let Some(client) = self.client() {
+            if let Some(client) = self.delivery.client() {
                 let Err(error) = client.try_post::<IgnoredAny>("hook/end", &ending).await else { return true };
                 if older_daemon::is_unknown_format(&error)
                     && let Some(plain) = older_daemon::without_newest_fields(&ending.event)
@@ -158,7 +131,7 @@ impl Relay {
                     continue;
                 }
                 let is_final = matches!(&error, CallError::Status(_, Some(it)) if it.code != ErrorCode::Unavailable);
-                let error = self.explain(&client, error);
+                let error = self.delivery.handle_error(&client, error);
                 if is_final && error.code != ErrorCode::Unavailable {
                     tracing::warn!("cannot end a run: {error}");
                     return false;
@@ -174,9 +147,9 @@ impl Relay {
 
     /// Whether a lasting token may record in `bank`, or without one in all banks. `None` if the daemon does not say.
     pub async fn accepts(&self, token: &str, bank: Option<String>) -> Option<bool> {
-        let own = self.client()?;
+        let own = self.delivery.client()?;
         // The token in daemon.json is valid only on this machine.
-        if self.remote.is_none() && blake3::hash(token.as_bytes()) == blake3::hash(own.token().as_bytes()) {
+        if self.delivery.is_local() && blake3::hash(token.as_bytes()) == blake3::hash(own.token().as_bytes()) {
             return Some(false);
         }
         let client = own.with_token(token);
@@ -190,58 +163,15 @@ impl Relay {
             Ok(_) => Some(true),
             Err(CallError::Status(status, Some(_))) if status.is_client_error() => Some(false),
             Err(error) => {
-                self.warn(&self.explain(&own, error));
+                self.warn(&self.delivery.handle_error(&own, error));
                 None
             }
         }
     }
 
-    /// The client of the daemon. While no daemon runs, this starts one and returns `None`.
-    fn client(&self) -> Option<Client> {
-        let mut cached = self.client.lock();
-        if cached.is_none() {
-            // After a crash the notice is stale, and its port may belong to another program.
-            if detach::is_active(&self.home).unwrap_or(false) {
-                *cached = Client::find(&self.home).ok();
-            } else {
-                self.start();
-            }
-        }
-        cached.clone()
-    }
-
-    fn start(&self) {
-        if is_due(&self.started) {
-            match detach::spawn(&self.home, &[]) {
-                // Without the wait, a daemon that ends would remain as a zombie.
-                Ok(Some(mut child)) => drop(std::thread::spawn(move || child.wait())),
-                Ok(None) => {}
-                Err(error) => tracing::warn!("{error}"),
-            }
-        }
-    }
-
-    /// Forgets a local daemon after a failed call, because its successor has another port and token.
-    fn explain(&self, client: &Client, error: CallError) -> ApiError {
-        if self.remote.is_none() {
-            *self.client.lock() = None;
-            self.client();
-        }
-        client.explain(error)
-    }
-
     fn warn(&self, error: &dyn std::fmt::Display) {
-        if is_due(&self.warned) {
+        if self.warnings.admit() {
             tracing::warn!("{error}");
         }
     }
-}
-
-fn is_due(last: &Mutex<Option<Instant>>) -> bool {
-    let mut last = last.lock();
-    let is_due = last.is_none_or(|last| last.elapsed() >= RETRY_INTERVAL);
-    if is_due {
-        *last = Some(Instant::now());
-    }
-    is_due
 }

@@ -1,0 +1,176 @@
+//! Delivers an event to a daemon: posts it, and queues it if a later attempt may succeed.
+
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::{cached_client::CachedClient, client_error::ClientError, older_daemon, outcome::Outcome, queue::Queue};
+use crate::{
+    api::ApiError,
+    conversations::{Event, Reply, Spooled},
+    interfaces::client::{
+        CallError, Client, detach,
+        remote::{Remote, RemoteError},
+    },
+};
+
+const START_POLL: Duration = Duration::from_millis(20);
+
+/// The kind of process that has events to deliver.
+#[derive(Clone, Copy)]
+pub(super) enum Sender {
+    Hook,
+    Relay,
+}
+
+enum Target {
+    /// The home's daemon, for a hook. It is looked up for each attempt, and an event waits for it to start.
+    Local,
+    /// The home's daemon, for a relay. No event waits for it to start.
+    CachedLocal(CachedClient),
+    Remote(Remote, Client),
+}
+
+pub(super) struct Delivery {
+    home: PathBuf,
+    target: Target,
+}
+
+impl Delivery {
+    /// Delivers to `remote`, or else to the daemon of `home`.
+    pub fn new(sender: Sender, home: &Path, remote: Option<&Remote>) -> Result<Self, RemoteError> {
+        let target = match (remote, sender) {
+            (Some(remote), _) => Target::Remote(remote.clone(), Client::remote(remote)?),
+            (None, Sender::Hook) => Target::Local,
+            (None, Sender::Relay) => Target::CachedLocal(CachedClient::new(home)),
+        };
+        Ok(Self { home: home.to_owned(), target })
+    }
+
+    pub fn is_local(&self) -> bool {
+        !matches!(self.target, Target::Remote(..))
+    }
+
+    /// Returns the daemon's reply, or [`ClientError::Queued`] if there is none by `deadline`.
+    pub async fn deliver(&self, mut event: Event, deadline: Instant) -> Result<Reply, ClientError> {
+        let time = SystemTime::now();
+        let queue = match &self.target {
+            Target::Local | Target::CachedLocal(_) => Queue::Spool { home: self.home.clone() },
+            Target::Remote(_, client) => {
+                // No secret may leave this machine.
+                event.redact();
+                Queue::remote(&self.home, client, event.bank())
+            }
+        };
+        let mut reply = self.post_or_queue(&event, time, &queue, deadline).await;
+        if matches!(self.target, Target::Local) {
+            older_daemon::handle_outdated(&self.home, &event.kind, reply.as_mut().ok());
+        }
+        reply
+    }
+
+    async fn post_or_queue(
+        &self,
+        event: &Event,
+        time: SystemTime,
+        queue: &Queue,
+        deadline: Instant,
+    ) -> Result<Reply, ClientError> {
+        let mut is_queued = false;
+        let mut has_started = false;
+        let reason = loop {
+            match self.attempt(event, queue, deadline).await? {
+                Outcome::Answered(reply) => return Ok(reply),
+                Outcome::Outage(reason) => break reason,
+                Outcome::Denied(reason) if queue.is_for_any_token() => break reason,
+                Outcome::Denied(reason) | Outcome::Invalid(reason) => return Err(ClientError::Rejected(reason)),
+                Outcome::NeedsStart => {}
+            }
+            if !is_queued {
+                queue.push(Spooled { event: event.clone(), reply_lost: false }, time).await?;
+                is_queued = true;
+            }
+            // Another daemon may be stopping, so keep trying until this process has started one.
+            if !has_started {
+                has_started = detach::spawn(&self.home, &[])?.is_some();
+            }
+            if Instant::now() + START_POLL >= deadline {
+                let log = detach::log_path(&self.home);
+                return Err(ClientError::Queued(format!("the daemon is not ready (see {})", log.display())));
+            }
+            sleep(START_POLL).await;
+        };
+        queue.push(Spooled { event: event.clone(), reply_lost: true }, time).await?;
+        Err(ClientError::Queued(reason))
+    }
+
+    async fn attempt(&self, event: &Event, queue: &Queue, deadline: Instant) -> Result<Outcome, ClientError> {
+        let Some(client) = self.client() else {
+            return Ok(match self.target {
+                Target::Local => Outcome::NeedsStart,
+                _ => Outcome::Outage("the daemon is not running".to_owned()),
+            });
+        };
+        // After a crash the notice is stale, and its port may belong to another program.
+        if matches!(self.target, Target::Local) && !detach::is_active(&self.home)? {
+            return Ok(Outcome::NeedsStart);
+        }
+        match timeout_at(deadline, self.flush_and_post(&client, queue, event)).await {
+            Ok(outcome) => outcome,
+            Err(_) => Ok(Outcome::late(&client)),
+        }
+    }
+
+    /// Posts what waits in the outboxes, and then `event`. Concurrent hooks may post a waiting event twice; the daemon
+    /// records it once.
+    async fn flush_and_post(&self, client: &Client, queue: &Queue, event: &Event) -> Result<Outcome, ClientError> {
+        for outbox in queue.outboxes() {
+            // An unusable home must not stop live events.
+            for name in outbox.names().unwrap_or_default() {
+                if let Some(waiting) = outbox.read(&name)? {
+                    match self.post(client, &Event { replayed: true, ..waiting.event }).await {
+                        Outcome::Answered(_) => {}
+                        Outcome::Invalid(reason) => tracing::warn!(reason, "dropping a queued hook event"),
+                        // The live event is still sent, since it may be for another bank.
+                        Outcome::Denied(_) => break,
+                        outage => return Ok(outage),
+                    }
+                }
+                outbox.remove(&name)?;
+            }
+        }
+        Ok(self.post(client, event).await)
+    }
+
+    async fn post(&self, client: &Client, event: &Event) -> Outcome {
+        let error = match older_daemon::post(client, event).await {
+            Ok(reply) => return Outcome::Answered(reply),
+            Err(error) => error,
+        };
+        match &self.target {
+            Target::Local => Outcome::of_local_error(client, error),
+            Target::CachedLocal(_) => Outcome::Outage(self.handle_error(client, error).message),
+            Target::Remote(remote, _) => Outcome::of_remote_error(remote, client, error),
+        }
+    }
+
+    /// `None` while the home has no daemon. For a relay, this also starts one.
+    pub fn client(&self) -> Option<Client> {
+        match &self.target {
+            Target::Local => Client::find(&self.home).ok(),
+            Target::CachedLocal(cached) => cached.get_or_start(),
+            Target::Remote(_, client) => Some(client.clone()),
+        }
+    }
+
+    /// Words a failed call for the user. A cached client is replaced, because its daemon may have ended.
+    pub fn handle_error(&self, client: &Client, error: CallError) -> ApiError {
+        if let Target::CachedLocal(cached) = &self.target {
+            cached.refresh();
+        }
+        client.explain(error)
+    }
+}

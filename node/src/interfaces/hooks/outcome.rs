@@ -1,0 +1,153 @@
+//! Classifies the result of posting an event.
+
+use reqwest::StatusCode;
+
+use super::older_daemon;
+use crate::{
+    conversations::Reply,
+    interfaces::client::{CallError, Client, remote::Remote},
+};
+
+/// The result of one attempt. A string is the reason to show to the user.
+pub(super) enum Outcome {
+    Answered(Reply),
+    /// No daemon has seen the event. The sender should start one and try again.
+    NeedsStart,
+    /// The daemon is away, slow or failing. It may have recorded the event.
+    Outage(String),
+    /// Another token may succeed.
+    Denied(String),
+    /// The event itself is unacceptable.
+    Invalid(String),
+}
+
+impl Outcome {
+    pub fn late(client: &Client) -> Self {
+        Self::Outage(format!("{client} did not answer in time"))
+    }
+
+    /// No refusal of a local daemon is final: it decides about the event when it reads the spool.
+    pub fn of_local_error(client: &Client, error: CallError) -> Self {
+        match error {
+            CallError::Status(_, Some(error)) => Self::Outage(error.message),
+            CallError::Status(status, None) => Self::Outage(status.to_string()),
+            CallError::Transport(error) if error.is_connect() => Self::NeedsStart,
+            CallError::Transport(_) | CallError::Unresponsive => Self::late(client),
+        }
+    }
+
+    pub fn of_remote_error(remote: &Remote, client: &Client, error: CallError) -> Self {
+        if older_daemon::is_unknown_format(&error) {
+            return Self::Invalid(remote.may_be_older());
+        }
+        match error {
+            CallError::Status(StatusCode::UNAUTHORIZED, _) => Self::Denied(client.explain(error).message),
+            CallError::Status(status, Some(error)) => match status {
+                // A token for another bank is told that the event's bank does not exist.
+                StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => Self::Denied(error.message),
+                StatusCode::REQUEST_TIMEOUT => Self::Outage(error.message),
+                _ if status.is_client_error() => Self::Invalid(error.message),
+                _ => Self::Outage(error.message),
+            },
+            // A proxy may answer with any status while the daemon restarts, but not with the daemon's JSON.
+            CallError::Status(status, None) => {
+                let reason = format!("{client} answered {status}");
+                if status == StatusCode::PAYLOAD_TOO_LARGE { Self::Invalid(reason) } else { Self::Outage(reason) }
+            }
+            CallError::Transport(_) | CallError::Unresponsive => Self::Outage(client.explain(error).message),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use tokio::net::TcpSocket;
+
+    use super::*;
+    use crate::{
+        api::ApiError,
+        config::home::{DaemonNotice, Home},
+    };
+
+    /// A client, and the socket that reserves its port without listening.
+    fn client_without_daemon(dir: &Path) -> (Client, TcpSocket) {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let (home, _) = Home::create(dir, "home").unwrap();
+        let notice = DaemonNotice { pid: 7, http: socket.local_addr().unwrap(), token: "t".into() };
+        home.write_daemon(&home.lock().unwrap(), &notice).unwrap();
+        (Client::find(dir).unwrap(), socket)
+    }
+
+    async fn no_connection(client: &Client) -> CallError {
+        client.try_get::<()>("status").await.unwrap_err()
+    }
+
+    fn from_daemon(status: u16, message: &str) -> CallError {
+        CallError::Status(StatusCode::from_u16(status).unwrap(), Some(ApiError::failed(message)))
+    }
+
+    fn from_proxy(status: u16) -> CallError {
+        CallError::Status(StatusCode::from_u16(status).unwrap(), None)
+    }
+
+    fn describe(outcome: Outcome) -> String {
+        match outcome {
+            Outcome::Answered(_) => "answered".into(),
+            Outcome::NeedsStart => "needs start".into(),
+            Outcome::Outage(reason) => format!("outage: {reason}"),
+            Outcome::Denied(reason) => format!("denied: {reason}"),
+            Outcome::Invalid(reason) => format!("invalid: {reason}"),
+        }
+    }
+
+    #[tokio::test]
+    async fn no_local_failure_drops_the_event() {
+        let dir = tempfile::tempdir().unwrap();
+        let (client, _socket) = client_without_daemon(dir.path());
+        for (error, expected) in [
+            (no_connection(&client).await, "needs start"),
+            (CallError::Unresponsive, "outage: the daemon (pid 7) did not answer in time"),
+            (from_daemon(400, "unknown field"), "outage: unknown field"),
+            (from_daemon(401, "wrong token"), "outage: wrong token"),
+            (from_daemon(404, "no such bank"), "outage: no such bank"),
+            (from_daemon(500, "full disk"), "outage: full disk"),
+            (from_proxy(413), "outage: 413 Payload Too Large"),
+        ] {
+            assert_eq!(describe(Outcome::of_local_error(&client, error)), expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_remote_failure_is_classified_by_its_status_and_by_who_answered() {
+        let dir = tempfile::tempdir().unwrap();
+        let (client, _socket) = client_without_daemon(dir.path());
+        let remote = Remote::new(client.base_url(), None).unwrap();
+        let older = format!("invalid: {}", remote.may_be_older());
+        for (error, start) in [
+            (no_connection(&client).await, "outage"),
+            (CallError::Unresponsive, "outage"),
+            (from_daemon(400, "unknown field"), older.as_str()),
+            (from_daemon(400, "empty id"), "invalid: empty id"),
+            (from_daemon(401, "wrong token"), "denied"),
+            (from_daemon(403, "read only"), "denied: read only"),
+            (from_daemon(404, "no such bank"), "denied: no such bank"),
+            (from_daemon(408, "slow body"), "outage: slow body"),
+            (from_daemon(413, "too long"), "invalid: too long"),
+            (from_daemon(503, "stopping"), "outage: stopping"),
+            (from_proxy(200), "outage"),
+            (from_proxy(400), "outage"),
+            (from_proxy(401), "denied"),
+            (from_proxy(403), "outage"),
+            (from_proxy(404), "outage"),
+            (from_proxy(413), "invalid"),
+            (from_proxy(502), "outage: the daemon (pid 7) answered 502 Bad Gateway"),
+        ] {
+            let case = format!("{error:?}");
+            let outcome = describe(Outcome::of_remote_error(&remote, &client, error));
+            assert!(outcome.starts_with(start), "{case} gave {outcome}");
+        }
+    }
+}
