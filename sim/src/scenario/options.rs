@@ -71,7 +71,8 @@ impl Shift {
     /// When it next begins or ends, strictly after `at_ms`.
     pub(crate) fn next_change_ms(&self, at_ms: u64) -> u64 {
         let Some(elapsed_ms) = self.elapsed_ms(at_ms) else { return self.at_ms };
-        at_ms - elapsed_ms + if elapsed_ms < self.for_ms { self.for_ms } else { self.every_ms.max(1) }
+        let began_ms = at_ms - elapsed_ms;
+        if elapsed_ms < self.for_ms { began_ms + self.for_ms } else { began_ms + self.every_ms.max(1) }
     }
 }
 

@@ -2,14 +2,18 @@
 
 /// Milliseconds of `"250ms"`, `"8h"` or `"1h30m"`; `None` if it is none of these or does not fit.
 pub fn duration_ms(text: &str) -> Option<u64> {
-    let (mut rest, mut total) = (text, 0_u64);
+    if text.is_empty() {
+        return None;
+    }
+    let mut rest = text;
+    let mut total = 0_u64;
     let mut smallest = u64::MAX;
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit())?;
         let number: u64 = rest.get(..digits)?.parse().ok()?;
         let tail = rest.get(digits..)?;
         let letters = tail.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(tail.len());
-        let unit = DURATIONS.iter().find(|(name, _)| Some(*name) == tail.get(..letters))?.1;
+        let unit = factor(tail.get(..letters)?, &DURATIONS)?;
         // Each unit once, larger ones first: "30m1h" and "1h1h" are more likely slips than meant.
         if unit >= smallest {
             return None;
@@ -18,7 +22,7 @@ pub fn duration_ms(text: &str) -> Option<u64> {
         total = total.checked_add(number.checked_mul(unit)?)?;
         rest = tail.get(letters..)?;
     }
-    (!text.is_empty()).then_some(total)
+    Some(total)
 }
 
 /// Units of time, the largest first, with their milliseconds.
@@ -26,7 +30,8 @@ const DURATIONS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 
 
 /// A duration as [`duration_ms`] reads it.
 pub fn duration_text(ms: u64) -> String {
-    let (mut rest, mut text) = (ms, String::new());
+    let mut rest = ms;
+    let mut text = String::new();
     for (name, unit) in DURATIONS {
         if rest >= unit {
             text.push_str(&format!("{}{name}", rest / unit));
@@ -75,18 +80,26 @@ pub fn rate_text(bytes_per_s: u64) -> String {
 
 fn scaled(text: &str, units: &[(&str, u64)]) -> Option<u64> {
     let digits = text.find(|c: char| !c.is_ascii_digit())?;
-    let unit = units.iter().find(|(name, _)| Some(*name) == text.get(digits..))?.1;
-    text.get(..digits)?.parse::<u64>().ok()?.checked_mul(unit)
+    let (number, unit) = text.split_at(digits);
+    number.parse::<u64>().ok()?.checked_mul(factor(unit, units)?)
+}
+
+fn factor(unit: &str, units: &[(&str, u64)]) -> Option<u64> {
+    units.iter().find(|(name, _)| *name == unit).map(|(_, factor)| *factor)
 }
 
 /// Parts per million of `"2%"` or `"0.5%"`; `None` if it is no share from 0 to 1.
 pub fn percent_ppm(text: &str) -> Option<u32> {
-    share_ppm(text.strip_suffix('%')?.trim().parse::<f64>().ok()? / 100.0)
+    let percent: f64 = text.strip_suffix('%')?.trim().parse().ok()?;
+    share_ppm(percent / 100.0)
 }
 
 /// Parts per million of a share from 0 to 1.
 pub fn share_ppm(share: f64) -> Option<u32> {
-    (0.0..=1.0).contains(&share).then(|| (share * 1_000_000.0).round() as u32)
+    if !(0.0..=1.0).contains(&share) {
+        return None;
+    }
+    Some((share * 1_000_000.0).round() as u32)
 }
 
 #[cfg(test)]
