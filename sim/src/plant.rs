@@ -20,6 +20,30 @@ pub enum Plant {
     SayComplete,
 }
 
+impl Plant {
+    /// Each bug, with a placeholder for its parameter.
+    pub(crate) const KINDS: [Self; 6] = [
+        Self::DropReplies(0),
+        Self::BringBackWithdrawn,
+        Self::AcceptWrongHash(0),
+        Self::CountTwice(0),
+        Self::LoseTail(0),
+        Self::SayComplete,
+    ];
+
+    /// Its name in scenario files.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::DropReplies(_) => "drop-replies",
+            Self::BringBackWithdrawn => "bring-back-withdrawn",
+            Self::AcceptWrongHash(_) => "accept-wrong-hash",
+            Self::CountTwice(_) => "count-twice",
+            Self::LoseTail(_) => "lose-tail",
+            Self::SayComplete => "say-complete",
+        }
+    }
+}
+
 /// A bug in the enforcement of a bank's policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]

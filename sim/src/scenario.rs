@@ -24,22 +24,27 @@
 //! Unknown keys and invalid values are errors with a line number. Nodes are indexed across sites in file order, and
 //! selected by site: `"a"` is all of site a, `"a/0"` its first node, `"a/0-3"` its first four, `"*"` all nodes.
 
-mod codec;
 mod compat;
+mod defaults;
+mod deserializer;
 mod expect;
 mod fault;
 mod nodes;
 mod options;
+mod place;
+mod read;
 mod schema;
 mod setting;
 pub mod shipped;
-mod table;
 pub mod units;
+mod values;
+mod write;
 
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use self::place::Place;
 use crate::plant::Plant;
 
 pub use expect::{Bound, Expect};
@@ -284,8 +289,13 @@ impl Study {
 
     /// Like [`Study::parse`], after replacing the value at a dotted path: `(path, value)`.
     pub(crate) fn parse_with(name: &str, text: &str, setting: Option<(&str, &str)>) -> Result<Self, ScenarioError> {
-        let mut study = schema::blank(name);
-        table::read(text, setting, |root| schema::study(root, &mut study)).map(|()| study)
+        let mut document = deserializer::parse(text)?;
+        if let Some((path, value)) = setting {
+            setting::apply(&mut document, path, value).map_err(|message| ScenarioError::at(1, message))?;
+        }
+        let root = Place::root(text, &document);
+        let file = deserializer::deserialize(&document, &root)?;
+        read::study(name, file, &root)
     }
 
     /// Reads a file. A relative task file path is resolved against its directory.
@@ -302,7 +312,7 @@ impl Study {
 
     /// The inverse of [`Study::parse`]. Omits default values.
     pub fn to_toml(&self) -> String {
-        table::lines(table::write(|root| schema::study(root, &mut self.clone())))
+        write::study(self)
     }
 }
 

@@ -5,10 +5,20 @@ use toml::{
     de::{DeTable, DeValue},
 };
 
+/// Sets the dotted `path` to `text`, which is a number if TOML reads it as one, and otherwise a string.
+pub(super) fn apply<'a>(document: &mut DeValue<'a>, path: &'a str, text: &'a str) -> Result<(), String> {
+    let value = match DeValue::parse(text).map(Spanned::into_inner) {
+        Ok(number @ (DeValue::Integer(_) | DeValue::Float(_))) => number,
+        _ => DeValue::String(text.into()),
+    };
+    let steps: Vec<&str> = path.split('.').collect();
+    set(document, &steps, &value)
+}
+
 /// Sets `path` under `parent`, creating missing tables. The schema validates the key and the value afterwards.
 ///
 /// In a list, a step selects an item by its position or its `name`. Any other step applies to every item.
-pub(super) fn set<'a>(parent: &mut DeValue<'a>, path: &[&'a str], value: &DeValue<'a>) -> Result<(), String> {
+fn set<'a>(parent: &mut DeValue<'a>, path: &[&'a str], value: &DeValue<'a>) -> Result<(), String> {
     let Some((&step, rest)) = path.split_first() else {
         *parent = value.clone();
         return Ok(());
@@ -16,18 +26,16 @@ pub(super) fn set<'a>(parent: &mut DeValue<'a>, path: &[&'a str], value: &DeValu
     match parent {
         DeValue::Table(table) => {
             let blank = || Spanned::new(0..0, DeValue::Table(DeTable::new()));
-            set(table.entry(Spanned::new(0..0, step.into())).or_insert_with(blank).get_mut(), rest, value)
+            let child = table.entry(Spanned::new(0..0, step.into())).or_insert_with(blank);
+            set(child.get_mut(), rest, value)
         }
         DeValue::Array(items) => {
             let count = items.len();
-            // A name may contain dots, and so span several steps.
-            let named = (1..path.len()).rev().find_map(|steps| {
-                let name = path[..steps].join(".");
-                Some((items.iter().position(|item| name_of(item) == Some(&name))?, &path[steps..]))
-            });
-            if let Some((at, rest)) = named.or_else(|| Some((step.parse().ok()?, rest))) {
-                let error = || format!("there is no item {at}; the list has {count}, numbered from 0");
-                return set(items.get_mut(at).ok_or_else(error)?.get_mut(), rest, value);
+            if let Some((index, rest)) = select(items, path) {
+                let Some(item) = items.get_mut(index) else {
+                    return Err(format!("there is no item {index}; the list has {count}, numbered from 0"));
+                };
+                return set(item.get_mut(), rest, value);
             }
             let names: Vec<&str> = items.iter().filter_map(name_of).collect();
             if !names.is_empty() && !rest.is_empty() {
@@ -37,6 +45,19 @@ pub(super) fn set<'a>(parent: &mut DeValue<'a>, path: &[&'a str], value: &DeValu
         }
         other => Err(format!("a value of type {} has no key `{step}`", other.type_str())),
     }
+}
+
+/// The index of the item that the start of `path` selects, and the rest of the path.
+fn select<'p, 'a>(items: &[Spanned<DeValue<'_>>], path: &'p [&'a str]) -> Option<(usize, &'p [&'a str])> {
+    // A name may contain dots, and so span several steps. The longest name wins.
+    for steps in (1..path.len()).rev() {
+        let name = path[..steps].join(".");
+        if let Some(index) = items.iter().position(|item| name_of(item) == Some(&name)) {
+            return Some((index, &path[steps..]));
+        }
+    }
+    let (step, rest) = path.split_first()?;
+    Some((step.parse().ok()?, rest))
 }
 
 fn name_of<'a>(item: &'a Spanned<DeValue<'_>>) -> Option<&'a str> {

@@ -20,6 +20,7 @@ mod quiet;
 mod real;
 mod reconcile;
 mod scenario_file;
+mod scenario_values;
 mod shipped;
 mod swarm;
 mod sweep;
