@@ -41,6 +41,8 @@ pub(super) const FORMAT: Format = Format {
 };
 
 const MAX_FILE_BYTES: usize = 4 * 1024 * 1024;
+/// Each lesson repeats its context, so a small file with a huge heading could otherwise fill the memory.
+const MAX_REPEATED_BYTES: u64 = 256 * 1024 * 1024;
 /// Bytes that are searched for a memory's front matter.
 const SNIFF_BYTES: u64 = 8 * 1024;
 /// A skill or a memory up to this size is one lesson.
@@ -185,11 +187,18 @@ impl Document {
     fn split(&self, redact: &mut dyn FnMut(&mut String)) -> Parsed<Vec<Note>> {
         let text = self.text()?;
         let (front, body) = FrontMatter::split(&text)?;
-        let skipped_lines = text[..text.len() - body.len()].lines().count();
+        let front_bytes = text.len() - body.len();
+        let skipped_lines = text[..front_bytes].lines().count();
         let folders = task_folders(body);
         let mut body = body.to_owned();
         redact(&mut body);
         let blocks = blocks::parse(&body, skipped_lines)?;
+        if passages::repeated_bytes(&blocks, front_bytes) > MAX_REPEATED_BYTES {
+            return Err(
+                "its headings, table headers or front matter are too long to repeat in each lesson: shorten them"
+                    .into(),
+            );
+        }
         let is_one_topic = front.is_memory() || !front.get("name").is_empty();
         let passages = if is_one_topic && body.len() <= MAX_WHOLE_BYTES {
             Vec::from_iter(passages::whole(blocks))
@@ -258,4 +267,23 @@ fn lesson(
     }
     let task = if is_first { description } else { "" };
     RawLesson { title: &title, applies_when: &condition, content, task, ..RawLesson::default() }.into_draft()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_note_is_refused_if_its_lessons_would_repeat_a_huge_context() {
+        let long = "x".repeat(100_000);
+        for (start, line) in [
+            (format!("## {long}\n"), "- Never sleep.\n"),
+            (format!("| {long} |\n| --- |\n"), "| row |\n"),
+            (format!("---\ndescription: {long}\n---\n"), "- Never sleep.\n"),
+        ] {
+            let split = |lines| Document((start.clone() + &line.repeat(lines)).into_bytes()).split(&mut |_| ());
+            assert_eq!(split(3).unwrap().len(), 3);
+            assert!(split(3_000).unwrap_err().to_string().contains("too long to repeat"));
+        }
+    }
 }

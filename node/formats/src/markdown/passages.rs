@@ -156,6 +156,33 @@ pub(super) fn split(blocks: Vec<Block>, subject: Option<String>) -> Vec<Passage>
     passages
 }
 
+/// An upper bound of the bytes that [`split`] copies: each passage gets its headings, its table's header, and the
+/// `front_bytes` of the front matter.
+pub(super) fn repeated_bytes(blocks: &[Block], front_bytes: usize) -> u64 {
+    // The length of the current heading of each level.
+    let mut headings = Vec::new();
+    let mut total = 0;
+    for Block { kind, text, .. } in blocks {
+        let mut context = front_bytes + headings.iter().sum::<usize>();
+        let mut passages = 1;
+        match kind {
+            Kind::Heading(level) => {
+                headings.resize(level - 1, 0);
+                headings.push(text.len());
+            }
+            Kind::Table => {
+                context += text.lines().take(TABLE_HEADER_LINES).map(str::len).sum::<usize>();
+                passages = text.lines().count();
+            }
+            // Any two neighbouring pieces fill a passage.
+            Kind::Paragraph => passages += 2 * text.len() / MAX_PASSAGE_BYTES,
+            Kind::Bullet | Kind::Numbered | Kind::Code => {}
+        }
+        total += context as u64 * passages as u64;
+    }
+    total
+}
+
 /// Drops the title of an instruction file, which is only the file's name or the project's.
 fn without_title(blocks: &[Block], has_subject: bool) -> &[Block] {
     let [first, rest @ ..] = blocks else { return blocks };
