@@ -48,13 +48,9 @@ impl HookSettings {
 mod tests {
     use super::*;
 
-    const SETTINGS: HookSettings = HookSettings {
-        ask: true,
-        control_share: 0.0,
-        idle_seconds: 10,
-        keep_seconds: 100,
-        max_bytes: 2 * MIN_FILE_BYTES,
-    };
+    fn settings() -> HookSettings {
+        HookSettings { idle_seconds: 10, keep_seconds: 100, max_bytes: 2 * MIN_FILE_BYTES, ..HookSettings::default() }
+    }
 
     fn file(id: &str, ended: bool, idle_seconds: u64) -> JournalFile {
         JournalFile { id: id.into(), ended, bytes: 1, idle: Duration::from_secs(idle_seconds) }
@@ -69,7 +65,7 @@ mod tests {
             (true, 99, None),
             (true, 100, Some(Expiry::Delete)),
         ] {
-            let expiry = SETTINGS.expired(vec![file("id", ended, idle_seconds)]).pop().map(|(_, expiry)| expiry);
+            let expiry = settings().expired(vec![file("id", ended, idle_seconds)]).pop().map(|(_, expiry)| expiry);
             assert_eq!(expiry, expected, "{ended}, {idle_seconds}");
         }
     }
@@ -77,6 +73,6 @@ mod tests {
     #[test]
     fn the_oldest_ended_conversation_makes_room_first() {
         let files = vec![file("old", true, 2), file("recent", true, 1), file("open", false, 3)];
-        assert_eq!(SETTINGS.expired(files), [("old".to_owned(), Expiry::Delete)]);
+        assert_eq!(settings().expired(files), [("old".to_owned(), Expiry::Delete)]);
     }
 }
