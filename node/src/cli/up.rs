@@ -96,14 +96,14 @@ fn take_over(home: &Home) -> Answer<HomeLock> {
 /// Finds the client and downloads the local model that flags name, while the user can watch. Those of a file are left
 /// to the daemon, because a coding agent may start it with a shorter `PATH`.
 fn prepare_models(args: &UpArgs, config: &Config, context: &Context) -> Answer<()> {
-    let is_flag = |key| args.sets(key);
-    if let Ok(induction) = &config.induction
-        && let Some(client) = induction.options.client().filter(|_| is_flag("induction.provider"))
+    if args.sets("induction.provider")
+        && let Ok(induction) = &config.induction
+        && let Some(client) = induction.options.client()
     {
         client.locate().map_err(|error| ApiError::bad_request(error.to_string()))?;
     }
     if let Ok(EmbedderSettings::Local(model)) = &config.embedder
-        && (is_flag("embedder.provider") || is_flag("embedder.model"))
+        && (args.sets("embedder.provider") || args.sets("embedder.model"))
     {
         model.fetch_blocking(context.shows_progress()).map_err(ApiError::failed)?;
     }
@@ -111,7 +111,8 @@ fn prepare_models(args: &UpArgs, config: &Config, context: &Context) -> Answer<(
 }
 
 async fn start_detached(args: &UpArgs, config: Arc<Config>, context: &mut Context) -> Answer<u8> {
-    let (dir, flags) = (context.data()?, daemon_flags(std::env::args_os().skip(1)));
+    let dir = context.data()?;
+    let flags = daemon_flags(std::env::args_os().skip(1));
     let (ready, started) = background::ensure_running(&dir, &flags).await?;
     let has_settings = args.names_file()
         || config.sources.has_flags() && !is_saved(args, &dir)?

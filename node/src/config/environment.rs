@@ -21,8 +21,14 @@ const NETWORK_VARIABLES: [&str; 10] = [
 
 /// Called by a daemon: the variables whose absence justifies a restart. Each restart shortens the list.
 pub(crate) fn missing_variables(uses_service: bool) -> Vec<String> {
-    let wanted = KEY_VARIABLES.into_iter().chain(NETWORK_VARIABLES.into_iter().filter(|_| uses_service));
-    wanted.filter(|name| value(STARTED_BY_MCP).is_some() && value(name).is_none()).map(str::to_owned).collect()
+    if value(STARTED_BY_MCP).is_none() {
+        return Vec::new();
+    }
+    let mut wanted = KEY_VARIABLES.to_vec();
+    if uses_service {
+        wanted.extend(NETWORK_VARIABLES);
+    }
+    wanted.into_iter().filter(|name| value(name).is_none()).map(str::to_owned).collect()
 }
 
 /// This process's variables for reaching model and embedding services.

@@ -73,7 +73,8 @@ pub(crate) fn json_lines(items: &[impl Serialize]) -> io::Result<Vec<u8>> {
 
 /// Writes JSON lines at `offset` of an existing file. Returns the offset after the last line.
 pub(crate) fn write_lines(path: &Path, offset: u64, items: &[impl Serialize], sync: bool) -> io::Result<u64> {
-    let (lines, file) = (json_lines(items)?, fs::File::options().write(true).open(path)?);
+    let lines = json_lines(items)?;
+    let file = fs::File::options().write(true).open(path)?;
     file.write_all_at(&lines, offset)?;
     if sync {
         file.sync_data()?;

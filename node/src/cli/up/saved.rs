@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{Arg, ArgMatches, Args, Command, parser::ValueSource};
+use clap::{ArgMatches, Args, Command, parser::ValueSource};
 use serde::{Deserialize, Serialize};
 
 use super::UpArgs;
@@ -53,10 +53,13 @@ impl SavedFlags {
 
     /// The settings on a command line of `up`, with its paths resolved against `base`.
     pub fn of(matches: &ArgMatches, base: &Path) -> Answer<Self> {
-        let (command, mut flags) = (command(), Vec::new());
-        let is_given = |arg: &&Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
-        for arg in command.get_arguments().filter(is_given).filter(|arg| !TRANSIENT.contains(&arg.get_id().as_str())) {
-            let (id, name) = (arg.get_id().as_str(), arg.get_long().unwrap_or_default());
+        let mut flags = Vec::new();
+        for arg in command().get_arguments() {
+            let id = arg.get_id().as_str();
+            if matches.value_source(id) != Some(ValueSource::CommandLine) || TRANSIENT.contains(&id) {
+                continue;
+            }
+            let name = arg.get_long().unwrap_or_default();
             if !arg.get_action().takes_values() {
                 flags.push(format!("--{name}"));
                 continue;
@@ -93,7 +96,8 @@ impl UpArgs {
         if saved.flags.is_empty() {
             return self.config_alone(dir);
         }
-        saved.under(self.flags(&std::env::current_dir().unwrap_or_default())?).parse()?.config_alone(dir)
+        let given = self.flags(&std::env::current_dir().unwrap_or_default())?;
+        saved.under(given).parse()?.config_alone(dir)
     }
 
     /// The settings on this command line, with its paths resolved against `base`.
