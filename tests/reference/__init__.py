@@ -1,1 +1,1 @@
-"""Generates the manual's references of commands and settings from what the program prints."""
+"""Generates docs/reference/commands.md from the program, and checks that it is up to date."""

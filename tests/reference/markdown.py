@@ -1,4 +1,4 @@
-"""The little Markdown that the generated pages need."""
+"""The little Markdown that the generated page needs."""
 
 import re
 from collections.abc import Iterable, Sequence

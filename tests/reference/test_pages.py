@@ -1,12 +1,12 @@
-"""The generated pages say what the program says, and the index names every page."""
+"""The reference of commands says what the program says, and the index names every page."""
 
 import re
 from pathlib import Path
 
 import pytest
 
-from . import commands, settings
-from .__main__ import PAGES
+from . import commands
+from .__main__ import PAGE
 from .program import ROOT, Program, default_path
 
 
@@ -15,17 +15,16 @@ def program(tmp_path: Path) -> Program:
     return Program(default_path(), tmp_path)
 
 
-@pytest.mark.parametrize("page", PAGES)
-def test_the_committed_page_is_up_to_date(program: Program, page: str) -> None:
-    committed = (ROOT / page).read_text(encoding="utf-8")
-    generated = PAGES[page](program)
-    assert committed.splitlines() == generated.splitlines(), f"{page} is out of date: run python3 -m tests.reference"
+def test_the_committed_page_is_up_to_date(program: Program) -> None:
+    committed = (ROOT / PAGE).read_text(encoding="utf-8")
+    generated = commands.render(program)
+    assert committed.splitlines() == generated.splitlines(), f"{PAGE} is out of date: run python3 -m tests.reference"
 
 
 def test_every_command_with_a_man_page_has_a_section(program: Program, tmp_path: Path) -> None:
     program.output("man", "--out", str(tmp_path / "man"))
     man_pages = {file.stem for file in (tmp_path / "man").glob("folklore-*.1")}
-    page = (ROOT / "docs/reference/commands.md").read_text(encoding="utf-8")
+    page = (ROOT / PAGE).read_text(encoding="utf-8")
     sections = {heading.replace(" ", "-") for heading in re.findall(r"^#+ (folklore .*)$", page, re.MULTILINE)}
     assert "folklore-bank-join" in sections
     assert sections == man_pages
@@ -44,17 +43,6 @@ def test_descriptions_are_read_in_both_layouts(options: str) -> None:
     assert parsed.usage == "folklore write"
     assert parsed.lists == {"Options": {"-o, --out <PATH>": "The file to write", "--force": "Replace it"}}
     assert parsed.remarks.strip() == "Examples:\n  folklore write"
-
-
-@pytest.mark.parametrize(
-    ("replacement", "error"),
-    [("\nasks = ", r"add the meaning of hooks\.ask "), ('\ngone = ""\nask = ', r"the program has no hooks\.gone")],
-)
-def test_meanings_must_match_the_settings(program: Program, tmp_path: Path, replacement: str, error: str) -> None:
-    meanings = tmp_path / "settings.toml"
-    meanings.write_text(settings.MEANINGS.read_text(encoding="utf-8").replace("\nask = ", replacement), "utf-8")
-    with pytest.raises(ValueError, match=error):
-        settings.render(program, meanings)
 
 
 def test_the_index_links_to_every_page() -> None:

@@ -6,7 +6,7 @@ use std::{fmt::Display, ops::RangeInclusive, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::tuning::{DEFAULT_EPISODE_WAIT_S, InductionSettings, MAX_CONCURRENCY, Tuning};
+pub(crate) use self::tuning::{InductionSettings, MAX_CONCURRENCY, Tuning};
 use crate::service::{
     ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
     chat::{MAX_ANSWER_TOKENS, check_model_name},
@@ -147,7 +147,10 @@ impl InductionOptions {
     /// The client that is asked instead of an API. `gemini` names both, and the API needs a model.
     pub(crate) fn client(&self) -> Option<Client> {
         let is_bare = self.url.is_none() && self.model.is_none() && self.key_file.is_none();
-        self.named_client().or((is_bare && self.provider == Some(ChatProvider::Gemini)).then_some(Client::GeminiCli))
+        if is_bare && self.provider == Some(ChatProvider::Gemini) {
+            return Some(Client::GeminiCli);
+        }
+        self.named_client()
     }
 
     fn named_client(&self) -> Option<Client> {
@@ -217,7 +220,8 @@ impl InductionOptions {
         let provider = self.provider.ok_or(InductionError::NoProvider)?;
         let model = self.model.clone().ok_or_else(|| format!("{} needs a model: --model NAME", provider.as_str()))?;
         let target = Target { provider, url: self.url.clone().unwrap_or_else(|| provider.default_url().into()), model };
-        target.chat(None).map(|_| target)
+        target.chat(None)?;
+        Ok(target)
     }
 }
 
@@ -260,8 +264,7 @@ impl Target {
     }
 
     fn chat(&self, key: Option<Secret>) -> Result<ChatModel, String> {
-        let (url, model) = (self.url.clone(), self.model.clone());
-        ChatModel::new(ChatConfig { provider: self.provider, url, model, key })
+        ChatModel::new(ChatConfig { provider: self.provider, url: self.url.clone(), model: self.model.clone(), key })
     }
 
     /// The model, with its key. `configured` is what the home's own configuration says, `variable` reads the environment.

@@ -13,7 +13,11 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::de::{DeTable, ValueDeserializer};
 
-use super::schema::{Kind, SETTINGS, Setting, is_credential, section_of, variable};
+use super::{
+    declare::Setting,
+    kind::{Kind, is_credential},
+    schema::{TABLES, section_of, variable},
+};
 use crate::{
     api::{Answer, ApiError, json},
     privacy::sanitize::brief,
@@ -73,13 +77,17 @@ impl Entry {
 
 /// Reads UTF-8, or UTF-16 with a byte order mark as PowerShell writes it.
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
-    let (mut file, mut bytes) = (File::open(path)?.take(MAX_FILE_BYTES + 1), Vec::new());
+    let mut file = File::open(path)?.take(MAX_FILE_BYTES + 1);
+    let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    match encoding_rs::UTF_8.decode(&bytes) {
-        _ if file.limit() == 0 => Err(io::Error::other("the file is larger than 1 MiB, the limit")),
-        (_, _, true) => Err(io::Error::other("the file is not valid text: save it as UTF-8")),
-        (text, ..) => Ok(text.into_owned()),
+    if file.limit() == 0 {
+        return Err(io::Error::other("the file is larger than 1 MiB, the limit"));
     }
+    let (text, _encoding, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    if is_malformed {
+        return Err(io::Error::other("the file is not valid text: save it as UTF-8"));
+    }
+    Ok(text.into_owned())
 }
 
 /// The JSON file of a section. Its values are checked later, by the section's own parser.
@@ -91,7 +99,8 @@ pub(super) fn from_json(path: &Path, section: &str, text: &str) -> serde_json::R
         peers.extend(alias);
         fields.remove("bootstrap");
     }
-    let (mut layer, mut pending) = (Layer::new(), vec![(section.to_owned(), Value::from(fields))]);
+    let mut layer = Layer::new();
+    let mut pending = vec![(section.to_owned(), Value::from(fields))];
     while let Some((key, value)) = pending.pop() {
         match value {
             Value::Object(fields) => pending.extend(fields.into_iter().map(|(name, it)| (format!("{key}.{name}"), it))),
@@ -113,10 +122,12 @@ pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
         let key = assignment.map(|(key, _)| key.trim()).filter(is_bare);
         source_at(offset).error(key.unwrap_or_default(), error.message())
     })?;
-    let (mut layer, mut pending) = (Layer::new(), vec![(String::new(), root.get_ref())]);
+    let mut layer = Layer::new();
+    let mut pending = vec![(String::new(), root.get_ref())];
     while let Some((prefix, table)) = pending.pop() {
         for (name, value) in table {
-            let (key, source) = (format!("{prefix}{}", name.get_ref()), source_at(name.span().start));
+            let key = format!("{prefix}{}", name.get_ref());
+            let source = source_at(name.span().start);
             let Some(setting) = Setting::find(&key) else {
                 let table = value.get_ref().as_table().ok_or_else(|| source.error(&key, unknown(&key)))?;
                 pending.push((format!("{key}."), table));
@@ -135,7 +146,7 @@ pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
 
 fn unknown(key: &str) -> String {
     let name = |key: &str| key.rsplit('.').next().unwrap_or_default().trim_end_matches('s').to_owned();
-    let similar = SETTINGS.iter().map(|setting| setting.key).filter(|known| json::same_name(&name(known), &name(key)));
+    let similar = Setting::all().map(|setting| &setting.key).filter(|known| json::same_name(&name(known), &name(key)));
     match similar.min_by_key(|known| section_of(known) != section_of(key)) {
         Some(known) => format!("unknown setting; did you mean {known}?"),
         None => "unknown setting; 'folklore config show --config /dev/null' lists them".into(),
@@ -144,36 +155,48 @@ fn unknown(key: &str) -> String {
 
 /// Also returns the names that look like settings but are none. They are no error, because platforms add variables.
 pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) -> Answer<(Layer, Vec<String>)> {
-    let (mut layer, mut ignored) = (Layer::new(), Vec::new());
+    let mut layer = Layer::new();
+    let mut ignored = Vec::new();
     for (name, text) in variables.filter(|(name, text)| name.starts_with("FOLKLORE_") && !text.trim().is_empty()) {
         if let Some((key, setting)) = Setting::for_variable(&name) {
-            let (value, source) = (setting.kind.parse(&text), Source::Variable(name));
+            let value = setting.kind.parse(&text);
+            let source = Source::Variable(name);
             setting.kind.check(&value).map_err(|reason| source.error(&key, reason))?;
             layer.insert(key, Entry::new(setting.kind, value, source, Path::new("")));
-        } else if SETTINGS.iter().any(|setting| name.starts_with(&(variable(section_of(setting.key)) + "_")))
-            && !name.starts_with("FOLKLORE_EMBEDDER_KEY")
-            || name.contains("TICKET")
-        {
+        } else if resembles_setting(&name) {
             ignored.push(name);
         }
     }
     Ok((layer, ignored))
 }
 
+fn resembles_setting(name: &str) -> bool {
+    let is_in_section = TABLES.iter().any(|table| name.starts_with(&(variable(table.section) + "_")));
+    let is_api_key = name.starts_with("FOLKLORE_EMBEDDER_KEY");
+    (is_in_section && !is_api_key) || name.contains("TICKET")
+}
+
 /// The flags on a command line, which clap has validated. The id of a flag is its key.
 pub(super) fn from_flags(matches: &ArgMatches) -> Layer {
-    let entry = |setting: &Setting| {
-        let id = matches.ids().map(Id::as_str).find(|id| *id == setting.key)?;
-        matches.value_source(id).filter(|source| *source == ValueSource::CommandLine)?;
-        let mut words = matches.get_raw(id)?.map(|word| word.to_string_lossy());
-        let value = match setting.kind {
-            // A switch always selects the opposite of the default.
-            Kind::Bool => (setting.default_value() == false).into(),
-            Kind::List | Kind::Addresses => words.collect(),
-            Kind::Count => (*matches.get_one::<usize>(id)?).into(),
-            kind => kind.parse(&words.next()?),
-        };
-        Some((setting.key.to_owned(), Entry::new(setting.kind, value, Source::Flag, Path::new(""))))
-    };
-    SETTINGS.iter().filter_map(entry).collect()
+    let mut layer = Layer::new();
+    for key in matches.ids().map(Id::as_str) {
+        if matches.value_source(key) == Some(ValueSource::CommandLine)
+            && let Some(setting) = Setting::find(key)
+            && let Some(value) = flag_value(matches, setting)
+        {
+            layer.insert(key.to_owned(), Entry::new(setting.kind, value, Source::Flag, Path::new("")));
+        }
+    }
+    layer
+}
+
+fn flag_value(matches: &ArgMatches, setting: &Setting) -> Option<Value> {
+    let mut words = matches.get_raw(&setting.key)?.map(|word| word.to_string_lossy());
+    Some(match setting.kind {
+        // A switch always selects the opposite of the default.
+        Kind::Bool => (setting.default == false).into(),
+        Kind::List | Kind::Addresses => words.collect(),
+        Kind::Count => (*matches.get_one::<usize>(&setting.key)?).into(),
+        kind => kind.parse(&words.next()?),
+    })
 }

@@ -1,20 +1,27 @@
 //! A daemon's configuration: flags over variables over `folklore.toml` over the JSON files of the home.
 //!
-//! `schema` lists the settings, `layer` reads each source, and `sources` merges them. [`Config`] is the typed result,
-//! which a [`home::Home`] carries to the daemon. See `docs/reference/configuration.md`.
+//! A setting is a field of a section (see `declare`). `schema` lists the sections, `layer` reads each source, and
+//! `sources` merges them. [`Config`] is the typed result, which a [`home::Home`] carries to the daemon. See
+//! `docs/reference/configuration.md`.
 
+mod declare;
 pub(crate) mod environment;
 pub mod home;
 pub mod induction;
+mod kind;
 mod layer;
 pub(crate) mod private_files;
+#[cfg(test)]
+mod reference;
 mod schema;
 pub mod settings;
 mod sources;
+mod toml_file;
 mod typed;
 
 pub(crate) use self::{
     layer::read_text,
-    sources::{ShownSetting, add_section, check_file},
+    sources::ShownSetting,
+    toml_file::{add_section, check_file},
     typed::Config,
 };

@@ -16,6 +16,7 @@
 //! alias of `peers`. Command-line flags replace `listen` and `announce` and extend the other lists. A switch applies if
 //! either source sets it.
 
+mod embedder;
 mod sections;
 
 use std::{
@@ -26,11 +27,18 @@ use std::{
 
 use serde::Deserialize;
 
-pub(crate) use self::sections::{
-    BankSettings, DEFAULT_BANK_NAME, HookSettings, LogFormat, LogLevel, LogSettings, MailboxSettings, ServeSettings,
-    TokenSettings,
+pub(crate) use self::{
+    embedder::{EMBEDDERS, EmbedderKeys},
+    sections::{
+        BankSettings, DEFAULT_BANK_NAME, HookSettings, LOG_FORMATS, LogFormat, LogSettings, MailboxSettings,
+        ServeSettings, TokenSettings,
+    },
 };
-use super::induction::InductionOptions;
+use super::{
+    declare::{Declared, Setting, section},
+    induction::InductionOptions,
+    kind::Kind,
+};
 use crate::{
     api::json,
     embedding::EmbedderOptions,
@@ -118,49 +126,115 @@ pub const RAISED_BY: [(&str, &str); 6] = [
     ("relay", "relay_limits"),
 ];
 
-/// The `network` section of the configuration.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct NetworkSettings {
-    listen: Vec<String>,
-    pub(crate) no_listen: bool,
-    http: Option<SocketAddr>,
-    fetch_near: bool,
-    announce: Vec<String>,
-    peers: Vec<String>,
-    /// Another name of `peers`; both may be there.
-    bootstrap: Vec<String>,
-    via: Vec<String>,
-    mdns: bool,
-    quic: Option<bool>,
-    relay: bool,
-    use_relays: Option<bool>,
-    dht: bool,
-    introduce: Option<bool>,
-    pub(super) psk: Option<PathBuf>,
-    limits: Limits,
-    relay_limits: Relayed,
+section! {
+    /// How the node connects to peers. An address is `host:port` or a libp2p multiaddress.
+    #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    pub struct NetworkSettings {
+        /// Where to [accept peers](../guides/networking.md). The default is a free port on loopback, or on every
+        /// interface with `mdns` or a `via` beyond loopback.
+        #[setting(kind = Kind::Addresses)]
+        listen: Vec<String>,
+        /// Do not listen. Peers can then reach the node only through relays.
+        #[setting(tied_to = &["listen"])]
+        pub(crate) no_listen: bool,
+        /// The addresses to advertise, such as a forwarded port. The default is the listen addresses.
+        #[setting(kind = Kind::Addresses)]
+        announce: Vec<String>,
+        /// Nodes to dial, and to keep dialling.
+        #[setting(kind = Kind::Addresses, flag_extends = true)]
+        peers: Vec<String>,
+        bootstrap: PeersAlias,
+        /// Relays through which peers can reach this node.
+        #[setting(kind = Kind::Addresses, flag_extends = true)]
+        via: Vec<String>,
+        /// Act as a relay, and test other nodes' reachability.
+        relay: bool,
+        /// Be reachable through connected relays until the node is known to be reachable directly.
+        #[setting(shown_default = UpOptions::default().use_relays)]
+        use_relays: Option<bool>,
+        /// Help others find public banks, even if this node has none.
+        dht: bool,
+        /// Discover nodes on the local network.
+        mdns: bool,
+        /// Use QUIC besides TCP. A pre-shared key turns it off.
+        #[setting(shown_default = UpOptions::default().quic)]
+        quic: Option<bool>,
+        /// Tell members where other members are, and dial those that peers tell of. If this is off, others still
+        /// advertise this node.
+        #[setting(shown_default = UpOptions::default().introduces)]
+        introduce: Option<bool>,
+        /// Fetch the lessons that are related to recent queries first. Peers then see those queries, redacted.
+        fetch_near: bool,
+        /// The key file of a [private network](../guides/networking.md#private-networks). The default is `swarm.key` in
+        /// the home, if it exists.
+        pub(super) psk: Option<PathBuf>,
+        /// The loopback address of the [HTTP API](api.md#http). Port 0 takes any free port.
+        #[setting(kind = Kind::Loopback, shown_default = UpOptions::default().http)]
+        http: Option<SocketAddr>,
+        limits: Limits,
+        relay_limits: Relayed,
+    }
 }
 
+/// Another name of `peers`, which only `network.json` accepts. A file may have both.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Limits {
-    max_peers: Option<usize>,
-    max_inbound_peers: Option<usize>,
-    connections_per_peer: Option<usize>,
-    pending_inbound: Option<usize>,
-    pending_dials: Option<usize>,
-    memory_mib: Option<usize>,
+#[serde(transparent)]
+struct PeersAlias(Vec<String>);
+
+impl Declared for PeersAlias {
+    fn settings(_key: &str) -> Vec<Setting> {
+        Vec::new()
+    }
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Relayed {
-    reservations: Option<usize>,
-    circuits: Option<usize>,
-    circuits_per_peer: Option<usize>,
-    circuit_seconds: Option<u64>,
-    circuit_kib: Option<u64>,
+section! {
+    /// Overrides [`NetworkLimits`].
+    #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    struct Limits {
+        /// The most peers that are connected at once.
+        #[setting(shown_default = NetworkLimits::default().max_peers)]
+        max_peers: Option<usize>,
+        /// With this many peers, incoming connections are refused, but the node can still dial.
+        #[setting(shown_default = NetworkLimits::default().max_inbound_peers)]
+        max_inbound_peers: Option<usize>,
+        /// The most connections to one peer.
+        #[setting(shown_default = NetworkLimits::default().connections_per_peer)]
+        connections_per_peer: Option<usize>,
+        /// The most incoming connections whose handshake is not finished.
+        #[setting(shown_default = NetworkLimits::default().pending_inbound)]
+        pending_inbound: Option<usize>,
+        /// The most dials in progress.
+        #[setting(shown_default = NetworkLimits::default().pending_dials)]
+        pending_dials: Option<usize>,
+        /// No new connection is made while the daemon uses more memory than this. The default is 75 % of RAM. Linux
+        /// counts the resident heap and stacks, and other systems mapped files too.
+        memory_mib: Option<usize>,
+    }
+}
+
+section! {
+    /// Overrides [`RelayLimits`].
+    #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    struct Relayed {
+        /// The most peers that are reachable through this relay.
+        #[setting(shown_default = RelayLimits::default().reservations)]
+        reservations: Option<usize>,
+        /// The most relayed connections at once.
+        #[setting(shown_default = RelayLimits::default().circuits)]
+        circuits: Option<usize>,
+        /// The most relayed connections of one peer.
+        #[setting(shown_default = RelayLimits::default().circuits_per_peer)]
+        circuits_per_peer: Option<usize>,
+        /// How long a relayed connection lasts before the peers open the next.
+        #[setting(shown_default = RelayLimits::default().circuit_time.as_secs())]
+        circuit_seconds: Option<u64>,
+        /// How much a relayed connection carries, in both directions together.
+        #[setting(shown_default = RelayLimits::default().circuit_bytes / 1024)]
+        circuit_kib: Option<u64>,
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -178,7 +252,7 @@ impl NetworkSettings {
     }
 
     pub(super) fn checked(self) -> Result<Self, NetworkError> {
-        for address in [&self.listen, &self.announce, &self.peers, &self.bootstrap, &self.via].into_iter().flatten() {
+        for address in [&self.listen, &self.announce, &self.peers, &self.bootstrap.0, &self.via].into_iter().flatten() {
             Address::parse(address)?;
         }
         let limits = [
@@ -189,8 +263,12 @@ impl NetworkSettings {
             ("pending_dials", self.limits.pending_dials),
             ("memory_mib", self.limits.memory_mib),
         ];
-        let zero = limits.into_iter().find(|(_, limit)| *limit == Some(0));
-        zero.map_or(Ok(self), |(name, _)| Err(NetworkError::ZeroLimit(name)))
+        for (name, limit) in limits {
+            if limit == Some(0) {
+                return Err(NetworkError::ZeroLimit(name));
+            }
+        }
+        Ok(self)
     }
 
     /// Fills in what `options` leave at their defaults. A relative `psk` in these settings is resolved against `home`.
@@ -205,7 +283,7 @@ impl NetworkSettings {
         if options.announce.is_empty() {
             options.announce = self.announce;
         }
-        add_new(&mut options.peers, [self.peers, self.bootstrap].concat());
+        add_new(&mut options.peers, [self.peers, self.bootstrap.0].concat());
         add_new(&mut options.via, self.via);
         options.fetch_near |= self.fetch_near;
         options.mdns |= self.mdns;

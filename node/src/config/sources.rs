@@ -16,16 +16,18 @@ use serde::{
 use serde_json::{Value, json};
 
 use super::{
+    declare::Setting,
     induction::is_same_address,
+    kind::Kind,
     layer::{self, Entry, Layer, Source},
-    schema::{Kind, REQUIREMENTS, SETTINGS, Setting, section_of},
+    schema::section_of,
+    toml_file,
 };
 use crate::{
     api::{Answer, ApiError, json},
     service::ChatProvider,
 };
 
-const FILE: &str = "folklore.toml";
 /// The sections that can also be given as `SECTION.json` in the home.
 const JSON_SECTIONS: [&str; 5] = ["network", "serve", "embedder", "induction", "hooks"];
 const HIDDEN: &str = "(hidden)";
@@ -79,14 +81,15 @@ impl Sources {
     }
 
     pub(super) fn load(dir: &Path, matches: &ArgMatches) -> Answer<Self> {
-        let (mut sources, flags) = (Self::from_files(dir), layer::from_flags(matches));
+        let mut sources = Self::from_files(dir);
+        let flags = layer::from_flags(matches);
         if flags.contains_key("serve.address") {
             // `--serve` replaces the whole of `serve.json`.
             sources.files.remove("serve");
             sources.entries.retain(|key, _| section_of(key) != "serve");
             sources.overridden.push("serve");
         }
-        sources.overlay(read_file(dir, matches.get_one("config"))?);
+        sources.overlay(toml_file::read(dir, matches.get_one("config"))?);
         let text = |text: OsString| text.to_string_lossy().into_owned();
         let (variables, ignored) = layer::from_variables(std::env::vars_os().map(|(k, v)| (text(k), text(v))))?;
         sources.ignored_variables = ignored;
@@ -110,13 +113,8 @@ impl Sources {
     }
 
     fn overlay(&mut self, mut higher: Layer) {
-        let is_kept = |key: &String| {
-            let (section, ties) = (section_of(key), Setting::find(key).map_or(&[][..], |setting| setting.tied_to));
-            // Values that were given without a provider are meant for the one that a higher layer names.
-            let awaits_provider = ties.contains(&"provider") && self.text(&format!("{section}.provider")).is_none();
-            awaits_provider || !ties.iter().any(|tie| self.is_changed(&format!("{section}.{tie}"), &higher))
-        };
-        let mut merged: Layer = self.entries.clone().into_iter().filter(|(key, _)| is_kept(key)).collect();
+        let mut merged = self.entries.clone();
+        merged.retain(|key, _| !self.is_discarded(key, &higher));
         for (key, Entry { value, source }) in &mut higher {
             if *source == Source::Flag
                 && Setting::find(key).is_some_and(|setting| setting.flag_extends)
@@ -128,6 +126,17 @@ impl Sources {
         }
         merged.extend(higher);
         self.entries = merged;
+    }
+
+    /// Whether `higher` changes a setting that `key` is tied to.
+    fn is_discarded(&self, key: &str, higher: &Layer) -> bool {
+        let Some(setting) = Setting::find(key) else { return false };
+        let section = section_of(key);
+        // Values that were given without a provider are meant for the one that a higher layer names.
+        if setting.tied_to.contains(&"provider") && self.text(&format!("{section}.provider")).is_none() {
+            return false;
+        }
+        setting.tied_to.iter().any(|tie| self.is_changed(&format!("{section}.{tie}"), higher))
     }
 
     fn is_changed(&self, key: &str, higher: &Layer) -> bool {
@@ -158,13 +167,17 @@ impl Sources {
             file.map_err(|error| ApiError::failed(error.to_string()))?;
             return self.check(section, merged_without).map(Ok);
         }
-        let parse = |text: String| convert(json::read(text.as_bytes())).map_err(|it| self.damaged(section, &it.into()));
-        match file.and_then(|text| text.map_or_else(|| Ok(T::default()), parse)) {
-            Ok(_) if self.has_flags_of(section) => {
-                merged_without("").map(Ok).map_err(|error| ApiError::bad_request(error.to_string()))
+        let from_file = match file {
+            Ok(Some(text)) => {
+                convert(json::read(text.as_bytes())).map_err(|error| self.damaged(section, &error.into()))
             }
-            parsed => Ok(parsed),
+            Ok(None) => Ok(T::default()),
+            Err(damaged) => Err(damaged),
+        };
+        if from_file.is_ok() && self.has_flags_of(section) {
+            return merged_without("").map(Ok).map_err(|error| ApiError::bad_request(error.to_string()));
         }
+        Ok(from_file)
     }
 
     /// Parses a section, or names the key that is at fault.
@@ -173,22 +186,29 @@ impl Sources {
             let setting = Setting::find(key).ok_or_else(|| self.error(key, "unknown setting"))?;
             setting.kind.check(&entry.value).map_err(|reason| self.error(key, reason))?;
         }
-        parse_without("").or_else(|error| {
-            let is_same_without = |key| parse_without(key).is_err_and(|other| other.to_string() == error.to_string());
-            // The key at fault is one without which the error changes.
-            let keys = self.entries_of(section).map(|(key, _)| key.as_str());
-            let culprit = keys.min_by_key(|key| key.ends_with(".provider") || is_same_without(key));
-            culprit.map_or_else(|| Ok(T::default()), |key| Err(self.error(key, &error)))
-        })
+        let error = match parse_without("") {
+            Ok(parsed) => return Ok(parsed),
+            Err(error) => error,
+        };
+        // The key at fault is one without which the error changes.
+        let is_same_without = |key| parse_without(key).is_err_and(|other| other.to_string() == error.to_string());
+        let keys = self.entries_of(section).map(|(key, _)| key.as_str());
+        match keys.min_by_key(|key| key.ends_with(".provider") || is_same_without(key)) {
+            Some(culprit) => Err(self.error(culprit, &error)),
+            None => Ok(T::default()),
+        }
     }
 
     /// Leaves flags and JSON files to the daemon, whose errors name the missing flag.
     pub(super) fn check_requirements(&self) -> Answer<()> {
-        for (key, values, needed) in REQUIREMENTS {
-            if let Some(Entry { value, source: Source::File { .. } | Source::Variable(_) }) = self.entries.get(*key)
-                && (values.is_empty() || values.iter().any(|it| value.as_str() == Some(*it)))
-                && needed.iter().all(|other| self.value(other).is_none_or(|value| *value == false))
-            {
+        for Setting { key, needs, when, .. } in Setting::all().filter(|setting| !setting.needs.is_empty()) {
+            let Some(Entry { value, source: Source::File { .. } | Source::Variable(_) }) = self.entries.get(key) else {
+                continue;
+            };
+            let applies = when.is_empty() || value.as_str().is_some_and(|value| when.contains(&value));
+            let needed: Vec<_> = needs.iter().map(|name| format!("{}.{name}", section_of(key))).collect();
+            let is_met = needed.iter().any(|other| self.value(other).is_some_and(|value| *value != false));
+            if applies && !is_met {
                 return Err(self.error(key, format!("{} must be set too", needed.join(" or "))));
             }
         }
@@ -198,8 +218,10 @@ impl Sources {
     /// Nests the known settings of a section, except `omitted`.
     fn table(&self, section: &str, omitted: &str) -> Value {
         let mut table = json!({});
-        for (key, entry) in self.entries_of(section).filter(|(key, _)| *key != omitted && Setting::find(key).is_some())
-        {
+        for (key, entry) in self.entries_of(section) {
+            if key == omitted || Setting::find(key).is_none() {
+                continue;
+            }
             let name = &key[section.len() + 1..];
             match name.rsplit_once('.') {
                 Some((group, name)) => table[group][name] = entry.value.clone(),
@@ -247,7 +269,7 @@ impl Sources {
 
     /// Whether a flag asks for something that a running daemon may lack. Any port satisfies `--http 127.0.0.1:0`.
     pub fn has_flags(&self) -> bool {
-        let is_default = |key| Setting::find(key).map(Setting::default_value).as_ref() == self.value(key);
+        let is_default = |key| Setting::find(key).map(|setting| &setting.default) == self.value(key);
         self.entries.keys().any(|key| self.is_flag(key) && !(key == "network.http" && is_default(key)))
     }
 
@@ -273,59 +295,27 @@ impl Sources {
         let mut show = |key: &str, value, source: &Source| {
             shown.push(ShownSetting { key: key.into(), value, source: source.to_string() });
         };
-        for setting in SETTINGS {
+        for setting in Setting::all() {
             for (key, entry) in self.entries.iter().filter(|(key, _)| setting.matches(key)) {
                 show(key, masked(setting.kind, &entry.value), &entry.source);
             }
-            if !setting.key.contains('*') && !self.entries.contains_key(setting.key) {
-                show(setting.key, setting.default_value(), &Source::Default);
+            if !setting.key.contains('*') && !self.entries.contains_key(&setting.key) {
+                show(&setting.key, setting.default.clone(), &Source::Default);
             }
         }
         shown
     }
 }
 
-/// Checks the TOML file alone, for a caller that does not know the daemon's flags and variables.
-pub(crate) fn check_file(dir: &Path) -> Answer<()> {
-    read_file(dir, None).map(drop)
-}
-
-/// Appends a section to the TOML file, and returns the file's path. The user's own settings are never changed.
-pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> Answer<PathBuf> {
-    let variable = std::env::var_os("FOLKLORE_CONFIG").filter(|path| !path.is_empty());
-    let path = variable.map_or_else(|| dir.join(FILE), PathBuf::from);
-    let failed = |error: &dyn fmt::Display| ApiError::failed(format!("cannot change {}: {error}", path.display()));
-    let old =
-        super::private_files::optional(layer::read_text(&path)).map_err(|error| failed(&error))?.unwrap_or_default();
-    let new = format!("{old}{}[{section}]\n{settings}", if old.is_empty() { "" } else { "\n" });
-    if layer::from_toml(&path, &new).is_err() {
-        return Err(failed(&format!("add these lines to its [{section}] section yourself:\n{settings}")));
-    }
-    // A link to the user's dotfiles stays a link.
-    let target = folklore_os::dirs::canonicalize(&path).unwrap_or_else(|_| path.clone());
-    super::private_files::replace(&target, new.as_bytes())?;
-    Ok(path)
-}
-
-fn read_file(dir: &Path, flag: Option<&PathBuf>) -> Answer<Layer> {
-    let variable = std::env::var_os("FOLKLORE_CONFIG").filter(|path| !path.is_empty());
-    let named = flag.cloned().or(variable.map(PathBuf::from));
-    let path = named.clone().unwrap_or_else(|| dir.join(FILE));
-    match layer::read_text(&path) {
-        Ok(text) => layer::from_toml(&path, &text),
-        // Opening the home reports an unusable directory.
-        Err(_) if named.is_none() && path.symlink_metadata().is_err() => Ok(Layer::new()),
-        Err(error) => Err(ApiError::bad_request(format!("cannot read {}: {error}", path.display()))),
-    }
-}
-
 fn masked(kind: Kind, value: &Value) -> Value {
     let text = value.as_str().unwrap_or_default();
-    match (kind, text.split_once('?')) {
-        _ if kind == Kind::Secret || !redact(text, Classes::CREDENTIAL).fired.is_empty() => HIDDEN.into(),
-        (Kind::Url, Some((base, _query))) => format!("{base}?{HIDDEN}").into(),
-        // The full id of a bank admits a peer.
-        (Kind::Text, _) if text.parse::<folklore_protocol::BankId>().is_ok() => HIDDEN.into(),
+    // The full id of a bank admits a peer.
+    let is_bank_id = kind == Kind::Text && text.parse::<folklore_protocol::BankId>().is_ok();
+    if kind == Kind::Secret || is_bank_id || !redact(text, Classes::CREDENTIAL).fired.is_empty() {
+        return HIDDEN.into();
+    }
+    match text.split_once('?') {
+        Some((base, _query)) if kind == Kind::Url => format!("{base}?{HIDDEN}").into(),
         _ => value.clone(),
     }
 }

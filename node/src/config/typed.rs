@@ -47,6 +47,7 @@ impl Config {
             return Err(ApiError::bad_request(InductionError::NoProvider));
         }
         let mut config = Self::parse(sources)?;
+        config.sources.check_requirements()?;
         // Merged values are text, but a path on the command line need not be UTF-8.
         let path = |key| std::path::absolute(flags.get_one::<PathBuf>(key)?).ok();
         if let Ok(network) = &mut config.network {
@@ -66,7 +67,7 @@ impl Config {
     fn parse(sources: Sources) -> Answer<Self> {
         let home = sources.dir();
         let model_base = if sources.is_flag("embedder.model") { Path::new(".") } else { home };
-        let config = Self {
+        Ok(Self {
             bank: sources.plain("bank")?,
             log: sources.plain("log")?,
             mailbox: sources.plain("mailbox")?,
@@ -77,9 +78,7 @@ impl Config {
             induction: sources.section("induction", InductionSettings::from_fields)?,
             hooks: sources.section("hooks", HookSettings::checked)?,
             sources,
-        };
-        config.sources.check_requirements()?;
-        Ok(config)
+        })
     }
 
     /// The settings in the form that [`crate::cli::Launch`] takes. The daemon reports a damaged file.

@@ -10,7 +10,11 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::Va
 
 use crate::{
     api::Answer,
-    config::{Config, induction::PROVIDERS, settings::UpOptions},
+    config::{
+        Config,
+        induction::PROVIDERS,
+        settings::{EMBEDDERS, LOG_FORMATS, UpOptions},
+    },
     interfaces::http::BindError,
     network::Address,
 };
@@ -73,7 +77,7 @@ fn process() -> [Arg; 5] {
     [
         file("config", "config").help("Configuration file [default: $FOLKLORE_CONFIG, or folklore.toml in the home]"),
         value("log.format", "log-format", "FORMAT")
-            .value_parser(["text", "json"])
+            .value_parser(LOG_FORMATS)
             .help("Format of the log on stderr [default: text]"),
         switch("detach", "detach")
             .help("Run in the background, logging to daemon.log in the home, and return once the daemon answers"),
@@ -140,7 +144,7 @@ fn discovery() -> [Arg; 2] {
 
 fn embedder() -> [Arg; 4] {
     [
-        value("embedder.provider", "embedder", "NAME").value_parser(["builtin", "local", "openai", "gemini"]).help(
+        value("embedder.provider", "embedder", "NAME").value_parser(EMBEDDERS).help(
             "Embedder, overriding embedder.json in the home: 'local' (a transformer, downloaded once), 'openai' (any \
              compatible /v1/embeddings), 'gemini' or 'builtin'. A service's API key is read from \
              FOLKLORE_EMBEDDER_KEY, OPENAI_API_KEY or GEMINI_API_KEY",

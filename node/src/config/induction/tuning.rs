@@ -1,14 +1,21 @@
-//! The `induction` section, with the keys that adapt calls to one model and server or control reflection.
+//! The `induction` section. The public [`InductionOptions`] is a fixed subset of its keys.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use serde_path_to_error::deserialize;
 
-use super::{DEFAULT_ENDED, InductionError, InductionOptions, Target, check_range};
+use super::{
+    DEFAULT_CALLS_AN_HOUR, DEFAULT_ENDED, DEFAULT_JUDGE, DEFAULT_PROCEDURES, DEFAULT_PROMPT_BYTES,
+    DEFAULT_TOKENS_AN_HOUR, InductionError, InductionOptions, PROVIDERS, Target, check_range,
+};
 use crate::{
     api::json,
+    config::{
+        declare::{Declared, section},
+        kind::Kind,
+    },
     service::{chat::Sampling, headless::Client},
 };
 
@@ -19,7 +26,7 @@ const HOSTED_CONCURRENCY: usize = 4;
 /// Holds the instructions, a few steps and an answer.
 const MIN_CONTEXT_TOKENS: u64 = 1024;
 /// An agent answers a request in its next step or not at all.
-pub(crate) const DEFAULT_EPISODE_WAIT_S: u32 = 20;
+const DEFAULT_EPISODE_WAIT_S: u32 = 20;
 
 /// The `induction` section of the configuration.
 #[derive(Debug, Clone, Default)]
@@ -32,10 +39,13 @@ impl InductionSettings {
     pub fn from_fields(mut fields: Map<String, Value>) -> Result<Self, InductionError> {
         let tuning: Tuning = deserialize(&fields)?;
         tuning.check()?;
-        fields.retain(|key, _| key != "provider" && !Tuning::KEYS.contains(&key.as_str()));
-        let options: InductionOptions = deserialize(&fields)?;
-        let options = options.with_provider(tuning.provider.as_deref().unwrap_or_default())?;
-        options.check().map(|()| Self { options, tuning })
+        // Only unknown keys remain, which `InductionOptions` rejects by name.
+        let known = Tuning::settings("induction");
+        fields.retain(|name, _| known.iter().all(|setting| setting.key.strip_prefix("induction.") != Some(name)));
+        deserialize::<_, InductionOptions>(&fields)?;
+        let options = tuning.options()?;
+        options.check()?;
+        Ok(Self { options, tuning })
     }
 }
 
@@ -49,30 +59,89 @@ impl InductionOptions {
     }
 }
 
-/// Separate from [`InductionOptions`], whose public fields are fixed.
-#[derive(Debug, Clone, Default, Deserialize)]
-pub(crate) struct Tuning {
-    provider: Option<String>,
-    temperature: Option<f64>,
-    reasoning_effort: Option<String>,
-    context_tokens: Option<u64>,
-    concurrency: Option<usize>,
-    episodes: Option<bool>,
-    episode_wait_s: Option<u32>,
-    /// Whether a client may use an API key from the daemon's environment instead of its login.
-    pub(crate) client_key: Option<bool>,
+section! {
+    /// The model that [reflects on conversations and learns from runs](../concepts/induction.md). A server counts as
+    /// *self-hosted* if its URL is `http://` or on loopback.
+    #[derive(Debug, Clone, Deserialize)]
+    #[serde(default)]
+    pub(crate) struct Tuning {
+        /// The client or API that writes lessons. Without one, the daemon calls no model by itself.
+        #[setting(kind = Kind::Choice(&PROVIDERS), needs = &["model"], when = &["openai", "anthropic"])]
+        provider: Option<String>,
+        /// The base URL of the [server](../concepts/induction.md#servers). The default is the provider's.
+        #[setting(kind = Kind::Url, tied_to = &["provider"])]
+        url: Option<String>,
+        /// The model's name. `openai` and `anthropic` need it, and a client does not.
+        #[setting(tied_to = &["provider"])]
+        model: Option<String>,
+        /// A file with the API key or access token, which is read for each request. Without it, the key comes from the
+        /// daemon's environment.
+        #[setting(tied_to = &["provider", "url"])]
+        key_file: Option<PathBuf>,
+        /// Induce lessons from runs that are finished with `end`.
+        #[setting(shown_default = DEFAULT_ENDED)]
+        ended: Option<bool>,
+        /// Reflect on this node's conversations and runs. The default is the value of `ended`.
+        episodes: Option<bool>,
+        /// After an unanswered request for a lesson, a conversation that is idle for this many seconds is reflected on
+        /// at once.
+        #[setting(shown_default = DEFAULT_EPISODE_WAIT_S)]
+        episode_wait_s: Option<u32>,
+        /// Let a client use the API key in the daemon's environment instead of its own login.
+        #[setting(shown_default = false)]
+        pub(crate) client_key: Option<bool>,
+        /// Let the model label runs that have no outcome. A client does so for imported runs only if you set this key
+        /// yourself.
+        #[setting(shown_default = DEFAULT_JUDGE)]
+        judge: Option<bool>,
+        /// Also extract procedures.
+        #[setting(shown_default = DEFAULT_PROCEDURES)]
+        procedures: Option<bool>,
+        /// The most bytes of runs in one prompt.
+        #[setting(shown_default = DEFAULT_PROMPT_BYTES)]
+        prompt_bytes: Option<usize>,
+        /// The seconds allowed for one call. The default is 1800 for a self-hosted server. For others it is 600, and
+        /// doubles once an answer was cut off.
+        timeout_s: Option<u64>,
+        /// The hourly budget of calls.
+        #[setting(shown_default = DEFAULT_CALLS_AN_HOUR)]
+        calls_an_hour: Option<u32>,
+        /// The hourly budget of tokens, thinking included.
+        #[setting(shown_default = DEFAULT_TOKENS_AN_HOUR)]
+        tokens_an_hour: Option<u64>,
+        /// The sampling temperature. By default none is sent, except that a self-hosted `openai` model that does not
+        /// reason gets 0.
+        #[setting(tied_to = &["provider"])]
+        temperature: Option<f64>,
+        /// The effort to ask for. By default none is sent. For Gemini, a value such as `"512"` is a thinking budget.
+        #[setting(tied_to = &["provider"])]
+        reasoning_effort: Option<String>,
+        /// The model's context window. By default it is learned from the first overflow.
+        #[setting(tied_to = &["provider"])]
+        context_tokens: Option<u64>,
+        /// The number of jobs at once, up to 16. The default is 1 for clients and self-hosted servers, and otherwise 4.
+        #[setting(tied_to = &["provider"])]
+        concurrency: Option<usize>,
+    }
 }
 
 impl Tuning {
-    const KEYS: [&str; 7] = [
-        "temperature",
-        "reasoning_effort",
-        "context_tokens",
-        "concurrency",
-        "episodes",
-        "episode_wait_s",
-        "client_key",
-    ];
+    fn options(&self) -> Result<InductionOptions, InductionError> {
+        let options = InductionOptions {
+            provider: None,
+            url: self.url.clone(),
+            model: self.model.clone(),
+            key_file: self.key_file.clone(),
+            ended: self.ended,
+            judge: self.judge,
+            procedures: self.procedures,
+            prompt_bytes: self.prompt_bytes,
+            timeout_s: self.timeout_s,
+            calls_an_hour: self.calls_an_hour,
+            tokens_an_hour: self.tokens_an_hour,
+        };
+        options.with_provider(self.provider.as_deref().unwrap_or_default())
+    }
 
     fn check(&self) -> Result<(), InductionError> {
         check_range("temperature", self.temperature, 0.0..=2.0)?;
@@ -86,7 +155,10 @@ impl Tuning {
     /// How long an episode is left to its agent. `None` if reflection is off.
     pub(crate) fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
         let is_on = options.provider.is_some() && self.episodes.or(options.ended).unwrap_or(DEFAULT_ENDED);
-        is_on.then(|| Duration::from_secs(self.episode_wait_s.unwrap_or(DEFAULT_EPISODE_WAIT_S).into()))
+        if !is_on {
+            return None;
+        }
+        Some(Duration::from_secs(self.episode_wait_s.unwrap_or(DEFAULT_EPISODE_WAIT_S).into()))
     }
 
     /// The settings apply only to the provider that the file names.
@@ -96,7 +168,7 @@ impl Tuning {
             Some(client) => target.client() == Some(client),
             None => name == target.provider.as_str(),
         };
-        is_named.then_some(self)
+        if is_named { Some(self) } else { None }
     }
 
     pub(crate) fn sampling(&self, target: &Target) -> Sampling {

@@ -1,4 +1,4 @@
-//! The sections of the configuration that have no public type. `Default` gives the values that `config show` lists.
+//! The sections of the configuration that have no public type.
 
 use std::{
     net::SocketAddr,
@@ -7,30 +7,45 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::TokenScope;
+use crate::{
+    api::TokenScope,
+    config::{
+        declare::section,
+        kind::{HasKind, Kind},
+    },
+};
 
 pub(crate) const DEFAULT_BANK_NAME: &str = "home";
+pub(crate) const LOG_FORMATS: [&str; 2] = ["text", "json"];
 
-#[derive(Deserialize)]
-#[serde(default)]
-pub(crate) struct BankSettings {
-    pub name: String,
-    pub ticket: Option<String>,
-    pub ticket_file: Option<PathBuf>,
-    pub query_only: bool,
-}
-
-impl Default for BankSettings {
-    fn default() -> Self {
-        Self { name: DEFAULT_BANK_NAME.into(), ticket: None, ticket_file: None, query_only: false }
+section! {
+    /// The node's own [bank](../concepts/banks.md), and a bank to [join at start](configuration.md#joining-at-start).
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct BankSettings {
+        /// The name of the node's own bank, if `up` creates the home.
+        pub name: String = DEFAULT_BANK_NAME.into(),
+        /// The ticket of a bank to join at start.
+        #[setting(kind = Kind::Secret, tied_to = &["ticket_file"])]
+        pub ticket: Option<String>,
+        /// A file that holds such a ticket.
+        #[setting(tied_to = &["ticket"])]
+        pub ticket_file: Option<PathBuf>,
+        /// Join that bank as a [query-only member](../guides/query-only.md), without copying it.
+        pub query_only: bool,
     }
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct LogSettings {
-    pub format: LogFormat,
-    pub level: LogLevel,
+section! {
+    /// The daemon logs to stderr. A background daemon logs to `daemon.log` in the home.
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct LogSettings {
+        /// The format of each line.
+        pub format: LogFormat,
+        /// How much is logged. `-v` and `FOLKLORE_LOG` override it.
+        pub level: LogLevel,
+    }
 }
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -39,6 +54,10 @@ pub(crate) enum LogFormat {
     #[default]
     Text,
     Json,
+}
+
+impl HasKind for LogFormat {
+    const KIND: Kind = Kind::Choice(&LOG_FORMATS);
 }
 
 /// The value is the equivalent number of `-v` flags.
@@ -51,66 +70,96 @@ pub(crate) enum LogLevel {
     Debug = 2,
 }
 
-#[derive(Deserialize)]
-pub(crate) struct TokenSettings {
-    pub file: Option<PathBuf>,
-    pub scope: Option<TokenScope>,
-    pub bank: Option<String>,
+impl HasKind for LogLevel {
+    const KIND: Kind = Kind::Choice(&["warn", "info", "debug"]);
 }
 
-/// How git mailboxes are synced.
-#[derive(Clone, Deserialize)]
-#[serde(default)]
-pub(crate) struct MailboxSettings {
-    /// The time between fetches while agents work in a team's project.
-    pub interval_seconds: u64,
-    /// What that time grows to while nothing happens.
-    pub idle_interval_seconds: u64,
-    /// A name and an address in angle brackets. The default names no person.
-    pub committer: String,
-    /// Whether `GIT_ASKPASS` is a script that never opens a dialog.
-    pub askpass: bool,
-}
-
-impl Default for MailboxSettings {
-    fn default() -> Self {
-        Self {
-            interval_seconds: 60,
-            idle_interval_seconds: 900,
-            committer: "Folklore <mailbox@folklore.invalid>".into(),
-            askpass: false,
-        }
+section! {
+    /// [Tokens that you supply](../guides/fleets.md#tokens), so that several nodes accept the same one. `NAME` is yours
+    /// to choose.
+    #[derive(Deserialize)]
+    #[serde(default)]
+    pub(crate) struct TokenSettings {
+        /// A file with a secret of 32 or more characters.
+        pub file: Option<PathBuf>,
+        /// What the token may do. The default is `write`.
+        pub scope: Option<TokenScope>,
+        /// The only bank that the token reaches. By default it reaches all.
+        pub bank: Option<String>,
     }
 }
 
-/// The remote HTTP listener.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct ServeSettings {
-    pub address: Option<SocketAddr>,
-    pub tls_cert: Option<PathBuf>,
-    pub tls_key: Option<PathBuf>,
-    pub behind_proxy: bool,
-    pub allowed_hosts: Vec<String>,
+impl HasKind for TokenScope {
+    const KIND: Kind = Kind::Choice(&["read", "write", "admin"]);
+}
+
+section! {
+    /// How the daemon syncs with a git [mailbox](../guides/team.md#the-mailbox).
+    #[derive(Clone, Deserialize)]
+    #[serde(default)]
+    pub(crate) struct MailboxSettings {
+        /// The time between fetches while agents work in the team's project.
+        #[setting(kind = Kind::Seconds)]
+        pub interval_seconds: u64 = 60,
+        /// What that time grows to while nothing happens, and the interval of a public bank. It is never less than
+        /// `interval_seconds`.
+        #[setting(kind = Kind::Seconds)]
+        pub idle_interval_seconds: u64 = 900,
+        /// The committer of the mailbox's commits. Set it if the host demands a known one.
+        #[setting(kind = Kind::Committer)]
+        pub committer: String = "Folklore <mailbox@folklore.invalid>".into(),
+        /// Let git use `GIT_ASKPASS`. Outside CI, that variable is otherwise ignored, because it may open a dialog.
+        pub askpass: bool,
+    }
+}
+
+section! {
+    /// A second listener for the HTTP API, which [serves other machines](../guides/fleets.md).
+    #[derive(Debug, Clone, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    pub(crate) struct ServeSettings {
+        /// Where to listen. It needs `tls_cert` or `behind_proxy`.
+        #[setting(needs = &["tls_cert", "behind_proxy"])]
+        pub address: Option<SocketAddr>,
+        /// The certificate chain, as PEM. It needs `tls_key`.
+        #[setting(needs = &["tls_key"])]
+        pub tls_cert: Option<PathBuf>,
+        /// The certificate's private key, as PEM.
+        #[setting(needs = &["tls_cert"])]
+        pub tls_key: Option<PathBuf>,
+        /// Serve plain HTTP, because a proxy terminates TLS.
+        pub behind_proxy: bool,
+        /// The host names and IP addresses by which clients reach this listener.
+        pub allowed_hosts: Vec<String>,
+    }
 }
 
 impl ServeSettings {
     pub fn relative_to(mut self, home: &Path) -> Self {
-        self.tls_cert.iter_mut().chain(&mut self.tls_key).for_each(|path| *path = home.join(&*path));
+        self.tls_cert = self.tls_cert.map(|path| home.join(path));
+        self.tls_key = self.tls_key.map(|path| home.join(path));
         self
     }
 }
 
-#[derive(Debug, Clone, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct HookSettings {
-    /// Whether agents are asked for lessons.
-    pub ask: bool,
-    /// The share of conversations that get no lessons.
-    pub control_share: f64,
-    pub idle_seconds: u64,
-    pub keep_seconds: u64,
-    pub max_bytes: u64,
+section! {
+    /// What [hooks](../concepts/hooks.md) ask of agents, and how long conversations are kept.
+    #[derive(Debug, Clone, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    pub(crate) struct HookSettings {
+        /// Invite and ask agents to write lessons.
+        pub ask: bool = true,
+        /// The share of conversations, from 0 to 1, in the [control group](../guides/control-group.md), which gets no
+        /// lessons.
+        pub control_share: f64,
+        /// A conversation that is idle for this long is learned from and ended. Its next step reopens it.
+        pub idle_seconds: u64 = 30 * 60,
+        /// An ended conversation is deleted after this time. Its lessons stay.
+        pub keep_seconds: u64 = 7 * 24 * 3600,
+        /// Above this total, the oldest conversations are deleted, ended ones first. The gateway's receipts have a
+        /// limit of the same size.
+        pub max_bytes: u64 = 256 * 1024 * 1024,
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -120,17 +169,5 @@ pub(crate) struct InvalidShare;
 impl HookSettings {
     pub fn checked(self) -> Result<Self, InvalidShare> {
         if (0.0..=1.0).contains(&self.control_share) { Ok(self) } else { Err(InvalidShare) }
-    }
-}
-
-impl Default for HookSettings {
-    fn default() -> Self {
-        Self {
-            ask: true,
-            control_share: 0.0,
-            idle_seconds: 30 * 60,
-            keep_seconds: 7 * 24 * 3600,
-            max_bytes: 256 * 1024 * 1024,
-        }
     }
 }

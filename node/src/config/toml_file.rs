@@ -1,0 +1,49 @@
+//! Finds, reads and extends `folklore.toml`.
+
+use std::{
+    fmt,
+    path::{Path, PathBuf},
+};
+
+use super::{
+    layer::{self, Layer},
+    private_files,
+};
+use crate::api::{Answer, ApiError};
+
+const FILE: &str = "folklore.toml";
+
+/// Checks the TOML file alone, for a caller that does not know the daemon's flags and variables.
+pub(crate) fn check_file(dir: &Path) -> Answer<()> {
+    read(dir, None).map(drop)
+}
+
+/// Appends a section to the TOML file, and returns the file's path. The user's own settings are never changed.
+pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> Answer<PathBuf> {
+    let path = named_by_variable().unwrap_or_else(|| dir.join(FILE));
+    let failed = |error: &dyn fmt::Display| ApiError::failed(format!("cannot change {}: {error}", path.display()));
+    let old = private_files::optional(layer::read_text(&path)).map_err(|error| failed(&error))?.unwrap_or_default();
+    let new = format!("{old}{}[{section}]\n{settings}", if old.is_empty() { "" } else { "\n" });
+    if layer::from_toml(&path, &new).is_err() {
+        return Err(failed(&format!("add these lines to its [{section}] section yourself:\n{settings}")));
+    }
+    // A link to the user's dotfiles stays a link.
+    let target = folklore_os::dirs::canonicalize(&path).unwrap_or_else(|_| path.clone());
+    private_files::replace(&target, new.as_bytes())?;
+    Ok(path)
+}
+
+pub(super) fn read(dir: &Path, flag: Option<&PathBuf>) -> Answer<Layer> {
+    let named = flag.cloned().or_else(named_by_variable);
+    let path = named.clone().unwrap_or_else(|| dir.join(FILE));
+    match layer::read_text(&path) {
+        Ok(text) => layer::from_toml(&path, &text),
+        // Opening the home reports an unusable directory.
+        Err(_) if named.is_none() && path.symlink_metadata().is_err() => Ok(Layer::new()),
+        Err(error) => Err(ApiError::bad_request(format!("cannot read {}: {error}", path.display()))),
+    }
+}
+
+fn named_by_variable() -> Option<PathBuf> {
+    std::env::var_os("FOLKLORE_CONFIG").filter(|path| !path.is_empty()).map(PathBuf::from)
+}
