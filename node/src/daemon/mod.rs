@@ -105,6 +105,8 @@ impl Plan {
         if induction.options != InductionOptions::default() {
             induction.options.target().map_err(DaemonError::Induction)?;
         }
+        // The hook service opens last, when an error would have to stop a running engine.
+        config.hooks.clone().map_err(HomeError::from)?;
         Ok(Self { own_bank, key, options, embedder, induction })
     }
 }

@@ -65,7 +65,7 @@ impl Usage {
             Err(error) => tracing::warn!(%error, "cannot read the usage statistics"),
         }
         self.ledger.lock().errors.upgrade();
-        // Opening the hook service reports damaged settings.
+        // The daemon has refused damaged settings before this.
         let share = home.config().hooks.as_ref().map_or(0.0, |hooks| hooks.control_share);
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
     }
