@@ -103,8 +103,9 @@ pub fn effect(tool: &str) -> Effect {
 ///
 /// A return code in front that is not zero, the first line beginning with an error word, or an exception's last line.
 ///
-/// Only the rules for labelled runs use this finder. It sees no action and returns the line verbatim, because those
-/// rules quote it. Error tags come from [`folklore_fixes::Analysis`], which may choose another line.
+/// Only the rules for labelled runs use this finder, on the results of API calls. [`folklore_fixes::Analysis`] cannot
+/// replace it: that reads "requires approval" as a coding client's interruption, and passes over `{"errors": […]}`.
+/// Teaching it otherwise would change which steps get error tags.
 #[must_use]
 pub fn error_line(observation: &str) -> Option<&str> {
     let text = observation.trim_start();
@@ -303,6 +304,21 @@ mod tests {
         assert_eq!(error_line("<returncode>1</returncode>\n<output>\n</output>"), None);
         // The words of a source file that is only shown are no error.
         assert_eq!(error_line("class ValueError:\n    raise TypeError"), None);
+    }
+
+    #[test]
+    fn an_api_call_goes_through_unless_its_result_starts_with_an_error() {
+        for (observation, expected) in [
+            (r#"{"status": "cancelled by user"}"#, true),
+            ("Exception granted for order 7", true),
+            ("Error: a refund requires approval", false),
+            ("Error: Something went wrong.", false),
+            (r#"{"errors": [{"message": "the order is closed"}]}"#, false),
+            (r#"{"error_code": 403}"#, false),
+        ] {
+            let step = Step { action: "refund {}".into(), observation: observation.into(), ..Step::default() };
+            assert_eq!(went_through(&step), expected, "{observation}");
+        }
     }
 
     #[test]
