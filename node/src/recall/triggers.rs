@@ -102,7 +102,7 @@ fn literal_part(phrase: &str) -> &str {
     literal_parts(phrase).max_by_key(|part| part.len()).unwrap_or_default()
 }
 
-/// Whether one of a lesson's phrases occurs in `text`.
+/// Whether one of a lesson's phrases occurs in `text`. This finds no lesson, so a general phrase counts too.
 pub(crate) fn has_phrase_in(lesson: &LessonDraft, text: &str) -> bool {
     let text = LazyCell::new(|| comparable(text));
     phrases(lesson).any(|phrase| has_words(&text, &comparable(literal_part(phrase))))
@@ -145,6 +145,7 @@ mod tests {
     #[test]
     fn a_redacted_phrase_is_matched_by_its_longest_literal_part() {
         assert_eq!(literal_part("user [REDACTED:email] is not authorized"), "is not authorized");
+        assert_eq!(literal_part("user [REDACTED_EMAIL] is not authorized"), "is not authorized");
         assert_eq!(literal_part("no placeholder"), "no placeholder");
     }
 }

@@ -149,7 +149,7 @@ fn location(repair: &Repair<'_>, fix: &[Instruction]) -> Option<Caveat> {
         return Some(remark("if it is installed there (adapt the path)"));
     }
     // The error names the variable or option, but its value was this task's choice.
-    let assignment = regex!(r#"^(?:(\w+)=|--([\w-]+)[ =])"?([^<…$\s"]+)"?$"#).captures(code);
+    let assignment = regex!(r#"^(?:(\w+)=|--([\w-]+)[ =])"?([^<…$`\s"]+)"?$"#).captures(code);
     let is_named =
         |name: &str| mentions(repair.output(), name) || code.starts_with('-') && share_stem(name, repair.output());
     let assignment = assignment.map(|parts| parts.extract().1).filter(|[name, _]| is_named(name));

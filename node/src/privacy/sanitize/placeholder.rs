@@ -11,7 +11,7 @@ pub(crate) const UNNAMED: &str = "value";
 
 /// Shortening a text may have cut off the end of its last placeholder.
 static PLACEHOLDER: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"\[REDACTED(?::[\w-]*\]?|\])").expect("the pattern is valid"));
+    LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
 
 pub(crate) fn of_kind(kind: &str) -> String {
     format!("[REDACTED:{kind}]")
@@ -21,9 +21,10 @@ pub(crate) fn occurs_in(text: &str) -> bool {
     PLACEHOLDER.is_match(text)
 }
 
-/// The parts of `text` before, between and after its placeholders.
+/// The parts of `text` before, between and after its placeholders, and those of other programs: `[REDACTED_EMAIL]`.
 pub(crate) fn split(text: &str) -> impl Iterator<Item = &str> {
-    PLACEHOLDER.split(text)
+    static ANY: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\[REDACTED[^\]]*\]?").expect("the pattern is valid"));
+    ANY.split(text)
 }
 
 pub(crate) fn replace_all<'t>(text: &'t str, with: &str) -> Cow<'t, str> {
@@ -42,7 +43,7 @@ mod tests {
         for (text, expected) in [
             (&*by_pattern, "cd /home/_/src"),
             (&of_kind("db-pw"), "_"),
-            ("a [REDACTED:value-12] b [REDACTED] c", "a _ b _ c"),
+            ("a [REDACTED:value-12] b", "a _ b"),
             ("log in with [REDACTED:pass…", "log in with _…"),
             ("the word REDACTED: [alone]", "the word REDACTED: [alone]"),
         ] {
