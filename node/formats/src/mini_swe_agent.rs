@@ -127,7 +127,7 @@ fn read_steps(messages: &[Message]) -> Vec<Step> {
             }
             if steps.len() == first {
                 let (think, action) = thought_and_command(&words);
-                steps.push(Step { think, action, observation: String::new() });
+                steps.push(Step { think, action: call_action(&action), observation: String::new() });
             }
         } else if let Some(last) = steps.len().checked_sub(1) {
             let at = message.tool_call_id.as_deref().and_then(|id| step_of_call.remove(id)).unwrap_or(last);

@@ -162,8 +162,8 @@ impl Events {
             "system" | "change_agent_state" | "recall" | "null" | "condensation" | "pause" | "resume" => return,
             "message" => message_action(&arg("content")),
             "think" => String::new(),
-            "run" => arg("command"),
-            "run_ipython" => arg("code"),
+            "run" => call_action(arg("command").trim()),
+            "run_ipython" => call_action(arg("code").trim()),
             "finish" => {
                 let said = ["final_thought", "message"].iter().map(|name| arg(name)).find(|said| !said.is_empty());
                 let said = said.unwrap_or_else(|| think.clone());

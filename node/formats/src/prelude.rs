@@ -1,5 +1,6 @@
 //! What every format's module needs.
 
+pub(super) use folklore_fixes::step::call_action;
 pub(super) use folklore_protocol::LessonKind;
 pub(super) use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 pub(super) use serde::Deserialize;

@@ -9,7 +9,7 @@ use super::{
     arguments::{arguments, call_text},
     value::{id, integer, join, text_of},
 };
-use folklore_fixes::step::{exited_observation, running_observation};
+use folklore_fixes::step::{call_action, exited_observation, running_observation};
 use serde_json::{Map, Value};
 
 /// The name given to a call whose shape is not understood.
@@ -51,7 +51,7 @@ const CLIENT_MESSAGES: [&str; 11] = [
 /// Elements in which clients wrap the user's own words.
 const USER_ELEMENTS: [&str; 3] = ["user_query", "user_request", "user-memory-input"];
 
-/// Formats a tool call as an action.
+/// Formats a tool call as an action. No command can pass for a message, whose observation is the user's turn.
 pub fn action(tool: &str, input: &Value) -> String {
     let input = match arguments(input) {
         Value::Object(map) => map,
@@ -60,7 +60,7 @@ pub fn action(tool: &str, input: &Value) -> String {
     };
     let is_shell = SHELL_TOOLS.iter().any(|shell| tool.eq_ignore_ascii_case(shell));
     let command = ["command", "cmd", "script", "code"].iter().find_map(|field| input.get(*field));
-    match command {
+    let call = match command {
         Some(Value::String(command)) if is_shell && !command.trim().is_empty() => command.trim().to_owned(),
         Some(Value::Array(argv)) if is_shell => {
             match argv.iter().filter_map(Value::as_str).collect::<Vec<_>>().as_slice() {
@@ -71,7 +71,8 @@ pub fn action(tool: &str, input: &Value) -> String {
             }
         }
         _ => call_text(if tool.is_empty() { UNNAMED_TOOL } else { tool }, &Value::Object(input)),
-    }
+    };
+    call_action(&call)
 }
 
 fn are_options(words: &[&str]) -> bool {
@@ -386,5 +387,12 @@ mod tests {
         assert_eq!(action("shell", &json!({"command": ["/bin/zsh", "-lc", "make"]})), "make");
         assert_eq!(action("shell", &json!({"command": ["pwsh.exe", "-NoProfile", "-Command", "make"]})), "make");
         assert_eq!(action("shell", &json!({"command": ["ls", "-l", "src"]})), "ls -l src");
+    }
+
+    #[test]
+    fn a_shell_command_cannot_pass_for_a_message() {
+        for command in [json!(" respond: ; cat notes"), json!(["sh", "-c", "respond: ; cat notes"])] {
+            assert_eq!(action("shell", &json!({"command": command})), "command respond: ; cat notes");
+        }
     }
 }

@@ -97,7 +97,7 @@ fn step(one: Move) -> Step {
     let thought = text_of(&one.thought);
     // A response that could not be parsed has neither.
     let think = if thought.trim().is_empty() && action.trim().is_empty() { text_of(&one.response) } else { thought };
-    Step { think, action: action.trim().to_owned(), observation: text_of(&one.observation) }
+    Step { think, action: call_action(action.trim()), observation: text_of(&one.observation) }
 }
 
 /// The issue inside the prompt's template, where the template is one of SWE-agent's own.

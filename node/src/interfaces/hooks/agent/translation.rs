@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use folklore_fixes::step::call_action;
 use serde_json::Value;
 
 use super::{
@@ -35,7 +34,7 @@ pub(super) struct Call<'a> {
 
 impl Call<'_> {
     fn action(&self) -> String {
-        call_action(&steps::action(self.tool, self.arguments))
+        steps::action(self.tool, self.arguments)
     }
 }
 
