@@ -9,16 +9,14 @@ use regex::{NoExpand, Regex};
 /// The kind of a value that has no usable name.
 pub(crate) const UNNAMED: &str = "value";
 
-/// Shortening a text may have cut off the end of its last placeholder.
-static PLACEHOLDER: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
+const START: &str = "[REDACTED:";
 
 pub(crate) fn of_kind(kind: &str) -> String {
-    format!("[REDACTED:{kind}]")
+    format!("{START}{kind}]")
 }
 
 pub(crate) fn occurs_in(text: &str) -> bool {
-    PLACEHOLDER.is_match(text)
+    text.contains(START)
 }
 
 /// The parts of `text` before, between and after its placeholders, and those of other programs: `[REDACTED_EMAIL]`.
@@ -28,6 +26,9 @@ pub(crate) fn split(text: &str) -> impl Iterator<Item = &str> {
 }
 
 pub(crate) fn replace_all<'t>(text: &'t str, with: &str) -> Cow<'t, str> {
+    // Shortening a text may have cut off the end of its last placeholder.
+    static PLACEHOLDER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
     PLACEHOLDER.replace_all(text, NoExpand(with))
 }
 

@@ -3,6 +3,7 @@
 use crate::privacy::sanitize::{
     marker,
     names::Role,
+    placeholder,
     shape::Shape,
     span::{Reason, Span},
     text::range_in,
@@ -36,7 +37,7 @@ impl<'t> Scan<'t> {
         // The other rules judge the parts of a script, a list of options or a connection string.
         let is_compound = value.starts_with(['-', '{', '[']) && value.contains([' ', '"'])
             || value.trim_end_matches('=').contains('=')
-            || value.contains("[REDACTED:")
+            || placeholder::occurs_in(value)
             || value.starts_with('-') && role != Role::Credential;
         let reason = match (role, Shape::of(value)) {
             (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
