@@ -71,7 +71,7 @@ pub fn contents(path: &Path) -> io::Result<Vec<(PathBuf, Vec<u8>)>> {
         match fs::read(&file) {
             Ok(bytes) => all.push((file, bytes)),
             Err(error) if error.kind() == io::ErrorKind::NotFound && !file.is_symlink() => return contents(path),
-            // A socket or a dangling link has no bytes, and Windows lets nobody read a locked file.
+            // A socket or a dangling link has no bytes, and reading a locked file fails on Windows.
             Err(_) if !file.is_file() || cfg!(windows) => {}
             Err(error) => return Err(error),
         }
