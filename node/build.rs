@@ -1,7 +1,7 @@
 //! Records the commit that the program is built from, and that commit's time.
 //!
 //! The sources are `FOLKLORE_BUILD_COMMIT` and `FOLKLORE_BUILD_COMMIT_TIME`, the file that `cargo package` adds, and
-//! git, in this order. Without any of them both stay empty.
+//! git, in this order. Without any of them both stay empty. A debug build asks git again only when `src` changes.
 
 use std::{env, fs, path::Path, process::Command};
 
@@ -34,12 +34,21 @@ fn checked_out() -> Option<(String, Option<String>)> {
     // A source archive may have been unpacked inside an unrelated repository.
     git(&["ls-files", "--error-unmatch", "Cargo.toml"])?;
     let head = git(&["log", "-1", "--no-show-signature", "--format=%H %ct"])?;
+    if env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        watch_head();
+    } else {
+        // Each run of this script recompiles the crate and its tests, which a commit alone must not cost a developer.
+        println!("cargo::rerun-if-changed=src");
+    }
+    head.split_once(' ').map(|(commit, time)| (commit.to_owned(), Some(time.to_owned())))
+}
+
+fn watch_head() {
     watch("HEAD");
     if let Some(branch) = git(&["symbolic-ref", "HEAD"]) {
         let is_reftable = git(&["config", "extensions.refStorage"]).is_some_and(|storage| storage == "reftable");
         watch(if is_reftable { "reftable" } else { &branch });
     }
-    head.split_once(' ').map(|(commit, time)| (commit.to_owned(), Some(time.to_owned())))
 }
 
 /// Cargo reruns the script on every build if a watched path is missing, as the file of a packed branch is. The next

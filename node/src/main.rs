@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    folklore_node::cli::main(folklore_node::daemon::run)
+    folklore_node::cli::program()
 }

@@ -280,6 +280,17 @@ impl Command {
 
 /// Runs the command with this process's arguments and streams. `launch` runs a daemon.
 pub fn main(launch: impl Launch) -> ExitCode {
+    run_process(up::boxed(launch))
+}
+
+/// Runs the `folklore` program: [`main`] with [`crate::daemon::run`]. It is not generic, so the calling crate compiles
+/// none of the daemon again.
+#[inline(never)]
+pub fn program() -> ExitCode {
+    main(crate::daemon::run)
+}
+
+fn run_process(launch: up::BoxedLaunch) -> ExitCode {
     let mut context = Context {
         out: Output::new(Box::new(io::stdout()), Box::new(io::stderr())),
         input: Box::new(io::stdin()),
@@ -378,7 +389,7 @@ impl Context {
     }
 }
 
-fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &mut Context) -> u8 {
+fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, context: &mut Context) -> u8 {
     let args: Vec<OsString> = recall::with_diversity_joined(args.into_iter().collect());
     let matches = Cli::command().try_get_matches_from(&args);
     let (cli, matches) = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
@@ -427,7 +438,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: impl Launch, context: &
     }
 }
 
-fn dispatch(command: Command, verbose: u8, launch: impl Launch, context: &mut Context) -> Answer<u8> {
+fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mut Context) -> Answer<u8> {
     match command {
         Command::Up(args) => up::run(*args, verbose, launch, context),
         Command::Config(command) => config::run(command, context),

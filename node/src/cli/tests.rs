@@ -53,7 +53,7 @@ fn command_with(data: &Path, args: &[&str], input: &str, launch: impl Launch) ->
     };
     let data = data.display().to_string();
     let args = ["folklore", "--data", &data].iter().chain(args).map(OsString::from).collect::<Vec<_>>();
-    let code = run(args, launch, &mut context);
+    let code = run(args, super::up::boxed(launch), &mut context);
     (code, out.text(), err.text())
 }
 

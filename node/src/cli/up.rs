@@ -6,6 +6,7 @@ mod saved;
 use std::{ffi::OsString, path::Path, sync::Arc};
 
 use folklore_os::process;
+use futures::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
@@ -35,7 +36,18 @@ impl<F> Launch for F where
 {
 }
 
-pub(super) fn run(args: UpArgs, verbose: u8, launch: impl Launch, context: &mut Context) -> Answer<u8> {
+/// A [`Launch`] without its type. A function that is generic over `Launch` is compiled in the crate that calls it, and
+/// so is every async subcommand below it.
+pub(super) type BoxedLaunch<'a> =
+    Box<dyn FnOnce(Home, HomeLock, UpOptions, CancellationToken, oneshot::Sender<UpReady>) -> RunningDaemon<'a> + 'a>;
+
+type RunningDaemon<'a> = LocalBoxFuture<'a, Answer<()>>;
+
+pub(super) fn boxed<'a>(launch: impl Launch + 'a) -> BoxedLaunch<'a> {
+    Box::new(|home, lock, options, stop, ready| Box::pin(launch(home, lock, options, stop, ready)))
+}
+
+pub(super) fn run(args: UpArgs, verbose: u8, launch: BoxedLaunch, context: &mut Context) -> Answer<u8> {
     if args.is_background() {
         process::close_inherited_files();
     }
@@ -56,7 +68,7 @@ pub(super) fn run(args: UpArgs, verbose: u8, launch: impl Launch, context: &mut 
     }
 }
 
-fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: impl Launch, context: &mut Context) -> Answer<u8> {
+fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: BoxedLaunch, context: &mut Context) -> Answer<u8> {
     prepare_models(args, &config, context)?;
     if args.detaches() {
         return wait(start_detached(args, config, context));
@@ -149,13 +161,13 @@ fn daemon_flags(mut args: impl Iterator<Item = OsString>) -> Vec<OsString> {
     flags
 }
 
-async fn serve(home: Home, lock: HomeLock, launch: impl Launch, context: &mut Context) -> Answer<()> {
+async fn serve(home: Home, lock: HomeLock, launch: BoxedLaunch<'_>, context: &mut Context) -> Answer<()> {
     let stop = CancellationToken::new();
     // Install the handlers first, so that shutdown is graceful even while the store is opening.
     stop_on_signals(stop.clone())?;
     let (ready, is_ready) = oneshot::channel();
     let options = home.config().up_options();
-    let mut daemon = std::pin::pin!(launch(home, lock, options, stop, ready));
+    let mut daemon = launch(home, lock, options, stop, ready);
     tokio::select! {
         // Report readiness even if the daemon stops immediately.
         biased;
