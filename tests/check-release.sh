@@ -41,7 +41,7 @@ build_release() {
 # document REVISION DIRECTORY: writes the rustdoc JSON of every library.
 document() {
     rm -rf "$shared/target/doc" "$2"
-    RUSTDOC=$PWD/tests/rust_api/rustdoc \
+    RUSTDOC=$PWD/tests/generators/rust_api/rustdoc \
         RUSTDOCFLAGS="-Zunstable-options --output-format=json --document-hidden-items --cap-lints=allow" \
         cargo_on "$1" doc --workspace --exclude folklore-tests --lib --no-deps --all-features --document-private-items
     mv "$shared/target/doc" "$2"

@@ -31,7 +31,7 @@ BROWSERS = (
     "google-chrome",
     "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
 )
-TEAM_TESTS = "tests/team/"
+TEAM_TESTS = "tests/integrations/team/"
 MANUAL = "manual tests run only by name"
 DATA_SET = "needs the shared data set"
 CAUSE_LINES = 30

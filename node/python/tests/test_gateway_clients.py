@@ -17,7 +17,7 @@ from daemons import ROOT, TIMEOUT, Daemon, wait_for
 from gateways import KEY, gateway, link_error, log_of, serving
 
 PARAMETERS: Any = {"type": "object", "properties": {"command": {"type": "string"}}}
-TYPESCRIPT = ROOT / "tests/gateway"
+TYPESCRIPT = ROOT / "tests/integrations/gateway"
 
 
 def shell(command: str) -> tuple[int, str]:

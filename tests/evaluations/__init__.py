@@ -1,0 +1,1 @@
+"""Measurements of what Folklore learns and of how much that helps."""

@@ -1,0 +1,54 @@
+"""What the command lines of this benchmark and of tests.evaluations.bfcl share."""
+
+import argparse
+import json
+import logging
+import os
+import shutil
+import signal
+import sys
+from collections.abc import Callable
+
+import httpx
+
+from folklore_memory import FolkloreError
+
+from .model import ModelError
+from .sites import SiteError
+
+REPLY_TIMEOUT_S = 900
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
+def parse_arguments(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    parser.add_argument("--request", type=json.loads, default={}, help="JSON fields for each request; null removes one")
+    parser.add_argument("--program", default=os.environ.get("FOLKLORE_PROGRAM", "folklore"), help="the folklore binary")
+    arguments = parser.parse_args()
+    if not isinstance(arguments.request, dict):
+        parser.error("--request must be a JSON object")
+    if not shutil.which(arguments.program):
+        parser.error(f"{arguments.program} not found: run `pip install .` or give --program")
+    return arguments
+
+
+def model_client(url: str) -> httpx.Client:
+    key = os.environ.get("FOLKLORE_LLM_KEY", "").strip()
+    headers = {"Authorization": f"Bearer {key}"} if key else {}
+    return httpx.Client(base_url=url, headers=headers, timeout=REPLY_TIMEOUT_S)
+
+
+def run(main: Callable[[], None], logger: logging.Logger) -> None:
+    logging.basicConfig(format="%(message)s")
+    logger.setLevel(logging.INFO)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Unwinding stops the daemons.
+    try:
+        main()
+    except (ModelError, SiteError, FolkloreError, OSError, httpx.InvalidURL) as error:
+        sys.exit(f"error: {error}")
+    except KeyboardInterrupt:
+        sys.exit("interrupted: repeat the command to resume")

@@ -1,0 +1,55 @@
+"""The reference of commands says what the program says, and the index names every page."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from . import commands
+from .__main__ import PAGE
+from .program import ROOT, Program, default_path
+
+
+@pytest.fixture
+def program(tmp_path: Path) -> Program:
+    return Program(default_path(), tmp_path)
+
+
+def test_the_committed_page_is_up_to_date(program: Program) -> None:
+    committed = (ROOT / PAGE).read_text(encoding="utf-8")
+    generated = commands.render(program)
+    assert committed.splitlines() == generated.splitlines(), (
+        f"{PAGE} is out of date: run python3 -m tests.generators.reference"
+    )
+
+
+def test_every_command_with_a_man_page_has_a_section(program: Program, tmp_path: Path) -> None:
+    program.output("man", "--out", str(tmp_path / "man"))
+    man_pages = {file.stem for file in (tmp_path / "man").glob("folklore-*.1")}
+    page = (ROOT / PAGE).read_text(encoding="utf-8")
+    sections = {heading.replace(" ", "-") for heading in re.findall(r"^#+ (folklore .*)$", page, re.MULTILINE)}
+    assert "folklore-bank-join" in sections
+    assert sections == man_pages
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        "  -o, --out <PATH>  The file\n                    to write\n      --force       Replace it\n",
+        "  -o, --out <PATH>\n          The file\n\n          to write\n\n      --force\n          Replace it\n",
+    ],
+    ids=["beside the names", "below the names"],
+)
+def test_descriptions_are_read_in_both_layouts(options: str) -> None:
+    parsed = commands.parse(f"Write\n\nUsage: other.exe write\n\nOptions:\n{options}\nExamples:\n  folklore write\n")
+    assert parsed.usage == "folklore write"
+    assert parsed.lists == {"Options": {"-o, --out <PATH>": "The file to write", "--force": "Replace it"}}
+    assert parsed.remarks.strip() == "Examples:\n  folklore write"
+
+
+def test_the_index_links_to_every_page() -> None:
+    docs = ROOT / "docs"
+    pages = {page.relative_to(docs).as_posix() for page in docs.glob("*/*.md")}
+    linked = set(re.findall(r"\]\((\w+/[\w-]+\.md)\)", (docs / "README.md").read_text(encoding="utf-8")))
+    assert "guides/install.md" in pages
+    assert linked == pages

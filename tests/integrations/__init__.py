@@ -1,0 +1,1 @@
+"""Folklore with other software: clients, frameworks, git servers and deployment files."""

@@ -1,0 +1,57 @@
+//! System tests, which run the `folklore` program as a user does.
+
+mod access;
+mod attempts;
+mod background;
+mod bad_input;
+mod banks;
+mod compat;
+mod config;
+mod confinement;
+mod damage;
+mod data;
+mod demo;
+mod doctor;
+mod documents;
+mod durability;
+mod fleet;
+mod forget;
+mod full_disk;
+mod full_disk_reads;
+mod generated;
+mod hooks;
+mod idle;
+mod import_cases;
+mod import_inputs;
+mod imported;
+mod ingest;
+mod install;
+mod introductions;
+#[cfg(unix)]
+mod managing;
+mod mcp;
+mod network_recall;
+mod offline;
+mod one_home;
+mod partition;
+#[cfg(unix)]
+mod privacy;
+#[cfg(unix)]
+mod project_install;
+mod query_only;
+mod queue;
+mod reachability;
+mod recall;
+mod reflection;
+mod relevance;
+mod remote_client;
+mod restore;
+mod runs;
+mod scan;
+mod secrets;
+#[cfg(unix)]
+mod service;
+mod sets;
+mod stats;
+mod takeover;
+mod upgrade;
