@@ -517,7 +517,7 @@ fn a_path_that_is_no_text_is_skipped_and_the_others_are_imported() {
         OsString::from_vec(b"/x/\xff\x1b[2J.json".to_vec()),
         "/x/ok.json".into(),
     ];
-    let code = run(args, async |_, _, _, _, _| Ok(()), &mut context);
+    let code = run(args, super::up::boxed(async |_, _, _, _, _| Ok(())), &mut context);
     assert_eq!(code, 6);
     assert!(out.text().contains("imported ok.json") && out.text().contains("1 skipped"), "{}", out.text());
     assert!(err.text().contains("not UTF-8") && !err.text().contains('\u{1b}'), "{}", err.text());
