@@ -13,6 +13,8 @@ bank:
   name: team
   # To join an existing bank of that name instead: a Secret whose key "ticket" admits every pod.
   ticketSecret: ""
+  # One `folklore approve` by a curator of the bank, such as pod 0, releases a held lesson on every pod.
+  acceptApprovals: true
 
 # A Secret with the tokens "agents", "prometheus" and "enroll", of 32 or more characters each. By default the chart
 # generates one. Set this if you deploy the output of `helm template`, which generates new tokens each time.

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::TimeMs;
+use super::{BankLabel, TimeMs};
 
 /// Response of `projects`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -45,6 +45,9 @@ pub(crate) struct PinRequest {
     /// Remove the pin instead.
     #[serde(default)]
     pub remove: bool,
+    /// Change only this node's own pins, even if it curates the project's bank.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub local: bool,
 }
 
 /// Response of `briefing` and `briefing/pin`: what hooks give the project's next conversation.
@@ -71,6 +74,9 @@ pub(crate) struct BriefedLesson {
     pub title: String,
     /// Whether it is pinned in this project.
     pub pinned: bool,
+    /// The bank for whose members a curator pinned it. Null if it is pinned on this node only, or not at all.
+    #[serde(default)]
+    pub pinned_for: Option<BankLabel>,
     /// Whether it waits for `folklore approve`.
     pub held: bool,
     /// Why it is not in the block, if it is not.

@@ -71,7 +71,7 @@ pub(crate) struct ReviewItem {
     pub reason: String,
     /// All the text that an agent may be given. Untrusted.
     pub text: String,
-    /// Whether it is dangerous and was approved on this node.
+    /// Whether it is dangerous and was approved, on this node or by a curator whose approvals it accepts.
     pub approved: bool,
     /// The commands open to this node, among `approve`, `endorse`, `dispute` and `withdraw`.
     pub actions: Vec<String>,

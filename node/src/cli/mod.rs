@@ -181,7 +181,7 @@ enum Command {
     Gateway(Box<gateway::GatewayArgs>),
     /// List lessons that are dangerous, disputed or waiting for a curator
     Review(review::ReviewArgs),
-    /// Let this node's agents be given a lesson that is held as dangerous
+    /// Let agents be given a lesson that is held as dangerous
     Approve(review::ApproveArgs),
     /// Import finished runs from files and learn from them
     Import(import::ImportArgs),

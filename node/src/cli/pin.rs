@@ -2,9 +2,12 @@
 
 use clap::Args;
 
-use super::{Context, words::short_id};
+use super::{
+    Context,
+    words::{bank_label, short_id},
+};
 use crate::{
-    api::{Answer, ApiError, Briefing, BriefingRequest, PinRequest},
+    api::{Answer, ApiError, BriefedLesson, Briefing, BriefingRequest, PinRequest},
     workspace::project::Project,
 };
 
@@ -18,15 +21,25 @@ pub(super) struct PinArgs {
     /// Unpin the lesson
     #[arg(long, requires = "id")]
     remove: bool,
+    /// Pin or unpin on this node only, even as a curator of the project's bank
+    #[arg(long, requires = "id")]
+    local: bool,
 }
 
-pub(super) async fn run(PinArgs { id, project, remove }: PinArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(PinArgs { id, project, remove, local }: PinArgs, context: &mut Context) -> Answer<u8> {
     let unknown = |error| ApiError::failed(format!("cannot find the current directory ({error}): pass --project"));
     let project = project.map_or_else(|| std::env::current_dir().map(|dir| Project::of(&dir).name), Ok);
     let project = project.map_err(unknown)?;
     match id {
-        Some(id) => context.post("briefing/pin", &PinRequest { project, id, remove }, text).await,
+        Some(id) => context.post("briefing/pin", &PinRequest { project, id, remove, local }, text).await,
         None => context.post("briefing", &BriefingRequest { project, task: String::new() }, text).await,
+    }
+}
+
+fn reach(lesson: &BriefedLesson) -> String {
+    match &lesson.pinned_for {
+        Some(bank) => format!("for all members of {}", bank_label(bank)),
+        None => "on this node only".to_owned(),
     }
 }
 
@@ -37,9 +50,11 @@ fn text(Briefing { project, text, lessons, .. }: &Briefing) -> String {
     };
     let notes = lessons.iter().filter_map(|lesson| match (&lesson.left_out, lesson.pinned) {
         // The full id still unpins a lesson that was erased.
-        (Some(reason), true) => Some(format!("pinned, but left out: {}: {reason}", lesson.id)),
+        (Some(reason), true) => Some(format!("pinned, but left out: {}: {reason}\n  {}", lesson.id, reach(lesson))),
         (Some(reason), false) => Some(format!("left out [{}]: {reason}", short_id(&lesson.id))),
-        (None, pinned) => pinned.then(|| format!("pinned [{}]: {}", short_id(&lesson.id), lesson.title)),
+        (None, pinned) => {
+            pinned.then(|| format!("pinned [{}]: {}\n  {}", short_id(&lesson.id), lesson.title, reach(lesson)))
+        }
     });
     [block].into_iter().chain(notes).collect::<Vec<_>>().join("\n").trim_end().to_owned()
 }

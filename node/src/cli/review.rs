@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     api::{Answer, DisputeRequest, EndorseRequest, MAX_LIST_LIMIT, ReviewItem, ReviewQueue, ReviewRequest},
-    recall::{ApproveRequest, HeldLesson},
+    recall::{Approval, ApproveRequest},
 };
 
 #[derive(Debug, Args)]
@@ -29,11 +29,14 @@ pub(super) struct ReviewArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct ApproveArgs {
-    /// The lesson that this node's agents may be given; without it, the same as 'review --all'
+    /// The lesson that agents may be given; without it, the same as 'review --all'
     id: Option<String>,
     /// Hold the lesson again
     #[arg(long, requires = "id")]
     revoke: bool,
+    /// Decide for this node only, even as a curator of the lesson's bank
+    #[arg(long, requires = "id")]
+    local: bool,
 }
 
 #[derive(Debug, Args)]
@@ -58,12 +61,21 @@ pub(super) async fn run(ReviewArgs { bank, all, limit, offset }: ReviewArgs, con
     context.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }, queue).await
 }
 
-pub(super) async fn approve(ApproveArgs { id, revoke }: ApproveArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, context: &mut Context) -> Answer<u8> {
     let Some(id) = id else {
         return run(ReviewArgs { bank: None, all: true, limit: Some(MAX_LIST_LIMIT), offset: 0 }, context).await;
     };
-    let text = |it: &HeldLesson| quoted(it.approved, &it.id, &it.reason, &it.text);
-    context.post("hook/approve", &ApproveRequest { id, revoke }, text).await
+    context.post("hook/approve", &ApproveRequest { id, revoke, local }, approval).await
+}
+
+fn approval(Approval { lesson, banks }: &Approval) -> String {
+    let reach = if banks.is_empty() {
+        "on this node only".to_owned()
+    } else {
+        let banks = banks.iter().map(bank_label).collect::<Vec<_>>().join(" and ");
+        format!("on this node, and for the members of {banks} that set bank.accept_approvals")
+    };
+    format!("{}\n  {reach}", quoted(lesson.approved, &lesson.id, &lesson.reason, &lesson.text))
 }
 
 pub(super) async fn endorse(LessonArgs { id, bank }: LessonArgs, context: &mut Context) -> Answer<u8> {

@@ -388,9 +388,12 @@ impl Conversations {
 
     /// Completes urgent events, replays the spool, polls for outages and applies retention until `stop`.
     pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
-        // The first event need not wait for the index of phrases.
+        // The first event need not wait for the indexes of phrases and decisions.
         let ingest = self.ingest.clone();
-        tokio::task::spawn_blocking(move || ingest.library().index_triggers());
+        tokio::task::spawn_blocking(move || {
+            ingest.library().index_triggers();
+            ingest.library().index_decisions();
+        });
         tokio::join!(self.clone().work_off_backlog(&stop), self.clone().poll(&stop));
         logged("save the error history", self.blocking(|service| service.episodes.save()).await);
     }

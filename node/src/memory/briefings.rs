@@ -5,15 +5,16 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{BankId, LessonId, State};
+use folklore_store::bank::BankInfo;
 
-use super::lessons::Lessons;
+use super::{curation::Curation, lessons::Lessons};
 use crate::{
     api::{self, Answer, ApiError},
     banks::service::Banks,
     conversations::{Conversations, Origin},
     learning::episodes::Episodes,
-    privacy::sanitize::redacted,
-    recall::{Approvals, Audience, BUDGET, compact},
+    privacy::sanitize::{brief, redacted},
+    recall::{Approvals, Audience, BUDGET, Pin, compact, decisions::Decision},
     sharing::mailbox::Mailboxes,
     workspace::project,
 };
@@ -26,6 +27,7 @@ pub(crate) struct Briefings {
     pub(super) episodes: Episodes,
     pub(super) approvals: Approvals,
     pub(super) mailboxes: Arc<Mailboxes>,
+    pub(super) curation: Curation,
 }
 
 pub(super) fn main_tag(origin: &Origin) -> String {
@@ -35,7 +37,11 @@ pub(super) fn main_tag(origin: &Origin) -> String {
 impl Briefings {
     pub fn projects(&self, conversations: &Conversations) -> Answer<api::ProjectList> {
         let teams = self.team_projects().into_iter().filter_map(|tags| tags.into_iter().next());
-        let known = teams.chain(self.approvals.pins().projects()?);
+        let mut pinned = self.approvals.pins().projects()?;
+        for bank in self.banks.all() {
+            pinned.extend(self.curation.ingest.library().decisions(&bank)?.pins.iter().map(|pin| pin.project.clone()));
+        }
+        let known = teams.chain(pinned);
         let mut by_tag: BTreeMap<_, api::ProjectActivity> = known.map(|tag| (tag, Default::default())).collect();
         for (origin, run) in conversations.all(None)?.iter().filter(|(origin, _)| !origin.project.is_empty()) {
             let project = by_tag.entry(main_tag(origin)).or_default();
@@ -82,19 +88,82 @@ impl Briefings {
             };
             let id = selector.latest_version(id);
             self.approvals.pins().update(selector.projects(), |pins| {
-                let mut pins: Vec<_> = pins.into_iter().map(|pin| selector.latest_version(pin)).collect();
+                let mut local: Vec<_> = pins.into_iter().map(|pin| selector.latest_version(pin)).collect();
+                let shared = selector.bank_pins()?;
                 if request.remove {
-                    pins.retain(|pin| *pin != id);
+                    self.unpin(id, request.local, &mut local, &shared)?;
                 } else {
-                    if !pins.contains(&id) {
-                        pins.push(id);
-                    }
-                    self.check_pin(&audience, id, &pins)?;
+                    self.add_pin(&audience, id, request.local, &mut local, &shared)?;
                 }
-                Answer::Ok(pins)
+                Answer::Ok(local)
             })?;
             self.brief(&audience, "", next.bank_assumed)
         })
+    }
+
+    /// Pins a lesson for its bank if this node may, and otherwise adds it to the `local` pins.
+    fn add_pin(
+        &self,
+        audience: &Audience<'_>,
+        id: LessonId,
+        is_local: bool,
+        local: &mut Vec<LessonId>,
+        shared: &[Pin],
+    ) -> Answer<()> {
+        let curated = self.curation.curated_banks();
+        // Only the pins that this node can remove count against its limit.
+        let removable = shared.iter().filter(|pin| pin.shared.as_ref().is_some_and(|(bank, _)| curated.contains(bank)));
+        let counted: Vec<_> = removable.map(|pin| pin.lesson).chain(local.iter().copied()).chain([id]).collect();
+        self.check_pin(audience, id, &counted)?;
+
+        let target = curated.iter().find(|bank| !is_local && self.may_share_pin(audience, bank, &id));
+        let (Some(bank), Some(project)) = (target, audience.projects.first()) else {
+            if !local.contains(&id) {
+                local.push(id);
+            }
+            return Ok(());
+        };
+        if !shared.iter().any(|pin| pin.lesson == id && pin.shared.as_ref().is_some_and(|(it, _)| it == bank)) {
+            let position = self.curation.ingest.library().decisions(bank)?.next_position();
+            self.curation.write(&bank.id, &[Decision::Pin { lesson: id, project: project.clone(), position }])?;
+        }
+        // A local copy would outlast another curator's unpin.
+        local.retain(|pin| *pin != id);
+        Ok(())
+    }
+
+    /// Whether the project uses this bank, which has the lesson. A team is not told the name of another project.
+    fn may_share_pin(&self, audience: &Audience<'_>, bank: &BankInfo, id: &LessonId) -> bool {
+        let is_this_project = |tags: &Vec<String>| tags.first() == audience.projects.first();
+        let team = self.mailboxes.of_bank(&bank.id);
+        audience.bank == Some(bank.id)
+            && self.banks.catalogue.teaches(&bank.id, id)
+            && team.is_none_or(|team| team.settings.projects.iter().any(is_this_project))
+    }
+
+    /// Removes the pins of a lesson that this node may remove. Fails if all of them are beyond its rights.
+    fn unpin(&self, id: LessonId, is_local: bool, local: &mut Vec<LessonId>, shared: &[Pin]) -> Answer<()> {
+        let had_local_pin = local.contains(&id);
+        local.retain(|pin| *pin != id);
+        if is_local {
+            return Ok(());
+        }
+        let curated = self.curation.curated_banks();
+        let records = shared.iter().filter(|pin| pin.lesson == id).filter_map(|pin| pin.shared.as_ref());
+        let (removable, others): (Vec<_>, Vec<_>) = records.partition(|(bank, _)| curated.contains(bank));
+        if let Some((bank, _)) = others.first()
+            && removable.is_empty()
+            && !had_local_pin
+        {
+            return Err(ApiError::refused(format!(
+                "a curator pinned the lesson for all members of bank '{}': ask an owner or a curator to unpin it",
+                brief(&bank.name)
+            )));
+        }
+        for (bank, record) in removable {
+            self.curation.write(&bank.id, &[Decision::Undo { record: *record }])?;
+        }
+        Ok(())
     }
 
     /// Fails unless agents would get the lesson `id` with all `pins` in place.
@@ -117,12 +186,11 @@ impl Briefings {
 
     fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> Answer<api::Briefing> {
         let selector = self.episodes.selector(audience.clone());
-        let pins = self.approvals.pins().of(selector.projects())?;
-        let pins: Vec<_> = pins.into_iter().map(|id| selector.latest_version(id)).collect();
+        let pins = selector.pins()?;
         let mut selection = selector.for_task(task, self.episodes.history());
         let text = selection.render(BUDGET).unwrap_or_default();
         let mut ids: Vec<_> = selection.injected.iter().map(|it| it.lesson.id()).collect();
-        for id in pins.iter().copied().chain(selection.held_ids()) {
+        for id in pins.iter().map(|pin| pin.lesson).chain(selection.held_ids()) {
             if !ids.contains(&id) {
                 ids.push(id);
             }
@@ -130,10 +198,12 @@ impl Briefings {
         let describe = |(position, id): (usize, &LessonId)| {
             let lesson = self.banks.catalogue.lesson(id)?;
             let is_injected = position < selection.injected.len();
+            let pin = pins.iter().find(|pin| pin.lesson == *id);
             Ok(api::BriefedLesson {
                 id: id.to_string(),
                 title: lesson.as_ref().map(|it| redacted(&it.title)).unwrap_or_default(),
-                pinned: pins.contains(id),
+                pinned: pin.is_some(),
+                pinned_for: pin.and_then(|pin| pin.shared.as_ref()).map(|(bank, _)| bank.into()),
                 held: lesson.is_some_and(|it| self.approvals.holds(&it).is_some()),
                 left_out: if is_injected { None } else { Some(self.obstacle(id)?) },
             })

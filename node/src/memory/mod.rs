@@ -9,6 +9,7 @@ mod attempts;
 mod briefings;
 mod compat;
 mod context;
+mod curation;
 mod cure;
 mod history;
 mod import;

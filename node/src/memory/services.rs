@@ -11,6 +11,7 @@ use super::{
     attempts::Attempts,
     briefings::Briefings,
     context::Contexts,
+    curation::Curation,
     history::History,
     import::Importer,
     inbox::Inbox,
@@ -86,7 +87,8 @@ impl Shared {
         let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(key, store, catalogue, engine, metrics, induction.clone());
-        let approvals = Approvals::new(parts.home.dir(), ingest.library().clone());
+        let accepts_curators = parts.home.config().bank.accept_approvals;
+        let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), approvals.clone());
         let reflections = Reflections::open(parts.home.dir(), ingest.clone(), induction, episodes.clone());
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
@@ -123,6 +125,7 @@ pub(crate) struct Services {
     pub lessons: Lessons,
     pub contexts: Contexts,
     pub briefings: Briefings,
+    pub curation: Curation,
     pub inbox: Inbox,
     pub runs: Arc<Runs>,
     pub history: History,
@@ -159,6 +162,7 @@ impl Services {
         let runs = Arc::new(wire!(Runs: ingest, banks, recall, deliveries, reflections));
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
+        let curation = wire!(Curation: banks, ingest, approvals);
         Self {
             teams: wire!(Teams: banks, joining, governance, mailboxes, ingest),
             community: wire!(Community: banks, joining, mailboxes, ingest),
@@ -167,7 +171,8 @@ impl Services {
             inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),
             lessons: wire!(Lessons: ingest, banks, episodes, review, mailboxes),
             contexts: wire!(Contexts: ingest, episodes, banks, deliveries, mailboxes, metrics),
-            briefings: wire!(Briefings: banks, episodes, approvals, mailboxes),
+            briefings: wire!(Briefings: banks, episodes, approvals, mailboxes, curation),
+            curation,
             inbox: wire!(Inbox: banks, episodes),
             history: wire!(History: banks, runs, finder, episodes, reflections),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },

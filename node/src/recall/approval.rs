@@ -1,6 +1,7 @@
 //! Holds dangerous lessons back until a person approves them.
 //!
-//! An approval is local to this node and names a lesson id, so it covers exactly the text that the person read.
+//! An approval names a lesson id, so it covers exactly the text that the person read. It is this node's own, or a
+//! [curator's](super::decisions) if the node accepts those.
 //! A rule that this node's user wrote needs none.
 
 use std::{
@@ -29,7 +30,7 @@ use super::{
     triggers,
 };
 use crate::{
-    api::{Answer, ApiError, MIN_ID_PREFIX, unresolved},
+    api::{Answer, ApiError, BankLabel, MIN_ID_PREFIX, unresolved},
     config::{
         home,
         private_files::{HOOKS_DIR, LessonSet},
@@ -48,6 +49,19 @@ pub(crate) struct ApproveRequest {
     pub id: String,
     #[serde(default)]
     pub revoke: bool,
+    /// Decide for this node only, even if it curates the lesson's bank.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub local: bool,
+}
+
+/// The response of `POST /v1/hook/approve`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Approval {
+    #[serde(flatten)]
+    pub lesson: HeldLesson,
+    /// The banks for which this node decided as a curator. That reaches the members with `bank.accept_approvals`.
+    #[serde(default)]
+    pub banks: Vec<BankLabel>,
 }
 
 /// A lesson that needs approval.
@@ -72,6 +86,10 @@ pub(crate) struct Approvals {
     library: Library,
     home: PathBuf,
     approved: LessonSet,
+    /// The setting `bank.accept_approvals`.
+    accepts_curators: bool,
+    /// Lessons that the user holds although a curator approved them.
+    refused: LessonSet,
     /// Rules that look like the user's, but that an agent taught in its shell.
     taught_by_agent: LessonSet,
     /// Held lessons that the user has been told about.
@@ -90,12 +108,14 @@ struct Scan {
 }
 
 impl Approvals {
-    pub(crate) fn new(home: &Path, library: Library) -> Self {
+    pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool) -> Self {
         let dir = home.join(HOOKS_DIR);
         Self {
             library,
             home: home.to_owned(),
             approved: LessonSet(dir.join("approved")),
+            accepts_curators,
+            refused: LessonSet(dir.join("refused")),
             taught_by_agent: LessonSet(dir.join("taught-by-agent")),
             announced: LessonSet(dir.join("announced-held")),
             pins: Pins::new(dir.join("pins.json")),
@@ -116,7 +136,7 @@ impl Approvals {
     /// Why the lesson must not be injected, if so.
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.danger(lesson)?;
-        if self.approved.contains(&lesson.id()) { None } else { Some(danger) }
+        if self.is_approved(&lesson.id()) { None } else { Some(danger) }
     }
 
     /// Why the lesson needs approval on this node, if it does.
@@ -234,21 +254,48 @@ impl Approvals {
         }
     }
 
-    pub(crate) fn set(&self, request: &ApproveRequest) -> Answer<HeldLesson> {
-        if request.id.len() < MIN_ID_PREFIX {
+    /// The lesson that an approval names by its id or a prefix.
+    pub(crate) fn find(&self, prefix: &str) -> Answer<Lesson> {
+        if prefix.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!("give at least {MIN_ID_PREFIX} characters of the lesson id")));
         }
-        let id = self.library.catalogue.find(&request.id).map_err(unresolved)?;
-        let held = self.library.catalogue.lesson(&id)?.and_then(|lesson| self.describe(&lesson));
-        let held = held.ok_or_else(|| {
-            ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what waits, and why"))
-        })?;
-        if request.revoke {
-            self.approved.remove(&id)?;
+        let id = self.library.catalogue.find(prefix).map_err(unresolved)?;
+        self.library.catalogue.lesson(&id)?.ok_or_else(|| needs_no_approval(&id))
+    }
+
+    /// Fails unless the lesson needs approval. The user's own rule needs it only `for_members`.
+    pub(crate) fn describe_for_approval(&self, lesson: &Lesson, for_members: bool) -> Answer<HeldLesson> {
+        let danger = self.danger(lesson).or_else(|| if for_members { self.inherent_danger(lesson) } else { None });
+        let reason = danger.ok_or_else(|| needs_no_approval(&lesson.id()))?.to_string();
+        Ok(HeldLesson { id: lesson.id().to_string(), reason, text: shown_text(lesson), approved: false })
+    }
+
+    /// Stores this node's own choice, which overrides a curator's approval.
+    pub(crate) fn set(&self, id: &LessonId, held: HeldLesson, approved: bool) -> Answer<HeldLesson> {
+        if approved {
+            self.approved.insert(id)?;
+            self.refused.remove(id)?;
         } else {
-            self.approved.insert(&id)?;
+            if self.is_approved_by_curator(id) {
+                self.refused.insert(id)?;
+            }
+            self.approved.remove(id)?;
         }
-        Ok(HeldLesson { approved: !request.revoke, ..held })
+        Ok(HeldLesson { approved, ..held })
+    }
+
+    fn is_approved(&self, id: &LessonId) -> bool {
+        self.approved.contains(id) || (self.is_approved_by_curator(id) && !self.refused.contains(id))
+    }
+
+    /// Whether this node accepts a curator's approval of the lesson. One that cannot be read releases nothing.
+    fn is_approved_by_curator(&self, id: &LessonId) -> bool {
+        let approves = |bank: &BankInfo| {
+            let decisions = self.library.decisions(bank);
+            let decisions = decisions.inspect_err(|error| tracing::warn!(%error, "cannot read a bank's approvals"));
+            decisions.is_ok_and(|it| it.approvals.contains_key(id)) && self.library.catalogue.teaches(&bank.id, id)
+        };
+        self.accepts_curators && self.library.store.banks().iter().any(approves)
     }
 
     /// Returns `None` for a harmless lesson.
@@ -257,9 +304,13 @@ impl Approvals {
             id: lesson.id().to_string(),
             reason: danger.to_string(),
             text: shown_text(lesson),
-            approved: self.approved.contains(&lesson.id()),
+            approved: self.is_approved(&lesson.id()),
         })
     }
+}
+
+fn needs_no_approval(id: &LessonId) -> ApiError {
+    ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what waits, and why"))
 }
 
 /// Whether `doctor --secrets` reports a credential in the lesson.

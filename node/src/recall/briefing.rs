@@ -74,9 +74,7 @@ impl Selector<'_> {
 
     /// Selects all pinned lessons, and returns their size. If the pins cannot be read, the briefing goes on without them.
     fn take_pinned(&mut self) -> usize {
-        let pins = self.approvals.pins().of(&self.projects);
-        let pins = pins.inspect_err(|error| tracing::warn!(%error, "cannot read the pins")).unwrap_or_default();
-        let pinned: Vec<_> = pins.into_iter().filter_map(|id| self.load(&self.latest_version(id))).collect();
+        let pinned: Vec<_> = self.readable_pins().iter().filter_map(|pin| self.load(&pin.lesson)).collect();
         let count = pinned.len();
         self.take(pinned, count);
         self.selection.injected.iter().map(|it| compact::size(it.lesson.fields())).sum()

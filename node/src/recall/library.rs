@@ -3,13 +3,17 @@
 use std::sync::Arc;
 
 use folklore_protocol::AuthorId;
-use folklore_store::{bank::Store, catalogue::Catalogue};
+use folklore_store::{
+    bank::{BankInfo, Store},
+    catalogue::Catalogue,
+};
 
 use super::{
+    decisions::{DecisionIndex, Decisions},
     sightings::LessonSightings,
     triggers::{Trigger, TriggerIndex},
 };
-use crate::banks::engine::EngineHandle;
+use crate::{api::Answer, banks::engine::EngineHandle};
 
 /// The stored lessons and their indexes. Cheap to clone.
 #[derive(Clone)]
@@ -22,12 +26,33 @@ pub(crate) struct Library {
     pub(super) engine: EngineHandle,
     pub sightings: Arc<LessonSightings>,
     triggers: TriggerIndex,
+    decisions: DecisionIndex,
 }
 
 impl Library {
     pub fn new(me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
         let sightings = Arc::new(LessonSightings::new(store.clone()));
-        Self { me, store, catalogue, engine, sightings, triggers: TriggerIndex::default() }
+        Self {
+            me,
+            store,
+            catalogue,
+            engine,
+            sightings,
+            triggers: TriggerIndex::default(),
+            decisions: DecisionIndex::default(),
+        }
+    }
+
+    /// The pins and approvals of a bank's curators.
+    pub fn decisions(&self, bank: &BankInfo) -> Answer<Arc<Decisions>> {
+        self.decisions.get(&self.store, &self.catalogue, bank)
+    }
+
+    /// Reads the decisions of all banks, so that the next briefing does not have to. That briefing reports any error.
+    pub fn index_decisions(&self) {
+        for bank in self.store.banks() {
+            let _ = self.decisions(&bank);
+        }
     }
 
     /// The trigger phrases that occur in `text`. The caller must check that their lessons may be given.

@@ -11,6 +11,7 @@ mod briefing;
 mod closest;
 pub(crate) mod compact;
 mod danger;
+pub(crate) mod decisions;
 pub(crate) mod deliveries;
 pub(crate) mod embedders;
 mod followers;
@@ -32,7 +33,7 @@ pub(crate) mod triggers;
 mod validity;
 
 pub(crate) use self::{
-    approval::{Approvals, ApproveRequest, HeldLesson, redacted, shown_text},
+    approval::{Approval, Approvals, ApproveRequest, redacted, shown_text},
     audience::{Audience, Seen},
     danger::{Danger, ran, recommended},
     followers::FollowerView,
@@ -40,6 +41,7 @@ pub(crate) use self::{
     lesson_use::{LessonUse, support},
     library::Library,
     matcher::{Place, covered_error},
+    pins::Pin,
     selection::{BUDGET, Candidate, Selection},
     selector::Selector,
     state::SelectionState,

@@ -68,6 +68,9 @@ spec:
             - { name: FOLKLORE_TOKENS_AGENTS_BANK, value: $(BANK) }
             - { name: FOLKLORE_TOKENS_PROMETHEUS_FILE, value: /run/tokens/prometheus }
             - { name: FOLKLORE_TOKENS_PROMETHEUS_SCOPE, value: read }
+            {{- if .Values.bank.acceptApprovals }}
+            - { name: FOLKLORE_BANK_ACCEPT_APPROVALS, value: "true" }
+            {{- end }}
             {{- if .Values.pskSecret }}
             - { name: FOLKLORE_NETWORK_PSK, value: /run/psk/swarm.key }
             {{- end }}

@@ -201,6 +201,7 @@ export interface BriefedLesson {
   id: string;
   title: string;
   pinned: boolean;
+  pinned_for: { bank_name: string } | null;
   held: boolean;
   left_out: string | null;
 }
@@ -302,7 +303,7 @@ export interface Routes {
   withdraw: [InBank<{ id: string; reason: string }>, { standing: Standing }];
   dispute: [InBank<{ id: string; reason: string }>, object];
   endorse: [InBank<{ id: string }>, object];
-  "hook/approve": [{ id: string }, object];
+  "hook/approve": [{ id: string }, { banks: { bank_name: string }[] }];
   review: [InBank<Page & { allow_partial: true }>, { lessons: ReviewItem[]; total: number; partial: boolean }];
   "runs/recent": [InBank<{ finished: boolean; offset: number }>, { runs: Run[]; total: number }];
   "runs/show": [{ id: string; offset: number }, { run: Run; steps: Step[]; total: number; given: string[] }];

@@ -57,7 +57,8 @@ function Text({ briefing: { text, bank, bank_assumed } }: { briefing: Briefing }
   );
 }
 
-function Item({ lesson: { id, title, pinned, held, left_out }, project }: { lesson: BriefedLesson; project: string }) {
+function Item({ lesson, project }: { lesson: BriefedLesson; project: string }) {
+  const { id, title, pinned, pinned_for, held, left_out } = lesson;
   const toggle = () =>
     call("briefing/pin", { id, project, remove: pinned }).then(() => (pinned ? "Unpinned." : "Pinned."));
   return (
@@ -70,6 +71,9 @@ function Item({ lesson: { id, title, pinned, held, left_out }, project }: { less
           <p class="meta">
             {pinned && <Badge state="pinned" />}
             {held && <Badge state="held" />}
+            {pinned && (
+              <span>{pinned_for ? `For all members of bank ${pinned_for.bank_name}.` : "On this node only."}</span>
+            )}
             {left_out && <span>{sentence(`left out: ${left_out}`)}</span>}
           </p>
         )}

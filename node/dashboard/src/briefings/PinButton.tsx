@@ -16,7 +16,11 @@ export function PinButton(props: BulkProps) {
         <>
           <Titles {...props} />
           <ProjectField initial={others.length ? "" : project} />
-          <p>A pinned lesson leads the briefing of every conversation in that project on this machine.</p>
+          <p>
+            A pinned lesson leads the briefing of every conversation in that project. If this node curates the private
+            bank that has the lesson and that the project uses, the pin reaches all its members. Otherwise it stays on
+            this node.
+          </p>
         </>
       ),
       submitLabel: "Pin",

@@ -14,9 +14,14 @@ interface Definition {
 const DECISIONS: Record<Decision, Definition> = {
   approve: {
     label: "Approve",
-    effect: "Agents on this node may then be given this text, although it looks dangerous.",
+    effect:
+      "Agents on this node may then be given this text, although it looks dangerous. If this node curates the " +
+      "lesson's private bank, so may the agents of the members that accept approvals.",
     isAllowed: () => may("admin", "node"),
-    send: ({ id }) => call("hook/approve", { id }).then(() => "Approved."),
+    send: async ({ id }) => {
+      const names = (await call("hook/approve", { id })).banks.map((bank) => bank.bank_name).join(" and ");
+      return names ? `Approved. Members of ${names} get it too if they accept approvals.` : "Approved.";
+    },
   },
   endorse: {
     label: "Endorse",

@@ -87,6 +87,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         .expires("when delivered"),
     copied(&["hooks/clients"], "what one hook call remembers for the next").expires("after 7 days"),
     copied(&["hooks/approved", "hooks/pins.json", "hooks/unannounced"], "ids of approved, pinned and new lessons"),
+    copied(&["hooks/refused"], "ids of lessons that you hold although a curator approved them"),
     copied(&["hooks/taught-by-agent", "hooks/announced-held"], "ids of agents' lessons, and of reported held ones"),
     copied(&["hooks/team-invitations"], "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], "the control group's counts").expires("the oldest rows, when full"),

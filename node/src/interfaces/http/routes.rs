@@ -115,7 +115,7 @@ fn runs() -> Vec<Route> {
         }),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals().list())
             .watch_reads(true),
-        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.conversations.approvals().set(&q)),
+        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q| s.curation.approve(&q)),
     ]
 }
 

@@ -1,0 +1,65 @@
+//! The curation service: approves lessons, and writes a curator's pins and approvals to its banks.
+
+use std::sync::Arc;
+
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::bank::BankInfo;
+
+use crate::{
+    api::{Answer, BankLabel},
+    banks::service::Banks,
+    learning::ingest::Ingest,
+    recall::{
+        Approval, Approvals, ApproveRequest,
+        decisions::{Decision, has_decisions},
+    },
+};
+
+#[derive(Clone)]
+pub(crate) struct Curation {
+    pub(super) banks: Arc<Banks>,
+    pub(super) ingest: Ingest,
+    pub(super) approvals: Approvals,
+}
+
+impl Curation {
+    /// Approves a lesson or revokes its approval, on this node and in the banks that this node curates. Idempotent.
+    pub fn approve(&self, request: &ApproveRequest) -> Answer<Approval> {
+        let lesson = self.approvals.find(&request.id)?;
+        let id = lesson.id();
+        let mut curated = if request.local { Vec::new() } else { self.curated_banks() };
+        curated.retain(|bank| self.banks.catalogue.standing(&id, Some(&bank.id)).is_some());
+        let described = self.approvals.describe_for_approval(&lesson, !curated.is_empty())?;
+        for bank in &curated {
+            self.write(&bank.id, &self.changes_of_approval(bank, id, request.revoke)?)?;
+        }
+        let lesson = self.approvals.set(&id, described, !request.revoke)?;
+        Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect() })
+    }
+
+    fn changes_of_approval(&self, bank: &BankInfo, lesson: LessonId, revoke: bool) -> Answer<Vec<Decision>> {
+        let decisions = self.ingest.library().decisions(bank)?;
+        Ok(match (decisions.approvals.get(&lesson), revoke) {
+            (Some(records), true) => records.iter().map(|record| Decision::Undo { record: *record }).collect(),
+            (None, false) => vec![Decision::Approve { lesson }],
+            (Some(_), false) | (None, true) => Vec::new(),
+        })
+    }
+
+    /// The banks for whose members this node may decide.
+    pub(super) fn curated_banks(&self) -> Vec<BankInfo> {
+        let Banks { me, catalogue, .. } = &*self.banks;
+        let mut banks = self.banks.all();
+        banks.retain(|bank| {
+            let roster = self.banks.roster(bank);
+            // A query-only member lacks the earlier decisions, and so could never undo one.
+            let holds_records = catalogue.query_only(&bank.id).is_none();
+            has_decisions(bank) && holds_records && roster.role(me).curator && roster.may_write(me)
+        });
+        banks
+    }
+
+    pub(super) fn write(&self, bank: &BankId, decisions: &[Decision]) -> Answer<()> {
+        Ok(self.ingest.claim(bank, decisions.iter().map(Decision::to_claim).collect())?)
+    }
+}

@@ -1,0 +1,119 @@
+//! The pins and approvals that curators make for a whole bank.
+//!
+//! They form an observed-remove set: each pin or approval is a record, and an undo names the record that it ends. The
+//! result is a pure function of the bank's records, and needs no clock. Only private banks have decisions, because
+//! following a public bank does not let its curators arrange a briefing or release dangerous advice.
+
+mod curators;
+mod index;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{
+    AuthorId, Claim, Extension, LessonId, Record, RecordId, Roster,
+    canonical::{self, Lines},
+    lesson::MAX_TAG_BYTES,
+};
+use folklore_store::bank::BankInfo;
+use serde::{Deserialize, Serialize};
+
+use self::curators::Curators;
+pub(super) use self::index::DecisionIndex;
+use crate::banks::engine::local_bank;
+
+/// Assigned in `docs/reference/wire-format.md`.
+const EXTENSION_KIND: u32 = 2;
+const MAX_PAYLOAD_BYTES: usize = 512;
+
+/// The payload of a non-critical extension claim. The order of variants and fields is part of the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Decision {
+    /// Puts a lesson at the start of the briefing of the project that has this tag. Lower positions come first.
+    Pin { lesson: LessonId, project: String, position: u32 },
+    /// Releases a held lesson on the nodes that accept approvals.
+    Approve { lesson: LessonId },
+    /// Ends a pin or an approval.
+    Undo { record: RecordId },
+}
+
+impl Decision {
+    pub fn to_claim(&self) -> Claim {
+        Extension::new(EXTENSION_KIND, false, canonical::encode(self)).to_claim()
+    }
+
+    /// The decision in `claim`, if it has a well-formed one.
+    fn of(claim: &Claim) -> Option<Self> {
+        let extension = Extension::of(claim).filter(|it| it.kind == EXTENSION_KIND && !it.critical)?;
+        let decision = canonical::decode::<Self, MAX_PAYLOAD_BYTES>(&extension.payload).ok()?;
+        if let Self::Pin { project, .. } = &decision
+            && (project.len() > MAX_TAG_BYTES || canonical::normalise(project, Lines::One) != *project)
+        {
+            return None;
+        }
+        Some(decision)
+    }
+}
+
+/// Whether curators can decide for the members of this bank.
+pub(crate) fn has_decisions(bank: &BankInfo) -> bool {
+    !bank.is_public() && !local_bank::is_local(bank)
+}
+
+/// A curator's pin that is in force. Pins are ordered as in a briefing.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BankPin {
+    pub position: u32,
+    pub record: RecordId,
+    pub lesson: LessonId,
+    /// The project's tag.
+    pub project: String,
+    /// The current key of the curator.
+    pub curator: AuthorId,
+}
+
+/// The decisions in force in one bank.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Decisions {
+    /// In ascending order.
+    pub pins: Vec<BankPin>,
+    /// The records that approve each lesson.
+    pub approvals: BTreeMap<LessonId, BTreeSet<RecordId>>,
+}
+
+impl Decisions {
+    /// Ignores the records that hold no decision, or whose author had no right to make it.
+    fn evaluate<'a>(founder: AuthorId, roster: &Roster, records: impl IntoIterator<Item = &'a Record>) -> Self {
+        let curators = Curators::new(founder, roster);
+        let mut pins = BTreeSet::new();
+        let mut approvals = BTreeSet::new();
+        let mut undone = BTreeSet::new();
+        for record in records {
+            match Decision::of(record.claim()) {
+                Some(Decision::Pin { lesson, project, position }) if curators.may_grant(record) => {
+                    let curator = roster.role(&record.author()).current_key;
+                    pins.insert(BankPin { position, record: record.id(), lesson, project, curator });
+                }
+                Some(Decision::Approve { lesson }) if curators.may_grant(record) => {
+                    approvals.insert((lesson, record.id()));
+                }
+                Some(Decision::Undo { record: ended }) if curators.may_undo(record) => {
+                    undone.insert(ended);
+                }
+                _ => {}
+            }
+        }
+        pins.retain(|pin| !undone.contains(&pin.record));
+        let mut decisions = Self { pins: pins.into_iter().collect(), approvals: BTreeMap::new() };
+        for (lesson, record) in approvals.into_iter().filter(|(_, record)| !undone.contains(record)) {
+            decisions.approvals.entry(lesson).or_default().insert(record);
+        }
+        decisions
+    }
+
+    /// The position that puts a new pin after all of these.
+    pub fn next_position(&self) -> u32 {
+        self.pins.last().map_or(0, |pin| pin.position.saturating_add(1))
+    }
+}

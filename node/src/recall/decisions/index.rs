@@ -1,0 +1,129 @@
+//! Finds the decisions among a bank's records. Each record is read once, and a bank that has not changed costs two
+//! comparisons.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use folklore_protocol::{BankId, Record, RecordId, Roster, canonical};
+use folklore_store::{
+    bank::{BankInfo, MAX_SETTING_BYTES, Store},
+    catalogue::Catalogue,
+};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::{Decision, Decisions, has_decisions};
+use crate::api::Answer;
+
+/// Starts the name of the store setting with a bank's [`Checkpoint`].
+const SETTING_PREFIX: &str = "decisions-read:";
+/// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
+const CHECKPOINT_RECORDS: usize = 10_000;
+/// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.
+const FULL_PASS_RATIO: usize = 16;
+
+#[derive(Clone, Default)]
+pub(crate) struct DecisionIndex(Arc<Mutex<BTreeMap<BankId, BankIndex>>>);
+
+impl DecisionIndex {
+    pub fn get(&self, store: &Store, catalogue: &Catalogue, bank: &BankInfo) -> Answer<Arc<Decisions>> {
+        if !has_decisions(bank) || catalogue.has_left(&bank.id) {
+            return Ok(Arc::default());
+        }
+        let Some(roster) = catalogue.roster(&bank.id) else { return Ok(Arc::default()) };
+        let mut banks = self.0.lock();
+        let index = banks.entry(bank.id).or_insert_with(|| BankIndex::load(store, &bank.id).unwrap_or_default());
+        if index.read != store.record_count(&bank.id) {
+            index.catch_up(store, &bank.id)?;
+        }
+        if let Some((evaluated_with, decisions)) = &index.evaluated
+            && (index.records.is_empty() || Arc::ptr_eq(evaluated_with, &roster))
+        {
+            return Ok(decisions.clone());
+        }
+        let decisions = Arc::new(Decisions::evaluate(bank.owner, &roster, index.records.values()));
+        index.evaluated = Some((roster, decisions.clone()));
+        Ok(decisions)
+    }
+}
+
+#[derive(Default)]
+struct BankIndex {
+    /// The number of records that have been read, in arrival order.
+    read: usize,
+    /// The last of them. It is elsewhere in that order once a recovery has dropped records.
+    last: Option<RecordId>,
+    /// The value of `read` at the latest checkpoint.
+    saved: usize,
+    /// The decisions of all authors, because the record that makes an author a curator may arrive last.
+    records: BTreeMap<RecordId, Record>,
+    evaluated: Option<(Arc<Roster>, Arc<Decisions>)>,
+}
+
+/// The progress of a [`BankIndex`]. It is only a cache.
+#[derive(Serialize, Deserialize)]
+struct Checkpoint {
+    read: u64,
+    last: Option<RecordId>,
+    records: Vec<RecordId>,
+}
+
+impl BankIndex {
+    /// `None` unless the store has a checkpoint that matches its records.
+    fn load(store: &Store, bank: &BankId) -> Option<Self> {
+        let checkpoint = canonical::decode::<Checkpoint, MAX_SETTING_BYTES>(&store.setting(&setting(bank))?).ok()?;
+        let read = usize::try_from(checkpoint.read).ok()?;
+        let mut index = Self { read, last: checkpoint.last, saved: read, ..Self::default() };
+        for id in checkpoint.records {
+            index.add(&store.record(&id).ok()??);
+        }
+        index.continues(&store.record_ids(bank)).then_some(index)
+    }
+
+    /// Whether `ids` start with the records that have been read.
+    fn continues(&self, ids: &[RecordId]) -> bool {
+        ids.get(..self.read).is_some_and(|read| read.last() == self.last.as_ref())
+    }
+
+    fn catch_up(&mut self, store: &Store, bank: &BankId) -> Answer<()> {
+        let ids = store.record_ids(bank);
+        if !self.continues(&ids) {
+            *self = Self::default();
+        }
+        let unread = &ids[self.read..];
+        if unread.len() > ids.len() / FULL_PASS_RATIO {
+            store.for_each_record(bank, |record| self.add(record))?;
+        } else {
+            for id in unread {
+                if let Some(record) = store.record(id)? {
+                    self.add(&record);
+                }
+            }
+        }
+        self.read = ids.len();
+        self.last = ids.last().copied();
+        if self.read >= self.saved + CHECKPOINT_RECORDS {
+            self.save(store, bank);
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, record: &Record) {
+        if Decision::of(record.claim()).is_some() && self.records.insert(record.id(), record.clone()).is_none() {
+            self.evaluated = None;
+        }
+    }
+
+    /// A failure only makes the next start read more.
+    fn save(&mut self, store: &Store, bank: &BankId) {
+        self.saved = self.read;
+        let records = self.records.keys().copied().collect();
+        let checkpoint = Checkpoint { read: self.read as u64, last: self.last, records };
+        if let Err(error) = store.set_setting(&setting(bank), &canonical::encode(&checkpoint)) {
+            tracing::debug!(%error, "cannot save the index of a bank's decisions");
+        }
+    }
+}
+
+fn setting(bank: &BankId) -> String {
+    format!("{SETTING_PREFIX}{bank}")
+}

@@ -1,0 +1,147 @@
+use folklore_protocol::{BankId, Keypair, Policy, Statement};
+
+use super::*;
+
+const FOUNDER: u8 = 1;
+const SECOND: u8 = 2;
+const LESSON: LessonId = LessonId([7; 32]);
+const APPROVE: Decision = Decision::Approve { lesson: LESSON };
+
+fn key(member: u8) -> Keypair {
+    Keypair::from_seed(&[member; 32])
+}
+
+fn pin(lesson: u8, position: u32) -> Decision {
+    Decision::Pin { lesson: LessonId([lesson; 32]), project: "project:shop".into(), position }
+}
+
+#[derive(Default)]
+struct Bank(Vec<Record>);
+
+impl Bank {
+    fn say(&mut self, member: u8, claim: Claim) -> RecordId {
+        let record = Record::sign(&key(member), BankId([0; 32]), self.0.len() as u64 + 1, 0, claim).unwrap();
+        self.0.push(record.clone());
+        record.id()
+    }
+
+    fn decide(&mut self, member: u8, decision: Decision) -> RecordId {
+        self.say(member, decision.to_claim())
+    }
+
+    fn name_second_owner(&mut self) {
+        self.say(FOUNDER, Statement::OwnerNamed { member: key(SECOND).author(), term: 0 }.to_claim());
+    }
+
+    fn list_curators(&mut self, members: &[u8]) {
+        let curators = members.iter().map(|member| key(*member).author()).collect();
+        self.say(FOUNDER, Claim::Policy(Policy { curators, ..Policy::default() }));
+    }
+
+    /// Also checks that other arrival orders give the same.
+    fn decisions(&self) -> Decisions {
+        let founder = key(FOUNDER).author();
+        let evaluate = |records: &[Record]| Decisions::evaluate(founder, &Roster::new(founder).with(records), records);
+        let expected = evaluate(&self.0);
+        let mut records = self.0.clone();
+        records.reverse();
+        for _ in 0..records.len() {
+            records.rotate_left(1);
+            assert_eq!(evaluate(&records), expected);
+        }
+        expected
+    }
+
+    fn pinned(&self) -> Vec<u8> {
+        self.decisions().pins.iter().map(|pin| pin.lesson.0[0]).collect()
+    }
+
+    fn is_approved(&self) -> bool {
+        self.decisions().approvals.contains_key(&LESSON)
+    }
+}
+
+#[test]
+fn any_curator_ends_a_pin_and_a_later_pin_comes_last() {
+    let mut bank = Bank::default();
+    bank.name_second_owner();
+    let record = bank.decide(FOUNDER, pin(1, 0));
+    bank.decide(SECOND, pin(2, 1));
+    assert_eq!(bank.pinned(), [1, 2]);
+    bank.decide(SECOND, Decision::Undo { record });
+    assert_eq!(bank.pinned(), [2]);
+    let position = bank.decisions().next_position();
+    bank.decide(FOUNDER, pin(1, position));
+    assert_eq!(bank.pinned(), [2, 1]);
+}
+
+#[test]
+fn an_ordinary_member_decides_nothing() {
+    let mut bank = Bank::default();
+    let record = bank.decide(FOUNDER, pin(1, 0));
+    bank.say(SECOND, Statement::OwnerNamed { member: key(SECOND).author(), term: 0 }.to_claim());
+    bank.say(SECOND, Claim::Policy(Policy { curators: vec![key(SECOND).author()], ..Policy::default() }));
+    for decision in [pin(2, 1), APPROVE, Decision::Undo { record }] {
+        bank.decide(SECOND, decision);
+    }
+    assert_eq!(bank.pinned(), [1]);
+    assert!(!bank.is_approved());
+}
+
+#[test]
+fn an_endorsement_or_a_malformed_extension_approves_nothing() {
+    let mut bank = Bank::default();
+    bank.say(FOUNDER, Claim::Endorsed { lesson_id: LESSON });
+    let payload = canonical::encode(&APPROVE);
+    bank.say(FOUNDER, Extension::new(EXTENSION_KIND + 1, false, payload.clone()).to_claim());
+    bank.say(FOUNDER, Extension::new(EXTENSION_KIND, false, payload[..20].to_vec()).to_claim());
+    assert_eq!(bank.decisions(), Decisions::default());
+}
+
+#[test]
+fn an_owners_decisions_outlast_its_term_and_later_ones_do_not_count() {
+    const NEW_KEY: u8 = 3;
+    let mut bank = Bank::default();
+    bank.name_second_owner();
+    let record = bank.decide(FOUNDER, pin(1, 0));
+    bank.say(FOUNDER, Statement::Resigned.to_claim());
+    bank.decide(FOUNDER, pin(2, 1));
+    bank.say(FOUNDER, Claim::Rotated { new_author: key(NEW_KEY).author() });
+    bank.say(NEW_KEY, Claim::Succeeds { old_author: key(FOUNDER).author() });
+    bank.decide(NEW_KEY, Decision::Undo { record });
+    assert_eq!(bank.pinned(), [1]);
+}
+
+#[test]
+fn a_removed_owners_decisions_stay_unless_they_are_purged() {
+    for (keep_through_seq, stays) in [(2, true), (0, false)] {
+        let mut bank = Bank::default();
+        bank.name_second_owner();
+        bank.decide(SECOND, APPROVE);
+        bank.say(FOUNDER, Claim::Revoked { author: key(SECOND).author(), keep_through_seq, reason: String::new() });
+        bank.decide(SECOND, pin(1, 0));
+        assert_eq!(bank.is_approved(), stays);
+        assert!(bank.pinned().is_empty());
+    }
+}
+
+#[test]
+fn taking_a_curator_off_the_list_ends_its_pins_and_releases_nothing() {
+    let mut bank = Bank::default();
+    bank.list_curators(&[SECOND]);
+    let record = bank.decide(FOUNDER, APPROVE);
+    bank.decide(SECOND, Decision::Undo { record });
+    bank.decide(SECOND, pin(1, 0));
+    assert_eq!(bank.pinned(), [1]);
+    bank.list_curators(&[]);
+    assert_eq!(bank.decisions(), Decisions::default());
+}
+
+#[test]
+fn the_encoding_is_that_of_the_wire_format() {
+    let extension = |decision: Decision| Extension::of(&decision.to_claim()).unwrap();
+    let expected = |parts: &[&[u8]]| Extension::new(2, false, parts.concat());
+    assert_eq!(extension(pin(7, 3)), expected(&[&[1, 0], &[7; 32], b"\x0cproject:shop", &[3]]));
+    assert_eq!(extension(APPROVE), expected(&[&[1, 1], &[7; 32]]));
+    assert_eq!(extension(Decision::Undo { record: RecordId([9; 32]) }), expected(&[&[1, 2], &[9; 32]]));
+}
