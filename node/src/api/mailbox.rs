@@ -190,6 +190,28 @@ pub(crate) struct MailboxStatus {
     pub warnings: Vec<String>,
     /// By name.
     pub members: Vec<TeamMember>,
+    /// The machines whose version of Folklore makes a difference in this bank, by name.
+    #[serde(default)]
+    pub upgrades: Vec<Upgrade>,
+}
+
+/// A machine that must upgrade.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Upgrade {
+    /// The member's name, or the node id of a key without one.
+    pub name: String,
+    /// Node id.
+    pub node: String,
+    /// The release that its latest check-in shows.
+    pub version: String,
+    /// What that release gets wrong in this bank.
+    pub reasons: Vec<String>,
+}
+
+impl fmt::Display for Upgrade {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} must upgrade from {}, which {}", self.name, self.version, self.reasons.join("; "))
+    }
 }
 
 /// The keys that enrolled under one name. They share a vote.

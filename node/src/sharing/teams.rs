@@ -3,6 +3,7 @@
 mod earlier;
 mod owners;
 mod status;
+mod upgrades;
 
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use folklore_store::bank::BankInfo;
 
 use self::earlier::Earlier;
 pub(crate) use self::status::describe;
+pub(crate) use self::upgrades::Upgrades;
 use super::{
     governance::Governance,
     joining::Joining,

@@ -92,6 +92,23 @@ def test_the_page_lists_only_what_a_follower_is_given(server, url, curator, stra
     assert branches(server) == before
 
 
+def test_a_page_that_another_curator_keeps_changing_back_is_left_alone(server, url, curator):
+    curator.folklore("bank", "publish", "commons", url)
+    earlier = server.git(COMMONS, "rev-parse", BRANCH).decode().strip()
+    curator.teach("Link libm", "--bank", "commons")
+    writes = 0
+    for _ in range(6):
+        said = curator.folklore("team", "sync")
+        if "Link libm" in page(server):
+            writes += 1
+            server.git(COMMONS, "update-ref", f"refs/heads/{BRANCH}", earlier)
+    assert writes == 3
+    assert "Upgrade folklore on every curator's machine" in said
+    curator.teach("Cache the registry", "--bank", "commons")
+    assert "Upgrade" not in curator.folklore("team", "sync")
+    assert "Cache the registry" in page(server)
+
+
 def test_the_daemon_updates_the_page_by_itself(server, url, curator):
     curator.folklore("bank", "publish", "commons", url)
     curator.teach("Link libm", "--bank", "commons")

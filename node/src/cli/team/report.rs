@@ -66,6 +66,7 @@ pub(super) fn status(mailbox: &MailboxStatus) -> String {
         ("refused", &refused.unwrap_or_default()),
         ("problem", mailbox.problem.as_deref().unwrap_or_default()),
         ("warning", &mailbox.warnings.join("\n")),
+        ("versions", &mailbox.upgrades.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")),
         ("members", &table(mailbox.members.iter().map(member))),
     ]);
     format!("{}: {}\n{}", title(mailbox), count(mailbox.lessons, "lesson"), indent(&about, "  "))

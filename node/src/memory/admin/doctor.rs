@@ -16,6 +16,7 @@ use crate::{
     embedding::EmbedderSettings,
     network::DialError,
     privacy::sanitize::brief,
+    sharing::teams::Upgrades,
 };
 
 impl Admin {
@@ -46,6 +47,13 @@ impl Admin {
         let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));
         checks.extend(health.banks.iter().filter_map(check_replication));
+        for link in self.mailboxes.all() {
+            let Some(bank) = link.bank() else { continue };
+            checks.extend(match Upgrades::of(&self.banks, &link, &bank) {
+                Ok(upgrades) => upgrades.check(&bank),
+                Err(error) => Some(Check::new("versions", false, error.to_string())),
+            });
+        }
         checks.extend(health.duplicate_identities.iter().map(|id| check_duplicate(id, &health.node)));
         if request.verify {
             checks.push(self.check_hashes()?);

@@ -36,7 +36,8 @@ pub(super) struct Batch {
     /// The lessons whose text the file has.
     pub texts: Vec<LessonId>,
     pub is_damaged: bool,
-    pub has_erased_text: bool,
+    /// Those of `texts` that are erased.
+    pub erased_texts: Vec<LessonId>,
     /// The file is intact, but in a later format.
     pub is_newer: bool,
     /// The number of records that the bank declined.
@@ -53,7 +54,7 @@ impl Batch {
 
     /// Such a file counts as absent, so that its records are pushed again before it is dropped.
     pub fn must_be_dropped(&self) -> bool {
-        self.is_damaged || self.has_erased_text
+        self.is_damaged || !self.erased_texts.is_empty()
     }
 }
 

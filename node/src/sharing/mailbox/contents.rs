@@ -3,10 +3,13 @@
 //! ```text
 //! bank              a plain ticket without addresses
 //! records/a/b/HASH  a batch: a bundle of up to 512 records
-//! members/NODE      a member's check-in: a time, its addresses and its projects, as JSON
+//! members/NODE      a member's check-in: a time, its addresses, its projects and its version, as JSON
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+};
 
 use folklore_protocol::{AuthorId, BankId, LessonId, RecordId};
 use serde::{Deserialize, Serialize};
@@ -14,7 +17,9 @@ use serde::{Deserialize, Serialize};
 use super::{
     batch::{self, Batch, Files, Reader, Received, is_batch, is_erased},
     error::Result,
+    page::PageWrites,
     repository::{Blob, Repository, Tips},
+    reversals::{Repair, Reversals, Standoff},
 };
 use crate::{
     api::{TimeMs, ticket::Ticket},
@@ -46,6 +51,17 @@ pub(super) struct CheckIn {
     /// How the member knows each of its projects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub projects: Vec<Marks>,
+    /// The member's version of Folklore. Releases up to 0.1.0 name none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+}
+
+/// What a mailbox held before a fetch.
+pub(super) struct Inventory {
+    records: HashSet<RecordId>,
+    texts: HashSet<LessonId>,
+    /// Blob ids.
+    files: HashSet<String>,
 }
 
 /// The records in a mailbox, each with the lesson whose text is missing there, if any.
@@ -63,6 +79,8 @@ pub(super) struct Contents {
     pub tickets: Vec<Ticket>,
     /// The refs that the host has not let this node consolidate.
     pub unmergeable: HashSet<String>,
+    pub reversals: Reversals,
+    pub page_writes: RefCell<PageWrites>,
 }
 
 pub(super) fn check_in_path(node: &AuthorId) -> String {
@@ -130,11 +148,12 @@ impl Contents {
             self.batches.extend(Reader::new(ingest, bank, received).read(repository, &unread)?);
         }
         for batch in self.batches.values_mut() {
-            batch.has_erased_text = batch.texts.iter().any(|id| is_erased(ingest, bank, id));
+            batch.erased_texts = batch.texts.iter().copied().filter(|id| is_erased(ingest, bank, id)).collect();
         }
         Ok(())
     }
 
+    /// What need not be pushed. That includes what another member would only drop again.
     pub fn delivered(&self) -> Delivered {
         let mut delivered = Delivered::new();
         for (id, missing) in
@@ -144,11 +163,71 @@ impl Contents {
             let entry = delivered.entry(*id).or_insert(*missing);
             *entry = entry.and(*missing);
         }
+        for missing in delivered.values_mut() {
+            missing.take_if(|lesson| self.reversals.is_suspended(&Repair::RestoreText(*lesson)));
+        }
+        for repair in self.reversals.suspended() {
+            if let Repair::RestoreRecord(id) = repair {
+                delivered.insert(*id, None);
+            }
+        }
         delivered
     }
 
+    pub fn inventory(&self) -> Inventory {
+        Inventory { records: self.record_ids(), texts: self.texts(), files: self.batches.keys().cloned().collect() }
+    }
+
+    /// Counts the repairs that other members have made necessary since `before`. Returns the number of lost records.
+    pub fn note_reversals(&mut self, before: &Inventory) -> usize {
+        let mut repairs: HashSet<_> =
+            before.records.difference(&self.record_ids()).copied().map(Repair::RestoreRecord).collect();
+        let lost = repairs.len();
+        // After a rewind or a deletion, the changes of texts and files say nothing about the other members.
+        if lost == 0 {
+            repairs.extend(before.texts.difference(&self.texts()).copied().map(Repair::RestoreText));
+            for (id, batch) in self.batches.iter().filter(|(id, _)| !before.files.contains(*id)) {
+                let returned = batch.erased_texts.iter().filter(|lesson| !before.texts.contains(*lesson));
+                repairs.extend(returned.copied().map(Repair::DropText));
+                if batch.is_damaged {
+                    repairs.insert(Repair::DropFile(id.clone()));
+                }
+            }
+        }
+        for repair in repairs {
+            self.reversals.note(repair, TimeMs::now());
+        }
+        lost
+    }
+
+    /// What the suspended repairs leave wrong.
+    pub fn standoff(&self, ingest: &Ingest, bank: &BankId) -> Standoff {
+        let mut standoff = Standoff::default();
+        if self.reversals.suspended().next().is_none() {
+            return standoff;
+        }
+        let present = self.inventory();
+        let can_restore = |id: &LessonId| ingest.store().has_lesson(id) && ingest.catalogue().may_share(bank, id);
+        for repair in self.reversals.suspended() {
+            match repair {
+                Repair::DropText(id) if present.texts.contains(id) && is_erased(ingest, bank, id) => {
+                    standoff.erased.insert(*id);
+                }
+                Repair::DropFile(id) if present.files.contains(id) => standoff.others += 1,
+                Repair::RestoreText(id) if !present.texts.contains(id) && can_restore(id) => standoff.others += 1,
+                Repair::RestoreRecord(id) if !present.records.contains(id) => standoff.others += 1,
+                _ => {}
+            }
+        }
+        standoff
+    }
+
+    fn texts(&self) -> HashSet<LessonId> {
+        self.batches.values().flat_map(|batch| &batch.texts).copied().collect()
+    }
+
     /// The records of all files that could be read.
-    pub fn record_ids(&self) -> HashSet<RecordId> {
+    fn record_ids(&self) -> HashSet<RecordId> {
         self.batches.values().flat_map(|batch| &batch.records).map(|(id, _)| *id).collect()
     }
 
@@ -156,8 +235,11 @@ impl Contents {
         self.batches.contains_key(&file.id)
     }
 
+    /// Whether a file is damaged or has an erased text, unless another member would only push that again.
     pub fn must_drop(&self, file: &Blob) -> bool {
-        self.batches.get(&file.id).is_some_and(Batch::must_be_dropped)
+        let Some(batch) = self.batches.get(&file.id) else { return false };
+        (batch.is_damaged && !self.reversals.is_suspended(&Repair::DropFile(file.id.clone())))
+            || batch.erased_texts.iter().any(|id| !self.reversals.is_suspended(&Repair::DropText(*id)))
     }
 
     /// New files with the declined records of those that are `dropped`. This node cannot push them from its store, and

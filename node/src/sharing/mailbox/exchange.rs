@@ -3,7 +3,12 @@
 //! Every push is a compare-and-swap of one ref. A node that loses the race fetches and decides again, so concurrent
 //! pushes lose nothing, and an interrupted one is simply repeated.
 
-use std::{collections::HashSet, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    time::Duration,
+};
+
+use folklore_protocol::AuthorId;
 
 use super::{
     batch::{self, Files, Received},
@@ -13,6 +18,7 @@ use super::{
     publisher::Publisher,
     repository::{Blob, Commit, PushResult, Repository},
     schedule::{Pace, PushLog, SyncOutcome, allows_next_push},
+    versions::{self, OWN_VERSION, Version},
     warning::Warning,
 };
 use crate::{
@@ -78,20 +84,34 @@ impl Exchange<'_> {
         let tips = self.repository.fetch(self.contents.tips.is_empty())?;
         self.progress.fetched = Some(TimeMs::now());
         if tips == self.contents.tips {
+            self.review_reversals();
             return Ok(false);
         }
         let Publisher { ingest, bank, .. } = self.publisher;
-        let before = self.contents.record_ids();
+        let before = self.contents.inventory();
         let old_files: Vec<_> =
             self.contents.files.values().flatten().filter(|it| batch::is_batch(it)).cloned().collect();
         self.contents.update(self.repository, tips, ingest, &bank.id, &mut self.progress.received)?;
-        let lost = before.difference(&self.contents.record_ids()).count();
+        let lost = self.contents.note_reversals(&before);
+        self.review_reversals();
         if lost > 0 {
             self.progress.warnings.push(Warning::LostRecords(lost));
         }
         // A file that is gone may have held an erased lesson.
         self.repository.prune(old_files.iter().any(|file| !self.contents.has(file)))?;
         Ok(true)
+    }
+
+    /// The active members whose version differs from this node's.
+    pub fn other_versions(&self) -> BTreeMap<AuthorId, Version> {
+        let Publisher { ingest, bank, settings } = self.publisher;
+        let Some(roster) = ingest.catalogue().roster(&bank.id) else { return BTreeMap::new() };
+        versions::other_versions(&self.contents.check_ins, &roster, ingest.author(), settings.is_team())
+    }
+
+    fn review_reversals(&mut self) {
+        let suspects = self.other_versions().into_keys().collect();
+        self.contents.reversals.review(suspects, TimeMs::now());
     }
 
     pub fn push(&mut self) -> Result<SyncOutcome> {
@@ -210,11 +230,13 @@ impl Exchange<'_> {
         if let Some(last) = self.contents.check_ins.get(&me)
             && last.addresses == self.addresses
             && last.projects == self.projects
+            && last.version.as_deref() == Some(OWN_VERSION)
             && time.0.saturating_sub(last.time.0) < CHECK_IN_MS
         {
             return None;
         }
-        let check_in = CheckIn { time, addresses: self.addresses.clone(), projects: self.projects.clone() };
+        let version = Some(OWN_VERSION.to_owned());
+        let check_in = CheckIn { time, addresses: self.addresses.clone(), projects: self.projects.clone(), version };
         Some((contents::check_in_path(&me), serde_json::to_vec(&check_in).ok()?))
     }
 

@@ -18,13 +18,16 @@ use super::{
     contents::{Contents, Delivered},
     context::Context,
     notices::Stranded,
+    reversals::Standoff,
     schedule::{Schedule, between},
     settings::Settings,
+    versions::Version,
     warning::Warning,
 };
 use crate::{
-    api::{GitEnvironment, TimeMs},
+    api::{Answer, GitEnvironment, TimeMs},
     privacy::sanitize::brief,
+    recall::decisions::Decisions,
 };
 
 /// For so long, a lesson counts as new to the conversations that began before it arrived.
@@ -44,6 +47,9 @@ pub(crate) struct Report {
     /// The latest first.
     pub warnings: Vec<Warning>,
     pub check_ins: BTreeMap<AuthorId, TimeMs>,
+    /// The active members whose version differs from this node's.
+    pub other_versions: BTreeMap<AuthorId, Version>,
+    pub standoff: Standoff,
     /// `None` until the copy has been read.
     delivered: Option<Arc<Delivered>>,
     stranded: Option<Stranded>,
@@ -90,6 +96,11 @@ impl Link {
 
     pub fn bank(&self) -> Option<BankInfo> {
         self.context.ingest.store().banks().into_iter().find(|bank| bank.id.to_string() == self.settings.bank)
+    }
+
+    /// The pins and approvals of the bank's curators.
+    pub fn decisions(&self, bank: &BankInfo) -> Answer<Arc<Decisions>> {
+        self.context.ingest.library().decisions(bank)
     }
 
     /// Runs git with a command's environment, which may have a proxy or an SSH agent that the daemon lacks.

@@ -23,8 +23,10 @@ mod page;
 mod project_names;
 mod publisher;
 mod repository;
+mod reversals;
 mod schedule;
 mod settings;
+mod versions;
 mod warning;
 
 use std::{path::Path, sync::Arc, time::Duration};
@@ -42,7 +44,9 @@ pub(crate) use self::{
     location::{Location, PUBLIC_SLOT},
     notices::Invitation,
     page::PageState,
+    reversals::Standoff,
     settings::{Settings, team_bank},
+    versions::Version,
 };
 use crate::{
     activity::Pacer,

@@ -5,10 +5,14 @@
 
 mod branch;
 mod text;
+mod writes;
+
+use std::{cell::RefCell, collections::BTreeSet};
 
 use folklore_protocol::LessonId;
 use folklore_store::bank::BankInfo;
 
+pub(super) use self::writes::PageWrites;
 use self::{
     branch::{Branch, FILE, NAME},
     text::Listing,
@@ -55,7 +59,8 @@ pub(super) fn publish(
     bank: &BankInfo,
     create: Option<bool>,
 ) -> Result<PageState> {
-    let page = Page { context, branch: Branch(repository), bank, take_slot: &|| Ok(true) };
+    let writes = RefCell::default();
+    let page = Page { context, branch: Branch(repository), bank, take_slot: &|| Ok(true), writes: &writes };
     let may_create = match create {
         Some(create) => create,
         None => !page.branch.host_has_branches()?,
@@ -70,7 +75,8 @@ pub(super) fn refresh(context: &Context, exchange: &Exchange<'_>) -> Result<Page
     if !bank.is_public() || !roster.is_some_and(|roster| roster.role(&context.ingest.author()).curator) {
         return Ok(PageState::Absent);
     }
-    Page { context, branch: Branch(exchange.repository), bank, take_slot: &|| exchange.take_slot() }
+    let writes = &exchange.contents.page_writes;
+    Page { context, branch: Branch(exchange.repository), bank, take_slot: &|| exchange.take_slot(), writes }
         .update(Mode::Refresh)
 }
 
@@ -80,6 +86,7 @@ struct Page<'a> {
     bank: &'a BankInfo,
     /// Whether a push may start now. A push that removes an erased lesson never waits.
     take_slot: &'a dyn Fn() -> Result<bool>,
+    writes: &'a RefCell<PageWrites>,
 }
 
 /// The outcome of one attempt at an update.
@@ -138,11 +145,26 @@ impl Page<'_> {
         };
         let listing = self.listing()?;
         let new = format!("{before}{}{after}", self.render(&listing));
+        let shown = text::listed_ids(old.lines());
+        let erased: BTreeSet<_> = self.branch.ever_listed(tip)?.into_iter().filter(|id| self.is_erased(id)).collect();
+        let mut writes = self.writes.borrow_mut();
+        writes.aim_at(&listing.ids(), &erased);
+        if writes.is_suspended() && (shown != listing.ids() || !erased.is_empty()) {
+            let effect =
+                if erased.is_empty() { "lists other lessons than it should" } else { "keeps an erased lesson" };
+            return Ok(Attempt::Done(PageState::Troubled(format!(
+                "the branch {NAME} {effect}, because another curator undoes each update and this machine has stopped. \
+                 Upgrade folklore on every curator's machine"
+            ))));
+        }
         let mut state = PageState::Current;
-        if self.branch.ever_listed(tip)?.iter().any(|id| self.is_erased(id)) {
+        if !erased.is_empty() {
             let obstacle = if before.is_empty() && after.is_empty() && self.branch.is_all_generated(tip)? {
                 match self.branch.push(Some(tip), None, &new)? {
-                    Ok(()) => return Ok(Attempt::Done(PageState::Current)),
+                    Ok(()) => {
+                        writes.note();
+                        return Ok(Attempt::Done(PageState::Current));
+                    }
                     Err(failure) => {
                         format!("the host refused to replace it ({}): allow force pushes to it", failure.reason)
                     }
@@ -156,7 +178,6 @@ impl Page<'_> {
                 "an erased lesson is still in the history of the branch {NAME}, because {obstacle}"
             ));
         }
-        let shown = text::listed_ids(old.lines());
         if new == old || (mode == Mode::Refresh && shown == listing.ids()) {
             return Ok(Attempt::Done(state));
         }
@@ -165,7 +186,10 @@ impl Page<'_> {
             return Ok(Attempt::Done(PageState::Deferred));
         }
         Ok(match self.branch.push(Some(tip), Some(tip), &new)? {
-            Ok(()) => Attempt::Done(state),
+            Ok(()) => {
+                writes.note();
+                Attempt::Done(state)
+            }
             Err(failure) => Attempt::Refused { reason: failure.reason, shows_erased },
         })
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::{AuthorId, Status};
 use folklore_store::bank::BankInfo;
 
+use super::Upgrades;
 use crate::{
     api::{Answer, MailboxStatus, TeamMember, TimeMs},
     banks::service::Banks,
@@ -21,6 +22,7 @@ pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> Answer<Ma
     let recent = banks.store.records(&undelivered[undelivered.len().saturating_sub(RECENT_RECORDS)..])?;
     let titles = recent.iter().rev().filter_map(|(_, lesson)| Some(redacted(&lesson.as_ref()?.title)));
     let is_following = report.following.is_some();
+    let upgrades = Upgrades::of(banks, link, bank)?;
     Ok(MailboxStatus {
         bank: bank.into(),
         public: bank.is_public(),
@@ -35,7 +37,8 @@ pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> Answer<Ma
         refused: report.refused,
         problem: report.problem,
         following: report.following,
-        warnings: report.warnings.iter().map(ToString::to_string).collect(),
+        warnings: upgrades.warning.into_iter().chain(report.warnings.iter().map(ToString::to_string)).collect(),
+        upgrades: upgrades.members,
         members: if bank.is_public() { Vec::new() } else { members(banks, bank, report.check_ins, is_following)? },
     })
 }

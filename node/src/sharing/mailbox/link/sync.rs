@@ -216,10 +216,15 @@ impl Link {
         result
     }
 
-    fn update_report(&self, Exchange { contents, progress, .. }: &Exchange<'_>) {
+    fn update_report(&self, exchange: &Exchange<'_>) {
+        let Exchange { contents, progress, publisher, .. } = exchange;
         self.note_arrivals(&progress.received.lessons);
         let delivered = Arc::new(contents.delivered());
+        let standoff = contents.standoff(publisher.ingest, &publisher.bank.id);
+        let other_versions = exchange.other_versions();
         let mut report = self.report.lock();
+        report.standoff = standoff;
+        report.other_versions = other_versions;
         report.fetched = progress.fetched.or(report.fetched);
         report.check_ins = contents.check_ins.iter().map(|(node, check_in)| (*node, check_in.time)).collect();
         report.refs = contents.tips.keys().cloned().collect();
