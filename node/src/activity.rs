@@ -12,6 +12,8 @@ use tokio::{
     time::{Instant, sleep_until, timeout_at},
 };
 
+use crate::timing;
+
 /// Work can appear a moment after its cause. A hook spools its event once it has given up on the reply, and the
 /// catalogue needs two rounds to see that a burst has ended.
 const LINGER: Duration = Duration::from_secs(10);
@@ -21,7 +23,7 @@ static AWAKE_UNTIL: LazyLock<watch::Sender<Instant>> = LazyLock::new(|| watch::S
 
 /// Wakes the background tasks. Call it after the change that they are to find.
 pub(crate) fn note() {
-    AWAKE_UNTIL.send_modify(|until| *until = Instant::now() + LINGER);
+    AWAKE_UNTIL.send_modify(|until| *until = Instant::now() + timing::interval(LINGER));
 }
 
 /// Notes activity at the start and at the end of some work, even if the work is cancelled.

@@ -14,7 +14,7 @@
 //! | `recall` | chooses the lessons that an agent gets |
 //! | `banks` | this node's banks, and their replication |
 //!
-//! All of them build on `stats`, `config`, [`embedding`], `privacy`, `workspace`, [`api`] and `activity`.
+//! All of them build on `stats`, `config`, [`embedding`], `privacy`, `workspace`, [`api`], `activity` and `timing`.
 
 mod activity;
 pub mod api;
@@ -32,6 +32,7 @@ mod privacy;
 mod recall;
 mod sharing;
 mod stats;
+mod timing;
 mod workspace;
 
 pub use api::ticket;

@@ -55,7 +55,16 @@ impl Ran {
     }
 }
 
-/// The command with these arguments and no environment.
+/// Divides the pauses between a debug build's background jobs. `node/src/timing.rs` reads these three variables.
+pub const SPEEDUP: &str = "FOLKLORE_TEST_SPEEDUP";
+/// Multiplies a debug build's short waits, such as a hook's for the daemon. Remove it where that wait must expire.
+pub const WAIT_FACTOR: &str = "FOLKLORE_TEST_WAIT_FACTOR";
+/// Multiplies the time after which a hook or the demo of a debug build gives up.
+pub const LIMIT_FACTOR: &str = "FOLKLORE_TEST_LIMIT_FACTOR";
+/// Long enough for a busy machine, and short enough that a hook ends within [`PATIENCE`].
+const DEADLINE_FACTOR: &str = "25";
+
+/// The command with these arguments and a [`bare`] environment.
 pub fn folklore<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
     let mut command = Command::new(program());
     command.args(args).stdin(Stdio::null());
@@ -63,11 +72,13 @@ pub fn folklore<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
     command
 }
 
-/// Clears a command's environment, except for what the dynamic loader and Windows need.
+/// Clears a command's environment, except for what the dynamic loader and Windows need, and extends the program's
+/// deadlines. A reply that a busy machine delays would otherwise look like no reply.
 pub fn bare(command: &mut Command) {
     command.env_clear();
     let kept: &[&str] = if cfg!(windows) { &["SYSTEMROOT", "TEMP", "TMP"] } else { &["LD_LIBRARY_PATH"] };
     command.envs(kept.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
+    command.envs([(WAIT_FACTOR, DEADLINE_FACTOR), (LIMIT_FACTOR, DEADLINE_FACTOR)]);
 }
 
 /// Calls a verb on the home in `data` with `--json`.

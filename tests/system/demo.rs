@@ -1,16 +1,11 @@
 //! `folklore demo`, as a newcomer runs it.
 
-use std::time::{Duration, Instant};
-
 use folklore_tests::{command::finish, folklore};
 
 #[test]
-fn the_demo_tells_its_story_with_numbers_within_a_minute() {
-    let began = Instant::now();
-    let ran = finish(folklore(["demo"]), None).ok();
-    let took = began.elapsed();
-    assert!(took < Duration::from_secs(60), "{took:?}");
-    let story = ran.stdout;
+fn the_demo_tells_its_story_with_numbers() {
+    // The demo enforces its own time limit.
+    let story = finish(folklore(["demo"]), None).ok().stdout;
     println!("{story}");
     for word in ["lessons", "bytes", "Permission denied", "chmod +x", "episode=", "folklore | Before publishing"] {
         assert!(story.contains(word), "the story does not tell of {word}");

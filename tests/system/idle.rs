@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_tests::{Node, PATIENCE, command::finish, files::files, until};
+use folklore_tests::{Node, PATIENCE, command::SPEEDUP, files::files, until};
 
 use crate::hooks::conversation::Conversation;
 
@@ -40,7 +40,10 @@ fn wait_for_sleep(node: &Node) {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_daemon_sleeps_after_its_work_and_replays_the_spool_unasked() {
-    let node = Node::started("a");
+    let mut node = Node::new("a");
+    // The idle daemon must still sleep for longer than `wait_for_sleep` watches it.
+    node.env.push((SPEEDUP.into(), "4".into()));
+    node.up();
     let agent = Conversation::new(&node, "app");
     agent.learn("zip");
     let spooled = || files(&node.data().join("hooks/spool")).unwrap_or_default();
@@ -48,7 +51,7 @@ fn a_daemon_sleeps_after_its_work_and_replays_the_spool_unasked() {
     wait_for_replay();
 
     node.signal("STOP");
-    finish(agent.command(), Some(&agent.tool_event("echo late", 0, "late").to_string())).ok();
+    agent.call_briefly(&agent.tool_event("echo late", 0, "late"));
     let path = spooled().pop().expect("a spooled event");
     let event = fs::read(&path).unwrap();
     node.signal("CONT");

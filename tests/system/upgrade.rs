@@ -19,7 +19,7 @@ use folklore_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::remote_client::call_tool;
+use crate::{hooks::conversation::Conversation, remote_client::call_tool};
 
 fn notice(node: &Node) -> Option<Value> {
     serde_json::from_slice(&fs::read(node.data().join("daemon.json")).ok()?).ok()
@@ -193,7 +193,7 @@ fn an_older_daemon_gets_what_it_understands_and_its_successor_the_rest() {
     // The running daemon is current, and would empty the spool before the test has looked.
     node.signal("STOP");
     let start = json!({"hook_event_name": "SubagentStart", "session_id": "s", "agent_id": "helper"});
-    let queued = hook(&node, &start).stderr;
+    let queued = Conversation::new(&node, "app").call_briefly(&start).stderr;
     assert!(queued.contains("queued") && queued.contains("older"), "{queued}");
     let newer = node.data().join("hooks/spool-newer");
     assert!(files(&newer).unwrap().iter().any(|path| fs::read_to_string(path).unwrap().contains("subagent-start")));

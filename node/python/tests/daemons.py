@@ -56,6 +56,8 @@ class Daemon:
     def _run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         command = [str(PROGRAM), "--data", str(self.home), "--json", *args]
         env = {name: value for name, value in os.environ.items() if not name.startswith("FOLKLORE_")}
+        # However busy the machine is, a debug build then replies to a step only after the step's commits.
+        env["FOLKLORE_TEST_WAIT_FACTOR"] = "25"
         return subprocess.run(
             command, input=stdin, env=env, capture_output=True, text=True, timeout=TIMEOUT, check=False
         )

@@ -14,6 +14,7 @@ use super::{Cli, Context};
 use crate::{
     api::{Answer, ApiError},
     interfaces::hooks::{ClientError, FailureLog, client},
+    timing,
     workspace::coding_agents::Agent,
 };
 
@@ -54,13 +55,13 @@ pub(super) fn run(args: HookArgs, context: &mut Context) -> u8 {
 
 fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Context) -> Answer<()> {
     let start = Instant::now();
-    let input = before(start + STDIN_TIMEOUT, "stdin", || client::read_input(io::stdin()))?;
+    let input = before(start + timing::limit(STDIN_TIMEOUT), "stdin", || client::read_input(io::stdin()))?;
     if crate::service::headless::is_inside_client() || checkout && !context.enter_checkout(client, None, &mut bank) {
         return Ok(());
     }
     let home = context.data()?;
     let remote = context.remote()?;
-    let output = before(start + DEADLINE, "the disk", move || {
+    let output = before(start + timing::limit(DEADLINE), "the disk", move || {
         client::run(client, bank, &home, remote.as_ref(), &input, start)
             .inspect_err(|error| FailureLog::new(&home, client).record(error))
     })?;
@@ -86,5 +87,24 @@ fn before<T: Send + 'static>(
         Ok(result) => result.map_err(|error| ApiError::failed(error.to_string())),
         Err(RecvTimeoutError::Timeout) => Err(ApiError::failed(format!("the hook timed out waiting for {awaited}"))),
         Err(RecvTimeoutError::Disconnected) => Err(ApiError::failed("internal error in the hook")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hook_gives_up_within_two_seconds() {
+        for limit in [STDIN_TIMEOUT, DEADLINE] {
+            assert!(timing::limit(limit) < Duration::from_secs(2));
+        }
+    }
+
+    #[test]
+    fn work_that_hangs_is_abandoned_at_the_deadline() {
+        let (_release, hanging) = mpsc::channel::<()>();
+        let error = before(Instant::now(), "the disk", move || Ok(hanging.recv())).unwrap_err();
+        assert_eq!(error.message, "the hook timed out waiting for the disk");
     }
 }

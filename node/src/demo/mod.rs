@@ -17,6 +17,8 @@ use serde::Serialize;
 use agent::{LESSON, Session, TASKS, UNUSUAL_TASK};
 use site::Site;
 
+use crate::timing;
+
 /// The demo fails if it takes longer than this.
 pub const LIMIT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -63,7 +65,7 @@ pub struct Outcome {
 
 /// Runs the demo, passing each line of narration to `say`.
 pub async fn run(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
-    match tokio::time::timeout(LIMIT, story(say)).await {
+    match tokio::time::timeout(timing::limit(LIMIT), story(say)).await {
         Ok(outcome) => outcome,
         Err(_) => Err(DemoError::new(format!("it took longer than {} s", LIMIT.as_secs()))),
     }

@@ -13,6 +13,9 @@ from .servers import WRITER
 
 TIMEOUT = 120
 TEAM_FILE = ".folklore-team.toml"
+# A debug build reads these factors in node/src/timing.rs.
+LONG_DEADLINES = {"FOLKLORE_TEST_WAIT_FACTOR": "25", "FOLKLORE_TEST_LIMIT_FACTOR": "25"}
+SPEEDUP = 4
 
 
 def wait_for(condition: Callable[[], object], what: str) -> None:
@@ -29,6 +32,7 @@ class Machine:
         self.program, self.home, self.enter = program, home, enter
         self.folder, self.data = home, home / ".local/share/folklore"
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(home), "GIT_CONFIG_NOSYSTEM": "1"}
+        self.environment |= LONG_DEADLINES
         (home / ".claude").mkdir(parents=True)
         (home / ".gitconfig").write_text(f"[user]\nname = {home.name}\nemail = {home.name}@example.com\n")
         if password:
@@ -93,6 +97,11 @@ class Machine:
         self.data.mkdir(parents=True, exist_ok=True)
         (self.data / "folklore.toml").write_text(f"[mailbox]\n{mailbox_settings}\n")
 
+    def speed_up(self) -> None:
+        """The next command starts a daemon whose pauses between syncs are divided by SPEEDUP."""
+        self.stop()
+        self.environment["FOLKLORE_TEST_SPEEDUP"] = str(SPEEDUP)
+
     def stop(self) -> None:
         self.run(self.program, "down")
 
@@ -108,7 +117,7 @@ class Conversation:
         self.command = command
 
     def send(self, name: str, **fields: Any) -> str:
-        """Repeat the event until the daemon answers within the hook's deadline, which a busy machine can miss."""
+        """Repeat the event until the daemon answers. A busy machine can miss the deadline of a release build."""
         event = {"hook_event_name": name, "session_id": self.id, "cwd": str(self.machine.folder), **fields}
         replies = []
 

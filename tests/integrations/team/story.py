@@ -74,6 +74,7 @@ def main(program: Path, folder: Path, cleanup: ExitStack) -> None:
     hosts = {name: Host(cleanup, n, name != "ci") for n, name in enumerate((*LIBRARIES[:3], "ci", "newcomer"), 1)}
     machines = {name: Machine(program, folder / name, WRITER * (name != "ci"), it.enter) for name, it in hosts.items()}
     for machine in machines.values():
+        machine.speed_up()
         cleanup.callback(machine.stop)
 
     # No command delivers these: the daemon does so by itself.

@@ -110,6 +110,8 @@ def test_a_page_that_another_curator_keeps_changing_back_is_left_alone(server, u
 
 
 def test_the_daemon_updates_the_page_by_itself(server, url, curator):
+    curator.speed_up()
+    curator.folklore("up", "--detach")
     curator.folklore("bank", "publish", "commons", url)
     curator.teach("Link libm", "--bank", "commons")
     wait_for(lambda: "Link libm" in page(server), "the page")

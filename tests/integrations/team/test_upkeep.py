@@ -8,7 +8,7 @@ import pytest
 
 from . import bundles
 from .conftest import RELEASED_PROGRAM, REPOSITORY
-from .machine import Conversation, wait_for
+from .machine import SPEEDUP, Conversation, wait_for
 from .servers import READER, WRITER
 
 # The number of small files from which a mailbox is consolidated.
@@ -39,6 +39,9 @@ def small_files(author, count):
 
 def test_busy_members_together_keep_ten_seconds_between_pushes(server, owner, member):
     members = [owner, member("north"), member("south")]
+    for each in members:
+        each.speed_up()
+        each.folklore("team", "sync")
     pushes = []
     server.after_push = lambda: pushes.append(mailbox_time())
 
@@ -52,11 +55,12 @@ def test_busy_members_together_keep_ten_seconds_between_pushes(server, owner, me
         for each in members:
             each.teach(f"Loom {next(numbers)}")
         # This sets the load, and waits for nothing.
-        time.sleep(2)
+        time.sleep(2 / SPEEDUP)
         return len(set(pushes)) > 3
 
     wait_for(has_pushed_thrice, "three pushes")
-    assert all(later - earlier >= 10 for earlier, later in itertools.pairwise(sorted(set(pushes)))), pushes
+    gaps = [later - earlier for earlier, later in itertools.pairwise(sorted(set(pushes)))]
+    assert min(gaps) >= 10 / SPEEDUP, pushes
 
 
 def test_an_idle_member_fetches_at_the_configured_interval(owner, member):
@@ -72,6 +76,7 @@ def test_an_idle_member_fetches_at_the_configured_interval(owner, member):
 def test_a_conversation_that_starts_brings_the_next_fetch_forward(owner, member):
     north = member("north")
     north.configure("interval_seconds = 130")
+    north.speed_up()
     north.folklore("team", "sync")
     owner.teach("Pushed meanwhile")
     owner.folklore("team", "sync")

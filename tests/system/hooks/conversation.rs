@@ -7,7 +7,11 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
-use folklore_tests::{Node, PATIENCE, Ran, command::finish, folklore, until};
+use folklore_tests::{
+    Node, PATIENCE, Ran,
+    command::{WAIT_FACTOR, finish},
+    folklore, until,
+};
 use serde_json::{Value, json};
 
 pub const CLIENTS: [&str; 4] = ["claude-code", "codex", "gemini", "cursor"];
@@ -102,7 +106,14 @@ impl<'a> Conversation<'a> {
         finish(self.command(), Some(&event.to_string())).ok()
     }
 
-    /// Calls the hook until the daemon replies within the hook's deadline, which a busy test machine can miss.
+    /// Calls the hook once. It waits for the daemon no longer than a user's hook does, and then queues the event.
+    pub fn call_briefly(&self, event: &Value) -> Ran {
+        let mut command = self.command();
+        command.env_remove(WAIT_FACTOR);
+        finish(command, Some(&event.to_string())).ok()
+    }
+
+    /// Calls the hook until the daemon replies. A release build keeps its deadline, which a busy machine can miss.
     pub fn send(&self, event: &Value) -> Reply {
         let mut event = event.clone();
         let ran = until("a reply in time", PATIENCE, || {

@@ -20,7 +20,7 @@ fn a_stalled_conversation_delays_no_other() {
     // The daemon holds the conversation's lock while it reads this pipe.
     fs::remove_file(&journal).unwrap();
     assert!(Command::new("mkfifo").arg(&journal).status().unwrap().success());
-    assert!(stalled.call(&stalled.tool_event("echo 1", 0, "1")).stderr.contains("folklore:"));
+    assert!(stalled.call_briefly(&stalled.tool_event("echo 1", 0, "1")).stderr.contains("folklore:"));
     let pipe = fs::File::options().write(true).open(&journal).unwrap();
     // The event is in the spool too, whose names every other event looks through first.
     for _ in 0..40 {

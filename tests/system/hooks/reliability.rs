@@ -1,18 +1,19 @@
 //! A hook never stalls the agent and loses no step.
+//!
+//! Each fault here lasts until the hook has ended, so the hook must end by itself. Unit tests bound its time limits.
 
 use std::{
     collections::BTreeSet,
     fs,
-    io::Write,
+    io::{self, Write},
     path::Path,
-    process::{Command, Stdio},
+    process::Stdio,
     thread,
-    time::{Duration, Instant},
 };
 
 use folklore_tests::{
     Node, PATIENCE, Ran,
-    command::{KilledOnDrop, finish},
+    command::{KilledOnDrop, LIMIT_FACTOR, finish},
     files::files,
     folklore,
     inputs::Dice,
@@ -23,14 +24,10 @@ use serde_json::{Value, json};
 
 use crate::hooks::conversation::{BUILD, Conversation, home_contains, link_error};
 
-const DEADLINE: Duration = Duration::from_secs(2);
-
+/// The hook told the agent nothing, and gave `reason` on stderr.
 #[track_caller]
-fn exits_quietly_in_time(command: Command, event: &Value) -> Ran {
-    let start = Instant::now();
-    let ran = finish(command, Some(&event.to_string())).ok();
-    assert!(start.elapsed() < DEADLINE && ran.stdout.is_empty(), "{ran:?} after {:?}", start.elapsed());
-    ran
+fn assert_gave_up(ran: &Ran, reason: &str) {
+    assert!(ran.stdout.is_empty() && ran.one_line().contains(reason), "{ran:?}");
 }
 
 /// The number of processes that have the node's home as an argument.
@@ -51,7 +48,7 @@ fn a_thousand_calls_twenty_at_a_time_leave_one_daemon_and_lose_no_step() {
     let agent = &Conversation::new(&node, "app");
     let call = |n: usize| match n % 10 {
         9 => finish(agent.command(), Some(MALFORMED[n / 10 % MALFORMED.len()])).ok(),
-        _ => agent.call(&agent.tool_event(&format!("echo {n}"), 0, "done")),
+        _ => agent.call_briefly(&agent.tool_event(&format!("echo {n}"), 0, "done")),
     };
     thread::scope(|scope| {
         for worker in 0..20 {
@@ -77,8 +74,8 @@ fn a_frozen_daemon_costs_no_step_no_lesson_and_no_secret() {
     let secret = format!("ghp_{}", Dice(7).text("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789", 36));
     agent.call(&agent.tool_event("env", 0, &secret));
     node.signal("STOP");
-    exits_quietly_in_time(agent.command(), &agent.tool_event("printenv", 0, &secret));
-    exits_quietly_in_time(agent.command(), &agent.tool_event(BUILD, 1, &link_error("zip")));
+    assert_gave_up(&agent.call_briefly(&agent.tool_event("printenv", 0, &secret)), "queued");
+    assert_gave_up(&agent.call_briefly(&agent.tool_event(BUILD, 1, &link_error("zip"))), "queued");
     assert!(home_contains(&node, "printenv") && !home_contains(&node, &secret));
     assert_eq!(processes(&node), 1);
     node.signal("CONT");
@@ -101,8 +98,7 @@ fn a_full_disk_does_not_stall_the_agent() {
     let mut filler = fs::File::create("/mnt/filler").unwrap();
     while filler.write_all(&[1; 4096]).is_ok() {}
     for agent in [&agent, &without_daemon] {
-        let ran = exits_quietly_in_time(agent.command(), &agent.tool_event("ls", 0, &"file ".repeat(3000)));
-        assert!(ran.one_line().contains("No space left"), "{ran:?}");
+        assert_gave_up(&agent.call_briefly(&agent.tool_event("ls", 0, &"file ".repeat(3000))), "No space left");
     }
     filler.set_len(0).unwrap();
     agent.call(&agent.tool_event("ls", 0, "after"));
@@ -127,15 +123,19 @@ fn bad_arguments_and_an_endless_stdin_exit_with_zero() {
         "--data status hook codex --bad",
         "hook codex --data /dev/null/home",
     ] {
-        assert_ne!(exits_quietly_in_time(folklore(line.split(' ')), &event).stderr, "", "{line}");
+        let ran = finish(folklore(line.split(' ')), Some(&event.to_string())).ok();
+        assert!(ran.stdout.is_empty() && !ran.stderr.is_empty(), "{line}: {ran:?}");
+        assert!(!ran.stderr.contains("timed out"), "{line}: {ran:?}");
     }
     for line in ["recall hook --bad", "--data hook status --bad"] {
         finish(folklore(line.split(' ')), None).code(2);
     }
-    let start = Instant::now();
-    let mut hook = KilledOnDrop(agent.command().stdin(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
+    let mut command = agent.command();
+    command.env_remove(LIMIT_FACTOR).stdin(Stdio::piped()).stderr(Stdio::piped());
+    let mut hook = KilledOnDrop(command.spawn().unwrap());
     assert!(until("the hook's exit", PATIENCE, || hook.0.try_wait().unwrap()).success());
-    assert!(start.elapsed() < DEADLINE);
+    let stderr = io::read_to_string(hook.0.stderr.take().unwrap()).unwrap();
+    assert!(stderr.contains("timed out waiting for stdin"), "{stderr}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use std::{fs, process::Command};
 
-use folklore_tests::{Node, PATIENCE, trace, until};
+use folklore_tests::{Node, PATIENCE, command::WAIT_FACTOR, trace, until};
 use serde_json::json;
 
 use crate::hooks::{
@@ -28,6 +28,8 @@ impl Drop for Traced {
 fn up_with_hanging_syncs(node: &mut Node, libraries: &[&str], prepare: impl FnOnce(&Node)) -> Traced {
     let switch = node.scratch().join("hang");
     node.wrapper = vec!["sh".into(), "-c".into(), SYNC_BLOCKER.into(), switch.clone().into()];
+    // Every wait for a commit will expire.
+    node.env.push((WAIT_FACTOR.into(), "1".into()));
     node.up();
     node.wrapper.clear();
     let pids = || fs::read_to_string(switch.with_extension("pids")).ok().filter(|pids| pids.ends_with('\n'));
@@ -54,7 +56,7 @@ fn lessons_are_injected_while_syncs_hang_and_a_kill_loses_no_step() {
     agent.fix("zip");
     agent.fail("gmp");
     assert!(episode(&agent.fix("gmp")).is_some());
-    let stop = agent.call(&agent.event(["Stop", "", ""], json!({})));
+    let stop = agent.call_briefly(&agent.event(["Stop", "", ""], json!({})));
     assert!(stop.stderr.contains("folklore:"), "the turn was acknowledged without a sync");
     // The end of the turn is still in progress, and in the spool too.
     agent.fail("png").gives("-lpng");

@@ -19,6 +19,7 @@ use crate::{
     api::Answer,
     conversations::{files, retention::Expiry},
     learning::episodes::Deferred,
+    timing,
 };
 
 /// Beyond this many follow-ups, an urgent event waits for its own.
@@ -93,7 +94,7 @@ impl Conversations {
         let is_awaited = !follow_up.writes.is_empty();
         let (sender, written) = std::sync::mpsc::channel();
         self.postpone(FollowUp { written: Some(sender), ..follow_up });
-        if is_awaited && written.recv_timeout(COMMIT_WAIT) == Err(RecvTimeoutError::Timeout) {
+        if is_awaited && written.recv_timeout(timing::wait(COMMIT_WAIT)) == Err(RecvTimeoutError::Timeout) {
             tracing::debug!("replying before a step's commits");
         }
     }

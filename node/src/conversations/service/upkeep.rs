@@ -8,7 +8,7 @@ use std::{
 use tokio_util::sync::CancellationToken;
 
 use super::{Conversations, logged};
-use crate::{activity::Pacer, conversations::outages};
+use crate::{activity::Pacer, conversations::outages, timing};
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(1);
 /// A hook that spools has usually reached the daemon first, which is activity. This finds the events of the others,
@@ -30,7 +30,7 @@ impl Deadlines {
     /// Outages do not count, because they begin and end with activity.
     fn max_sleep(&self) -> Duration {
         let next = self.episodes.map_or(self.sweep, |episodes| episodes.min(self.sweep));
-        next.saturating_duration_since(Instant::now()).min(IDLE_REPLAY_INTERVAL)
+        next.saturating_duration_since(Instant::now()).min(timing::interval(IDLE_REPLAY_INTERVAL))
     }
 }
 

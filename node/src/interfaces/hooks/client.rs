@@ -20,6 +20,7 @@ use crate::{
     conversations::{Event, Kind, Origin, Reply, digest},
     interfaces::client::remote::Remote,
     sharing::mailbox::{Drift, Invitation, team_bank},
+    timing,
     workspace::{
         coding_agents::Agent,
         notes,
@@ -43,7 +44,7 @@ pub(crate) fn run(
     input: &[u8],
     start: std::time::Instant,
 ) -> Result<Option<Value>, ClientError> {
-    let deadline = Instant::from_std(start) + REPLY_TIMEOUT;
+    let deadline = Instant::from_std(start) + timing::wait(REPLY_TIMEOUT);
     let json = parse_json(input)?;
     if let Some(approval) = agent.approve(&json) {
         return Ok(Some(approval));
@@ -220,4 +221,14 @@ fn event_id(report: &Report) -> io::Result<String> {
         (Some(call), Kind::Tool { action, observation }) => digest(&[call, action, observation]),
         _ => format!("{:016x}", getrandom::u64().map_err(io::Error::other)?),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_wait_for_a_reply_fits_the_second_that_codex_allows() {
+        assert!(timing::wait(REPLY_TIMEOUT) < Duration::from_secs(1));
+    }
 }

@@ -6,7 +6,7 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 
-use crate::{api::TimeMs, workspace::project::remote};
+use crate::{api::TimeMs, timing, workspace::project::remote};
 
 /// The time between two pushes to a repository. It keeps them within six a minute, which GitHub recommends.
 pub(super) const PUSH_SPACING: Duration = Duration::from_secs(12);
@@ -58,7 +58,7 @@ fn key(url: &str) -> String {
 
 /// Whether a push at `time` leaves room for another now.
 pub(super) fn allows_next_push(time: TimeMs) -> bool {
-    between(time, TimeMs::now()) >= PUSH_SPACING
+    between(time, TimeMs::now()) >= timing::interval(PUSH_SPACING)
 }
 
 /// How freely a sync may push.
@@ -154,15 +154,15 @@ impl Schedule {
         let quiet = Duration::from_millis(ended.0.saturating_sub(self.active.0));
         let regular = quiet.clamp(self.interval, self.idle_interval);
         let pause = if self.failures > 0 {
-            FIRST_RETRY.saturating_mul(1 << (self.failures - 1).min(16)).min(regular.max(MAX_RETRY))
+            timing::interval(FIRST_RETRY).saturating_mul(1 << (self.failures - 1).min(16)).min(regular.max(MAX_RETRY))
         } else if self.deferrals > 0 {
-            PUSH_SPACING + self.jitter
+            timing::interval(PUSH_SPACING + self.jitter)
         } else if has_news {
-            GATHERING.min(regular)
+            timing::interval(GATHERING).min(regular)
         } else {
             regular
         };
-        if self.is_awaited { pause.min(self.interval / START_DIVISOR) } else { pause }
+        if self.is_awaited { pause.min(timing::interval(self.interval / START_DIVISOR)) } else { pause }
     }
 
     /// The pace of a background sync. A retry does not yield, which would hide whether the failure lasts.
