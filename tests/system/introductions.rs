@@ -46,7 +46,14 @@ fn who_forbids_introductions_is_told_of_nobody_and_tells_of_nobody() {
     for guest in &guests {
         join(&host, guest);
     }
-    // Long enough for the rounds in which others would have been told.
-    std::thread::sleep(std::time::Duration::from_secs(3));
+    // A host that does introduce sets the pace. Its guests join later, one after the other, so the first host has had
+    // the time for two rounds of introductions when they have met.
+    let control = Node::started("control");
+    let [east, west, late] = ["east", "west", "late"].map(Node::started);
+    join(&control, &east);
+    for guest in [&west, &late] {
+        join(&control, guest);
+        until("an introduction", PATIENCE, || east.is_connected(&guest.id()).then_some(()));
+    }
     assert!(guests[0].peer(&guests[1].id()).is_none() && guests[1].peer(&guests[0].id()).is_none());
 }

@@ -18,6 +18,7 @@ use folklore_store::{
     jobs::MAX_JOBS,
 };
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 const MAIL: &str = "jane.roe@quayhotels.fr";
 
@@ -292,13 +293,15 @@ async fn a_label_that_comes_while_a_model_is_asked_counts_and_not_what_the_model
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
     let path = unlabelled_run();
-    // The verdict at once, the lessons after a while.
-    fake.plan([Act::Well, Act::After(Duration::from_secs(4))], None);
+    // The verdict at once, the lessons only after the label.
+    let labelled = CancellationToken::new();
+    fake.plan([Act::Well, Act::After(labelled.clone())], None);
     import(&node, &path.display().to_string(), "openai").await;
     common::until("the lessons are asked for", async || fake.requests().len() == 2).await;
     let labels = file(dir.path(), "labels.json", &[json!({"instance_id": "acme__parcel-11", "resolved": true})]);
     let done = node.import(&json!({"paths": [path], "induce": "openai", "outcomes": labels})).await;
     assert_eq!(done["overruled"][0]["label"], "success", "{done}");
+    labelled.cancel();
     until_empty(&node).await;
     assert_eq!(fake.requests().len(), 3, "the lessons are asked for again");
     for lesson in lessons(&node).await {

@@ -116,7 +116,9 @@ fn what_a_refusal_says_fits_a_message() {
     let mut node = node();
     effects(&mut node, Event::Connected { peer: PEER, dialled: None }, 0);
     let other = Event::Malformed { peer: PEER, error: DecodeError::Version { found: 255 } };
-    for effect in effects(&mut node, other, 1) {
+    let out = effects(&mut node, other, 1);
+    assert_eq!(refusals(&out), [RefusalCode::Version]);
+    for effect in out {
         if let Effect::Send { message, .. } = effect {
             assert_eq!(Message::decode(&message.encode()), Ok(message));
         }

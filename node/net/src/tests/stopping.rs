@@ -14,12 +14,18 @@ async fn a_shutdown_ends_every_task() {
     let before = tasks();
     let (mut one, mut two) = (Node::start(1).await, Node::start(2).await);
     one.join(&mut two).await;
-    one.handle().dial(DialTarget { peer: None, addresses: vec!["192.0.2.1:1".to_owned()] }).expect("a sound target");
+    // These handshakes are never answered. The dial of `two` begins first, so it times out first.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    for node in [&two, &one] {
+        let addresses = vec![silent.local_addr().expect("an address").to_string()];
+        node.handle().dial(DialTarget { peer: None, addresses }).expect("a sound target");
+    }
     assert!(tasks() > before);
     let (handle, two_key) = (one.handle().clone(), two.key());
-    let begun = Instant::now();
     one.stop().await;
-    assert!(begun.elapsed() < Duration::from_secs(5));
+    while let Ok(event) = two.network.events.try_recv() {
+        assert!(!matches!(event, NetworkEvent::DialFailed { .. }), "the shutdown waited for its dial: {event:?}");
+    }
     two.stop().await;
     until("all tasks have ended", || tasks() == before).await;
 

@@ -3,10 +3,11 @@
 use std::{
     path::PathBuf,
     sync::{Arc, Mutex},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use folklore_protocol::lesson::{LessonDraft, LessonKind};
+use folklore_tests::PATIENCE;
 use tokio::sync::{Notify, mpsc};
 
 use crate::api::*;
@@ -33,7 +34,8 @@ impl Double {
 
     /// Waits until something that holds `text` was noted.
     pub(crate) async fn until_noted(&self, text: &str) {
-        for _ in 0..500 {
+        let deadline = Instant::now() + PATIENCE;
+        while Instant::now() < deadline {
             if self.was_asked().contains(text) {
                 return;
             }
@@ -446,7 +448,8 @@ impl MemoryApi for Double {
         Ok(RefineResponse { prompt: "Look over your own run".into(), estimated_tokens: 6, lessons: vec![] })
     }
 
-    /// One run and one lesson a file. A file called `bad` is skipped; one called `wait` waits for a word from the test.
+    /// One run and one lesson a file. A file called `bad` is skipped; one called `wait` waits for a word from the test,
+    /// and one called `outlast` until the server has noticed that the client left.
     async fn import(&self, request: ImportRequest, events: mpsc::Sender<ImportEvent>) -> Answer<ImportResponse> {
         self.note(&request);
         if request.format.as_deref() == Some("unknown") {
@@ -463,6 +466,9 @@ impl MemoryApi for Double {
             let name = PathBuf::from(&path).file_name().unwrap_or_default().to_string_lossy().into_owned();
             if name == "wait" {
                 self.next_file.notified().await;
+            }
+            if name == "outlast" {
+                events.closed().await;
             }
             let skipped = match name.as_str() {
                 "bad" => vec![Skipped { path: path.clone(), item: None, reason: "bad is empty".into() }],

@@ -248,15 +248,12 @@ async fn an_import_tells_each_file_and_ends_with_the_sum() {
 #[tokio::test]
 async fn an_import_whose_client_left_ends_with_the_file_it_was_at() {
     let server = open().await;
-    let mut response = server.post("/v1/import", r#"{"paths":["/wait","/after"]}"#).send().await.unwrap();
+    let mut response = server.post("/v1/import", r#"{"paths":["/outlast","/after"]}"#).send().await.unwrap();
     assert!(response.chunk().await.unwrap().is_some());
     drop(response);
-    // Until the server has noticed, the channel is open; the double would go on to the next file.
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    server.memory.next_file.notify_one();
     server.memory.until_noted("import stopped").await;
     let asked = server.memory.was_asked();
-    assert!(asked.contains(r#"("file done", "wait")"#) && !asked.contains(r#""after")"#), "{asked}");
+    assert!(asked.contains(r#"("file done", "outlast")"#) && !asked.contains(r#""after")"#), "{asked}");
 }
 
 #[tokio::test]

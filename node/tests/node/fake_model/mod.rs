@@ -1,9 +1,8 @@
 //! A chat model on loopback that can misbehave in every way that services do.
 
-use std::time::Duration;
-
 use axum::{body::Body, http::Response};
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 use crate::fake_service::{self, breaks_off, is_slow, refuses, says};
 
@@ -23,8 +22,8 @@ pub enum Act {
     As(Generation),
     /// A status, and how many seconds to wait where one is named.
     Status(u16, Option<u32>),
-    /// The same after a while.
-    After(Duration),
+    /// A good answer, once the test has cancelled this token.
+    After(CancellationToken),
     /// Not within the patience of anybody here.
     Slow,
     /// A good answer that breaks off in the middle of the stream.
@@ -198,8 +197,8 @@ pub async fn answer(act: Act, path: String, body: Value) -> Response<Body> {
         Act::Raw(text) => says(text),
         Act::Huge(bytes) => says(form(&"x".repeat(bytes), false, None)),
         Act::Status(status, wait) => refuses(status, wait, "{\"error\": {\"message\": \"no\"}}"),
-        Act::After(pause) => {
-            tokio::time::sleep(pause).await;
+        Act::After(release) => {
+            release.cancelled().await;
             says(form(&good_answer(&body), false, None))
         }
         Act::Slow => is_slow().await,
