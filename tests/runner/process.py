@@ -1,0 +1,44 @@
+"""Runs the commands of the test suites."""
+
+import os
+import subprocess
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+@dataclass
+class Finished:
+    status: int
+    # The lines of stdout and stderr, each with the seconds from the start until it arrived.
+    lines: list[tuple[float, str]]
+
+    @property
+    def output(self) -> str:
+        return "".join(line for _, line in self.lines)
+
+
+def run(command: Sequence[str | Path], cwd: Path = ROOT, **variables: str) -> Finished:
+    began = time.monotonic()
+    with subprocess.Popen(
+        command,
+        cwd=cwd,
+        env=os.environ | variables,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        encoding="utf-8",
+        errors="replace",
+    ) as process:
+        lines = [(time.monotonic() - began, line) for line in process.stdout or ()]
+    return Finished(process.returncode, lines)
+
+
+def succeeds(*command: str) -> bool:
+    try:
+        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True).returncode == 0
+    except OSError:
+        return False
