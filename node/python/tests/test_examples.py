@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from daemons import ROOT, Daemon
+from daemons import ROOT, TIMEOUT, Daemon
 
 EXPECTED = {
     "README.md": "add `-lm` to the command",
@@ -34,4 +34,6 @@ def test_example_prints_its_lesson(source: Path, new_daemon: Callable[[], Daemon
         code = "\n".join(re.findall(r"```python\n(.*?)```", code, re.DOTALL))
     env = os.environ | {"FOLKLORE_DATA": str(new_daemon().home)}
     command = [sys.executable, "-c", LOOPBACK_ONLY + code]
-    assert EXPECTED[source.name] in subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=120)
+    # In a new environment, the first import of a framework compiles thousands of modules.
+    printed = subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=5 * TIMEOUT)
+    assert EXPECTED[source.name] in printed
