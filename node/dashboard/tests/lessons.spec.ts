@@ -58,7 +58,7 @@ test("a lesson is rated, corrected and withdrawn, and its history shows it", asy
   await expect(heading(ui)).toHaveText("Link libm last");
   expect(daemon.cli("recall", LINK_ERROR)).toContain("after the source files");
   await ui.goBack();
-  await expect(card(ui, "Reputation")).toContainText("withdrawn");
+  await expect(card(ui, "Reputation")).toContainText("replaced");
   await history.getByRole("link", { name: "Replaced by a correction" }).click();
   await button(ui, "Remove").click();
   await submit(ui, "Remove", { Reason: "The build file does this now" });
@@ -205,15 +205,17 @@ test("a lesson is taught with phrases and a project, and the reply is shown", as
   await expect(card(ui, "Just saved")).toContainText("held until you approve it");
 });
 
-test("a lesson that a teammate's correction replaces is marked", async ({ ui, daemon, startDaemon }) => {
+test("a lesson that a teammate's correction replaces is marked, and not rated", async ({ ui, daemon, startDaemon }) => {
   const lab = await startDaemon();
   const id = await daemon.teach("Run make db", "Run make db before the tests.");
   daemon.invite(lab, "lab");
   lab.cli("sync", "--wait");
   await lab.post("lessons/edit", { id, title: "Run make testdb", content: "Run make testdb before the tests." });
   await open(ui, "Lessons");
-  await expect(card(ui, "Lessons").locator("tbody tr")).toContainText([/testdb/, /make db.*replaced$/]);
-  await ui.getByRole("link", { name: "Run make db" }).click();
+  await expect(card(ui, "Lessons").locator("tbody tr")).toHaveText([/testdb/]);
+  await ui.goto(`${daemon.url}/ui/#/lessons/${id}`);
+  await expect(card(ui, "Reputation")).toContainText(/replaced.*Hurt0/);
+  await expect(card(ui, "Evidence and history")).toContainText(/replacedlab.*Replaced by a correction/);
   await card(ui, "Reputation").getByRole("link", { name: "its correction" }).click();
   await expect(heading(ui)).toHaveText("Run make testdb");
 });

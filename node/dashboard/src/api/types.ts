@@ -113,6 +113,7 @@ export interface Hit {
   bank_name: string | null;
   error_match: boolean;
   held?: string;
+  rivals?: { id: string; by: string; content: string }[];
   explain?: { standing_factor: number; gate: { reached: number; bar: number; passes: boolean } };
 }
 
@@ -136,21 +137,39 @@ export interface ShownLesson {
   why: { summary: string; injectable: boolean; held: string | null; votes: { node: string; vote: string }[] };
 }
 
+export interface Superseded {
+  id: string;
+  effect: "withdrawn" | "unchanged";
+  reason?: string;
+}
+
+export interface RelatedLesson {
+  id: string;
+  content: string;
+}
+
 export interface Taught {
   id: string;
   merged_into: string | null;
   bank: string;
   redacted: { rule: string; count: number }[];
-  superseded?: { effect: "withdrawn" | "rated-hurt" | "unchanged" };
+  state?: string;
+  superseded?: Superseded;
+  also_superseded?: Superseded[];
   held?: string;
   warning?: string;
   confirmed?: boolean;
-  closest?: { id: string; content: string }[];
+  echo?: boolean;
+  rivals?: RelatedLesson[];
+  folded?: RelatedLesson[];
+  closest?: RelatedLesson[];
   ignored_phrases?: string[];
   unstored_phrases?: string[];
 }
 
 export type Decision = "approve" | "endorse" | "dispute" | "withdraw";
+
+export type ConflictKind = "rivals" | "opposites" | "folded";
 
 export interface ReviewItem {
   id: string;
@@ -159,6 +178,7 @@ export interface ReviewItem {
   reason: string;
   text: string;
   actions: Decision[];
+  conflict?: { kind: ConflictKind; others: string[]; by: string };
 }
 
 export interface Run {

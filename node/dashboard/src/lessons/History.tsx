@@ -14,7 +14,7 @@ export function History({ shown: { claims, members, bank } }: { shown: ShownLess
         .map(({ author, seq, at, claim, reason, evidence }) => (
           <li key={`${author} ${seq}`} class="stack tight">
             <p class="meta">
-              <Badge state={claim} />
+              <Badge state={claim === "withdrawn" && successorIn(reason) ? "replaced" : claim} />
               <span title={author}>{names.get(author)}</span>
               <Ago time={at} />
             </p>
@@ -36,7 +36,11 @@ export function History({ shown: { claims, members, bank } }: { shown: ShownLess
   );
 }
 
+function successorIn(reason = ""): string | undefined {
+  return /^superseded by (\w+)$/.exec(reason)?.[1];
+}
+
 function Reason({ text, bank }: { text: string; bank: string }) {
-  const successor = /^superseded by (\w+)$/.exec(text)?.[1];
+  const successor = successorIn(text);
   return <p>{successor ? <a href={lessonHref(successor, bank)}>Replaced by a correction</a> : text}</p>;
 }

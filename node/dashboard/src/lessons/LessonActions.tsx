@@ -25,7 +25,7 @@ export function LessonActions({ shown: { lesson, bank, standing, why } }: { show
     <div class="actions">
       <ActionButton label="It helped" action={() => rate("helped")} />
       <ActionButton label="It hurt" action={() => rate("hurt")} />
-      <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={id} />
+      <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={[id]} />
       {why.held ? <DecisionButton decision="approve" {...target} /> : <PinButton lessons={lessons} />}
       <DecisionButton decision="endorse" {...target} />
       <DecisionButton decision="dispute" {...target} />

@@ -11,6 +11,8 @@ import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { PAGE, Pager } from "../ui/Pager";
+import { ConflictItem } from "./ConflictItem";
+import { conflictsIn } from "./conflicts";
 import { DecisionButton } from "./DecisionButton";
 
 export function ReviewPage() {
@@ -19,7 +21,7 @@ export function ReviewPage() {
   return (
     <Page
       title="What needs a decision?"
-      lead="Lessons that look dangerous, are disputed or wait for a curator, and lessons not yet written."
+      lead="Lessons that look dangerous, disagree, are disputed or wait for a curator, and lessons not yet written."
     >
       <Card title="Review queue">
         <Loaded query={queue}>
@@ -32,9 +34,14 @@ export function ReviewPage() {
                 </Empty>
               )}
               <ul class="rows">
-                {lessons.map((item) => (
-                  <Item key={item.bank + item.id} item={item} />
+                {conflictsIn(lessons).map((conflict) => (
+                  <ConflictItem
+                    key={conflict.bank + conflict.kind + conflict.ids.join()}
+                    conflict={conflict}
+                    items={lessons}
+                  />
                 ))}
+                {lessons.map((item) => !item.conflict && <Item key={item.bank + item.id} item={item} />)}
               </ul>
               <Pager offset={offset} total={total} onChange={setOffset} />
             </>

@@ -22,6 +22,11 @@ export function SearchHit({ hit, rank }: { hit: Hit; rank?: number }) {
         <p class="excerpt">
           <Prose text={hit.lesson.content} />
         </p>
+        {hit.rivals?.map(({ id, by, content }) => (
+          <p key={id} class="notice warn">
+            In conflict with <a href={lessonHref(id, hit.bank)}>a correction by {by}</a>: <Prose text={content} />
+          </p>
+        ))}
         <RankReason hit={hit} />
       </div>
     </li>

@@ -8,7 +8,7 @@ interface Props {
 
 /** A lesson's state. A correction or a hold takes its place, because agents then do not get the lesson. */
 export function StateBadge({ state, held, replacedBy }: Props) {
-  if (state === "withdrawn") return <Badge state={state} />;
   if (replacedBy) return <Badge state="replaced" />;
+  if (state === "withdrawn") return <Badge state={state} />;
   return <Badge state={held ? "held" : state} />;
 }

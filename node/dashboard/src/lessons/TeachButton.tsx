@@ -1,25 +1,22 @@
 import { call } from "../api/client";
 import { may } from "../api/session";
 import type { Draft, Taught } from "../api/types";
-import { projectOf } from "../format";
+import { plural, projectOf } from "../format";
 import { lessonHref } from "../router";
 import { dialog } from "../ui/Dialog";
 import { LessonFields } from "./LessonFields";
-import { lastTaught } from "./TeachResult";
+import { allSuperseded, lastTaught } from "./TeachResult";
 import { TRIGGERS_TAG } from "./triggers";
 
-const EFFECTS = {
-  withdrawn: "Saved the correction and withdrew the old lesson.",
-  "rated-hurt": "Saved the correction. The old lesson has another author, so it was rated harmful, not withdrawn.",
-  unchanged: "The old lesson stays: the correction is the same, or cannot be recalled yet.",
-};
+/** The tags by which the daemon records what a lesson replaces. */
+const HISTORY_TAGS = ["supersedes:", "proposes:", "folds:"];
 
 interface Props {
   label: string;
   bank?: string;
   draft?: Partial<Draft>;
-  /** The id of the lesson to correct. */
-  supersedes?: string;
+  /** The ids of the lessons to replace. */
+  supersedes?: string[];
 }
 
 export function TeachButton({ label, bank, draft = {}, supersedes }: Props) {
@@ -42,24 +39,39 @@ export function TeachButton({ label, bank, draft = {}, supersedes }: Props) {
         .filter(Boolean),
       project: keepsProject ? undefined : project || undefined,
       bank: field("bank") || undefined,
-      supersedes,
+      supersedes: supersedes?.join(","),
     });
     location.hash = lessonHref(taught.merged_into ?? taught.id, taught.bank);
     lastTaught.set(taught);
     return outcome(taught);
   };
-  const body = <LessonFields draft={draft} bank={bank} />;
+  const body = (
+    <>
+      {supersedes && (
+        <p>
+          This text replaces {supersedes.length > 1 ? `the ${supersedes.length} lessons` : "the lesson"} for all members
+          of the bank. No author loses trust by that.
+        </p>
+      )}
+      <LessonFields draft={draft} bank={bank} />
+    </>
+  );
   return <button onClick={() => dialog.set({ title: label, body, submitLabel: "Save", submit })}>{label}</button>;
 }
 
 /** The tags that a correction takes from the old lesson. */
 function inheritedTags(tags: string[], keepsProject: boolean): string[] {
   // A `fix:` tag identifies the old advice, and would make the correction count as a duplicate of it.
-  const dropped = keepsProject ? ["fix:"] : ["fix:", "project:"];
+  const dropped = ["fix:", ...HISTORY_TAGS, ...(keepsProject ? [] : ["project:"])];
   return tags.filter((tag) => tag !== TRIGGERS_TAG && !dropped.some((prefix) => tag.startsWith(prefix)));
 }
 
-function outcome({ superseded, confirmed }: Taught): string {
-  if (superseded) return EFFECTS[superseded.effect];
-  return confirmed ? "The project already has this lesson, so it was confirmed." : "Saved the lesson.";
+function outcome(taught: Taught): string {
+  const superseded = allSuperseded(taught);
+  const replaced = superseded.filter(({ effect }) => effect === "withdrawn");
+  if (replaced.length > 0) return `Saved the correction. It replaces ${plural(replaced.length, "lesson")}.`;
+  if (superseded.length > 0) return "No lesson is replaced so far.";
+  if (taught.state === "withdrawn") return "This text was removed or replaced earlier, so agents do not get it.";
+  if (taught.echo) return "An agent was just given this lesson, so repeating it is no confirmation.";
+  return taught.confirmed ? "The project already has this lesson, so it was confirmed." : "Saved the lesson.";
 }
