@@ -17,7 +17,20 @@ from ._run import Run
 from ._run_lock import RunLock, RunLocks
 from ._text import MAX_TASK_BYTES, clip
 from ._transport import Connections, Transport
-from ._types import ClosestLesson, Context, Hit, Json, Kind, Lesson, Standing, Taught, Verdict, decode
+from ._types import (
+    ClosestLesson,
+    Context,
+    Hit,
+    Json,
+    Kind,
+    Lesson,
+    Rival,
+    Standing,
+    Superseded,
+    Taught,
+    Verdict,
+    decode,
+)
 
 MAX_HITS = 100
 # What fits into a tag after "project:".
@@ -122,13 +135,14 @@ class Memory:
         kinds: Sequence[Kind] = (),
         min_score: float | None = None,
     ) -> list[tuple[Hit, Context]]:
-        """Up to `k` lessons that pass the rules of `context`, each in its own block."""
+        """Up to `k` lessons that pass the rules of `context`, each in its own block with its rivals."""
         bank = self.bank or next((each["id"] for each in self.request("banks")["banks"] if each["default"]), None)
         count = min(k + SPARE_HITS, MAX_HITS)
         found: list[tuple[Hit, Context]] = []
         ranking = {"diverse": 0.3 if diverse else None, "kinds": list(kinds), "min_score": min_score}
         for hit in self._hits("search", task=clip(query), k=count, bank=bank, **ranking):
-            if len(found) < k and (context := self._context(query="", candidates=[hit.lesson.id])):
+            is_given = any(hit.lesson.id in block.lessons for _, block in found)
+            if len(found) < k and not is_given and (context := self._context(query="", candidates=[hit.lesson.id])):
                 found.append((hit, context))
         return found
 
@@ -165,17 +179,18 @@ class Memory:
         not_when: str = "",
         domain: str = "",
         tags: Sequence[str] = (),
-        supersedes: str | None = None,
+        supersedes: str | Sequence[str] | None = None,
+        same_as: str | None = None,
         when: str | Sequence[str] = (),
         project: str | None = None,
     ) -> str:
-        """Store a lesson, optionally in place of the lesson `supersedes`, and return its id.
+        """Store a lesson, optionally in place of the lessons `supersedes`, and return its id.
 
-        `when` and `project` are as for `note`, but the lesson has a project only if one is given here.
+        `same_as`, `when` and `project` are as for `note`, but the lesson has a project only if one is given here.
         """
         lesson = {"kind": kind, "title": title, "content": content, "domain": domain, "tags": list(tags)}
         conditions = {"task": task, "applies_when": applies_when, "not_when": not_when}
-        target = {"bank": self.bank, "supersedes": supersedes, "project": project}
+        target = {"bank": self.bank, "supersedes": _joined(supersedes), "same_as": same_as, "project": project}
         return _only_id(self._teach({**lesson, **conditions, **target}, when))
 
     def note(
@@ -185,7 +200,8 @@ class Memory:
         when: str | Sequence[str] = (),
         project: str | None = None,
         decision: bool = False,
-        supersedes: str | None = None,
+        supersedes: str | Sequence[str] | None = None,
+        same_as: str | None = None,
     ) -> Taught:
         """Record one fact about a project, and return the daemon's reply for its author.
 
@@ -193,12 +209,13 @@ class Memory:
             when: Phrases that will appear word for word in the output, command or request that needs it.
             project: A name or git remote. Defaults to the client's.
             decision: It records a decision, which only its phrases or a matching task bring up.
-            supersedes: The lesson that it replaces.
+            supersedes: The lesson that it replaces, or up to 8 of them.
+            same_as: A lesson that says the same. That one is confirmed, and this text is not kept.
         """
         project = project or self.project
         if not (project or when or decision):
             raise ValueError("a note needs a project or a phrase; use teach for a general lesson")
-        target = {"bank": self.bank, "supersedes": supersedes, "project": project}
+        target = {"bank": self.bank, "supersedes": _joined(supersedes), "same_as": same_as, "project": project}
         return self._teach({"content": content, "decision": decision or None, **target}, when)
 
     def answer(self, episode: str, content: str, *, tags: Sequence[str] = (), when: str | Sequence[str] = ()) -> str:
@@ -269,11 +286,15 @@ class Memory:
         # An older daemon refuses fields that it does not know, so unused ones are left out.
         fields = {name: value for name, value in {**lesson, "when": phrases or None}.items() if value is not None}
         reply = self.request("teach", fields)
+        superseded = [reply["superseded"], *reply.get("also_superseded", [])] if reply.get("superseded") else []
         return decode(
             Taught,
             reply,
             id=reply["merged_into"] or reply["id"],
             closest=[decode(ClosestLesson, known) for known in reply.get("closest", [])],
+            rivals=[decode(ClosestLesson, rival) for rival in reply.get("rivals", [])],
+            folded=[decode(ClosestLesson, known) for known in reply.get("folded", [])],
+            superseded=[decode(Superseded, old) for old in superseded],
             redacted=[found["rule"] for found in reply["redacted"]],
         )
 
@@ -282,15 +303,33 @@ class Memory:
 
     def _hits(self, route: str, **fields: object) -> list[Hit]:
         return [
-            decode(Hit, hit, lesson=decode(Lesson, hit["lesson"]), standing=decode(Standing, hit["standing"]))
+            decode(
+                Hit,
+                hit,
+                lesson=decode(Lesson, hit["lesson"]),
+                standing=decode(Standing, hit["standing"]),
+                rivals=[decode(Rival, rival) for rival in hit.get("rivals", [])],
+            )
             for hit in self.request(route, fields)["hits"]
         ]
 
 
+def _joined(ids: str | Sequence[str] | None) -> str | None:
+    """Every release takes `supersedes` as a string."""
+    if ids is None or isinstance(ids, str):
+        return ids
+    return ",".join(ids) or None
+
+
 def _only_id(taught: Taught) -> str:
-    """A caller that gets only the id learns from the log which phrases will not bring the lesson up."""
+    """A caller that gets only the id learns from the log about lost phrases, lessons that stay, and rivals."""
     if phrases := taught.ignored_phrases + taught.unstored_phrases:
         logger.warning("Lesson %s does not have the phrases %s", taught.id, phrases)
+    for old in taught.superseded:
+        if old.reason:
+            logger.warning("Lesson %s is not replaced: %s", old.id, old.reason)
+    if taught.rivals:
+        logger.warning("Lesson %s is in conflict with %s", taught.id, [rival.id for rival in taught.rivals])
     return taught.id
 
 

@@ -53,6 +53,17 @@ class ClosestLesson:
 
 
 @dataclass(frozen=True)
+class Superseded:
+    """A lesson that a new one was to replace."""
+
+    id: str
+    effect: str
+    """`withdrawn` or `unchanged`. A daemon up to release 0.1.0 answers `rated-hurt` for a teammate's lesson."""
+    reason: str | None = None
+    """Why it is unchanged."""
+
+
+@dataclass(frozen=True)
 class Taught:
     """What became of a note."""
 
@@ -60,7 +71,7 @@ class Taught:
     """The stored lesson, or the known one that it confirmed."""
     confirmed: bool = False
     closest: list[ClosestLesson] = field(default_factory=list)
-    """To replace one of these, give its id as `supersedes`."""
+    """Teach again with `supersedes` to replace some of these, or with `same_as` if one says the same."""
     held: str | None = None
     """The danger for which it waits for `folklore approve`."""
     redacted: list[str] = field(default_factory=list)
@@ -71,6 +82,14 @@ class Taught:
     """After a confirmation, the phrases that the known lesson lacks."""
     warning: str | None = None
     """Why the bank's members will not get it."""
+    superseded: list[Superseded] = field(default_factory=list)
+    """The lessons named in `supersedes`, and their word-for-word copies."""
+    echo: bool = False
+    """It repeats a lesson that an agent of this node was just given, and so confirms nothing."""
+    rivals: list[ClosestLesson] = field(default_factory=list)
+    """Other corrections of the same lesson. To settle the conflict, supersede these and `id` with one text."""
+    folded: list[ClosestLesson] = field(default_factory=list)
+    """Lessons that seem to repeat the corrected advice. Agents no longer get them unasked."""
 
 
 @dataclass(frozen=True)
@@ -84,6 +103,16 @@ class Standing:
 
 
 @dataclass(frozen=True)
+class Rival:
+    """Another correction of the lesson that a hit corrects. Its text and its author's name are untrusted."""
+
+    id: str
+    by: str
+    """Who taught it and when, as in `ann, 2026-03-14`."""
+    content: str
+
+
+@dataclass(frozen=True)
 class Hit:
     """A recalled lesson with its score and origin."""
 
@@ -93,6 +122,8 @@ class Hit:
     authors: list[str]
     bank_name: str | None = None
     error_match: bool = False
+    rivals: list[Rival] = field(default_factory=list)
+    """The lessons that are in conflict with it. Show them wherever you show `lesson`."""
 
 
 @dataclass(frozen=True)
