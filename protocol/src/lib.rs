@@ -122,6 +122,7 @@ pub use message::{Item, Message};
 pub use model::{
     admission::{AuthorUsage, Usage},
     extension::Extension,
+    history::{History, IdPrefix},
     roster::{Change, Denial, InvitationState, Role, Roster, Status, Voice},
     statement::{Invitation, InvitationId, Statement},
     trust::{Assessment, Basis, Credibility, Disclosure, Discount, Fingerprint, Viewer, Vote, VoteKind},

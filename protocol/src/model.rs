@@ -5,6 +5,7 @@ pub mod bank;
 pub mod canonical;
 pub mod claim;
 pub(crate) mod extension;
+pub(crate) mod history;
 mod id_tree;
 pub mod identity;
 pub mod known;

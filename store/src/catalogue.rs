@@ -15,6 +15,7 @@ mod entries;
 mod erasure;
 mod error_match;
 mod governance;
+mod history;
 mod index;
 mod indexing;
 mod keys;
@@ -50,7 +51,7 @@ use std::{
 
 use folklore_protocol::{
     Assessment, AuthorId, AuthorUsage, BankId, Claim, Denial, Lesson, LessonId, Policy, Record, RecordId, Roster,
-    Search, SearchHits, Standing, State, Statement,
+    Search, SearchHits, Standing, State, Statement, Voice,
 };
 use parking_lot::RwLockReadGuard;
 
@@ -247,6 +248,26 @@ impl Catalogue {
     /// A lesson's trust level in a bank with the reasons. `None` if it has no records there, or one is unreadable.
     pub fn assess(&self, bank: &BankId, id: &LessonId) -> Option<Assessment> {
         self.index.assess(bank, id)
+    }
+
+    /// The current lessons that have taken the place of a lesson in a bank, ascending. Several are rivals.
+    pub fn current_versions(&self, bank: &BankId, id: &LessonId) -> Vec<LessonId> {
+        history::read(&self.index, bank, |history, is_current| history.current_versions(id, is_current))
+    }
+
+    /// The other current lessons that correct the same lesson as this one, ascending.
+    pub fn rivals(&self, bank: &BankId, id: &LessonId) -> Vec<LessonId> {
+        history::read(&self.index, bank, |history, is_current| history.rivals(id, is_current))
+    }
+
+    /// A bank's groups of rival corrections.
+    pub fn conflicts(&self, bank: &BankId) -> Vec<Vec<LessonId>> {
+        history::read(&self.index, bank, |history, is_current| history.conflicts(is_current))
+    }
+
+    /// The voices whose lessons and votes this node no longer counts in a bank.
+    pub fn distrusted(&self, bank: &BankId) -> BTreeSet<Voice> {
+        self.index.read().bank_state(bank).map(|state| state.trust.distrusted.clone()).unwrap_or_default()
     }
 
     /// A live `Taught` record of a stored lesson, from `bank` or else from the bank that gives it the highest weight.

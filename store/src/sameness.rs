@@ -9,13 +9,12 @@
 //! | same fix | all text, if the error and fix tags are equal | [`FixKey`], [`identity`], [`is_same_finding`] | merge what the rules find, and give it once in a conversation |
 //! | same advice | filler words, the title, the error that a remedy answers | [`Advice`] | list, inject, edit and remove lessons as one |
 //! | near copy | a moved clause, an added sentence | [`Gist`], [`adds_nothing`] | merge lessons that were extracted from labelled runs |
-//! | | the order of clauses, an occasional synonym | [`Wording::is_near_copy_of`] | count an agent's fact as a confirmation |
 //! | | a fifth of the words | `shares_most_words` | drop a lesson that its run had been given |
-//! | same fact | the wording, but no number, negation or exchanged word | [`Wording::is_same_fact`] | give only the latest of several stored facts |
+//! | same fact | the wording, but no number, negation or exchanged word | [`Wording::is_same_fact`] | give a fact's other wordings last |
 //!
-//! Near copies have three tests, because each is tuned to one kind of text. [`Profile`] combines the last three levels
-//! for the lessons of a conversation. The functions are pure: the catalogue and the node's `ingest` look for candidates
-//! and decide whose lesson may stand in for whose.
+//! What a model or a person wrote is merged only up to the same advice. The looser tests of [`Wording`] and
+//! [`Profile`] nominate lessons to their author or to a reviewer, who decides. The functions are pure: the catalogue
+//! and the node's `ingest` look for candidates and decide whose lesson may stand in for whose.
 
 mod advice;
 mod fix;

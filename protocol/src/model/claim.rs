@@ -22,6 +22,10 @@ pub const MAX_INJECTED: usize = 32;
 
 /// The reason of a withdrawal that also requests erasure. It is stored in signed records, so never edit it.
 const ERASURE_REASON: &str = "[erase everywhere]";
+/// Begins the reason of a replacement, and is followed by the new lesson's id. Stored too.
+const REPLACEMENT_REASON: &str = "superseded by ";
+/// The reason with which a temporary note is ended. Stored too.
+const ENDING_REASON: &str = "its command passes again";
 
 /// The BLAKE3 hash of a run. Links a claim to its source run without revealing the run.
 pub type RunDigest = [u8; 32];
@@ -232,6 +236,26 @@ impl Claim {
     /// Whether the claim is an [erasure](Claim::erasure).
     pub fn is_erasure(&self) -> bool {
         matches!(self, Self::Withdrawn { reason, .. } if reason == ERASURE_REASON)
+    }
+
+    /// A withdrawal that makes `new` the successor of `old`, whoever taught that. See [`History`](crate::History).
+    pub fn replacement(old: LessonId, new: LessonId) -> Self {
+        Self::Withdrawn { lesson_id: old, reason: format!("{REPLACEMENT_REASON}{new}") }
+    }
+
+    /// The new lesson, if the claim is a [replacement](Claim::replacement).
+    pub fn successor(&self) -> Option<LessonId> {
+        let Self::Withdrawn { lesson_id, reason } = self else { return None };
+        reason.strip_prefix(REPLACEMENT_REASON)?.parse().ok().filter(|new| new != lesson_id)
+    }
+
+    /// A withdrawal that ends a temporary note, whoever taught it, because the command that it warns of works again.
+    pub fn ending(lesson_id: LessonId) -> Self {
+        Self::Withdrawn { lesson_id, reason: ENDING_REASON.into() }
+    }
+
+    pub(crate) fn is_ending(&self) -> bool {
+        matches!(self, Self::Withdrawn { reason, .. } if reason == ENDING_REASON)
     }
 
     /// The lesson the claim is about, if it is about one.

@@ -7,6 +7,7 @@ mod ballot;
 mod credibility;
 mod fingerprint;
 mod judge;
+mod withdrawals;
 
 pub use self::{
     assessment::{Assessment, Basis, Disclosure, Discount, Standing, State, Viewer, Vote, VoteKind},

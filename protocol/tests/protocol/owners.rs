@@ -1,6 +1,8 @@
 //! Further owners, handovers, and one person's several machines.
 
-use folklore_protocol::{Change, Claim, Denial, InvitationId, Record, Roster, Statement, Status};
+use folklore_protocol::{
+    Change, Claim, Denial, Disclosure, InvitationId, Record, Roster, State, Statement, Status, Viewer,
+};
 
 use crate::fixture::*;
 
@@ -120,4 +122,31 @@ fn a_person_withdraws_on_one_machine_what_they_taught_on_another() {
         bank.say(by, claim);
     }
     assert!(!is_withdrawn(&bank, 2));
+}
+
+#[test]
+fn what_an_owner_removed_during_its_term_stays_removed_unless_it_is_purged() {
+    let state =
+        |bank: &History, n| bank.tally().assess(&lesson(n), &Viewer::new(id(3))).map(|it| (it.state, it.disclosure));
+    for resigns in [true, false] {
+        let mut bank = team();
+        name(&mut bank, OWNER, 1);
+        (1..=3).for_each(|n| drop(bank.say(2, taught(n))));
+        bank.say(1, withdrawn(1));
+        bank.say(1, Claim::erasure(lesson(2)));
+        if resigns {
+            bank.say(1, Statement::Resigned.to_claim());
+        } else {
+            remove(&mut bank, OWNER, 1);
+        }
+        bank.say(1, withdrawn(3));
+        let expected = [
+            (State::Withdrawn, Disclosure::Withheld),
+            (State::Withdrawn, Disclosure::Erased),
+            (State::Unproven, Disclosure::Shared),
+        ];
+        assert_eq!([1, 2, 3].map(|n| state(&bank, n)), expected.map(Some));
+        decide(&mut bank, OWNER, |roster| roster.remove(&id(1), "", |_| 0, None));
+        assert_eq!(state(&bank, 1), Some((State::Unproven, Disclosure::Shared)));
+    }
 }

@@ -125,3 +125,35 @@ fn copying_good_lessons_does_not_make_up_for_bad_ones() {
     }
     assert_eq!(credibility.distrusted(), [bank.roster().role(&id(2)).voice].into());
 }
+
+#[test]
+fn a_curators_dispute_outweighs_an_earlier_good_experience() {
+    let mut bank = History::with_members([1]);
+    bank.say(1, taught(1));
+    bank.say(ME, rated(1, Helped));
+    bank.say(OWNER, Claim::Disputed { lesson_id: lesson(1), reason: String::new() });
+    assert_eq!((assess(&bank, 1).state, assess(&bank, 1).basis), (State::Disputed, Basis::Curator));
+}
+
+#[test]
+fn a_replacement_needs_a_member_in_a_public_bank_and_a_curator_under_review() {
+    const GUEST: u32 = 50;
+    for (by, is_public, endorsed_only, is_replaced) in [
+        (GUEST, false, false, true),
+        (GUEST, true, false, false),
+        (2, true, false, true),
+        (2, false, true, false),
+        (OWNER, true, true, true),
+    ] {
+        let mut bank = History::with_members([1, 2]);
+        bank.say(OWNER, Claim::Policy(Policy { endorsed_only, ..Policy::default() }));
+        bank.say(1, taught(1));
+        bank.say(by, Claim::replacement(lesson(1), lesson(2)));
+        let mut viewer = Viewer::new(id(ME));
+        viewer.is_public = is_public;
+        let assessment = bank.tally().assess(&lesson(1), &viewer).unwrap();
+        assert_eq!(assessment.basis == Basis::Replaced, is_replaced, "{by} {is_public} {endorsed_only}");
+        // Released nodes still want the text of a lesson that a mere member has replaced.
+        assert_eq!(assessment.disclosure == folklore_protocol::Disclosure::Shared, by != OWNER);
+    }
+}

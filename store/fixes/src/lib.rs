@@ -64,7 +64,7 @@ pub use advice::Recovery;
 pub use analysis::{Analysis, causes};
 pub use applied::applies_fix;
 pub use cause::{Cause, CauseKind, GeneralCause, causes_in};
-pub use conflict::contradicts;
+pub use conflict::{Demands, contradicts};
 pub use correction::corrections;
 pub use dependency::dependencies;
 pub use episode::{Dismissal, EPISODE_STEPS, Ending, Episode, EpisodeTracker, Progress, episodes, passing_tags};

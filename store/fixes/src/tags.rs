@@ -32,6 +32,10 @@ pub const UNTIL_PREFIX: &str = "until:";
 pub const NEEDS_PREFIX: &str = "needs:";
 /// Followed by the start of the id of a lesson that this one replaces.
 pub const SUPERSEDES_PREFIX: &str = "supersedes:";
+/// Followed by the short id of a lesson that this one replaces once a person has approved it.
+pub const PROPOSES_PREFIX: &str = "proposes:";
+/// Followed by the short id of a lesson that seems to repeat the advice which this one corrects.
+pub const FOLDS_PREFIX: &str = "folds:";
 
 /// Reads the tags of a lesson or a run.
 pub trait Tags: AsRef<[String]> {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    AuthorId, Claim, Credibility, Denial, Fingerprint, LessonId, RecordId, Roster, Tally, Usage, Voice,
+    AuthorId, Claim, Credibility, Denial, Fingerprint, History, LessonId, RecordId, Roster, Tally, Usage, Viewer, Voice,
 };
 
 use super::claim_keys::{Claims, author_prefix};
@@ -54,6 +54,15 @@ impl BankState {
             reviewable: SlotSet::default(),
             records: 0,
         }
+    }
+
+    /// The inputs to a lesson's assessment that do not depend on its text.
+    pub fn viewer(&self, me: AuthorId, id: &LessonId) -> Viewer<'_> {
+        let mut viewer = Viewer::new(me);
+        viewer.distrusted = &self.trust.distrusted;
+        viewer.is_public = self.info.is_public();
+        viewer.is_tagged_as_replaced = self.trust.history.is_tagged_as_replaced(id);
+        viewer
     }
 
     pub fn quota_headroom(&self, me: &AuthorId) -> usize {
@@ -111,11 +120,18 @@ pub(super) struct TrustState {
     pub distrusted: BTreeSet<Voice>,
     /// Lessons that a curator withdrew. No set is empty.
     pub overruled: BTreeMap<Fingerprint, BTreeSet<LessonId>>,
+    pub history: History,
 }
 
 impl TrustState {
     pub fn new(roster: Arc<Roster>, credibility: Credibility) -> Self {
-        Self { roster, distrusted: credibility.distrusted(), credibility, overruled: BTreeMap::new() }
+        Self {
+            roster,
+            distrusted: credibility.distrusted(),
+            credibility,
+            overruled: BTreeMap::new(),
+            history: History::default(),
+        }
     }
 
     /// Returns whether anything changed.

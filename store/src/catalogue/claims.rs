@@ -4,11 +4,13 @@
 //! unreadable, the lesson keeps its previous state. Most lessons have one record and are not kept in the tally: that
 //! would take ten times the memory of their entry, and the record is read as fast as the body.
 
-use folklore_protocol::{Assessment, AuthorId, Claim, Fingerprint, Lesson, LessonId, Record, Standing, State, Viewer};
+use folklore_fixes::tags::{TEMPORARY, Tags};
+use folklore_protocol::{Assessment, AuthorId, Claim, Fingerprint, Lesson, LessonId, Record, Standing, State};
 
 use super::{
     claim_keys::{ClaimKey, author_prefix},
     entries::Entry,
+    keys::Key,
     state::Inner,
     summaries::ClaimSummary,
 };
@@ -56,9 +58,11 @@ impl Inner {
         if let Some(cached) = self.cache.get(&bank_state.info.id, id) {
             return self.assess_with(store, number, &cached.lesson, &[]);
         }
-        let mut viewer = Viewer::new(self.me);
-        viewer.distrusted = &bank_state.trust.distrusted;
-        if let Some(entry) = self.entry(id) {
+        let mut viewer = bank_state.viewer(self.me, id);
+        if let Some(slot) = self.slot(id)
+            && let Some(entry) = self.entries.get(slot as usize)
+        {
+            viewer.is_temporary = self.keys.contains(Key::tag(TEMPORARY), slot);
             viewer.has_secret = entry.secret != 0;
             viewer.resembles_withdrawn = bank_state.trust.overruled.contains_key(&entry.fingerprint);
         }
@@ -81,8 +85,8 @@ impl Inner {
         let (mut tally, complete) = self.reads.tally(store, &state.info.owner, &self.claims_of(number, &id));
         let cached = self.cache.get(&state.info.id, &id).into_iter().flat_map(|entry| &entry.records);
         cached.chain(received).for_each(|record| tally.apply(record));
-        let mut viewer = Viewer::new(self.me);
-        viewer.distrusted = &state.trust.distrusted;
+        let mut viewer = state.viewer(self.me, &id);
+        viewer.is_temporary = lesson.tags.has(TEMPORARY);
         viewer.resembles_withdrawn = state.trust.overruled.contains_key(&Fingerprint::of(lesson));
         (state.tally.assess_in(&tally, &id, &viewer), complete)
     }

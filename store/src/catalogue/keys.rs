@@ -12,7 +12,7 @@ use std::{
 };
 
 use folklore_fixes::tags::{RECOVERY, Tags};
-use folklore_protocol::LessonDraft;
+use folklore_protocol::{History, LessonDraft};
 
 use crate::search::sections::{Sections, Writer};
 
@@ -41,6 +41,11 @@ impl Key {
         Self::hash(&["recovery"])
     }
 
+    /// The key of all lessons whose tags name a lesson that they replace.
+    pub fn correction() -> Self {
+        Self::hash(&["correction"])
+    }
+
     fn hash(parts: &[&str]) -> Self {
         Self::of_hash(blake3::hash(parts.join("\0").as_bytes()).as_bytes())
     }
@@ -52,6 +57,7 @@ impl Key {
     /// The keys under which a lesson with this [text hash](super::text_hash) is indexed.
     pub fn all(lesson: &LessonDraft, text_hash: &[u8; 32]) -> Vec<Self> {
         let tags = lesson.tags.iter().map(|tag| Self::tag(tag)).chain(is_recovery(lesson).then(Self::recovery));
+        let tags = tags.chain(lesson.tags.iter().any(|tag| History::is_tag(tag)).then(Self::correction));
         tags.chain([Self::topic(lesson), Self::of_hash(text_hash)]).collect()
     }
 }

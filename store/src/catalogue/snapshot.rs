@@ -22,7 +22,9 @@
 
 use std::{io, path::Path, sync::Arc};
 
-use folklore_protocol::{AuthorId, AuthorUsage, BankId, Credibility, Fingerprint, LessonId, RecordId, canonical};
+use folklore_protocol::{
+    AuthorId, AuthorUsage, BankId, Credibility, Fingerprint, History, LessonId, RecordId, canonical,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -55,7 +57,7 @@ const TRUST: usize = KEYS + 1;
 /// The size limit of the header, which grows with domains and with claims on missing lessons.
 const HEADER_BYTES_MAX: usize = 256 << 20;
 /// Increase when the data derived from a lesson changes, so that old files are rebuilt.
-const INDEX_VERSION: u32 = 3;
+const INDEX_VERSION: u32 = 4;
 /// A file omits the slots of forgotten lessons if more than one in this many is such. That renumbers the others, so
 /// the open catalogue cannot switch to it.
 const TOMBSTONES_ONE_IN: usize = 4;
@@ -92,6 +94,7 @@ struct BankTrust {
     authors: Vec<(AuthorId, AuthorUsage)>,
     credibility: Credibility,
     overruled: Vec<(Fingerprint, Vec<LessonId>)>,
+    history: History,
 }
 
 impl BankTrust {
@@ -100,6 +103,7 @@ impl BankTrust {
             authors: bank.usage.authors().clone().into_iter().collect(),
             credibility: bank.trust.credibility.clone(),
             overruled: bank.trust.overruled.iter().map(|(key, ids)| (*key, ids.iter().copied().collect())).collect(),
+            history: bank.trust.history.clone(),
         }
     }
 
@@ -108,6 +112,7 @@ impl BankTrust {
         bank.usage = self.authors.into_iter().collect();
         bank.trust = TrustState::new(Arc::clone(bank.tally.roster()), self.credibility);
         bank.trust.overruled = self.overruled.into_iter().map(|(key, ids)| (key, ids.into_iter().collect())).collect();
+        bank.trust.history = self.history;
     }
 }
 

@@ -42,6 +42,14 @@ impl Advice {
         let title = if needs_title { lesson.title.as_str() } else { "" };
         Self([content, condition, &lesson.not_when, title].map(normal_form))
     }
+
+    /// Whether this is `other`, or `other` followed by further sentences.
+    pub fn extends(&self, other: &Self) -> bool {
+        let [content, conditions @ ..] = &self.0;
+        let [other_content, other_conditions @ ..] = &other.0;
+        let added = content.strip_prefix(other_content.as_str());
+        conditions == other_conditions && added.is_some_and(|added| added.is_empty() || added.starts_with(" \n"))
+    }
 }
 
 /// Drops filler words, a sentence's initial capital and its final stop. Code and indented text stay as they are.

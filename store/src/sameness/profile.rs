@@ -2,7 +2,11 @@
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use folklore_fixes::tags::{FACT, Tags};
+use folklore_fixes::{
+    Demands,
+    lesson_text::rule_in,
+    tags::{CORRECTION, FACT, Tags},
+};
 use folklore_protocol::{Lesson, LessonDraft, LessonId};
 
 use super::{advice::Advice, wording::Wording};
@@ -15,6 +19,7 @@ pub struct Profile {
     lesson: LessonDraft,
     advice: Advice,
     wording: OnceLock<Wording>,
+    demands: OnceLock<Demands>,
 }
 
 impl Profile {
@@ -22,7 +27,12 @@ impl Profile {
     pub fn of(lesson: &Lesson) -> Arc<Self> {
         static LATEST: LazyLock<Memo<LessonId, Arc<Profile>>> = LazyLock::new(|| Memo::new(CACHED_PROFILES));
         LATEST.get_or_compute(lesson.id(), || {
-            Arc::new(Self { lesson: lesson.fields().clone(), advice: Advice::of(lesson), wording: OnceLock::new() })
+            Arc::new(Self {
+                lesson: lesson.fields().clone(),
+                advice: Advice::of(lesson),
+                wording: OnceLock::new(),
+                demands: OnceLock::new(),
+            })
         })
     }
 
@@ -36,12 +46,38 @@ impl Profile {
         self.wording.get_or_init(|| Wording::of(&self.lesson))
     }
 
-    /// Whether an agent that has this lesson has no use for `other`: it is the same advice, or a near copy.
+    /// Whether an agent that has this lesson has no use for `other`, because this one says all of it.
     pub fn covers(&self, other: &Self) -> bool {
-        self.advice == other.advice || (self.is_comparable_to(other) && other.wording().is_near_copy_of(self.wording()))
+        self.advice.extends(&other.advice)
     }
 
-    /// Whether an agent needs only the later of the two.
+    /// Whether the two read like opposites, so that a model or a person should compare them.
+    pub fn may_contradict(&self, other: &Self) -> bool {
+        if self.advice == other.advice {
+            return false;
+        }
+        if self.is_rule() && other.is_rule() {
+            return self.demands().contradicts(other.demands()) || other.demands().contradicts(self.demands());
+        }
+        self.wording().may_contradict(other.wording())
+    }
+
+    /// Whether one of two rules says nothing but that the other is over, as "Use pnpm instead of yarn" says of "Use yarn".
+    pub fn is_reversal(&self, other: &Self) -> bool {
+        self.is_rule()
+            && other.is_rule()
+            && (self.demands().only_rejects(other.demands()) || other.demands().only_rejects(self.demands()))
+    }
+
+    fn is_rule(&self) -> bool {
+        self.lesson.tags.has(CORRECTION)
+    }
+
+    fn demands(&self) -> &Demands {
+        self.demands.get_or_init(|| Demands::of(rule_in(&self.lesson.content).unwrap_or(&self.lesson.content)))
+    }
+
+    /// Whether the two seem to be wordings of one fact.
     pub fn is_same_fact(&self, other: &Self) -> bool {
         self.is_comparable_to(other) && self.wording().is_same_fact(other.wording())
     }

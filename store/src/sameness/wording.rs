@@ -1,9 +1,7 @@
 //! When two lessons state one fact in different words, as happens when several agents meet the same pitfall.
 //!
-//! Words cannot prove that, and an amendment resembles the lesson that it amends. There are therefore two levels:
-//!
-//! - A *near copy* only rearranges a known lesson. It is counted as a confirmation, and not stored.
-//! - Lessons about the *same fact* are all stored. An agent gets the latest, which is right for an amendment too.
+//! Words cannot prove that, and an amendment resembles the lesson that it amends. These tests therefore only nominate
+//! lessons for an author or a reviewer, and order what is shown. None of them keeps a lesson from being stored.
 
 use std::collections::BTreeSet;
 
@@ -27,10 +25,15 @@ const TERMS_PER_SYNONYM: usize = 12;
 const MIN_TERMS: usize = 5;
 /// Two texts that keep this share of their words in order are edits of one text.
 const EDIT_SIMILARITY: f32 = 0.7;
+/// The share of terms from which two lessons with one trigger may be opposites.
+const MIN_OVERLAP_OF_OPPOSITES: f32 = 0.6;
+/// A text that keeps this share of another's characters at its two ends differs from it in one place.
+const LOCAL_EDIT_SIMILARITY: f32 = 0.8;
 /// The words of a lesson that are compared.
 const MAX_WORDS: usize = 200;
 /// A negation governs this many following words of its clause.
 const NEGATION_REACH: usize = 3;
+const SENTENCE_ENDS: [char; 3] = ['.', '!', '。'];
 const NEGATIONS: [&str; 9] = ["not", "no", "never", "avoid", "without", "instead", "skip", "stop", "cannot"];
 
 /// A lesson or a query, prepared for comparison.
@@ -68,7 +71,12 @@ impl Wording {
         shared as f32 / self.terms.len().min(other.terms.len()).max(1) as f32
     }
 
-    /// Whether the two are probably about one fact, so that an agent needs only the later one.
+    /// Whether the two have the same words in the same order, apart from letter case and punctuation.
+    pub fn is_same_text(&self, other: &Self) -> bool {
+        self.text.split(' ').map(bare).eq(other.text.split(' ').map(bare)) && self.options == other.options
+    }
+
+    /// Whether the two are probably about one fact, so that an agent with little room needs only one.
     pub fn is_same_fact(&self, other: &Self) -> bool {
         if self.words == other.words {
             return self.options == other.options;
@@ -92,6 +100,32 @@ impl Wording {
             && self.literals.iter().all(|literal| known.has(literal))
             && self.is_same_fact(known)
             && !self.exchanges_word_of(known)
+    }
+
+    /// Whether the two come up together, and differ in a number, a negation or a word: they may be opposites.
+    pub fn may_contradict(&self, other: &Self) -> bool {
+        self.overlap(other) >= MIN_OVERLAP_OF_OPPOSITES
+            && self.shares_trigger(other)
+            && !self.text.starts_with(other.text.trim_end_matches(SENTENCE_ENDS))
+            && !other.text.starts_with(self.text.trim_end_matches(SENTENCE_ENDS))
+            && (self.amends(other) || self.is_local_edit_of(other))
+    }
+
+    /// Whether this seems to give the advice that `correction` took out of `old`, and none of the correction's.
+    pub fn repeats_corrected(&self, old: &Self, correction: &Self) -> bool {
+        let is_dropped = |literal: &&String| !has_words(&correction.text, literal);
+        let names_dropped = old.remedies().filter(is_dropped).any(|literal| has_words(&self.text, literal));
+        let has_own_remedy = self.remedies().any(|literal| !old.has(literal));
+        self.shares_trigger(old) && !has_own_remedy && (names_dropped || self.is_near_copy_of(old))
+    }
+
+    /// Finds an added or dropped negation in any language, with or without spaces between its words.
+    fn is_local_edit_of(&self, other: &Self) -> bool {
+        let ours: Vec<char> = self.text.chars().collect();
+        let theirs: Vec<char> = other.text.chars().collect();
+        let start = ours.iter().zip(&theirs).take_while(|(one, two)| one == two).count();
+        let end = ours[start..].iter().rev().zip(theirs[start..].iter().rev()).take_while(|(one, two)| one == two);
+        (start + end.count()) as f32 >= LOCAL_EDIT_SIMILARITY * ours.len().max(theirs.len()) as f32
     }
 
     /// Whether a trigger phrase of one occurs in the text or the phrases of the other.
@@ -341,6 +375,42 @@ mod tests {
         ] {
             assert!(wording(other).is_same_fact(&wording(KNOWN)), "{other}");
             assert!(!wording(other).is_near_copy_of(&wording(KNOWN)), "{other}");
+        }
+    }
+
+    #[test]
+    fn opposites_are_nominated_in_any_language_but_an_extension_is_not() {
+        for (one, other, expected) in [
+            (
+                "Retry the charge when the gateway times out.",
+                "Do not retry the charge when the gateway times out.",
+                true,
+            ),
+            ("Send at most 200 invoices in one batch.", "Send at most 50 invoices in one batch.", true),
+            ("Die Exporttests dürfen parallel laufen.", "Die Exporttests dürfen nicht parallel laufen.", true),
+            ("订单模块的端到端测试可以并行运行。", "订单模块的端到端测试不可以并行运行。", true),
+            (
+                "Send the invoices in small batches.",
+                "Send the invoices in small batches. Do not send credit notes.",
+                false,
+            ),
+            (KNOWN, "Three network tests always fail offline.", false),
+        ] {
+            assert_eq!(wording(one).may_contradict(&wording(other)), expected, "{other}");
+            assert_eq!(wording(other).may_contradict(&wording(one)), expected, "{other}");
+        }
+    }
+
+    #[test]
+    fn only_a_lesson_with_nothing_but_the_dropped_remedy_repeats_what_was_corrected() {
+        let correction = wording("The Makefile is gone. Use `buf generate`.");
+        for (other, expected) in [
+            ("Every new worktree needs one `make proto`.", true),
+            ("Use `buf generate` in place of `make proto`.", false),
+            ("`make proto` needs `brew install protobuf` on a Mac.", false),
+            ("Activate the virtual environment first.", false),
+        ] {
+            assert_eq!(wording(other).repeats_corrected(&wording(KNOWN), &correction), expected, "{other}");
         }
     }
 

@@ -21,6 +21,8 @@ pub(super) struct Owners {
     /// The highest round that an owner has begun.
     pub round: u64,
     decisions: BTreeSet<RecordId>,
+    /// The sequence number at which each key's latest term ended: its resignation, or else `u64::MAX`.
+    term_ends: BTreeMap<AuthorId, u64>,
 }
 
 impl Owners {
@@ -56,6 +58,7 @@ impl Owners {
             }
             owners.round = owners.round.max(round);
             owners.all.insert(member);
+            owners.note_term_end(log, &chain, term);
             if limits.is_none() && resignations(log, &chain) == term {
                 owners.sitting.push(member);
             }
@@ -63,6 +66,23 @@ impl Owners {
         }
         owners.decisions = decisions.values().map(|control| control.record.id()).collect();
         (owners, decisions.into_values().collect())
+    }
+
+    fn note_term_end(&mut self, log: &ControlLog, chain: &[Link], term: u32) {
+        let resignation = log.of(chain).filter(|control| is_resignation(control)).nth(term as usize);
+        for link in chain {
+            let resigned_at = resignation.filter(|it| it.record.author() == link.key).map(|it| it.record.seq());
+            let end = self.term_ends.entry(link.key).or_default();
+            *end = (*end).max(resigned_at.unwrap_or(u64::MAX));
+            if resigned_at.is_some() {
+                return;
+            }
+        }
+    }
+
+    /// The last sequence number that `key` may have used as an owner; 0 if it never was one.
+    pub fn term_end(&self, key: &AuthorId) -> u64 {
+        self.term_ends.get(key).copied().unwrap_or(0)
     }
 
     /// Whether an owner made the record during its term.

@@ -125,8 +125,17 @@ pub struct Role {
     pub(crate) generation: usize,
     /// The last sequence number at which its claims about lessons count.
     pub(crate) counts_through: u64,
+    /// For a former owner, the last sequence number of its term.
+    pub(super) owned_through: u64,
     pub(super) reads: bool,
     pub(super) writes: Result<(), Denial>,
+}
+
+impl Role {
+    /// Whether the key's withdrawal with this sequence number is a curator's. An owner's outlasts its term.
+    pub(crate) fn curates_at(&self, seq: u64) -> bool {
+        self.curator || (1..=self.owned_through).contains(&seq)
+    }
 }
 
 /// An invitation and its use so far.

@@ -197,6 +197,7 @@ impl Rules {
             first_key,
             current_key: key,
             generation: 0,
+            owned_through: 0,
             counts_through: if writes.is_ok() { u64::MAX } else { 0 },
             reads: status.check().is_ok() && allowed(&policy.readers),
             writes,
@@ -220,7 +221,7 @@ impl Rules {
             } else {
                 Role { generation, ..member }
             };
-            (link.key, role)
+            (link.key, Role { owned_through: self.owners.term_end(&link.key), ..role })
         })
     }
 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::{
     claim::Evidence,
     identity::AuthorId,
+    lesson::LessonId,
     record::RecordId,
     roster::{Roster, Voice},
 };
@@ -31,7 +32,7 @@ pub struct Standing {
     pub endorsed: u32,
     /// Whether a curator or the owner endorses it.
     pub endorsed_by_curator: bool,
-    /// No author still teaches the lesson, or the owner or a curator withdrew it.
+    /// No author still teaches the lesson, the owner or a curator withdrew it, or a correction replaces it.
     pub withdrawn: bool,
     /// The evidence from each of `authors`, in the same order.
     pub evidence: Vec<Evidence>,
@@ -47,7 +48,7 @@ pub enum State {
     Unproven,
     /// Explicitly disputed, or rated as harmful more often than as helpful.
     Disputed,
-    /// Retracted and excluded from recall.
+    /// Retracted or replaced, and excluded from recall.
     Withdrawn,
     /// Hidden locally: it matches a redaction rule or awaits a curator's endorsement.
     Quarantined,
@@ -91,13 +92,27 @@ pub struct Viewer<'a> {
     pub has_secret: bool,
     /// Whether a curator withdrew a lesson with the same [`Fingerprint`](crate::Fingerprint).
     pub resembles_withdrawn: bool,
+    /// From [`History::is_tagged_as_replaced`](crate::History::is_tagged_as_replaced).
+    pub is_tagged_as_replaced: bool,
+    /// Whether the lesson is a note that holds only for a while.
+    pub is_temporary: bool,
+    /// Whether the bank is public, so that a stranger's correction waits for a curator.
+    pub is_public: bool,
 }
 
 impl Viewer<'_> {
     /// A node that distrusts no voice and has no objection to the lesson's text.
     pub fn new(me: AuthorId) -> Self {
         static NOBODY: BTreeSet<Voice> = BTreeSet::new();
-        Self { me, distrusted: &NOBODY, has_secret: false, resembles_withdrawn: false }
+        Self {
+            me,
+            distrusted: &NOBODY,
+            has_secret: false,
+            resembles_withdrawn: false,
+            is_tagged_as_replaced: false,
+            is_temporary: false,
+            is_public: false,
+        }
     }
 }
 
@@ -121,11 +136,15 @@ pub struct Assessment {
     pub needs_review: bool,
     /// Whether the body may be sent and stored.
     pub disclosure: Disclosure,
+    /// The lessons that valid claims name as its replacement, ascending.
+    pub(crate) successors: Vec<LessonId>,
+    /// Whether the lessons that its tags name are replaced by it.
+    pub(crate) may_replace: bool,
     pub(super) testimony: Testimony,
 }
 
 /// The sides taken on one lesson by the viewer and by each other vouched voice. `true` means that the lesson is good.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Testimony {
     pub experience: Option<bool>,
     pub teachers: Vec<Voice>,
@@ -273,6 +292,8 @@ pub enum Basis {
     Unvouched,
     OwnLesson,
     Uncorroborated,
+    Replaced,
+    Ended,
 }
 
 impl Basis {
@@ -290,6 +311,8 @@ impl Basis {
             Self::Unvouched => "unvouched",
             Self::OwnLesson => "own-lesson",
             Self::Uncorroborated => "uncorroborated",
+            Self::Replaced => "replaced",
+            Self::Ended => "ended",
         }
     }
 }
@@ -308,6 +331,8 @@ impl fmt::Display for Basis {
             Self::Unvouched => "only unvouched keys have voted, and they share one voice",
             Self::OwnLesson => "this node taught it",
             Self::Uncorroborated => "no independent vouched member has confirmed it",
+            Self::Replaced => "a correction replaces it",
+            Self::Ended => "it was a temporary note, and its command passes again",
         })
     }
 }

@@ -2,22 +2,47 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::assessment::{Disclosure, Discount, Viewer, Vote, VoteKind};
+use super::{
+    assessment::{Disclosure, Discount, Viewer, Vote, VoteKind},
+    withdrawals::Withdrawals,
+};
 use crate::model::{
     claim::{Claim, Evidence, Verdict},
     identity::AuthorId,
+    lesson::LessonId,
     record::{Record, RecordId},
     roster::{Role, Roster, Status, Voice},
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Entry {
+pub(super) struct Entry {
     author: AuthorId,
-    seq: u64,
+    pub seq: u64,
     record: RecordId,
-    kind: VoteKind,
-    is_erasure: bool,
+    pub kind: VoteKind,
+    pub reason: Reason,
     evidence: Option<Box<Evidence>>,
+}
+
+/// What the reason of a withdrawal means to a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reason {
+    Erasure,
+    Replaced(LessonId),
+    Ended,
+    /// A text for people, or a claim that is no withdrawal.
+    Other,
+}
+
+impl Reason {
+    fn of(claim: &Claim) -> Self {
+        match claim.successor() {
+            Some(successor) => Self::Replaced(successor),
+            None if claim.is_erasure() => Self::Erasure,
+            None if claim.is_ending() => Self::Ended,
+            None => Self::Other,
+        }
+    }
 }
 
 /// All claims about one lesson, sorted. Superseded claims are kept, because a revocation can void the later one.
@@ -43,11 +68,12 @@ fn register(kind: VoteKind) -> Register {
 /// The result of one member's valid teachings and withdrawals of a lesson.
 #[derive(Default)]
 struct TeachingHistory {
-    curator: bool,
     has_taught: bool,
     teaches: bool,
     /// It requested erasure and has not taught the lesson since.
     erases: bool,
+    /// It was a curator when it made that request.
+    erases_as_curator: bool,
 }
 
 /// Each member's latest valid claim in each register.
@@ -97,8 +123,8 @@ impl LessonClaims {
             Claim::Disputed { .. } => (VoteKind::Disputed, None),
             _ => return,
         };
-        let (author, seq, is_erasure) = (record.author(), record.seq(), record.claim().is_erasure());
-        self.insert(Entry { author, seq, record: record.id(), kind, is_erasure, evidence });
+        let reason = Reason::of(record.claim());
+        self.insert(Entry { author: record.author(), seq: record.seq(), record: record.id(), kind, reason, evidence });
     }
 
     fn insert(&mut self, entry: Entry) {
@@ -119,28 +145,44 @@ impl LessonClaims {
         self.0.iter().any(|entry| entry.author == *author && register(entry.kind) == Register::Teaching)
     }
 
-    /// The disclosure of a withdrawn lesson on the node `me`. `overruled`: a curator withdrew it.
-    pub(super) fn disclosure(&self, roster: &Roster, me: &AuthorId, overruled: bool) -> Disclosure {
+    /// The teachings and withdrawals, each member's in the order of writing.
+    fn teachings(&self, roster: &Roster) -> Vec<(&Entry, Role)> {
         let entries = self.0.iter().filter(|entry| register(entry.kind) == Register::Teaching);
         let mut entries: Vec<(&Entry, Role)> = entries.map(|entry| (entry, roster.role(&entry.author))).collect();
         entries.sort_by_key(|(entry, role)| (role.generation, entry.seq, entry.record));
+        entries
+    }
+
+    pub(super) fn withdrawals(&self, roster: &Roster, viewer: &Viewer) -> Withdrawals {
+        if self.0.iter().all(|entry| entry.kind != VoteKind::Withdrew) {
+            return Withdrawals::default();
+        }
+        let mut teachings = self.teachings(roster);
+        teachings.retain(|(entry, role)| entry.seq <= role.counts_through);
+        Withdrawals::of(&teachings, roster, viewer)
+    }
+
+    /// The disclosure of a withdrawn lesson on the node `me`. `overruled`: a curator withdrew it.
+    pub(super) fn disclosure(&self, roster: &Roster, me: &AuthorId, overruled: bool) -> Disclosure {
         let mut members: BTreeMap<AuthorId, TeachingHistory> = BTreeMap::new();
         let mut is_own = false;
-        for (entry, role) in entries {
+        for (entry, role) in self.teachings(roster) {
             let taught = entry.kind == VoteKind::Taught;
             // Also by a claim that does not count, so that a node keeps its lessons while it may not write.
             is_own = if role.current_key == *me { taught } else { is_own };
             if entry.seq <= role.counts_through {
                 let member = members.entry(role.current_key).or_default();
-                member.curator = role.curator;
+                let is_erasure = entry.reason == Reason::Erasure;
                 member.has_taught |= taught;
                 member.teaches = taught;
-                member.erases = !taught && (member.erases || entry.is_erasure);
+                member.erases = !taught && (member.erases || is_erasure);
+                member.erases_as_curator =
+                    !taught && (member.erases_as_curator || (is_erasure && role.curates_at(entry.seq)));
             }
         }
         let mut erasers = members.values().filter(|member| member.erases);
         let authors_may_erase = !is_own && !members.values().any(|member| member.teaches);
-        if erasers.any(|member| member.curator || (member.has_taught && authors_may_erase)) {
+        if erasers.any(|member| member.erases_as_curator || (member.has_taught && authors_may_erase)) {
             Disclosure::Erased
         } else if is_own && !overruled {
             Disclosure::Shared

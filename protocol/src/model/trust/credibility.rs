@@ -43,6 +43,11 @@ impl Credibility {
         self.set(lesson, &assessment.testimony);
     }
 
+    /// Removes a lesson's contribution, until its next update.
+    pub fn excuse(&mut self, lesson: LessonId) {
+        self.set(lesson, &Testimony::default());
+    }
+
     fn set(&mut self, lesson: LessonId, testimony: &Testimony) {
         if let Some(old) = self.lessons.remove(&lesson) {
             self.count(&old, -1);

@@ -1,10 +1,12 @@
-//! Weighs the claims in force: this node's experience, then curators, then vouched voices, then everyone else.
+//! Weighs the claims in force: a curator's dispute, this node's experience, a curator's endorsement, vouched voices, and
+//! then everyone else.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     assessment::{Assessment, Basis, Disclosure, Discount, Standing, State, Testimony, Viewer, VoteKind},
     ballot::{Ballot, LessonClaims},
+    withdrawals::{Withdrawals, may_replace},
 };
 use crate::model::roster::{Roster, Voice};
 
@@ -64,6 +66,14 @@ impl Tier {
     }
 }
 
+/// Whether the viewer found the lesson good, if it has an opinion.
+fn experience<'a>(ballots: impl Iterator<Item = &'a Ballot<'a>>) -> Option<bool> {
+    let opinions = ballots.filter(|it| it.own && (it.vote.kind.supports() || it.vote.kind.opposes()));
+    // Ratings can be automatic, so a later one does not lift a dispute.
+    let decisive = opinions.max_by_key(|it| (it.vote.kind == VoteKind::Disputed, it.rank))?;
+    Some(decisive.vote.kind.supports())
+}
+
 /// The votes on one lesson, by tier.
 struct Poll {
     /// Whether the viewer found the lesson good, if it has an opinion.
@@ -77,13 +87,10 @@ struct Poll {
 
 impl Poll {
     fn of(ballots: &[Ballot]) -> Self {
-        let own = Tier::of(ballots, |it| it.own);
-        let opinions = ballots.iter().filter(|it| it.own && (it.vote.kind.supports() || it.vote.kind.opposes()));
         let is_distrusted = |it: &Ballot| it.evidence.is_some() && it.vote.discount == Some(Discount::Distrusted);
         Self {
-            // Ratings can be automatic, so a later one does not lift a dispute.
-            experience: opinions.max_by_key(|it| it.rank).map(|it| it.vote.kind.supports() && !own.disputes),
-            own,
+            experience: experience(ballots.iter()),
+            own: Tier::of(ballots, |it| it.own),
             curators: Tier::of(ballots, |it| it.by_curator),
             vouched: Tier::of(ballots, |it| it.vote.voice != Voice::Unvouched),
             unvouched: Tier::of(ballots, |it| it.vote.voice == Voice::Unvouched),
@@ -97,14 +104,14 @@ impl Poll {
         let net = vouched.net();
         let disputed = own.disputes || curators.disputes || (vouched.disputes && net <= 0);
         match self.experience {
-            Some(true) => (Basis::OwnExperience, score(net.max(1), false, true)),
+            Some(true) if !curators.disputes => (Basis::OwnExperience, score(net.max(1), false, true)),
             Some(false) => (Basis::OwnExperience, score(net.min(-1), disputed, false)),
-            None if curators.disputes => (Basis::Curator, score(net.min(-1), true, false)),
-            None if curators.endorses => (Basis::Curator, score(net.max(0), false, true)),
-            None if vouched.supporters + vouched.opponents > 0 || vouched.teachers > 1 => {
+            _ if curators.disputes => (Basis::Curator, score(net.min(-1), true, false)),
+            _ if curators.endorses => (Basis::Curator, score(net.max(0), false, true)),
+            _ if vouched.supporters + vouched.opponents > 0 || vouched.teachers > 1 => {
                 (Basis::Members, score(net, disputed, own.teachers > 0 || vouched.teachers > 1))
             }
-            None => self.decide_without_vouched_votes(),
+            _ => self.decide_without_vouched_votes(),
         }
     }
 
@@ -134,10 +141,14 @@ impl Poll {
 pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) -> Assessment {
     let ballots = claims.ballots(roster, viewer);
     let poll = Poll::of(&ballots);
-    let overruled = ballots.iter().any(|it| it.by_curator && it.vote.kind == VoteKind::Withdrew);
-    let standing = standing(&ballots, overruled, poll.curators.endorses);
-    let (basis, (state, weight)) = if standing.withdrawn {
-        (if overruled { Basis::WithdrawnByCurator } else { Basis::Withdrawn }, (State::Withdrawn, 0.0))
+    let withdrawals = claims.withdrawals(roster, viewer);
+    let mut standing = standing(&ballots, withdrawals.is_overruled, poll.curators.endorses);
+    // Whether it is withdrawn by the rules that all releases share. Only that decides what happens to its body.
+    let is_retracted = standing.withdrawn;
+    let retirement = retirement(&withdrawals, is_retracted, viewer);
+    standing.withdrawn = retirement.is_some();
+    let (basis, (state, weight)) = if let Some(basis) = retirement {
+        (basis, (State::Withdrawn, 0.0))
     } else if viewer.has_secret {
         (Basis::Secret, (State::Quarantined, 0.0))
     } else if viewer.resembles_withdrawn && !poll.curators.endorses && poll.curators.teachers == 0 {
@@ -152,11 +163,39 @@ pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) ->
     let is_contested = state == State::Disputed || (weight > 0.0 && standing.disputed > 0);
     let needs_review =
         !is_decided && (is_contested || matches!(basis, Basis::AwaitsReview | Basis::ResemblesWithdrawn));
-    let testimony = testimony(&ballots, poll.experience, roster.role(&viewer.me).voice);
+    let is_outdated = viewer.is_temporary || basis == Basis::Replaced;
+    let testimony = testimony(&ballots, is_outdated, roster.role(&viewer.me).voice);
     let disclosure =
-        if standing.withdrawn { claims.disclosure(roster, &viewer.me, overruled) } else { Disclosure::Shared };
-    let votes = ballots.into_iter().map(|it| it.vote).collect();
-    Assessment { standing, state, weight, basis, votes, backed, needs_review, disclosure, testimony }
+        if is_retracted { claims.disclosure(roster, &viewer.me, withdrawals.is_overruled) } else { Disclosure::Shared };
+    let has_entitled_author = standing.authors.iter().any(|author| may_replace(&roster.role(author), roster, viewer));
+    // A correction that still awaits review would leave agents with neither text, even if a curator wrote it.
+    let is_accepted = poll.curators.endorses || (has_entitled_author && !roster.policy().endorsed_only);
+    Assessment {
+        may_replace: !is_retracted && is_accepted,
+        successors: withdrawals.successors.into_iter().collect(),
+        votes: ballots.into_iter().map(|it| it.vote).collect(),
+        standing,
+        state,
+        weight,
+        basis,
+        backed,
+        needs_review,
+        disclosure,
+        testimony,
+    }
+}
+
+/// Why a lesson is no longer current, if it is not.
+fn retirement(withdrawals: &Withdrawals, is_retracted: bool, viewer: &Viewer) -> Option<Basis> {
+    if withdrawals.is_removed_by_curator {
+        Some(Basis::WithdrawnByCurator)
+    } else if !withdrawals.successors.is_empty() || viewer.is_tagged_as_replaced {
+        Some(Basis::Replaced)
+    } else if withdrawals.has_ended {
+        Some(Basis::Ended)
+    } else {
+        is_retracted.then_some(Basis::Withdrawn)
+    }
 }
 
 fn standing(ballots: &[Ballot], overruled: bool, endorsed_by_curator: bool) -> Standing {
@@ -183,9 +222,14 @@ fn standing(ballots: &[Ballot], overruled: bool, endorsed_by_curator: bool) -> S
 }
 
 /// Ignores discounts, so that distrust cannot feed itself.
-fn testimony(ballots: &[Ballot], experience: Option<bool>, own_voice: Voice) -> Testimony {
+///
+/// A lesson that was overtaken, or was only meant for a while, hurts without any fault of its author or of those whom
+/// it once helped. Only a dispute then counts against it.
+fn testimony(ballots: &[Ballot], is_outdated: bool, own_voice: Voice) -> Testimony {
+    let counted = || ballots.iter().filter(|it| !(is_outdated && it.vote.kind == VoteKind::Hurt));
+    let experience = experience(counted());
     let (mut teachers, mut voters) = (BTreeSet::new(), BTreeMap::new());
-    for Ballot { vote, .. } in ballots.iter().filter(|it| ![own_voice, Voice::Unvouched].contains(&it.vote.voice)) {
+    for Ballot { vote, .. } in counted().filter(|it| ![own_voice, Voice::Unvouched].contains(&it.vote.voice)) {
         if vote.kind == VoteKind::Taught {
             teachers.insert(vote.voice);
         } else if vote.kind != VoteKind::Withdrew {

@@ -245,6 +245,13 @@ impl Store {
         arrival.map(|arrival| Reader::new(self).record(arrival, id)).transpose()
     }
 
+    /// The record that this node wrote to the same bank just before one of its own.
+    pub(crate) fn own_record_before(&self, record: &Record) -> Result<Option<Record>, ReadError> {
+        let earlier =
+            || self.index().bank(&record.bank())?.own.get(&record.author())?.with_seq(record.seq().checked_sub(1)?);
+        earlier().map_or(Ok(None), |id| self.record(&id))
+    }
+
     /// The stored records among `ids`, each with the lesson body it teaches, if stored. Skips unknown ids.
     pub fn records(&self, ids: &[RecordId]) -> Result<Vec<(Record, Option<Lesson>)>, ReadError> {
         let mut out = Vec::with_capacity(ids.len());
